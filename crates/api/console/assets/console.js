@@ -57,12 +57,15 @@ async function submit(body) {
     document.title = page.title;
     document.querySelector("main").replaceWith(page.querySelector("main"));
     document.querySelector("main").focus();
+    document.querySelector("[data-continue]")?.requestSubmit();
   }
 }
 
 addEventListener("submit", async (event) => {
   const form = event.target;
   if (form.method !== "post") return;
+  // The browser saves a download itself. An empty selection only yields an error.
+  if (event.submitter?.matches("[data-download]") && form.querySelector("td :checked")) return;
   event.preventDefault();
   if (form.ariaBusy) return;
   form.ariaBusy = "true";
@@ -135,5 +138,10 @@ repeat("#meaning", 500, async () => {
   if (draft !== explained) await refresh("#meaning", new URLSearchParams({ do: "explain", document: draft }));
   explained = draft;
 });
+
+for (const player of document.querySelectorAll("video, audio")) {
+  player.onerror = () => player.replaceWith(complaint("unplayable", "This browser cannot play the object, or cannot reach it."));
+  if (player.error) player.onerror();
+}
 
 localize(document);

@@ -7,10 +7,11 @@ use axum::response::{IntoResponse, Response};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 
 /// The name, content type and content of each static asset of the console.
-const ALL: [(&str, &str, &str); 4] = [
+const ALL: [(&str, &str, &str); 5] = [
     ("console.css", "text/css; charset=utf-8", include_str!("../assets/console.css")),
     ("console.js", "text/javascript; charset=utf-8", include_str!("../assets/console.js")),
     ("upload.js", "text/javascript; charset=utf-8", include_str!("../assets/upload.js")),
+    ("transfer.js", "text/javascript; charset=utf-8", include_str!("../assets/transfer.js")),
     ("icon.svg", "image/svg+xml", include_str!("../assets/icon.svg")),
 ];
 

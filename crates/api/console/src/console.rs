@@ -13,6 +13,7 @@ use futures_util::future::{Either, select};
 use http::{Extensions, Method, Request, StatusCode};
 use oidc::RelyingParty;
 use s3_wire::uri::Query;
+use tokio::sync::Semaphore;
 
 use crate::failure::{Failure, Result};
 use crate::login::terminal::Grants;
@@ -43,9 +44,12 @@ pub struct Config {
     pub oidc: Option<Arc<RelyingParty>>,
     /// Whether STS accepts LDAP passwords.
     pub has_ldap: bool,
+    /// Whether the server serves buckets as websites.
+    pub has_website_domain: bool,
 }
 
 /// Connection details of the browser that sent a request.
+#[derive(Clone)]
 pub struct Browser {
     /// Whether the browser uses TLS, to the server or to a trusted proxy.
     pub is_secure: bool,
@@ -59,12 +63,15 @@ pub struct Console {
     pub(crate) config: Config,
     pub(crate) sessions: Sessions,
     pub(crate) grants: Grants,
+    /// The memory that zip files may still reserve, in bytes.
+    pub(crate) zip_memory: Arc<Semaphore>,
 }
 
 impl Console {
     /// Creates a web console with no login sessions yet.
     pub fn new(env: Env, config: Config) -> Self {
-        Self { env, config, sessions: Sessions::default(), grants: Grants::default() }
+        let zip_memory = Arc::new(Semaphore::new(pages::zip::MEMORY_MAX));
+        Self { env, config, zip_memory, sessions: Sessions::default(), grants: Grants::default() }
     }
 
     /// Handles a request for `/console` or a path under it. Errors are converted into responses.

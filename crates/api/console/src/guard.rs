@@ -8,12 +8,11 @@ use subtle::ConstantTimeEq;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 
+const CONTENT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
 const HEADERS: [(&str, &str); 6] = [
-    (
-        "content-security-policy",
-        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
-         form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
-    ),
+    ("content-security-policy", CONTENT_POLICY),
     ("x-content-type-options", "nosniff"),
     // The referrer policy is not `no-referrer`, because browsers would then send forms with `Origin: null`.
     ("referrer-policy", "same-origin"),
@@ -26,6 +25,16 @@ const HEADERS: [(&str, &str); 6] = [
 pub(crate) fn harden(mut response: Response) -> Response {
     for (name, value) in HEADERS {
         response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+    }
+    response
+}
+
+/// Lets a page embed documents and media from the S3 address. The policy's syntax cannot name an IPv6 address.
+pub(crate) fn allow_media(request: &PageRequest, mut response: Response) -> Response {
+    let url = request.s3_url();
+    let source = url.split_once("//[").map_or(url.as_str(), |(scheme, _)| scheme);
+    if let Ok(policy) = HeaderValue::try_from(format!("{CONTENT_POLICY}; frame-src {source}; media-src {source}")) {
+        response.headers_mut().insert("content-security-policy", policy);
     }
     response
 }

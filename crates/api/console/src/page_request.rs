@@ -40,6 +40,12 @@ impl PageRequest {
         }
     }
 
+    /// Returns a copy without the form, with which a response body can make API calls.
+    pub(crate) fn detached(&self) -> Self {
+        let blank = Self::new(self.console.clone(), self.browser.clone(), self.head.clone());
+        Self { query: self.query.clone(), session: self.session.clone(), ..blank }
+    }
+
     /// Returns the part of the request path after `/console/`.
     pub(crate) fn page(&self) -> &str {
         self.head.uri.path().strip_prefix("/console/").unwrap_or_default()

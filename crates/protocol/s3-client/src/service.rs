@@ -235,6 +235,26 @@ impl Service {
         let call = Call::new(method, object_path(bucket, key, version));
         self.endpoint().presign(&call, valid, self.pool.env().clock.now())
     }
+
+    /// Returns a presigned URL at which a browser displays an object as `content_type`, whatever its metadata says.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Sign`] without credentials.
+    pub fn presign_inline(
+        &self,
+        bucket: &str,
+        key: &str,
+        version: Option<&str>,
+        content_type: &str,
+        valid: Duration,
+    ) -> Result<String> {
+        let mut path = object_path(bucket, key, version);
+        path.push(if version.is_some() { '&' } else { '?' });
+        path += "response-cache-control=no-store&response-content-disposition=inline";
+        path += &format!("&response-content-type={}", encode(content_type));
+        self.endpoint().presign(&Call::new(Method::GET, path), valid, self.pool.env().clock.now())
+    }
 }
 
 fn is_without_bucket(error: &Error) -> bool {

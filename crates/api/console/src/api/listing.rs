@@ -23,6 +23,8 @@ pub(crate) struct Entry {
     /// The version id. Empty in key listings.
     pub(crate) version: String,
     pub(crate) is_latest: bool,
+    /// The tags as a query string, if the listing asked for metadata.
+    pub(crate) tags: String,
 }
 
 /// One page of a listing of the requested bucket.
@@ -55,6 +57,10 @@ impl Listing {
         Ok(page)
     }
 
+    pub(crate) fn last_key(&self) -> Option<String> {
+        self.entries.last().map(|entry| entry.key.clone())
+    }
+
     async fn read(call: Call<'_>, root: &str) -> Result<Self> {
         let page = call.with(&[("encoding-type", "url")]).xml(root).await?;
         let mut entries = Vec::new();
@@ -67,14 +73,20 @@ impl Listing {
             };
             entries.push(Entry {
                 kind,
-                key: decode(&key.replace('+', " "))?,
+                key: decode_key(key)?,
                 size: entry.at("Size").parse().unwrap_or_default(),
                 modified: entry.at("LastModified").to_owned(),
                 version: entry.at("VersionId").to_owned(),
                 is_latest: entry.at("IsLatest") != "false",
+                tags: entry.at("UserTags").to_owned(),
             });
         }
         entries.sort_by(|one, other| one.key.cmp(&other.key));
         Ok(Self { entries, has_more: page.at("IsTruncated") == "true" })
     }
+}
+
+/// Decodes a key of a listing with `encoding-type=url`.
+pub(crate) fn decode_key(key: &str) -> Result<String> {
+    Ok(decode(&key.replace('+', " "))?)
 }

@@ -18,6 +18,7 @@ use http::StatusCode;
 use crate::failure::{Failure, Result};
 use crate::login;
 use crate::page_request::PageRequest;
+pub(crate) use folder::zip;
 pub(crate) use object::upload;
 
 /// A handler's pending response, or `None` if the request is for another area.

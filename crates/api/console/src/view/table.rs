@@ -1,13 +1,16 @@
 //! Tables and pagination.
 
 use maud::{Markup, html};
+use s3_wire::uri::encode;
 
 use super::url;
 use crate::page_request::PageRequest;
 
 /// Maximum size of the table rows of a console page, in bytes. This keeps a page under 100 KiB, including the longest
 /// keys, the layout and the assets.
-pub(crate) const ROWS_SIZE_MAX: usize = 44 << 10;
+pub(crate) const ROWS_SIZE_MAX: usize = 40 << 10;
+/// Maximum encoded size of the positions of earlier pages in a URL, in bytes. The latest one is always kept.
+const TRAIL_SIZE_MAX: usize = 2000;
 
 /// A table column with its heading.
 #[derive(Clone, Copy)]
@@ -56,19 +59,43 @@ pub(crate) fn head(columns: &[Column]) -> Markup {
 
 /// Returns the URL of this page with a new `after` parameter.
 pub(crate) fn after(request: &PageRequest, after: &str) -> String {
-    let kept = request.query.pairs().iter().filter(|(name, _)| name != "after");
-    let parameters: Vec<_> =
-        kept.map(|(name, value)| (name.as_str(), value.as_str())).chain([("after", after)]).collect();
-    url(request.page(), &parameters)
+    position_url(request, &[], after)
 }
 
-/// Renders links to the first page and, if `last` is given, to the page after it.
+/// The APIs list only forwards, so the parameters `back` hold the `trail` of earlier positions. Each starts with a
+/// dot, because the position of the first page is empty.
+fn position_url(request: &PageRequest, trail: &[&str], after: &str) -> String {
+    let mut size = 0;
+    let start = trail.iter().rposition(|position| {
+        size += "&back=".len() + encode(position).to_string().len();
+        TRAIL_SIZE_MAX < size
+    });
+    let trail = &trail[start.map_or(0, |start| (start + 1).min(trail.len() - 1))..];
+    let pairs = request.query.pairs().iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let kept = pairs.filter(|(name, _)| !matches!(*name, "after" | "back"));
+    let position = trail.iter().map(|position| ("back", *position)).chain([("after", after)]);
+    url(request.page(), &kept.chain(position).collect::<Vec<_>>())
+}
+
+/// Renders links to the first and the previous page and, if `last` is given, to the page after it.
 pub(crate) fn pager(request: &PageRequest, last: Option<&str>) -> Markup {
+    labelled_pager(request, last, "Next page")
+}
+
+/// Renders a [`pager`] whose link to the next page has the text `label`.
+pub(crate) fn labelled_pager(request: &PageRequest, last: Option<&str>, label: &str) -> Markup {
+    let earlier = request.query.pairs().iter().filter(|(name, _)| name == "back");
+    let own = format!(".{}", request.parameter("after"));
+    let trail: Vec<&str> = earlier.map(|(_, position)| position.as_str()).chain([own.as_str()]).collect();
     html! {
         .tools.pager {
             @if !request.parameter("after").is_empty() { a.button href=(after(request, "")) { "First page" } }
+            @if let [rest @ .., previous, _] = &trail[..] {
+                @let previous = position_url(request, rest, previous.strip_prefix('.').unwrap_or_default());
+                a.button href=(previous) rel="prev" { "Previous page" }
+            }
             @if let Some(last) = last.filter(|last| !last.is_empty()) {
-                a.button href=(after(request, last)) rel="next" { "Next page" }
+                a.button href=(position_url(request, &trail, last)) rel="next" { (label) }
             }
         }
     }

@@ -1,98 +1,129 @@
-//! The object browser: a paginated listing of one folder.
+//! The paginated listing of one folder.
 
-use axum::response::Response;
-use http::Method;
+use axum::response::{IntoResponse, Response};
+use http::{Method, StatusCode};
 use maud::{Markup, html};
-use s3_client::size;
-use s3_wire::uri::encode;
+use s3_client::number;
 
-use crate::api::listing::{Entry, Kind, Listing};
+use super::entries::{self, ROWS_MAX};
+use super::order::Order;
+use crate::api::listing::Listing;
 use crate::assets;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::pages::bucket;
-use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
-use crate::view::text::{date, short};
-use crate::view::{Icon, Tone, form, url};
+use crate::view::table::pager;
+use crate::view::text::short;
+use crate::view::{form, url};
 
-const COLUMNS: [Column; 4] =
-    [Column::Controls("Selection"), Column::Text("Name"), Column::Number("Size"), Column::Extra("Modified")];
+/// S3 lists only by name, so other orders apply to this many consecutive entries at a time.
+const SORTED_MAX: usize = 1000;
+
+/// One page of the listing.
+struct Rows {
+    rows: Vec<Markup>,
+    /// The parameter `after` of the next page.
+    next: Option<String>,
+    notice: Markup,
+}
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let folder = [("bucket", request.required("bucket")?), ("prefix", request.parameter("prefix"))];
-    let (shows_deleted, is_writable) = (shows_deleted(request), bucket::snapshot_of(request).is_none());
-    let (rows, last) = rows(request).await?;
-    let empty =
-        if is_writable { "No objects. Drop files or folders on this page to upload them." } else { "No objects." };
-    let selection = html! {
-        (table(&COLUMNS, &rows, empty))
-        @if is_writable && !rows.is_empty() {
-            .tools.selection {
-                label.check { input type="checkbox" data-all; "Select all" }
-                @if shows_deleted { (form::button("undelete", "Undelete")) }
-                (form::button("delete", "Delete"))
-            }
+    let (folder, order) = (super::scope(request), Order::of(request));
+    let may_upload = bucket::snapshot_of(request).is_none() && request.may_submit("upload");
+    let page = bucket::page(request).tools(html! { @if may_upload { (tools(request)) } });
+    let rows = if order == Order::LISTED { listed(request).await } else { sorted(request, order).await };
+    let Rows { rows, next, notice } = match rows {
+        Err(failure) if failure.is_denied() => {
+            let folders = request.denied_listing().await?;
+            let content = html! {
+                @if may_upload { (progress()) }
+                section.card { (bucket::crumbs(folder[0].1, folder[1].1)) (folders) }
+            };
+            let status = if may_upload { StatusCode::OK } else { failure.status };
+            return Ok((status, page.render(content)).into_response());
         }
+        rows => rows?,
     };
-    let kept = [folder[0], folder[1], ("deleted", request.parameter("deleted"))];
-    let (other, label) = if shows_deleted { ("", "Hide deleted") } else { ("yes", "Show deleted") };
-    Ok(bucket::page(request).tools(html! { @if is_writable { (tools(request)) } }).render(html! {
-        @if is_writable { (progress()) }
+    let empty = match (request.parameter("search"), may_upload) {
+        _ if next.is_some() || !request.parameter("after").is_empty() => "This page has no objects.",
+        ("", true) => "No objects. Drop files or folders on this page to upload them.",
+        ("", false) => "No objects.",
+        _ => "Nothing matched. No name in this folder starts with that text.",
+    };
+    let kept = ["bucket", "prefix", "deleted", "sort"].map(|name| (name, request.parameter(name)));
+    Ok(page.render(html! {
+        @if may_upload { (progress()) }
         section.card {
-            .split {
-                (bucket::crumbs(folder[0].1, folder[1].1))
-                .tools {
-                    (form::search(request, "Search by prefix", &kept))
-                    a.button href=(url("objects", &[folder[0], folder[1], ("deleted", other)])) { (label) }
-                }
+            .split { (bucket::crumbs(folder[0].1, folder[1].1)) (form::search(request, "Search by prefix", &kept)) }
+            (links(request))
+            .stack id="listing" {
+                (notice)
+                (entries::table(request, &order.headings(request), &rows, empty))
+                (pager(request, next.as_deref()))
             }
-            .stack id="listing" { (form::post(request, selection)) (pager(request, last.as_deref())) }
         }
     }))
 }
 
-fn shows_deleted(request: &PageRequest) -> bool {
-    !request.parameter("deleted").is_empty()
-}
-
-/// Returns the table rows of one page of a folder listing, and the page's last key if more pages follow.
-async fn rows(request: &PageRequest) -> Result<(Vec<Markup>, Option<String>)> {
-    let (folder, after) = (request.parameter("prefix"), request.parameter("after"));
+/// Returns up to `count` entries above `after`, and the marker for the following ones if there are any.
+async fn list(request: &PageRequest, after: &str, count: usize) -> Result<(Listing, Option<String>)> {
+    let (folder, count) = (request.parameter("prefix"), count.to_string());
     let prefix = format!("{folder}{}", request.parameter("search"));
-    let page = |marker| [("prefix", prefix.as_str()), ("delimiter", "/"), ("max-keys", "100"), (marker, after)];
-    let Listing { mut entries, has_more } = match shows_deleted(request) {
-        true => Listing::versions(request, &page("key-marker")).await?,
-        false => Listing::keys(request, &page("marker")).await?,
+    let page = |marker| [("prefix", prefix.as_str()), ("delimiter", "/"), ("max-keys", &count), (marker, after)];
+    let mut listing = match request.parameter("deleted") {
+        "" => Listing::keys(request, &page("marker")).await?,
+        _ => Listing::versions(request, &page("key-marker")).await?,
     };
-    let last = entries.last().filter(|_| has_more).map(|entry| entry.key.clone());
+    let marker = listing.last_key().filter(|_| listing.has_more);
     // Hide an empty object with the folder's own name, which is only a placeholder for the folder.
-    entries.retain(|entry| entry.is_latest && (entry.key != folder || 0 < entry.size));
-    let size_max = ROWS_SIZE_MAX.saturating_sub(16 * prefix.len());
-    let rows = fitting(entries.iter().enumerate().map(|(index, entry)| row(request, index, entry)), size_max);
-    let last = if rows.len() < entries.len() { Some(entries[rows.len() - 1].key.clone()) } else { last };
-    Ok((rows, last))
+    listing.entries.retain(|entry| entry.is_latest && (entry.key != folder || 0 < entry.size));
+    Ok((listing, marker))
 }
 
-fn row(request: &PageRequest, index: usize, Entry { kind, key, size: bytes, modified, .. }: &Entry) -> Markup {
-    let (bucket, deleted) = (("bucket", request.parameter("bucket")), ("deleted", request.parameter("deleted")));
-    let name = key.strip_prefix(request.parameter("prefix")).filter(|name| !name.trim().is_empty());
-    let (icon, field, link) = match kind {
-        Kind::Folder => (Icon::FOLDER, "folder", url("objects", &[bucket, ("prefix", key), deleted])),
-        _ => (Icon::FILE, "object", url("object", &[bucket, ("key", key)])),
-    };
-    html! {
-        // The object key in the form is percent-encoded, because browsers normalize line breaks in form values.
-        td {
-            @if bucket::snapshot_of(request).is_none() {
-                input type="checkbox" name=(field) value=(encode(key)) aria-labelledby={ "k" (index) };
+async fn listed(request: &PageRequest) -> Result<Rows> {
+    let (Listing { entries, .. }, marker) = list(request, request.parameter("after"), ROWS_MAX).await?;
+    let rows = entries::rows(request, &entries);
+    let next = if rows.len() < entries.len() { Some(entries[rows.len() - 1].key.clone()) } else { marker };
+    Ok(Rows { rows, next, notice: html! {} })
+}
+
+/// Here the parameter `after` has an offset in the sorted entries, a colon, and the marker that lists them.
+async fn sorted(request: &PageRequest, order: Order) -> Result<Rows> {
+    let (offset, after) = request.parameter("after").split_once(':').unwrap_or_default();
+    let (Listing { mut entries, has_more }, marker) = list(request, after, SORTED_MAX).await?;
+    let notice = html! {
+        @if let (Some(first), Some(last), true) = (entries.first(), entries.last(), has_more || !after.is_empty()) {
+            p.notice.fair {
+                "Sorting covers only the loaded entries: the " (number(entries.len() as u64)) " from "
+                strong { (short(&first.key, 80)) } " to " strong { (short(&last.key, 80)) } ". The folder has more."
             }
         }
-        td { a.entry id={ "k" (index) } href=(link) { (icon) (short(name.unwrap_or("(no name)"), 200)) } }
-        td.number {
-            @if *kind == Kind::Object { (size(*bytes)) }
-            @if *kind == Kind::DeleteMarker { (Tone::Bad.badge("Deleted")) }
+    };
+    order.sort(&mut entries);
+    let start = offset.parse().unwrap_or(0).min(entries.len());
+    let rows = entries::rows(request, &entries[start..]);
+    let end = start + rows.len();
+    let next = if end < entries.len() { Some(format!("{end}:{after}")) } else { marker.map(|key| format!("0:{key}")) };
+    Ok(Rows { rows, next, notice })
+}
+
+fn links(request: &PageRequest) -> Markup {
+    let [bucket, prefix] = super::scope(request);
+    let (deleted, label) =
+        if request.parameter("deleted").is_empty() { ("yes", "Show deleted") } else { ("", "Hide deleted") };
+    html! {
+        nav.links aria-label="This folder" {
+            a href=(url("search", &[bucket, prefix, ("name", request.parameter("search"))])) { "Search subfolders" }
+            @if request.may_submit("zip") { a href=(url("zip", &[bucket, prefix])) { "Download as zip" } }
+            @for (page, label) in [("share-folder", "Share this folder"), ("unfinished", "Unfinished uploads")] {
+                @if bucket::snapshot_of(request).is_none() && request.may_open(page) {
+                    a href=(url(page, &[bucket, prefix])) { (label) }
+                }
+            }
+            @if request.may_submit("show-deleted") {
+                a href=(url("objects", &[bucket, prefix, ("deleted", deleted)])) { (label) }
+            }
         }
-        td.extra { @if *kind != Kind::Folder { (date(modified)) } }
     }
 }
 
@@ -108,11 +139,22 @@ fn tools(request: &PageRequest) -> Markup {
 fn progress() -> Markup {
     html! {
         script type="module" src=(assets::url("upload.js")) {}
+        link rel="modulepreload" href=(assets::url("transfer.js"));
         noscript { p.notice.fair { "Uploads need JavaScript." } }
         section.card id="uploads" hidden aria-label="Uploads" {
-            .split { p role="status" {} button type="button" { "Cancel" } }
+            .split { p role="status" {} button type="button" { "Cancel all" } }
             progress aria-label="Uploaded" {}
+            small {}
             ul {}
+            template {
+                li.split {
+                    div { strong { bdi {} } small {} }
+                    .tools {
+                        label.button { "Resume" input.unseen type="file"; }
+                        button type="button" { "Cancel" }
+                    }
+                }
+            }
         }
     }
 }

@@ -1,137 +1,112 @@
-//! Deletes or undeletes the objects and folders that are selected in a listing.
+//! [`Selection`]: the objects and folders that an operation applies to, and the traversal of their keys.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
 
-use axum::response::Response;
-use futures_util::future::join_all;
-use http::Method;
+use maud::{Markup, html};
 use s3_client::count;
-use s3_wire::uri::decode;
+use s3_wire::uri::{decode, encode};
 
 use crate::api::listing::{Kind, Listing};
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
-use crate::pages::object::versions;
 
-/// Number of keys that a bulk deletion or undeletion changes concurrently, so that they share commits.
-const BATCH_SIZE: usize = 64;
-/// Time limit of a bulk deletion or undeletion. Partial progress is reported before a proxy would time out.
-const TIME_MAX: Duration = Duration::from_secs(25);
+/// Maximum number of selected entries. A page has fewer.
+const ITEMS_MAX: usize = 200;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Change {
-    Delete,
-    Undelete,
+/// One selected entry. The key of a folder is its prefix.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Item {
+    pub(super) key: String,
+    pub(super) is_folder: bool,
 }
 
-struct Selection {
-    objects: Vec<String>,
-    folders: Vec<String>,
+impl Item {
+    pub(super) fn contains(&self, key: &str) -> bool {
+        if self.is_folder { key.starts_with(&self.key) } else { key == self.key }
+    }
+}
+
+/// At least one entry below the page's folder, in key order.
+pub(super) struct Selection(pub(super) Vec<Item>);
+
+/// Consecutive keys of a selection.
+pub(super) struct Keys {
+    pub(super) keys: Vec<String>,
+    /// The key after which the traversal continues.
+    pub(super) last: String,
 }
 
 impl Selection {
-    fn of(request: &PageRequest) -> Result<Self> {
-        let keys =
-            |name| request.fields(name).filter(|key| !key.is_empty()).map(decode).collect::<s3_wire::Result<Vec<_>>>();
-        let (objects, folders) = (keys("object")?, keys("folder")?);
-        if objects.is_empty() && folders.is_empty() {
+    /// Reads the checked entries of a listing. On the page of an object, the selection is that object.
+    pub(super) fn of(request: &PageRequest) -> Result<Self> {
+        if request.page() == "object" {
+            if !request.parameter("version").is_empty() {
+                return Err(Failure::invalid("This operation applies only to the current version."));
+            }
+            return Self::new(request, vec![Item { key: request.parameter("key").to_owned(), is_folder: false }]);
+        }
+        let mut items = BTreeSet::new();
+        for (field, is_folder) in [("object", false), ("folder", true)] {
+            for key in request.fields(field) {
+                items.insert(Item { key: decode(key)?, is_folder });
+            }
+        }
+        Self::new(request, items.into_iter().collect())
+    }
+
+    fn new(request: &PageRequest, items: Vec<Item>) -> Result<Self> {
+        if items.is_empty() || items.iter().any(|item| item.key.is_empty()) {
             return Err(Failure::invalid("Select an object or a folder first."));
         }
-        Ok(Self { objects, folders })
-    }
-}
-
-pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
-    let selection = Selection::of(request)?;
-    let what = match (selection.objects.len() as u64, selection.folders.len() as u64) {
-        (objects, 0) => count(objects, "object"),
-        (0, folders) => format!("everything in {}", count(folders, "folder")),
-        (objects, folders) => format!("{} and everything in {}", count(objects, "object"), count(folders, "folder")),
-    };
-    versions::confirm_deletion(request, &what).await?;
-    Run { request, change: Change::Delete, changed: 0 }.report(&selection).await
-}
-
-pub(crate) async fn undelete(request: &PageRequest) -> Result<Response> {
-    Run { request, change: Change::Undelete, changed: 0 }.report(&Selection::of(request)?).await
-}
-
-/// A bulk deletion or undeletion in progress.
-struct Run<'a> {
-    request: &'a PageRequest,
-    change: Change,
-    changed: u64,
-}
-
-impl Run<'_> {
-    async fn report(mut self, selection: &Selection) -> Result<Response> {
-        let outcome = self.change_all(selection).await;
-        let verb = if self.change == Change::Delete { "Deleted" } else { "Undeleted" };
-        let done = format!("{verb} {}.", count(self.changed, "object"));
-        outcome.map_err(|failure| Failure { message: format!("{done} {}", failure.message), ..failure })?;
-        self.request.done(done)
+        if ITEMS_MAX < items.len() || !items.iter().all(|item| item.key.starts_with(super::prefix(request))) {
+            return Err(Failure::invalid(format!("Select at most {ITEMS_MAX} entries of this folder.")));
+        }
+        Ok(Self(items))
     }
 
-    async fn change_all(&mut self, selection: &Selection) -> Result<()> {
-        let clock = &self.request.console.env.clock;
-        let deadline = clock.monotonic() + TIME_MAX;
-        self.change_keys(&selection.objects).await?;
-        for folder in &selection.folders {
-            let mut after = Some(String::new());
-            while let Some(marker) = after {
-                if deadline < clock.monotonic() {
-                    return Err(Failure::invalid(
-                        "The time limit was reached. Repeat the operation, or use the command line.",
-                    ));
+    /// Describes the selection as the object of a sentence.
+    pub(super) fn describe(&self) -> String {
+        let folders = self.0.iter().filter(|item| item.is_folder).count() as u64;
+        match (self.0.len() as u64 - folders, folders) {
+            (objects, 0) => count(objects, "object"),
+            (0, folders) => format!("everything in {}", count(folders, "folder")),
+            (objects, folders) => {
+                format!("{} and everything in {}", count(objects, "object"), count(folders, "folder"))
+            }
+        }
+    }
+
+    /// Renders the hidden fields that pass the selection to the next form.
+    pub(super) fn fields(&self) -> Markup {
+        html! {
+            @for Item { key, is_folder } in &self.0 {
+                input type="hidden" name=(if *is_folder { "folder" } else { "object" }) value=(encode(key));
+            }
+        }
+    }
+
+    /// Returns the next keys above `after`, or `None` at the end. A folder yields the keys whose latest entry is of
+    /// `kind`, so the result may be empty before the end.
+    pub(super) async fn keys_after(&self, request: &PageRequest, after: &str, kind: Kind) -> Result<Option<Keys>> {
+        let is_done = |item: &&Item| item.key.as_str() <= after && !(item.is_folder && item.contains(after));
+        let left: Vec<_> = self.0.iter().filter(|item| !is_done(item)).collect();
+        let mut left = left.into_iter().peekable();
+        while let Some(folder) = left.next_if(|item| item.is_folder) {
+            let page = match kind {
+                Kind::DeleteMarker => {
+                    Listing::versions(request, &[("prefix", &folder.key), ("key-marker", after)]).await?
                 }
-                after = self.change_page(folder, &marker).await?;
+                _ => Listing::keys(request, &[("prefix", &folder.key), ("marker", after)]).await?,
+            };
+            if let Some(last) = page.last_key() {
+                let wanted = page.entries.into_iter().filter(|entry| entry.is_latest && entry.kind == kind);
+                return Ok(Some(Keys { keys: wanted.map(|entry| entry.key).collect(), last }));
+            }
+            if page.has_more {
+                return Err(Failure::unreadable());
             }
         }
-        Ok(())
-    }
-
-    /// Deletes or undeletes one page of keys under `folder`. Returns the last key of the page if more pages follow.
-    async fn change_page(&mut self, folder: &str, after: &str) -> Result<Option<String>> {
-        let (page, kind) = match self.change {
-            Change::Delete => {
-                (Listing::keys(self.request, &[("prefix", folder), ("marker", after)]).await?, Kind::Object)
-            }
-            Change::Undelete => (
-                Listing::versions(self.request, &[("prefix", folder), ("key-marker", after)]).await?,
-                Kind::DeleteMarker,
-            ),
-        };
-        let last = page.entries.last().filter(|_| page.has_more).map(|entry| entry.key.clone());
-        let keys: Vec<_> = page
-            .entries
-            .into_iter()
-            .filter(|entry| entry.is_latest && entry.kind == kind)
-            .map(|entry| entry.key)
-            .collect();
-        self.change_keys(&keys).await?;
-        Ok(last)
-    }
-
-    /// Deletes or undeletes `keys` with one request each, because the XML of DeleteObjects cannot represent every key.
-    async fn change_keys(&mut self, keys: &[String]) -> Result<()> {
-        for batch in keys.chunks(BATCH_SIZE) {
-            let outcomes = join_all(batch.iter().map(|key| self.change_key(key))).await;
-            self.changed += outcomes.iter().filter(|outcome| matches!(outcome, Ok(true))).count() as u64;
-            outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
-        }
-        Ok(())
-    }
-
-    async fn change_key(&self, key: &str) -> Result<bool> {
-        match self.change {
-            Change::Delete => self
-                .request
-                .api()
-                .object(Method::DELETE, self.request.required("bucket")?, key)
-                .run()
-                .await
-                .map(|_| true),
-            Change::Undelete => versions::undelete(self.request, key).await,
-        }
+        let keys: Vec<_> = left.take_while(|item| !item.is_folder).map(|item| item.key.clone()).collect();
+        Ok(keys.last().cloned().map(|last| Keys { keys, last }))
     }
 }

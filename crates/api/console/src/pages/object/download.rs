@@ -6,7 +6,7 @@ use http::Method;
 use s3_client::printable;
 use s3_wire::uri::encode;
 
-use super::{Head, file_name, preview};
+use super::{Head, file_name, media};
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 
@@ -21,9 +21,10 @@ pub(crate) async fn send(request: &PageRequest) -> Result<Response> {
     };
     let (reply, body) = call.forward(&["range"]).send().await?.into_parts();
     let (head, key) = (Head(reply.headers), request.parameter("key"));
-    let disposition = format!("attachment; filename*=UTF-8''{}", encode(&printable(file_name(key))));
+    let disposition = attachment(file_name(key));
+    let picture_type = media::type_of(key, &head).filter(|kind| kind.starts_with("image/"));
     let own = [
-        ("content-type", preview::picture_type(key, &head).unwrap_or("application/octet-stream")),
+        ("content-type", picture_type.unwrap_or("application/octet-stream")),
         ("content-disposition", &disposition),
         ("content-security-policy", "sandbox; default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"),
     ];
@@ -32,4 +33,9 @@ pub(crate) async fn send(request: &PageRequest) -> Result<Response> {
         response.headers_mut().insert(name, value.clone());
     }
     Ok(response)
+}
+
+/// Returns the `Content-Disposition` of a download.
+pub(crate) fn attachment(name: &str) -> String {
+    format!("attachment; filename*=UTF-8''{}", encode(&printable(name)))
 }

@@ -15,7 +15,7 @@ use crate::view::{self, form, hint};
 
 const PREFIX: &str = "x-amz-meta-";
 /// Headers that CopyObject never inherits from the source object.
-const OF_EVERY_COPY: [&str; 6] = [
+pub(crate) const OF_EVERY_COPY: [&str; 6] = [
     "x-amz-storage-class",
     "x-amz-server-side-encryption",
     "x-amz-server-side-encryption-aws-kms-key-id",

@@ -1,7 +1,9 @@
 //! The page of one object or object version.
 
 pub(super) mod download;
+mod encoding;
 pub(super) mod lock;
+mod media;
 pub(super) mod metadata;
 mod preview;
 pub(super) mod routes;
@@ -18,6 +20,7 @@ use s3_client::{count, printable, size};
 use super::{bucket, tags};
 use crate::api::Call;
 use crate::failure::{Result, optional};
+use crate::guard;
 use crate::page_request::PageRequest;
 use crate::view::text::{date, short};
 use crate::view::{card, form, hint, snippet, url};
@@ -32,24 +35,24 @@ const DETAILS: [(&str, &str); 5] = [
 ];
 
 /// The headers of a HeadObject response.
-struct Head(HeaderMap);
+pub(super) struct Head(pub(super) HeaderMap);
 
 impl Head {
-    async fn read(call: Call<'_>) -> Result<Self> {
+    pub(super) async fn read(call: Call<'_>) -> Result<Self> {
         Ok(Self(call.send().await?.into_parts().0.headers))
     }
 
     /// Returns the value of a header, or an empty string.
-    fn get(&self, name: &str) -> &str {
+    pub(super) fn get(&self, name: &str) -> &str {
         self.0.get(name).and_then(|value| str::from_utf8(value.as_bytes()).ok()).unwrap_or_default()
     }
 
-    fn size(&self) -> u64 {
+    pub(super) fn size(&self) -> u64 {
         self.get("content-length").parse().unwrap_or_default()
     }
 
     /// Copies the named headers to `call`, if the object has them.
-    fn keep<'a>(&self, names: &[&str], call: Call<'a>) -> Call<'a> {
+    pub(super) fn keep<'a>(&self, names: &[&str], call: Call<'a>) -> Call<'a> {
         names
             .iter()
             .filter(|name| self.0.contains_key(**name))
@@ -62,7 +65,7 @@ fn link(request: &PageRequest, page: &str) -> String {
     url(page, &["bucket", "key", "version"].map(|name| (name, request.parameter(name))))
 }
 
-fn file_name(key: &str) -> &str {
+pub(super) fn file_name(key: &str) -> &str {
     key.rsplit('/').find(|name| !name.trim().is_empty()).unwrap_or("unnamed")
 }
 
@@ -73,7 +76,10 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     let (tools, content) = match optional(Head::read(request.object(Method::HEAD)?).await) {
         Ok(Some(head)) => {
             let tools = html! {
-                @if is_current { (form::action(request, "delete", "Delete", &[])) }
+                @for (action, label) in [("delete", "Delete"), ("rename", "Rename"), ("move", "Move")] {
+                    @if is_current { (form::action(request, action, label, &[])) }
+                }
+                @if request.parameter("version").is_empty() { (form::action(request, "copy", "Copy", &[])) }
                 (share::dialog(request))
                 a.button.primary href=(link(request, "download")) { "Download" }
             };
@@ -86,11 +92,12 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
         ),
         Err(failure) => (html! {}, hint(&format!("This object cannot be read. {}", failure.message))),
     };
-    Ok(bucket::page(request).render(html! {
+    let page = bucket::page(request).render(html! {
         .split { div { (bucket::crumbs(name, key)) h2.title { (short(file_name(key), 1024)) } } .tools { (tools) } }
         (content)
         (versions.unwrap_or_default())
-    }))
+    });
+    Ok(guard::allow_media(request, page))
 }
 
 async fn content(request: &PageRequest, head: &Head) -> Result<Markup> {

@@ -1,38 +1,24 @@
-//! Object previews: an image, or the start of a text or table. HTML is shown as plain text.
+//! Object previews: an image, a video, audio, a PDF document, or the start of a text or table.
+//! HTML is shown as plain text.
 
 use csv_core::{ReadFieldResult, ReaderBuilder};
 use http::Method;
 use maud::{Markup, html};
 
-use super::{Head, link};
+use super::{Head, encoding, link, media};
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::hint;
 use crate::view::table::fitting;
 use crate::view::text::{lines, short};
 
-const PICTURES: [(&str, &str); 8] = [
-    ("png", "image/png"),
-    ("jpg", "image/jpeg"),
-    ("jpeg", "image/jpeg"),
-    ("gif", "image/gif"),
-    ("webp", "image/webp"),
-    ("avif", "image/avif"),
-    ("bmp", "image/bmp"),
-    ("svg", "image/svg+xml"),
-];
 const PICTURE_SIZE_MAX: u64 = 32 << 20;
 /// Maximum bytes read for a text preview, and maximum bytes of the resulting HTML.
 const TEXT_SIZE_MAX: usize = 16 << 10;
 const COLUMNS_MAX: usize = 30;
 
 fn is_of_kind(key: &str, head: &Head, (extension, kind): (&str, &str)) -> bool {
-    head.get("content-type").starts_with(kind)
-        || key.rsplit_once('.').is_some_and(|(_, own)| own.eq_ignore_ascii_case(extension))
-}
-
-pub(super) fn picture_type(key: &str, head: &Head) -> Option<&'static str> {
-    PICTURES.into_iter().find(|picture| is_of_kind(key, head, *picture)).map(|(_, kind)| kind)
+    head.get("content-type").starts_with(kind) || media::has_extension(key, extension)
 }
 
 pub(super) async fn of(request: &PageRequest, head: &Head) -> Result<Markup> {
@@ -40,11 +26,15 @@ pub(super) async fn of(request: &PageRequest, head: &Head) -> Result<Markup> {
     if head.size() == 0 {
         return Ok(html! { p.empty { "This object is empty." } });
     }
-    if picture_type(key, head).is_some() && head.size() <= PICTURE_SIZE_MAX {
-        return Ok(html! { img.preview src=(link(request, "download")) alt="Image preview of the object"; });
+    match media::type_of(key, head) {
+        Some(kind) if !kind.starts_with("image/") => return media::player(request, kind).await,
+        Some(_) if head.size() <= PICTURE_SIZE_MAX => {
+            return Ok(html! { img.preview src=(link(request, "download")) alt="Image preview of the object"; });
+        }
+        _ => {}
     }
     let bytes = request.object(Method::GET)?.header("range", &format!("bytes=0-{}", TEXT_SIZE_MAX - 1)).run().await?;
-    let Some(text) = decode(&bytes) else {
+    let Some((text, choice)) = encoding::decode(request, head, &bytes) else {
         return Ok(html! { p.empty { "No preview is available for this file type." } });
     };
     let is_table =
@@ -59,16 +49,8 @@ pub(super) async fn of(request: &PageRequest, head: &Head) -> Result<Markup> {
         @if shown.len() < count || (bytes.len() as u64) < head.size() {
             (hint("The preview is truncated. Download the object to see all of it."))
         }
+        (choice)
     })
-}
-
-/// Decodes text whose last character may be truncated. Returns `None` for binary data.
-fn decode(bytes: &[u8]) -> Option<String> {
-    let cuts = if bytes.len() == TEXT_SIZE_MAX { 0..4 } else { 0..1 };
-    let exact = cuts.into_iter().find_map(|cut| s3_wire::read_text(&bytes[..bytes.len() - cut]));
-    let text = exact.unwrap_or_else(|| String::from_utf8_lossy(bytes));
-    let is_text = !text.contains('\0') && 10 * text.matches('\u{fffd}').count() <= bytes.len();
-    is_text.then(|| text.trim_start_matches('\u{feff}').to_owned())
 }
 
 fn pieces(text: &str) -> Vec<Markup> {

@@ -32,15 +32,13 @@ pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
         .ok_or_else(|| Failure::invalid("The expiry of a presigned URL must be between 1 second and 7 days."))?;
     request.object(Method::HEAD)?.run().await?;
     let (env, key, version) = (&request.console.env, request.required("key")?, request.query.get_non_empty("version"));
-    let (url, region, keys) =
-        (request.s3_url(), request.console.config.region.clone(), request.session()?.keys.clone());
-    let end = match keys.session_token {
+    let end = match request.session()?.keys.session_token {
         Some(_) => {
             "The URL stops working earlier if the temporary credentials of your login expire. They last one hour."
         }
         None => "The URL stops working earlier if the access key that you logged in with is disabled.",
     };
-    let service = Service::new(env, env.blocking(move || endpoint(&url, &region, Some(&keys))).await?);
+    let service = presigner(request).await?;
     let presigned_url =
         service.presign(Method::GET, request.required("bucket")?, key, version, Duration::from_secs(seconds))?;
     Ok(Page::new(request, "Presigned URL").tools(html! { a.button href=(request.here()) { "Done" } }).render(html! {
@@ -51,4 +49,12 @@ pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
         (snippet("URL", &presigned_url))
         (hint(end))
     }))
+}
+
+/// Returns a client that presigns URLs of the S3 address with the user's credentials.
+pub(crate) async fn presigner(request: &PageRequest) -> Result<Service> {
+    let env = &request.console.env;
+    let (url, region, keys) =
+        (request.s3_url(), request.console.config.region.clone(), request.session()?.keys.clone());
+    Ok(Service::new(env, env.blocking(move || endpoint(&url, &region, Some(&keys))).await?))
 }

@@ -1,10 +1,11 @@
-//! The endpoints that `upload.js` calls for PutObject and multipart uploads. The browser sends the SHA-256 of each
+//! The endpoints that `transfer.js` calls for PutObject and multipart uploads. The browser sends the SHA-256 of each
 //! body, which S3 verifies. It also sends `If-None-Match` until the user agrees to overwrite objects.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use s3_wire::xml::Writer;
+use serde_json::{Map, Value, json};
 
 use crate::api::Xml;
 use crate::failure::{Failure, Result};
@@ -27,6 +28,25 @@ pub(crate) async fn begin(request: &PageRequest) -> Result<Response> {
     let call = request.object(Method::POST)?.flag("uploads").header("x-amz-checksum-algorithm", "SHA256");
     let begun = call.header("content-type", request.required("type")?).xml("InitiateMultipartUploadResult").await?;
     Ok(begun.at("UploadId").to_owned().into_response())
+}
+
+/// Responds with the stored parts by number, as JSON. A resumed upload skips those whose checksums match its file.
+pub(crate) async fn parts(request: &PageRequest) -> Result<Response> {
+    let (mut parts, mut marker) = (Map::new(), String::new());
+    loop {
+        let page =
+            [("uploadId", request.required("upload")?), ("part-number-marker", &marker), ("encoding-type", "url")];
+        let page = request.object(Method::GET)?.with(&page).xml("ListPartsResult").await?;
+        for part in page.all("Part") {
+            let size: u64 = part.at("Size").parse().unwrap_or_default();
+            let stored = json!({ "etag": part.at("ETag"), "checksum": part.at("ChecksumSHA256"), "size": size });
+            parts.insert(part.at("PartNumber").to_owned(), stored);
+        }
+        if page.at("IsTruncated") != "true" {
+            return Ok(Value::Object(parts).to_string().into_response());
+        }
+        marker = page.at("NextPartNumberMarker").to_owned();
+    }
 }
 
 pub(crate) async fn complete(request: &PageRequest) -> Result<Response> {
