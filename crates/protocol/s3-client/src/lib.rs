@@ -12,6 +12,7 @@
 
 mod amazon;
 mod checksum;
+pub mod configuration;
 mod connection;
 mod credential_cache;
 mod endpoint;
@@ -40,6 +41,7 @@ mod streamed;
 mod sts;
 mod subresources;
 mod tagging;
+mod tally;
 mod text;
 mod transcoding;
 mod upload_listing;
@@ -61,6 +63,7 @@ pub use replicas::Details;
 pub use route::Addressing;
 pub use service::{BucketEntry, Service};
 pub use sign::Cover;
+pub use tally::Tally;
 pub use text::{count, number, printable, printable_json, size};
 pub use uploads::{Part, Upload};
 pub use verifier::Verifier;

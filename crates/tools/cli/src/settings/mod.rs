@@ -1,7 +1,7 @@
 //! Reads and changes the settings of buckets and objects, for the native commands and for `mc`.
 //!
-//! A [`Setting`] is an XML document of the S3 API, which is edited as a tree of [`Node`]s. `file` and `schema` convert
-//! between such a tree and the files of users. [`Selection`] applies an operation to many objects.
+//! A [`Setting`] is an XML document of the S3 API, which is edited as a tree of [`Node`]s. `file` reads such
+//! a tree from a file. [`Selection`] applies an operation to many objects.
 //!
 //! Invariants:
 //!
@@ -21,12 +21,10 @@ pub(crate) mod tags;
 pub(crate) mod versioning;
 
 mod listener;
-mod node;
-mod schema;
 mod selection;
 mod setting;
 
 pub(crate) use listener::{EventFilter, Listener};
-pub(crate) use node::Node;
+pub(crate) use s3_client::configuration::Node;
 pub(crate) use selection::Selection;
 pub(crate) use setting::{Setting, refused};

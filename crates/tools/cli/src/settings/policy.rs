@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::file::{parse_json, read_text};
+use super::file::read_with;
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
@@ -37,7 +37,7 @@ pub(crate) async fn import_of_minio(bucket: &Remote, path: &Path) -> Result<()> 
 
 /// Returns the policy in a file without white space, which counts towards the size limit.
 fn read_file(path: &Path) -> Result<String> {
-    Ok(parse_json(path, &read_text(path)?)?.to_string())
+    Ok(read_with(path, s3_client::configuration::parse_json)?.to_string())
 }
 
 async fn write(bucket: &Remote, document: String) -> Result<()> {

@@ -1,32 +1,30 @@
 //! The lifecycle configuration of a bucket.
 
 mod change;
-mod file;
-mod filter;
+
+use std::path::Path;
 
 use env::Env;
 use http::{HeaderMap, HeaderValue, Method};
+use s3_client::configuration::filter;
+use s3_client::configuration::lifecycle::{MINIMUM_SIZE, MINIMUM_SIZE_HEADER, ROOT, parse};
 
+use super::file::read_with;
 use super::{Node, Setting, refused};
 use crate::arguments::settings::RuleChange;
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
-pub(crate) use file::{read_file, rule_to_json, to_json};
 pub(crate) use filter::conditions;
+pub(crate) use s3_client::configuration::lifecycle::{RULE_ATTRIBUTES, rule_to_json, to_json};
 
-pub(crate) const LIFECYCLE: Setting = Setting {
-    subresource: "lifecycle",
-    root: "LifecycleConfiguration",
-    unset_codes: &["NoSuchLifecycleConfiguration"],
-};
+pub(crate) const LIFECYCLE: Setting =
+    Setting { subresource: "lifecycle", root: ROOT, unset_codes: &["NoSuchLifecycleConfiguration"] };
 
-/// A field of the configuration that the S3 API transmits in [`MINIMUM_SIZE_HEADER`].
-pub(crate) const MINIMUM_SIZE: &str = "TransitionDefaultMinimumObjectSize";
-const MINIMUM_SIZE_HEADER: &str = "x-amz-transition-default-minimum-object-size";
-
-/// The elements of a rule that are not actions.
-pub(crate) const RULE_ATTRIBUTES: [&str; 4] = ["ID", "Status", "Filter", "Prefix"];
+/// Reads a configuration with at least one rule.
+pub(crate) fn read_file(path: &Path) -> Result<Node> {
+    read_with(path, parse)
+}
 
 pub(crate) async fn read(bucket: &Remote) -> Result<Node> {
     let (mut configuration, headers) = LIFECYCLE.read_with_headers(bucket).await?;
@@ -49,10 +47,22 @@ pub(crate) async fn write(bucket: &Remote, mut configuration: Node) -> Result<()
     LIFECYCLE.send(Method::PUT, bucket, headers, configuration.to_xml()).await.map(drop)
 }
 
+/// Returns the rule `id`, or a new rule, as it is after `change`. Nothing is written.
+pub(crate) async fn preview(env: &Env, bucket: &Remote, id: Option<&str>, change: &RuleChange) -> Result<Node> {
+    let mut rule = match id {
+        Some(id) => {
+            let mut configuration = read(bucket).await?;
+            configuration.children.remove(position(bucket, &configuration, id)?)
+        }
+        None => Node::new("Rule", [Node::leaf("Status", "Enabled"), Node::new("Filter", [])]),
+    };
+    change::apply(&mut rule, change, env.clock.now())?;
+    Ok(rule)
+}
+
 /// Adds a rule and returns its ID. If the same rule exists, nothing is added, so that a job can be repeated.
 pub(crate) async fn create(env: &Env, bucket: &Remote, id: Option<String>, change: &RuleChange) -> Result<String> {
-    let mut rule = Node::new("Rule", [Node::leaf("Status", "Enabled"), Node::new("Filter", [])]);
-    change::apply(&mut rule, change, env.clock.now())?;
+    let mut rule = preview(env, bucket, None, change).await?;
     let mut configuration = read(bucket).await?;
     for existing in configuration.all("Rule") {
         let existing_id = existing.text_at("ID");

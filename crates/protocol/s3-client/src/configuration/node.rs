@@ -4,48 +4,53 @@ use s3_wire::xml::{Element, NAMESPACE};
 
 /// An XML element with either text or children.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Node {
-    pub(crate) name: String,
-    pub(crate) text: String,
-    pub(crate) children: Vec<Node>,
+pub struct Node {
+    /// The name of the element.
+    pub name: String,
+    /// The text of an element without children.
+    pub text: String,
+    /// The child elements, in document order.
+    pub children: Vec<Node>,
 }
 
 impl Node {
-    pub(crate) fn new(name: &str, children: impl IntoIterator<Item = Self>) -> Self {
+    /// Creates an element with children.
+    pub fn new(name: &str, children: impl IntoIterator<Item = Self>) -> Self {
         Self { name: name.to_owned(), text: String::new(), children: children.into_iter().collect() }
     }
 
-    pub(crate) fn leaf(name: &str, text: impl ToString) -> Self {
+    /// Creates an element with text.
+    pub fn leaf(name: &str, text: impl ToString) -> Self {
         Self { name: name.to_owned(), text: text.to_string(), children: Vec::new() }
     }
 
     /// Parses a document. Returns `None` if it is malformed or has another root element.
-    pub(crate) fn parse(document: &[u8], root: &str) -> Option<Self> {
+    pub fn parse(document: &[u8], root: &str) -> Option<Self> {
         Element::parse(document, root).ok().as_ref().map(Self::from)
     }
 
     /// Returns the children called `name`.
-    pub(crate) fn all<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Self> {
+    pub fn all<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Self> {
         self.children.iter().filter(move |child| child.name == name)
     }
 
     /// Returns the first descendant at a path such as `Rule/Status`.
-    pub(crate) fn find(&self, path: &str) -> Option<&Self> {
+    pub fn find(&self, path: &str) -> Option<&Self> {
         path.split('/').try_fold(self, |node, name| node.all(name).next())
     }
 
     /// Returns the text at `path`, which is empty if the element is missing.
-    pub(crate) fn text_at(&self, path: &str) -> &str {
+    pub fn text_at(&self, path: &str) -> &str {
         self.find(path).map_or("", |node| &node.text)
     }
 
     /// Returns the texts of the children called `name`.
-    pub(crate) fn texts(&self, name: &str) -> Vec<&str> {
+    pub fn texts(&self, name: &str) -> Vec<&str> {
         self.all(name).map(|child| child.text.as_str()).collect()
     }
 
     /// Returns the first descendant at `path`, and creates it if it is missing.
-    pub(crate) fn entry(&mut self, path: &str) -> &mut Self {
+    pub fn entry(&mut self, path: &str) -> &mut Self {
         path.split('/').fold(self, |node, name| {
             let index = node.children.iter().position(|child| child.name == name).unwrap_or(node.children.len());
             if index == node.children.len() {
@@ -56,17 +61,17 @@ impl Node {
     }
 
     /// Sets the text at `path`.
-    pub(crate) fn set(&mut self, path: &str, text: impl ToString) {
+    pub fn set(&mut self, path: &str, text: impl ToString) {
         self.entry(path).text = text.to_string();
     }
 
     /// Removes the children called `name`, and returns them.
-    pub(crate) fn remove(&mut self, name: &str) -> Vec<Self> {
+    pub fn remove(&mut self, name: &str) -> Vec<Self> {
         self.children.extract_if(.., |child| child.name == name).collect()
     }
 
     /// Encodes the element as a document in the S3 namespace.
-    pub(crate) fn to_xml(&self) -> String {
+    pub fn to_xml(&self) -> String {
         format!("<{0} xmlns=\"{NAMESPACE}\">{1}</{0}>", self.name, self.content())
     }
 

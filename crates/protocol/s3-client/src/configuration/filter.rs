@@ -1,9 +1,9 @@
 //! The filter of a lifecycle rule. The S3 API has three places for its conditions: `Prefix`, `Filter` and `And`.
 
-use crate::settings::Node;
+use super::Node;
 
 /// Returns all conditions of `rule` as the children of one `And` element. An empty prefix is omitted.
-pub(crate) fn conditions(rule: &Node) -> Node {
+pub fn conditions(rule: &Node) -> Node {
     let direct = rule.all("Filter").flat_map(|filter| &filter.children);
     let nested = direct.flat_map(|it| if it.name == "And" { &it.children[..] } else { std::slice::from_ref(it) });
     let all = rule.all("Prefix").chain(nested);
@@ -11,13 +11,17 @@ pub(crate) fn conditions(rule: &Node) -> Node {
 }
 
 /// Replaces the filter of `rule` with the children of the element `and`.
-pub(super) fn set_conditions(rule: &mut Node, and: Node) {
+pub fn set_conditions(rule: &mut Node, and: Node) {
     rule.remove("Prefix");
     rule.entry("Filter").children = if and.children.len() < 2 { and.children } else { vec![and] };
 }
 
 /// Rejects conditions that MinIO would ignore. The rule would then apply to more objects than it specifies.
-pub(super) fn check(and: &Node) -> Result<(), &'static str> {
+///
+/// # Errors
+///
+/// Returns the reason, for display.
+pub fn check(and: &Node) -> Result<(), &'static str> {
     if ["Prefix", "ObjectSizeLessThan", "ObjectSizeGreaterThan"].iter().any(|name| 1 < and.all(name).count()) {
         return Err("a rule can have only one prefix, one minimum size and one maximum size");
     }
