@@ -38,9 +38,8 @@ macro_rules! calls {
             }
         }
 
-        /// The name of every IAM and STS action, with its required permission.
-        #[cfg(test)]
-        const ALL: &[(&str, Action)] = &[$($(($name, Action::$action),)*)*];
+        /// The name of every IAM and STS action, with its required permission and its target.
+        pub(crate) const ALL: &[(&str, Action, Subject)] = &[$($(($name, Action::$action, Subject::$subject),)*)*];
     };
 }
 
@@ -145,7 +144,7 @@ mod tests {
 
     #[test]
     fn every_action_needs_the_permission_of_its_name() {
-        for (name, action) in ALL {
+        for (name, action, _) in ALL {
             let own = action.name().split_once(':').unwrap().1;
             assert_eq!(*name, own);
         }

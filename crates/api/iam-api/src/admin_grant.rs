@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use iam::{AccessRequest, Action, Resource, evaluate};
+use iam::partial::{Scope, may_allow};
+use iam::{AccessRequest, Action, IdentityPolicies, Resource, evaluate};
 
 use crate::call::Call;
 
@@ -20,8 +21,27 @@ pub(crate) struct AdminGrant(&'static [&'static [Action]]);
 impl AdminGrant {
     /// Returns the grant that permits `call`, if there is one.
     pub(crate) fn of(call: &Call<'_>) -> Option<Self> {
+        let name = call.parameters.action().ok()?;
+        Self::of_user_secret(name).filter(|_| is_about_user_secret(call)).or_else(|| Self::of_action(call, name))
+    }
+
+    /// Returns whether the caller may hold a grant for some request with the action `name`.
+    pub(crate) fn may_permit(call: &Call<'_>, name: &str) -> bool {
+        let mut grants = Self::of_user_secret(name).into_iter().chain(Self::of_action(call, name));
+        grants.any(|grant| grant.passes(call, |request, policies| may_allow(request, Scope::Exact, policies, None)))
+    }
+
+    fn of_user_secret(name: &str) -> Option<Self> {
+        match name {
+            "CreateAccessKey" | "UpdateAccessKey" => Some(Self(&[&[Action::AdminCreateUser]])),
+            "DeleteAccessKey" => Some(Self(&[&[Action::AdminDeleteUser]])),
+            _ => None,
+        }
+    }
+
+    fn of_action(call: &Call<'_>, name: &str) -> Option<Self> {
         let lacks = |names: &[&str]| call.parameters.refuse(names).is_ok();
-        Some(Self(match call.parameters.action().ok()? {
+        Some(Self(match name {
             "CreateUser" if lacks(&["Tags", "PermissionsBoundary"]) => &[&[Action::AdminCreateUser]],
             "UpdateUser" if lacks(&["NewUserName", "NewPath"]) => &[&[Action::AdminEnableUser]],
             "DeleteUser" => &[&[Action::AdminDeleteUser]],
@@ -30,8 +50,6 @@ impl AdminGrant {
                 &[&[Action::AdminGetUser]]
             }
 
-            "CreateAccessKey" | "UpdateAccessKey" if is_about_user_secret(call) => &[&[Action::AdminCreateUser]],
-            "DeleteAccessKey" if is_about_user_secret(call) => &[&[Action::AdminDeleteUser]],
             "CreateAccessKey" => &[&[Action::AdminCreateServiceAccount]],
             "UpdateAccessKey" => &[&[Action::AdminUpdateServiceAccount]],
             "DeleteAccessKey" => &[&[Action::AdminRemoveServiceAccount]],
@@ -60,6 +78,10 @@ impl AdminGrant {
 
     /// Returns whether the policies of the caller allow this grant's actions.
     pub(crate) fn is_held(self, call: &Call<'_>) -> bool {
+        self.passes(call, |request, policies| evaluate(request, policies, None).is_allowed())
+    }
+
+    fn passes(self, call: &Call<'_>, allows: fn(&AccessRequest<'_>, &IdentityPolicies<'_>) -> bool) -> bool {
         let (principal, policies, tags) = (&call.caller.principal, call.caller.policies(), BTreeMap::new());
         // The root user has all admin actions without a policy. They must not open IAM to the root user's sessions.
         if principal.is_root() && policies.session.is_none() {
@@ -68,7 +90,7 @@ impl AdminGrant {
         let context = call.context(&tags);
         let is_allowed = |&action: &Action| {
             let request = AccessRequest { principal, action, resource: Resource::S3(""), context: &context };
-            evaluate(&request, &policies, None).is_allowed()
+            allows(&request, &policies)
         };
         self.0.iter().all(|choice| choice.iter().any(is_allowed))
     }

@@ -11,10 +11,10 @@ use identity::{Directory, Known};
 use oidc::Issuers;
 
 use crate::Parameters;
-use crate::actions;
 use crate::call::{Call, Caller};
 use crate::error::{CallError, Result};
 use crate::external::Logins;
+use crate::{actions, possible};
 
 /// The actions that authenticate the caller without a request signature.
 const UNSIGNED: [&str; 3] = ["AssumeRoleWithLDAPIdentity", "AssumeRoleWithWebIdentity", "AssumeRoleWithCertificate"];
@@ -69,24 +69,24 @@ impl IamApi {
         Box::pin(self.run(request))
     }
 
+    /// Returns the IAM actions that the signer may be allowed. The parameters `UserName`, `GroupName`, `RoleName` and
+    /// `PolicyArn` select the target of the actions on such an entity. An empty `UserName` selects the signer.
+    pub fn possible_actions(&self, request: Request) -> BoxFuture<'_, Vec<iam::Action>> {
+        Box::pin(async move { possible::actions(&self.call(request)).await })
+    }
+
     async fn run(&self, request: Request) -> Result<String> {
-        let Request { parameters, signer, headers, address, is_secure, client_certificate, request_id } = request;
-        let name = parameters.action()?.to_owned();
-        if signer.is_none() && !UNSIGNED.contains(&name.as_str()) {
+        let name = request.parameters.action()?.to_owned();
+        if request.signer.is_none() && !UNSIGNED.contains(&name.as_str()) {
             return Err(CallError::unsigned());
         }
-        let caller = Caller::of(signer.as_deref());
-        let call = Call {
-            api: self,
-            parameters,
-            caller,
-            known: signer,
-            headers,
-            address,
-            is_secure,
-            client_certificate,
-            request_id,
-        };
-        actions::run(&call, &name).await
+        actions::run(&self.call(request), &name).await
+    }
+
+    fn call(&self, request: Request) -> Call<'_> {
+        let Request { parameters, signer: known, headers, address, is_secure, client_certificate, request_id } =
+            request;
+        let caller = Caller::of(known.as_deref());
+        Call { api: self, parameters, caller, known, headers, address, is_secure, client_certificate, request_id }
     }
 }

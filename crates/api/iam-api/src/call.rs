@@ -158,7 +158,7 @@ impl Call<'_> {
     }
 
     /// Returns the reason why no `iam:` permission is sufficient for `action` with the caller's credentials, if any.
-    fn credential_limit(&self, action: Action) -> Option<&'static str> {
+    pub(crate) fn credential_limit(&self, action: Action) -> Option<&'static str> {
         let known = self.known.as_ref()?;
         if known.is_temporary() && !known.is_external() && !self.caller.principal.is_assumed_role() {
             // AWS also denies IAM actions to a user's temporary credentials, unless the session was authenticated with
@@ -187,7 +187,7 @@ impl Call<'_> {
 
     /// Returns the ARN and the tags of an action's target. A missing entity gets the ARN that it would have under the
     /// path `/`, so that `NoSuchEntity` is returned only to authorized callers.
-    async fn resource(&self, subject: Subject) -> Result<(String, BTreeMap<String, String>)> {
+    pub(crate) async fn resource(&self, subject: Subject) -> Result<(String, BTreeMap<String, String>)> {
         let account = self.account();
         let arn = |kind: &str, rest: &str| format!("arn:aws:iam::{account}:{kind}{rest}");
         let named = |kind: &str, name: &str| arn(kind, &format!("{}{name}", self.parameters.path()));

@@ -27,6 +27,7 @@ mod group;
 mod inline_policy;
 mod parameters;
 mod policy;
+mod possible;
 mod provider;
 mod response;
 mod role;

@@ -122,7 +122,7 @@ impl Permission {
 
     /// Returns the permission, other than full control, that an ACL must grant for `action` (S3 user guide, "Mapping of
     /// ACL permissions and access policy permissions").
-    fn needed(holder: Holder, action: Action) -> Option<Self> {
+    pub(crate) fn needed(holder: Holder, action: Action) -> Option<Self> {
         use Action as A;
         match (holder, action) {
             (Holder::Bucket, A::ListBucket | A::ListBucketVersions | A::ListBucketMultipartUploads) => Some(Self::Read),

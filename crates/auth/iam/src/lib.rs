@@ -32,7 +32,7 @@ pub use credential::{AccessKey, Credential, SecretKey};
 pub use error::{Error, Result};
 pub use evaluate::{
     AccessRequest, Allowed, Decision, Denied, IdentityPolicies, PolicySource, ResourcePolicies, evaluate,
-    may_exclude_objects,
+    may_exclude_objects, partial,
 };
 pub use network::Network;
 pub use ownership::{ObjectOwnership, PublicAccessBlock};

@@ -12,6 +12,7 @@ pub(crate) mod denial;
 pub(crate) mod minio;
 mod object_facts;
 mod operator;
+pub(crate) mod possible;
 mod relative;
 mod shadow;
 mod snapshot;

@@ -13,7 +13,7 @@ pub(crate) use operator::Operator;
 pub(crate) use value::parse_date;
 
 use crate::Action;
-use crate::policy::{PolicyError, Version};
+use crate::policy::{Pattern, PolicyError, Version};
 use operator::Quantifier;
 use test::Test;
 
@@ -80,6 +80,11 @@ impl Condition {
     /// Returns all condition keys that evaluating this condition needs, including those of policy variables.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &ConditionKey> {
         std::iter::once(&self.key).chain(self.test.patterns().flat_map(|pattern| pattern.keys()))
+    }
+
+    /// Returns the expected values that are strings.
+    pub(crate) fn patterns(&self) -> impl Iterator<Item = &Pattern> {
+        self.test.patterns()
     }
 
     /// Evaluates the condition for a request.

@@ -6,6 +6,7 @@
 //! Permissions boundaries and session policies only restrict permissions.
 
 mod decision;
+pub mod partial;
 
 pub use decision::{Allowed, Decision, Denied, PolicySource};
 
@@ -16,7 +17,7 @@ use crate::account::Account;
 use crate::acl::{Acl, AclNaming, Holder, IgnoredGrants};
 use crate::condition::{ConditionKey, Context, Values};
 use crate::ownership::{ObjectOwnership, PublicAccessBlock};
-use crate::policy::{AccessQuery, Naming, Policy, Resource};
+use crate::policy::{AccessQuery, Naming, Policy, Resource, Scope};
 use crate::principal::Principal;
 
 /// The attributes of a request that authorization depends on.
@@ -89,12 +90,23 @@ pub fn evaluate<'a>(
     identity: &IdentityPolicies<'a>,
     resource: Option<&ResourcePolicies<'a>>,
 ) -> Decision<'a> {
+    decide(request, None, identity, resource)
+}
+
+/// Evaluates one request, or the `set` of requests that it stands for.
+fn decide<'a>(
+    request: &AccessRequest<'a>,
+    set: Option<Scope>,
+    identity: &IdentityPolicies<'a>,
+    resource: Option<&ResourcePolicies<'a>>,
+) -> Decision<'a> {
     let caller = WithPrincipal { principal: request.principal, context: request.context };
     let query = AccessQuery {
         principal: request.principal,
         action: request.action,
         resource: request.resource,
         context: &caller,
+        set,
     };
     // Admin actions apply to the cluster. No other account has them, and no resource-based policy affects them.
     let is_admin = request.action.is_admin();
@@ -126,6 +138,7 @@ pub fn may_exclude_objects(
         action: request.action,
         resource: request.resource,
         context: &caller,
+        set: None,
     };
     let shared = identity.granted.iter().chain(identity.session.unwrap_or_default()).map(Arc::as_ref);
     shared.chain(identity.boundary).chain(resource.policy).any(|policy| policy.may_exclude_objects(&query, bucket))

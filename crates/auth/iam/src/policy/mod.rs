@@ -10,6 +10,7 @@ pub(crate) mod fuzzing;
 mod json;
 mod minio;
 mod parse;
+mod partial;
 mod pattern;
 mod principal;
 mod resource;
@@ -17,6 +18,7 @@ mod resource;
 pub use error::PolicyError;
 pub use minio::jwt_claims;
 pub use parse::PolicyLimit;
+pub use partial::{GrantedNames, Scope};
 pub use resource::Resource;
 
 pub(crate) use pattern::Pattern;
@@ -97,6 +99,8 @@ pub(crate) struct AccessQuery<'a> {
     pub(crate) action: Action,
     pub(crate) resource: Resource<'a>,
     pub(crate) context: &'a dyn Context,
+    /// The scope, if the query stands for a set of requests. Authorization never sets it.
+    pub(crate) set: Option<Scope>,
 }
 
 impl Policy {
@@ -201,8 +205,13 @@ impl Statement {
         };
         let context = query.context;
         let fits = naming != Naming::None
-            && self.resources.cover(query.resource, context)
-            && self.conditions.iter().all(|condition| condition.holds(context));
+            && match query.set {
+                None => {
+                    self.resources.cover(query.resource, context)
+                        && self.conditions.iter().all(|condition| condition.holds(context))
+                }
+                Some(scope) => self.match_set(query, scope).suffices_for(self.effect),
+            };
         if fits { naming } else { Naming::None }
     }
 

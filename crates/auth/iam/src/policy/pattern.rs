@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use super::AccessQuery;
+use super::partial::Stem;
 use crate::condition::{ConditionKey, Context};
 
 /// A compiled glob pattern.
@@ -110,8 +112,7 @@ impl Pattern {
 
     /// Appends a `*` wildcard to the pattern. Consecutive stars are merged.
     fn push_star(&mut self) {
-        let repeated = self.segments.len() > 1 && self.segments.last().is_some_and(Vec::is_empty);
-        if !repeated {
+        if !self.ends_with_star() {
             self.segments.push(Segment::new());
         }
     }
@@ -133,6 +134,27 @@ impl Pattern {
             Some(Token::Text(text)) => text,
             _ => "",
         }
+    }
+
+    /// Returns the text before the first wildcard, or before the first variable whose value is unknown.
+    pub(super) fn stem(&self, query: &AccessQuery<'_>) -> Stem {
+        let mut text = String::new();
+        for token in &self.segments[0] {
+            let piece = match token {
+                Token::Text(literal) => Some(Cow::Borrowed(&**literal)),
+                Token::Variable(variable) if query.knows(&variable.key) => variable.value(query.context),
+                Token::Variable(_) | Token::One => None,
+            };
+            match piece.filter(|piece| text.len() + piece.len() <= Stem::SIZE_MAX) {
+                Some(piece) => text.push_str(&piece),
+                None => return Stem { text, is_whole: false },
+            }
+        }
+        Stem { text, is_whole: self.segments.len() == 1 }
+    }
+
+    pub(super) fn ends_with_star(&self) -> bool {
+        1 < self.segments.len() && self.segments.last().is_some_and(Vec::is_empty)
     }
 
     /// Removes `prefix` from the pattern. Returns `None` unless the pattern starts with it literally.

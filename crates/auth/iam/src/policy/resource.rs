@@ -4,7 +4,7 @@ use super::{Pattern, PolicyError, Version};
 use crate::condition::Context;
 
 /// The prefix of every bucket and object ARN.
-const S3_PREFIX: &str = "arn:aws:s3:::";
+pub(super) const S3_PREFIX: &str = "arn:aws:s3:::";
 
 /// The resource that a request accesses, as policies identify it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

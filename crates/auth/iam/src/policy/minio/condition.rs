@@ -85,6 +85,14 @@ impl Condition {
         matches != self.is_negated || self.if_exists && first.is_none()
     }
 
+    /// Returns the expected values that are strings.
+    pub(super) fn templates(&self) -> &[Template] {
+        match &self.test {
+            Test::Text(templates) | Test::TextIgnoringCase(templates) => templates,
+            _ => &[],
+        }
+    }
+
     /// Returns the keys of the request context that the condition may test.
     pub(super) fn keys(&self) -> &[ConditionKey] {
         self.key.sources()

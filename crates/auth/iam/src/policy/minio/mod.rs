@@ -9,6 +9,7 @@ mod adoption;
 mod condition;
 mod key;
 mod parse;
+mod partial;
 pub(super) mod template;
 
 pub use key::jwt_claims;
@@ -60,7 +61,11 @@ pub(super) fn find<'a>(statements: &'a [Statement], effect: Effect, query: &Acce
 impl Statement {
     /// Returns whether the statement applies to the request.
     fn applies(&self, query: &AccessQuery<'_>) -> bool {
-        self.concerns(query) && self.covers_resource(query) && self.conditions_hold(query)
+        self.concerns(query)
+            && match query.set {
+                None => self.covers_resource(query) && self.conditions_hold(query),
+                Some(scope) => self.match_set(query, scope).suffices_for(self.effect),
+            }
     }
 
     /// Returns whether the statement matches the caller and the action.

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::key::Key;
 use crate::policy::AccessQuery;
+use crate::policy::partial::Stem;
 
 /// The encodings of the wildcards `*` and `?`. UTF-8 has neither byte, so the value of a variable is never a wildcard.
 const ANY: u8 = 0xFF;
@@ -67,6 +68,22 @@ impl Template {
         // The other case of a character takes at most four bytes.
         let expanded = self.expand(query, 4 * text.len());
         expanded.is_some_and(|own| String::from_utf8_lossy(&own).to_lowercase() == text.to_lowercase())
+    }
+
+    /// Returns whether the variables have the same values in all requests of a set.
+    pub(super) fn is_known(&self, query: &AccessQuery<'_>) -> bool {
+        self.tail.iter().flat_map(|(key, _)| key.sources()).all(|key| query.knows(key))
+    }
+
+    pub(super) fn ends_with_star(&self) -> bool {
+        self.tail.last().map_or(&self.head, |(_, rest)| rest).last() == Some(&ANY)
+    }
+
+    /// Returns the text before the first wildcard.
+    pub(super) fn stem(&self, query: &AccessQuery<'_>) -> Stem {
+        let expanded = self.expand(query, Stem::SIZE_MAX).unwrap_or_else(|| Cow::Owned(vec![ANY]));
+        let fixed = expanded.split(|byte| matches!(*byte, ANY | ONE)).next().unwrap_or_default();
+        Stem { text: String::from_utf8_lossy(fixed).into_owned(), is_whole: fixed.len() == expanded.len() }
     }
 
     /// Returns whether a matching text may start with `start`. False positives are possible.

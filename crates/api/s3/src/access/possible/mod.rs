@@ -1,0 +1,145 @@
+//! Tells the console which S3 and IAM actions its user may be allowed (decision 0024). Nothing here authorizes a
+//! request.
+
+mod folders;
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use axum::{Json, Router};
+use http::request::Parts;
+use iam::condition::{ConditionKey, Context, Values};
+use iam::partial::{Scope, may_allow};
+use iam::{AccessRequest, Action, ActionResource, Resource, ResourcePolicies};
+use identity::Known;
+use s3_wire::uri::Query;
+use serde_json::{Value, json};
+
+use super::{BucketAccess, resource_name, snapshot};
+use crate::admin_context::AdminContext;
+use crate::error::{ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::remote::Remote;
+
+/// Returns the signed routes that the console calls in process. They must not be served on a listener.
+///
+/// * `possible-actions` returns the names of actions. The parameters `bucket`, and `key` or `prefix`, select the S3
+///   resources. Without parameters, it reads no metadata for the root key, and so needs no quorum.
+/// * `granted-folders` returns the folders that the signer's policies name, in all buckets or in `bucket`.
+pub fn console_routes(frontend: Arc<Frontend>) -> Router {
+    async fn of_actions(State(frontend): State<Arc<Frontend>>, head: Parts) -> Response {
+        respond(actions(&frontend, head).await)
+    }
+    async fn of_folders(State(frontend): State<Arc<Frontend>>, head: Parts) -> Response {
+        respond(folders::list(&frontend, head).await)
+    }
+    Router::new()
+        .route("/admin/v2/possible-actions", get(of_actions))
+        .route("/admin/v2/granted-folders", get(of_folders))
+        .with_state(frontend)
+}
+
+fn respond(result: Result<Value>) -> Response {
+    match result {
+        Ok(value) => Json(value).into_response(),
+        Err(error) => {
+            let refusal = json!({ "code": error.code().as_str(), "message": error.message() });
+            (error.code().status(), Json(refusal)).into_response()
+        }
+    }
+}
+
+/// An authenticated request about the signer's own permissions.
+struct Inquiry<'a> {
+    frontend: &'a Frontend,
+    query: Query,
+    known: Arc<Known>,
+    remote: Remote,
+    context: AdminContext,
+    seen_at: Option<u64>,
+}
+
+impl<'a> Inquiry<'a> {
+    async fn authenticate(frontend: &'a Frontend, head: &mut Parts) -> Result<Self> {
+        let remote = frontend.remote(head)?;
+        let query = Query::parse(head.uri.query().unwrap_or_default())?;
+        let (authenticated, seen_at) = frontend.authenticate(head, &query, None).await?;
+        let known = authenticated.signature.ok_or(ErrorCode::AccessDenied)?.known;
+        Ok(Self { frontend, query, known, remote, context: AdminContext::new(frontend, head, remote), seen_at })
+    }
+
+    async fn bucket(&self, name: &str) -> Result<Option<BucketAccess>> {
+        match self.frontend.bucket_access_since(name, self.seen_at).await {
+            Err(error) if error.code().status().is_client_error() => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    /// Returns whether `action` may be allowed on the selected resources, or on any resource without a bucket.
+    fn may(&self, access: Option<&BucketAccess>, action: Action) -> bool {
+        let access = access.filter(|_| !matches!(action, Action::CreateBucket | Action::ListAllMyBuckets));
+        let (name, scope) = match (access.map(|access| access.bucket.plain_name()), self.query.get_non_empty("key")) {
+            (None, _) if action == Action::ListAllMyBuckets => ("*".to_owned(), Scope::Exact),
+            (None, _) => (String::new(), Scope::Prefix),
+            (Some(bucket), _) if action.resource() == ActionResource::Bucket => (bucket.to_owned(), Scope::Exact),
+            (Some(bucket), Some(key)) => (resource_name(bucket, Some(key)), Scope::Exact),
+            (Some(bucket), None) => (resource_name(bucket, self.query.get("prefix").or(Some(""))), Scope::Prefix),
+        };
+        // The pages of a snapshot link to the live bucket, so its ACL counts.
+        let policies = access.map(|access| ResourcePolicies { acl: access.settings.acl.as_ref(), ..access.policies() });
+        let allows = |action: Action, context: &dyn Context| {
+            let request =
+                AccessRequest { principal: &self.known.principal, action, resource: Resource::S3(&name), context };
+            may_allow(&request, scope, &self.known.policies.as_identity(), policies.as_ref())
+        };
+        let in_snapshot =
+            access.is_some_and(|access| access.bucket.snapshot_of.is_some() || access.bucket.is_deleted());
+        let of_minio = match action {
+            Action::ListBucketVersions => Some("s3:ListBucket"),
+            Action::PutBucketCors => Some("s3:DeleteBucketCors"),
+            _ => None,
+        };
+        allows(action, &self.context)
+            || in_snapshot && allows(snapshot::action(action), &self.context)
+            || of_minio.is_some_and(|checked| allows(action, &WithMinioAction { context: &self.context, checked }))
+    }
+}
+
+/// A context in which MinIO policies see the action `checked`, as they do for some operations.
+struct WithMinioAction<'a> {
+    context: &'a AdminContext,
+    checked: &'static str,
+}
+
+impl Context for WithMinioAction<'_> {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        self.context.values(key)
+    }
+
+    fn minio_action(&self, _: Action) -> Option<&'static str> {
+        Some(self.checked)
+    }
+}
+
+async fn actions(frontend: &Frontend, mut head: Parts) -> Result<Value> {
+    let inquiry = Inquiry::authenticate(frontend, &mut head).await?;
+    let access = match inquiry.query.get_non_empty("bucket") {
+        Some(name) => inquiry.bucket(name).await?,
+        None => None,
+    };
+    let request = iam_api::Request {
+        parameters: iam_api::Parameters::new(&inquiry.query, Query::default()),
+        signer: Some(inquiry.known.clone()),
+        headers: head.headers,
+        address: inquiry.remote.address,
+        is_secure: inquiry.remote.is_secure,
+        client_certificate: None,
+        request_id: String::new(),
+    };
+    let mut actions = frontend.iam_api.possible_actions(request).await;
+    let of_s3 = Action::ALL.iter().copied().filter(|action| action.resource() != ActionResource::Other);
+    actions.extend(of_s3.chain([Action::ListAllMyBuckets]).filter(|action| inquiry.may(access.as_ref(), *action)));
+    Ok(actions.into_iter().map(Action::name).collect())
+}
