@@ -25,7 +25,15 @@ pub(super) fn parse_document(text: &str, schema: &Field) -> Result<Node, String>
 ///
 /// Returns the reason why the text is invalid, for display.
 pub fn parse_json(text: &str) -> Result<Value, String> {
-    serde_json::from_str(text).map(|UniqueKeys(value)| value).map_err(|error| format!("invalid JSON: {error}"))
+    serde_json::from_str(text).map(|UniqueKeys(value)| value).map_err(|error| {
+        let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default().trim_start();
+        let advice = match line.chars().next() {
+            Some('`') => ": remove the Markdown code fence",
+            Some('/' | '#') => ": JSON does not allow comments",
+            _ => "",
+        };
+        format!("invalid JSON: {error}{advice}")
+    })
 }
 
 /// A JSON value in which no object has a key twice.

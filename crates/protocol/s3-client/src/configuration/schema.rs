@@ -66,9 +66,12 @@ impl Field {
     /// Checks the names, counts and types in `node`. Returns it with canonical names and numbers.
     pub(super) fn validate(&self, node: Node) -> Result<Node, String> {
         let trimmed = node.text.trim();
+        // Programs that have only floating-point numbers write 30 as 30.0.
+        let whole = trimmed.strip_suffix(".0").unwrap_or(trimmed);
         let text = match self.kind {
+            Kind::Text if node.text.contains('\0') => return Err(format!("{} contains a NUL character", self.name)),
             Kind::Text => node.text.as_str(),
-            Kind::Number => &trimmed.parse::<u64>().map_err(|_| self.wrong_type())?.to_string(),
+            Kind::Number => &whole.parse::<u64>().map_err(|_| self.wrong_type())?.to_string(),
             Kind::Boolean if matches!(trimmed, "true" | "false") => trimmed,
             Kind::Group(_) if trimmed.is_empty() => "",
             _ => return Err(self.wrong_type()),
