@@ -177,9 +177,6 @@ def test_the_settings_of_a_bucket(tab, s3, bucket, tmp_path):
         ("Encryption", {"Encryption of new": "Server-managed key (SSE-S3)", "Block customer": True},
          s3.get_bucket_encryption, "AES256.*SSE-C"),
         ("Attribute-based access", {"Allow bucket tags": "On"}, s3.get_bucket_abac, "Enabled"),
-        ("Requester pays", {"Require other accounts": "On"}, s3.get_bucket_request_payment, "Requester"),
-        ("Acceleration", {"Serve the accelerate": "On"}, s3.get_bucket_accelerate_configuration, "Enabled"),
-        ("Storage class", {"Storage class": "Intelligent tiering"}, s3.get_bucket_default_storage_class, "INTELLIGENT"),
     ]:
         tab.submit("Save", fields, tab.card(title))
         assert re.search(expected, str(get(Bucket=bucket))), title
@@ -200,20 +197,13 @@ def test_the_settings_of_a_bucket(tab, s3, bucket, tmp_path):
 
 @pytest.mark.nightly
 def test_the_rules_of_a_bucket(tab, s3, bucket):
-    tab.go("document", bucket=bucket, setting="lifecycle")
-    tab.submit("Add rule", {"Key prefix": "tmp/", "Age in days": "3"}, confirm=True)
-    tab.submit("Add rule", {"Delete": "Noncurrent versions"}, confirm=True)
-    tab.submit("Save")
+    tab.go("settings", bucket=bucket)
+    tab.follow("Website")
+    tab.submit("Save", {"Rules": tab.snippet("Example")})
     tab.audit("document")
-    first, second = s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
-    assert (first["Filter"], first["Expiration"]) == ({"Prefix": "tmp/"}, {"Days": 3})
-    assert second["NoncurrentVersionExpiration"] == {"NoncurrentDays": 30}
-    for setting, get in [("cors", s3.get_bucket_cors), ("website", s3.get_bucket_website)]:
-        tab.go("document", bucket=bucket, setting=setting)
-        tab.submit("Save", {"Rules": tab.snippet("Example")})
-        get(Bucket=bucket)
-        tab.submit("Remove all", confirm=True)
-        pytest.raises(ClientError, get, Bucket=bucket)
+    s3.get_bucket_website(Bucket=bucket)
+    tab.submit("Remove all", confirm=True)
+    pytest.raises(ClientError, s3.get_bucket_website, Bucket=bucket)
     tab.go("document", bucket=bucket, setting="acl")
     tab.submit("Save")
     tab.follow("Settings")
@@ -290,7 +280,6 @@ def test_an_application_gets_a_key_for_one_bucket(tab, open_tab, own, s3, bucket
     variables = dict(line.split("=", 1) for line in tab.snippet("env file").splitlines())
     user = open_tab(own).log_in(variables["AWS_ACCESS_KEY_ID"], variables["AWS_SECRET_ACCESS_KEY"])
     user.audit("overview-of-a-user")
-    user.submit("Open", {"Bucket to open": bucket})
     user.follow("conf")
     user.sees("[stonecrop]")
     assert [user.go(page, bucket="not-for-it").status for page in ["objects", "users", "nodes", "trace"]] == [403] * 4

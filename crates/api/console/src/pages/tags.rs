@@ -14,10 +14,11 @@ use crate::view::{card, form, hint, pairs};
 pub(super) async fn editor(request: &PageRequest, call: Call<'_>) -> Markup {
     let document = match optional(call.xml("Tagging").await) {
         Ok(document) => document.unwrap_or_default(),
+        Err(failure) if failure.is_denied() => return html! {},
         Err(failure) => return card("Tags", hint(&failure.message)),
     };
     let tags: Vec<_> = document.all("TagSet/Tag").into_iter().map(|tag| (tag.at("Key"), tag.at("Value"))).collect();
-    if super::bucket::snapshot_of(request).is_some() {
+    if super::bucket::snapshot_of(request).is_some() || !request.may_submit("tags") {
         return card("Tags", pairs(&tags, "No tags."));
     }
     let fields = html! { (form::pairs("Tag", &tags)) (form::button("tags", "Save tags")) };

@@ -4,11 +4,12 @@ use axum::response::Response;
 use http::Method;
 use iam::Policy;
 use maud::{Markup, html};
+use s3_client::configuration::anonymous;
 use s3_wire::xml::Writer;
 
-use super::settings;
+use super::{settings, share};
 use crate::api::Xml;
-use crate::failure::{Result, optional};
+use crate::failure::{Result, optional, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::policy::{self, template};
 use crate::view::{form, url};
@@ -33,17 +34,24 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             }
         }
         @if draft.is_some() { p.notice.fair { "This is a draft. Saving it replaces the whole policy." } }
-        (form::primary("save", "Save policy"))
+        @if request.may_submit("save") { (form::primary("save", "Save policy")) }
     };
-    let document = match draft {
-        Some(draft) => draft,
-        None => optional(request.bucket(Method::GET, "policy")?.text().await)?.unwrap_or_default(),
-    };
+    let stored =
+        permitted(optional(request.bucket(Method::GET, "policy")?.text().await))?.map(Option::unwrap_or_default);
+    let shares = anonymous::parse(stored.as_deref().map(str::as_bytes)).unwrap_or_default();
     let status = request.bucket(Method::GET, "policyStatus")?.xml("PolicyStatus").await;
     let is_public = status.ok().map(|status| status.at("IsPublic") == "true");
     let (blocks, ownership) = (blocks(request).await, settings::OWNERSHIP.card(request).await);
     Ok(super::page(request).tools(super::openness(is_public)).render(html! {
-        (policy::editor(request, &document, Policy::of_bucket(&document, bucket), controls))
+        .tools {
+            @for (page, label) in [("connect", "Create a key for this bucket"), ("share-folder", "Share this bucket")] {
+                @if request.may_open(page) { a.button href=(url(page, &[("bucket", bucket)])) { (label) } }
+            }
+        }
+        (share::list(bucket, &shares))
+        @if let Some(document) = draft.or(stored) {
+            (policy::editor(request, &document, Policy::of_bucket(&document, bucket), controls))
+        }
         .columns { (settings::card(request, "Block public access", blocks)) (ownership) }
     }))
 }
@@ -52,7 +60,7 @@ async fn blocks(request: &PageRequest) -> Result<Markup> {
     let set = settings::read(request, "publicAccessBlock", BLOCK).await?;
     Ok(html! {
         @for (name, label) in BLOCKS { (form::checkbox(label, name, set.at(name) == "true")) }
-        (form::button("block", "Save"))
+        @if request.may_submit("block") { (form::button("block", "Save")) }
     })
 }
 

@@ -4,11 +4,11 @@
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
-use s3_client::{count, size};
-use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, Side, Snapshot};
+use s3_client::size;
+use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Side, Snapshot};
 
-use super::{AT, time};
-use crate::failure::{Failure, Result};
+use super::{AT, forks, time};
+use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
@@ -20,11 +20,11 @@ const OTHERS_MAX: usize = 50;
 const COLUMNS: [Column; 4] =
     [Column::Text("Key"), Column::Text("Change"), Column::Number("Before"), Column::Number("After")];
 
-fn scope(request: &PageRequest) -> [(&str, &str); 2] {
+pub(super) fn scope(request: &PageRequest) -> [(&str, &str); 2] {
     ["prefix", "key"].map(|name| (name, request.parameter(name)))
 }
 
-fn scope_in_words(request: &PageRequest) -> String {
+pub(super) fn scope_in_words(request: &PageRequest) -> String {
     match scope(request) {
         [(_, ""), (_, "")] => "the whole bucket".to_owned(),
         [(_, prefix), (_, "")] => format!("all objects with the prefix “{prefix}”"),
@@ -33,7 +33,7 @@ fn scope_in_words(request: &PageRequest) -> String {
 }
 
 /// Returns the bucket name under which the snapshot is addressed.
-fn full_name(request: &PageRequest) -> Result<String> {
+pub(super) fn full_name(request: &PageRequest) -> Result<String> {
     Ok(format!("{}{AT}{}", request.required("bucket")?, request.required("snapshot")?))
 }
 
@@ -50,29 +50,32 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let last =
         if rows.len() < page.changes.len() { Some(&page.changes[rows.len() - 1].key) } else { page.next.as_ref() };
     Ok(super::page(request).render(html! {
-        section.card.split { div { h2 { "Snapshot " (name) } (time::dates(&all[index])) } .tools { (tools(request)) } }
+        section.card.split {
+            div { h2 { "Snapshot: " (time::title(&all[index])) } (time::dates(&all[index])) }
+            .tools { (tools(request)) }
+        }
+        @if request.may_submit("restore") {
+            section.card.split {
+                p {
+                    "Restore " (short(&scope_in_words(request), 200)) " to this snapshot. "
+                    "The current state is kept for 7 days."
+                }
+                (form::post(request, form::primary("restore", "Restore")))
+            }
+        }
         (card("Changes since the snapshot", html! {
             (chooser(request, &all[index.saturating_sub(OTHERS_MAX)..index]))
             (table(&COLUMNS, &rows, if last.is_some() { "No changes on this page." } else { "No changes." }))
             (pager(request, last.map(String::as_str)))
         }))
-        section.card.split {
-            p {
-                "Restore " (short(&scope_in_words(request), 200)) " to this snapshot. "
-                "The current state is kept for 7 days."
-            }
-            (form::post(request, form::primary("restore", "Restore")))
-        }
     }))
 }
 
 fn chooser(request: &PageRequest, later: &[Snapshot]) -> Markup {
-    let later = later.iter().map(|snapshot| (snapshot.bucket.as_str(), snapshot.name.as_str()));
-    let options: Vec<_> = [("", "Now")].into_iter().chain(later).collect();
     html! {
         form.row {
             (form::hidden(&["bucket", "snapshot", "key"].map(|name| (name, request.parameter(name)))))
-            (form::select("Compare with", "with", request.parameter("with"), &options))
+            (time::select("Compare with", "with", request.parameter("with"), later))
             @if request.parameter("key").is_empty() {
                 (form::input("Key prefix", "prefix", request.parameter("prefix")))
             }
@@ -107,59 +110,8 @@ fn tools(request: &PageRequest) -> Markup {
     }
 }
 
-pub(crate) async fn restore(request: &PageRequest) -> Result<Response> {
-    let (name, what) = (request.required("snapshot")?, scope_in_words(request));
-    request.confirm(format!("Restore {what} to the snapshot {name}? Objects added since then will be deleted."))?;
-    check_restore(request, name).await?;
-    let (undo, mut first_undo) = (format!("before-restore-{:.12}", request.console.random_token()), None);
-    let (mut after, mut skipped, mut is_changed, mut is_lifecycle_disabled) = (Some(String::new()), 0, false, false);
-    let mut warning = String::new();
-    while let Some(marker) = after {
-        let call = request.bucket(Method::POST, "stonecrop-restore")?.with(&scope(request));
-        let page: ChangePage = call.with(&[("to", name), ("undo", &undo), ("after", &marker)]).json().await?;
-        skipped += page.changes.iter().filter(|change| change.outcome != Some(Outcome::Applied)).count() as u64;
-        is_changed |= page.atomic || !page.changes.is_empty();
-        is_lifecycle_disabled |= page.lifecycle_disabled;
-        warning.extend(page.warning.filter(|_| warning.is_empty()).map(|text| format!(" {text}")));
-        (after, first_undo) = (page.next, page.undo);
-    }
-    let undo = first_undo.unwrap_or(undo);
-    if 0 < skipped {
-        return Err(Failure::invalid(format!(
-            "Skipped {} that changed during the restore. Run the restore again.",
-            count(skipped, "key")
-        )));
-    }
-    let rules = if is_lifecycle_disabled {
-        " Lifecycle rules were disabled, because they would expire old objects again."
-    } else {
-        ""
-    };
-    let notice = if is_changed {
-        format!("Restored {what}. To undo this, restore the snapshot {undo}.{rules}{warning}")
-    } else {
-        "There were no changes to restore.".to_owned()
-    };
-    request.done_at(&url("time", &[("bucket", request.parameter("bucket"))]), notice)
-}
-
-/// Dry-runs every page of a restore, so that the server validates all of them before any key changes.
-async fn check_restore(request: &PageRequest, name: &str) -> Result<()> {
-    let (mut after, mut checked) = (String::new(), String::new());
-    loop {
-        let call = request.bucket(Method::POST, "stonecrop-restore")?.flag("dry-run").with(&scope(request));
-        let page: ChangePage = call.with(&[("to", name), ("after", &after), ("checked", &checked)]).json().await?;
-        if page.next.is_none() && page.checked.is_none() {
-            return Ok(());
-        }
-        (after, checked) = (page.next.unwrap_or_default(), page.checked.unwrap_or_default());
-    }
-}
-
 pub(crate) async fn fork(request: &PageRequest) -> Result<Response> {
-    let name = request.required("name")?;
-    request.api().bucket(Method::POST, &full_name(request)?).flag("stonecrop-fork").with(&[("to", name)]).run().await?;
-    request.done_at(&url("objects", &[("bucket", name)]), format!("The fork {name} was created."))
+    forks::create_from(request, &full_name(request)?).await
 }
 
 pub(crate) async fn lock(request: &PageRequest) -> Result<Response> {

@@ -1,17 +1,18 @@
-//! Bucket settings that are lists of rules. They are edited as S3 XML, which preserves everything that other tools have
-//! set.
+//! The website, access log and ACL of a bucket. They are edited as S3 XML, which preserves everything that other tools
+//! have set.
 
 use axum::response::Response;
 use http::Method;
+use iam::Action;
 use maud::{Markup, html};
 use s3_client::printable;
 use s3_wire::xml::{Element, Writer};
 
+use super::settings::OWNERSHIP;
 use crate::failure::{Result, optional, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::ROWS_SIZE_MAX;
-use crate::view::text::period_in_days;
 use crate::view::{Tone, card, form, hint, snippet, url};
 
 struct Document {
@@ -19,30 +20,16 @@ struct Document {
     title: &'static str,
     root: &'static str,
     about: &'static str,
+    /// The permission to change the setting.
+    action: Action,
     /// An example of the bucket setting's XML: the content of its root element.
     example: &'static str,
 }
 
-const LIFECYCLE: Document = Document {
-    subresource: "lifecycle",
-    title: "Lifecycle",
-    root: "LifecycleConfiguration",
-    about: "Deletes objects, noncurrent versions and incomplete multipart uploads at a given age.",
-    example: "<Rule><Filter><Prefix>tmp/</Prefix></Filter><Status>Enabled</Status>\
-              <Expiration><Days>30</Days></Expiration></Rule>",
-};
-const ALL: [Document; 5] = [
-    LIFECYCLE,
-    Document {
-        subresource: "cors",
-        title: "CORS",
-        root: "CORSConfiguration",
-        about: "Allows web pages from other origins to send requests to this bucket.",
-        example: "<CORSRule><AllowedOrigin>https://app.example.com</AllowedOrigin>\
-                  <AllowedMethod>GET</AllowedMethod></CORSRule>",
-    },
+const ALL: [Document; 3] = [
     Document {
         subresource: "website",
+        action: Action::PutBucketWebsite,
         title: "Website",
         root: "WebsiteConfiguration",
         about: "Serves public objects as a static website under the server's --website-domain.",
@@ -50,6 +37,7 @@ const ALL: [Document; 5] = [
     },
     Document {
         subresource: "logging",
+        action: Action::PutBucketLogging,
         title: "Access log",
         root: "BucketLoggingStatus",
         about: "Logs each request to a target bucket, which must grant access to logging.s3.amazonaws.com.",
@@ -57,18 +45,12 @@ const ALL: [Document; 5] = [
     },
     Document {
         subresource: "acl",
+        action: Action::PutBucketAcl,
         title: "ACL",
         root: "AccessControlPolicy",
         about: "Grants access to other accounts. A bucket policy is recommended instead.",
         example: "",
     },
-];
-
-/// The actions of a new lifecycle rule: label, XML element, and the child element for the number of days.
-const EXPIRIES: [(&str, &str, &str); 3] = [
-    ("Objects", "Expiration", "Days"),
-    ("Noncurrent versions", "NoncurrentVersionExpiration", "NoncurrentDays"),
-    ("Incomplete uploads", "AbortIncompleteMultipartUpload", "DaysAfterInitiation"),
 ];
 
 impl Document {
@@ -90,25 +72,29 @@ impl Document {
     }
 }
 
-/// Renders a link to each bucket setting that is a list of rules, with its state.
+/// Renders a link to each of these settings that the user may read and that has an effect, with its state.
 pub(super) async fn list(request: &PageRequest) -> Result<Markup> {
-    let bucket = ("bucket", request.required("bucket")?);
-    Ok(html! {
-        @for document in &ALL {
-            @let state = match permitted(document.read(request).await)? {
-                Some(Some(_)) => Tone::Good.badge("Set"),
-                Some(None) => Tone::Plain.badge("Not set"),
-                None => Tone::Plain.badge("Access denied"),
-            };
-            .split {
-                a href=(url("document", &[bucket, ("setting", document.subresource)])) { (document.title) } (state)
-            }
+    let (bucket, mut links) = (("bucket", request.required("bucket")?), Vec::new());
+    for document in &ALL {
+        let has_effect = match document.subresource {
+            "website" => request.console.config.has_website_domain,
+            "acl" => permitted(OWNERSHIP.get(request).await)?.is_none_or(|owner| owner != "BucketOwnerEnforced"),
+            _ => true,
+        };
+        if has_effect && let Some(text) = permitted(document.read(request).await)? {
+            let state = if text.is_some() { Tone::Good.badge("Set") } else { Tone::Plain.badge("Not set") };
+            let address = url("document", &[bucket, ("setting", document.subresource)]);
+            links.push(html! { .split { a href=(address) { (document.title) } (state) } });
         }
-    })
+    }
+    Ok(html! { @if !links.is_empty() { (card("Other settings", html! { @for link in &links { (link) } })) } })
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let document @ Document { subresource, title, root, about, example } = Document::of(request)?;
+    if let page @ ("lifecycle" | "cors") = request.parameter("setting") {
+        return Ok(request.redirect(&url(page, &[("bucket", request.required("bucket")?)])));
+    }
+    let document @ Document { title, root, about, example, action, .. } = Document::of(request)?;
     let text = document.read(request).await?;
     let editor = form::editor("Rules (XML)", &indent(text.as_deref().unwrap_or_default()));
     let fields = html! {
@@ -116,19 +102,18 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         @if ROWS_SIZE_MAX < editor.0.len() { p { "These rules are too long for this editor. Use an S3 client." } }
         @else {
             (editor)
-            .tools { (form::primary("save", "Save")) @if text.is_some() { (form::button("delete", "Remove all")) } }
+            @if request.may(*action) {
+                .tools {
+                    (form::primary("save", "Save"))
+                    @if text.is_some() { (form::button("delete", "Remove all")) }
+                }
+            }
         }
-    };
-    let rule = html! {
-        (form::select("Delete", "what", "", &EXPIRIES.map(|(label, element, _)| (element, label))))
-        .row { (form::input("Key prefix", "prefix", "")) (form::number("Age in days", "age", "30")) }
-        (form::button("rule", "Add rule"))
     };
     Ok(super::page(request).render(html! {
         .columns {
             (card(title, form::post(request, fields)))
             .stack {
-                @if *subresource == LIFECYCLE.subresource { (card("New rule", form::post(request, rule))) }
                 @if !example.is_empty() { (snippet("Example", &indent(&format!("<{root}>{example}</{root}>")))) }
             }
         }
@@ -149,27 +134,6 @@ pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
     };
     call.run().await?;
     request.done("The rules were removed.")
-}
-
-pub(crate) async fn add_rule(request: &PageRequest) -> Result<Response> {
-    let found = EXPIRIES.into_iter().find(|(_, element, _)| *element == request.field("what"));
-    let (label, element, days) = found.ok_or_else(|| missing("rule"))?;
-    let (prefix, age) = (request.form.get("prefix").unwrap_or_default(), request.required("age")?);
-    let scope =
-        if prefix.is_empty() { "in the whole bucket".to_owned() } else { format!("with the prefix “{prefix}”") };
-    let period = period_in_days(age);
-    request
-        .confirm(format!("{label} {scope} will be deleted after {period}, including existing ones. Add the rule?"))?;
-    let mut rule = Writer::without_namespace("Rule");
-    rule.open("Filter");
-    rule.text("Prefix", prefix);
-    rule.close();
-    rule.text("Status", "Enabled");
-    rule.open(element);
-    rule.text(days, age);
-    let rules = LIFECYCLE.read(request).await?.unwrap_or_else(|| Writer::new(LIFECYCLE.root).finish());
-    let (before, end) = rules.split_at(rules.rfind("</").unwrap_or_default());
-    LIFECYCLE.write(request, format!("{before}{}{end}", without_declaration(&rule.finish()))).await
 }
 
 fn without_declaration(xml: &str) -> &str {

@@ -83,7 +83,8 @@ async fn with_names(request: &PageRequest, limit: usize) -> Result<Markup> {
     let listed = request.api().bucket(Method::GET, "").with(&page).xml("ListAllMyBucketsResult").await;
     let Some(listed) = permitted(listed)? else {
         return Ok(html! {
-            (hint("You do not have permission to list buckets. Open a bucket by name."))
+            (request.folder_links().await?)
+            (hint("You do not have permission to list all buckets. Open a bucket by name."))
             form.row action="/console/objects" {
                 (form::required("Bucket to open", "bucket", ""))
                 (form::input("Folder, such as home/ann/", "prefix", ""))

@@ -1,11 +1,17 @@
 //! The bucket pages, and their shared tabs and breadcrumbs.
 
 pub(super) mod access;
+mod change_pages;
 pub(super) mod changes;
 pub(super) mod document;
+mod forks;
 pub(super) mod list;
+mod merge;
+mod restore;
 pub(super) mod routes;
+mod rules;
 pub(super) mod settings;
+mod share;
 pub(super) mod time;
 
 use maud::{Markup, html};
@@ -15,11 +21,14 @@ use crate::view::text::short;
 use crate::view::{Page, Tone, url};
 
 /// The label of each tab of a bucket, and the pages that belong to it.
-const TABS: [(&str, &[&str]); 4] = [
-    ("Objects", &["objects", "object"]),
+const TABS: [(&str, &[&str]); 7] = [
+    ("Objects", &["objects", "object", "search", "unfinished", "share-folder"]),
     ("Snapshots", &["time", "changes"]),
+    ("Forks", &["forks", "merge"]),
+    ("Replication", &["bucket-replication"]),
+    ("Events", &["events"]),
     ("Access", &["access"]),
-    ("Settings", &["settings", "document"]),
+    ("Settings", &["settings", "document", "lifecycle", "cors"]),
 ];
 /// The separator between a bucket name and a snapshot name.
 const AT: &str = "--at-";
@@ -39,7 +48,7 @@ pub(super) fn page(request: &PageRequest) -> Page<'_> {
     let current = if snapshot.is_some() { "time" } else { request.page() };
     Page::new(request, bucket).tabs(html! {
         nav.tabs aria-label="Bucket" {
-            @for (label, pages) in TABS {
+            @for (label, pages) in TABS.into_iter().filter(|(_, pages)| request.may_open(pages[0])) {
                 @let current = pages.contains(&current).then_some("page");
                 a href=(url(pages[0], &[("bucket", bucket)])) aria-current=[current] { (label) }
             }
@@ -47,9 +56,11 @@ pub(super) fn page(request: &PageRequest) -> Page<'_> {
         @if let Some((_, name)) = snapshot {
             @let scope = ["prefix", "key"].map(|name| (name, request.parameter(name)));
             p.notice.fair {
-                "You are viewing the snapshot " strong { (short(name, 64)) } ", which is read-only. "
-                a href=(url("changes", &[("bucket", bucket), ("snapshot", name), scope[0], scope[1]])) {
-                    "Compare and restore"
+                "You are viewing the snapshot " strong { (short(time::readable(name), 64)) } ", which is read-only. "
+                @if request.may_open("changes") {
+                    a href=(url("changes", &[("bucket", bucket), ("snapshot", name), scope[0], scope[1]])) {
+                        "Compare and restore"
+                    }
                 }
             }
         }

@@ -1,13 +1,13 @@
 //! The routes of the pages for buckets and their snapshots.
 
-use super::{access, changes, document, list, settings, time};
+use super::{access, changes, document, forks, list, merge, restore, rules, settings, share, time};
 use crate::pages::{pages, tags};
 
 pages! {
     "buckets" => list::show { "create" => list::create }
     "time" => time::show { "take" => time::take, "schedule" => time::schedule }
     "changes" => changes::show {
-        "restore" => changes::restore, "fork" => changes::fork, "lock" => changes::lock, "expiry" => changes::expire,
+        "restore" => restore::run, "fork" => changes::fork, "lock" => changes::lock, "expiry" => changes::expire,
         "delete" => changes::delete,
     }
     "access" => access::show {
@@ -17,7 +17,12 @@ pages! {
         "choose" => settings::choose, "quota" => settings::limit, "encryption" => settings::encrypt,
         "lock" => settings::lock, "tags" => tags::save_of_bucket, "delete" => list::delete,
     }
-    "document" => document::show {
-        "save" => document::save, "delete" => document::delete, "rule" => document::add_rule
+    "document" => document::show { "save" => document::save, "delete" => document::delete }
+    "lifecycle" => rules::show {
+        "save" => rules::save, "toggle" => rules::toggle, "delete" => rules::delete, "import" => rules::import,
     }
+    "cors" => rules::show { "save" => rules::save, "delete" => rules::delete, "import" => rules::import }
+    "forks" => forks::show { "create" => forks::create, "delete" => forks::delete }
+    "merge" => merge::show { "merge" => merge::run }
+    "share-folder" => share::show { "share" => share::start, "add-page" => share::add_page, "stop" => share::stop }
 }

@@ -1,6 +1,7 @@
-//! Bucket settings that consist of a few fields. Rule lists are in `document`.
+//! Bucket settings that consist of a few fields. The others are in `rules` and `document`.
 
 use admin_wire::buckets::{BucketQuota, NewQuota};
+use admin_wire::classes::Classes;
 use axum::response::Response;
 use http::Method;
 use iam::Action;
@@ -9,7 +10,7 @@ use s3_client::{count, size};
 use s3_wire::xml::{Element, Writer};
 use serde_json::json;
 
-use super::document;
+use super::{document, rules};
 use crate::api::{Parameters, Xml};
 use crate::failure::{Failure, Result, optional};
 use crate::page_request::PageRequest;
@@ -22,25 +23,27 @@ pub(crate) struct Choice {
     title: &'static str,
     label: &'static str,
     subresource: &'static str,
+    /// The permission to change the setting.
+    action: Action,
     /// The path of XML elements from the document root to the setting's value.
     path: &'static [&'static str],
     /// The possible values of the setting, with their labels. The first is the default.
     options: Parameters<'static>,
 }
 
-const OFF_OR_ON: Parameters<'static> = &[("Suspended", "Off"), ("Enabled", "On")];
-
 pub(crate) const VERSIONING: Choice = Choice {
     title: "Versioning",
     label: "Keep overwritten and deleted objects as versions",
     subresource: "versioning",
+    action: Action::PutBucketVersioning,
     path: &["VersioningConfiguration", "Status"],
-    options: OFF_OR_ON,
+    options: &[("Suspended", "Off"), ("Enabled", "On")],
 };
 pub(super) const OWNERSHIP: Choice = Choice {
     title: "Object ownership",
     label: "New objects belong to",
     subresource: "ownershipControls",
+    action: Action::PutBucketOwnershipControls,
     path: &["OwnershipControls", "Rule", "ObjectOwnership"],
     options: &[
         ("ObjectWriter", "The object writer"),
@@ -48,36 +51,30 @@ pub(super) const OWNERSHIP: Choice = Choice {
         ("BucketOwnerEnforced", "The bucket owner (ACLs disabled)"),
     ],
 };
-const RARE: [Choice; 4] = [
-    Choice {
-        title: "Attribute-based access",
-        label: "Allow bucket tags in policy conditions",
-        subresource: "abac",
-        path: &["AbacStatus", "Status"],
-        options: &[("Disabled", "Off"), ("Enabled", "On")],
-    },
-    Choice {
-        title: "Storage class",
-        label: "Default storage class of new objects",
-        subresource: "default-storage-class",
-        path: &["DefaultStorageClassConfiguration", "DefaultStorageClass"],
-        options: &[("STANDARD", "Standard"), ("INTELLIGENT_TIERING", "Intelligent tiering")],
-    },
-    Choice {
-        title: "Requester pays",
-        label: "Require other accounts to accept charges (nothing is billed)",
-        subresource: "requestPayment",
-        path: &["RequestPaymentConfiguration", "Payer"],
-        options: &[("BucketOwner", "Off"), ("Requester", "On")],
-    },
-    Choice {
-        title: "Acceleration",
-        label: "Serve the accelerate endpoint (no effect on speed)",
-        subresource: "accelerate",
-        path: &["AccelerateConfiguration", "Status"],
-        options: OFF_OR_ON,
-    },
-];
+const ABAC: Choice = Choice {
+    title: "Attribute-based access",
+    label: "Allow bucket tags in policy conditions",
+    subresource: "abac",
+    action: Action::PutBucketAbac,
+    path: &["AbacStatus", "Status"],
+    options: &[("Disabled", "Off"), ("Enabled", "On")],
+};
+const CLASS: Choice = Choice {
+    title: "Storage class",
+    label: "Default storage class of new objects",
+    subresource: "default-storage-class",
+    action: Action::PutBucketDefaultStorageClass,
+    path: &["DefaultStorageClassConfiguration", "DefaultStorageClass"],
+    options: &[("STANDARD", "Standard"), ("INTELLIGENT_TIERING", "Intelligent tiering")],
+};
+const PAYER: Choice = Choice {
+    title: "Requester pays",
+    label: "Require other accounts to accept charges (nothing is billed)",
+    subresource: "requestPayment",
+    action: Action::PutBucketRequestPayment,
+    path: &["RequestPaymentConfiguration", "Payer"],
+    options: &[("BucketOwner", "Off"), ("Requester", "On")],
+};
 
 /// Quota units, by their exponent of 1024.
 const UNITS: [(&str, &str); 5] = [("0", "bytes"), ("1", "KiB"), ("2", "MiB"), ("3", "GiB"), ("4", "TiB")];
@@ -100,7 +97,10 @@ impl Choice {
         let fields = |word: String| {
             html! {
                 (form::hidden(&[("setting", self.subresource)]))
-                .row { (form::select(self.label, "choice", &word, self.options)) (form::button("choose", "Save")) }
+                .row {
+                    (form::select(self.label, "choice", &word, self.options))
+                    @if request.may(self.action) { (form::button("choose", "Save")) }
+                }
             }
         };
         card(request, self.title, self.get(request).await.map(fields))
@@ -117,8 +117,11 @@ pub(super) async fn write(request: &PageRequest, subresource: &str, document: Wr
     request.done("The setting was saved.")
 }
 
-/// Renders the form of a setting, or the error from reading it. Each setting has its own permission.
+/// Renders the form of a setting, or the error from reading it. A setting that the user may not read has no card.
 pub(super) fn card(request: &PageRequest, title: &str, fields: Result<Markup>) -> Markup {
+    if fields.as_ref().is_err_and(Failure::is_denied) {
+        return html! {};
+    }
     view::card(title, fields.map_or_else(|failure| hint(&failure.message), |fields| form::post(request, fields)))
 }
 
@@ -128,22 +131,35 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         html! { (hint("The bucket must contain no objects or versions.")) (form::button("delete", "Delete bucket")) };
     let content = html! {
         .columns {
+            (rules::cards(request).await?)
             (VERSIONING.card(request).await)
             (tags::editor(request, request.bucket(Method::GET, "tagging")?).await)
             (card(request, "Encryption", encryption(request).await))
             (card(request, "Object lock", retention(request).await))
             @if request.may(Action::AdminGetBucketQuota) { (card(request, "Quota", quota(request).await)) }
-            (view::card("Rules", documents))
-            @for choice in &RARE { (choice.card(request).await) }
+            (ABAC.card(request).await)
+            @if has_class_choice(request).await { (CLASS.card(request).await) }
+            // Nothing is billed. The card only lets users remove the header that other accounts must send.
+            @if PAYER.get(request).await.is_ok_and(|payer| payer == "Requester") { (PAYER.card(request).await) }
+            (documents)
         }
-        (card(request, "Delete this bucket", Ok(deletion)))
+        @if request.may_submit("delete") { (card(request, "Delete this bucket", Ok(deletion))) }
     };
     Ok(super::page(request).render(content))
 }
 
+/// Returns whether the other default class is in use, or is known to be stored differently from `STANDARD`.
+async fn has_class_choice(request: &PageRequest) -> bool {
+    let other = CLASS.options[1].0;
+    let defines = |all: Classes| all.classes.iter().any(|class| class.name == other);
+    CLASS.get(request).await.is_ok_and(|class| class == other)
+        || request.may_open("classes") && request.api().status("classes").await.is_ok_and(defines)
+}
+
 pub(crate) async fn choose(request: &PageRequest) -> Result<Response> {
-    let choice =
-        RARE.iter().chain([&VERSIONING, &OWNERSHIP]).find(|choice| choice.subresource == request.field("setting"));
+    let choice = [&VERSIONING, &OWNERSHIP, &ABAC, &CLASS, &PAYER]
+        .into_iter()
+        .find(|choice| choice.subresource == request.field("setting"));
     choice.ok_or_else(|| missing("setting"))?.set(request, request.required("choice")?).await
 }
 
@@ -183,7 +199,7 @@ async fn encryption(request: &PageRequest) -> Result<Markup> {
         (form::select("Encryption of new objects", "algorithm", set.at("Rule/*/SSEAlgorithm"), &kinds))
         (form::input("Key name (SSE-KMS)", "name", set.at("Rule/*/KMSMasterKeyID")))
         (form::checkbox("Block customer-provided keys (SSE-C)", "block", set.at("Rule/*/EncryptionType") == "SSE-C"))
-        (form::button("encryption", "Save"))
+        @if request.may_submit("encryption") { (form::button("encryption", "Save")) }
     })
 }
 
@@ -221,7 +237,9 @@ async fn retention(request: &PageRequest) -> Result<Markup> {
             (form::select("Unit", "unit", unit, &[("Days", "days"), ("Years", "years")]))
         }
         (hint("Locked versions cannot be deleted. Object lock requires versioning."))
-        (form::button("lock", if set.is_empty() { "Enable object lock" } else { "Save" }))
+        @if request.may_submit("lock") {
+            (form::button("lock", if set.is_empty() { "Enable object lock" } else { "Save" }))
+        }
     })
 }
 

@@ -3,14 +3,21 @@
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
-use replication_wire::protocol::SnapshotPin;
-use s3_wire::snapshots::{Snapshot, SnapshotList};
+use replication_wire::protocol::{BACKUP_PIN_MILLIS, SnapshotPin};
+use s3_wire::snapshots::{Snapshot, SnapshotList, UNDO};
+use s3_wire::timestamp;
 
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::view::table::{ROWS_SIZE_MAX, paged};
 use crate::view::text::date;
 use crate::view::{Tone, card, form, hint, url};
+
+/// The name and the kind of the first snapshot of a fork.
+pub(super) const FORKED: &str = "forked";
+pub(super) const FORK_BASE: &str = "fork-base";
+const HOUR_MILLIS: u64 = 3_600_000;
+const SUGGESTED_SCHEDULE: &str = "hourly:24 daily:30";
 
 /// Returns the bucket's snapshots, newest first.
 pub(super) async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
@@ -20,15 +27,19 @@ pub(super) async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let SnapshotList { snapshots, schedule, .. } = snapshots(request).await?;
+    let (bucket, SnapshotList { snapshots, schedule, undo }) = (request.required("bucket")?, snapshots(request).await?);
+    let page_of = |name: &str| url("changes", &[("bucket", bucket), ("snapshot", name)]);
+    if let Some(snapshot) = find_by_age(request, &snapshots)? {
+        return Ok(request.redirect(&page_of(&snapshot.name)));
+    }
     let (points, pager) =
-        paged(request, &snapshots, ROWS_SIZE_MAX, |snapshot| point(request.parameter("bucket"), snapshot));
+        paged(request, &snapshots, ROWS_SIZE_MAX, |snapshot| point(bucket, snapshot, undo.as_deref()));
     let name = html! { (form::input("Snapshot name", "name", "")) (hint("The default name is the creation time.")) };
-    let schedule = html! {
-        .row { (form::input("Rules", "rules", &schedule.unwrap_or_default())) (form::button("schedule", "Save")) }
-        (hint("For example, hourly:24 daily:30 keeps a snapshot of each of the last 24 hours and 30 days."))
-    };
     Ok(super::page(request).tools(form::dialog(request, "take", ["Take a snapshot", "Take"], name)).render(html! {
+        .columns {
+            (card("Restore an earlier state", age_form(request, snapshots.last())))
+            (card("Schedule", schedule_form(request, schedule.as_deref())))
+        }
         section.card {
             @if points.is_empty() {
                 p.empty {
@@ -39,13 +50,100 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             }
             (pager)
         }
-        (card("Schedule", form::post(request, schedule)))
     }))
 }
 
-fn point(bucket: &str, snapshot: &Snapshot) -> Markup {
+/// Returns the newest snapshot that has at least the age that [`age_form`] has submitted.
+fn find_by_age<'a>(request: &PageRequest, snapshots: &'a [Snapshot]) -> Result<Option<&'a Snapshot>> {
+    let Some(age) = request.query.get_non_empty("age") else { return Ok(None) };
+    let age: u64 = age.parse().map_err(|_| Failure::invalid("The age must be a whole number."))?;
+    let unit = match request.parameter("unit") {
+        "minutes" => HOUR_MILLIS / 60,
+        "hours" => HOUR_MILLIS,
+        _ => 24 * HOUR_MILLIS,
+    };
+    let time = request.console.env.clock.now().0.saturating_sub(age.saturating_mul(unit));
+    Ok(snapshots.iter().find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(|taken| taken.0 <= time)))
+}
+
+fn age_form(request: &PageRequest, oldest: Option<&Snapshot>) -> Markup {
+    let Some(oldest) = oldest else {
+        return hint(
+            "A restore needs a snapshot from that time, and this bucket has none. With versioning, each object's page \
+             can still restore its earlier versions.",
+        );
+    };
+    let (age, units) = (request.query.get_non_empty("age"), ["days", "hours", "minutes"].map(|unit| (unit, unit)));
     html! {
-        div { strong { (snapshot.name) } " " (Tone::Plain.badge(&snapshot.kind)) (dates(snapshot)) }
+        form.row {
+            (form::hidden(&[("bucket", request.parameter("bucket"))]))
+            (form::number("Go back by", "age", age.unwrap_or("1")))
+            (form::select("Unit", "unit", request.parameter("unit"), &units))
+            button { "Preview" }
+        }
+        @if age.is_some() { p.notice.fair { "No snapshot is that old. The oldest is from " (date(&oldest.taken)) "." } }
+        @else { (hint("Compares the bucket with the last snapshot up to that time, which you can then restore.")) }
+    }
+}
+
+fn schedule_form(request: &PageRequest, rules: Option<&str>) -> Markup {
+    if !request.may_submit("schedule") {
+        return hint(rules.unwrap_or("No snapshots are scheduled."));
+    }
+    let fields = html! {
+        .row { (form::input("Rules", "rules", rules.unwrap_or_default())) (form::button("schedule", "Save")) }
+        p.hint { "For example, " (SUGGESTED_SCHEDULE) " keeps a snapshot of each of the last 24 hours and 30 days." }
+    };
+    html! {
+        (form::post(request, fields))
+        @if rules.is_none() {
+            (form::action(request, "schedule", "Use this example", &[("rules", SUGGESTED_SCHEDULE)]))
+        }
+    }
+}
+
+/// Returns the name to show for a snapshot. A pinned snapshot is named after its purpose, which its lifetime and its
+/// tag reveal.
+pub(super) fn title(snapshot: &Snapshot) -> &str {
+    if !SnapshotPin::is_name(&snapshot.name) {
+        return &snapshot.name;
+    }
+    let times = timestamp::parse_any(&snapshot.taken).zip(snapshot.expires.as_deref().and_then(timestamp::parse_any));
+    let Some(lifetime) = times.map(|(taken, expires)| expires.0.saturating_sub(taken.0)) else {
+        return readable(&snapshot.name);
+    };
+    if snapshot.name.ends_with("-0000000000000000") {
+        if lifetime < 7 * 24 * HOUR_MILLIS { "Digest in progress" } else { "Replication conflicts" }
+    } else if lifetime.abs_diff(BACKUP_PIN_MILLIS) <= HOUR_MILLIS {
+        "Backup base"
+    } else {
+        "Replication base"
+    }
+}
+
+/// Returns the name to show for a snapshot of which only the name is known.
+pub(super) fn readable(name: &str) -> &str {
+    if SnapshotPin::is_name(name) { "pinned for replication or backup" } else { name }
+}
+
+/// Renders a choice between the current state and `snapshots`. Its value is the full name of the snapshot.
+pub(super) fn select(label: &str, name: &str, chosen: &str, snapshots: &[Snapshot]) -> Markup {
+    let text = |snapshot: &Snapshot| format!("{} ({:.16} UTC)", title(snapshot), snapshot.taken.replace('T', " "));
+    let texts = Vec::from_iter(snapshots.iter().map(text));
+    let options = snapshots.iter().zip(&texts).map(|(snapshot, text)| (snapshot.bucket.as_str(), text.as_str()));
+    form::select(label, name, chosen, &Vec::from_iter([("", "Now")].into_iter().chain(options)))
+}
+
+/// Renders one snapshot of the timeline. `undo` names the snapshot from before the last restore or merge.
+fn point(bucket: &str, snapshot: &Snapshot, undo: Option<&str>) -> Markup {
+    let kind = match snapshot.kind.as_str() {
+        _ if SnapshotPin::is_name(&snapshot.name) => "pinned",
+        UNDO if undo == Some(&snapshot.name) => "latest undo",
+        FORK_BASE => "merge base",
+        kind => kind,
+    };
+    html! {
+        div { strong title=(snapshot.name) { (title(snapshot)) } " " (Tone::Plain.badge(kind)) (dates(snapshot)) }
         .tools {
             a.button href=(url("objects", &[("bucket", &snapshot.bucket)])) { "Browse" }
             a.button href=(url("changes", &[("bucket", bucket), ("snapshot", &snapshot.name)])) {
@@ -65,9 +163,12 @@ pub(super) fn dates(snapshot: &Snapshot) -> Markup {
     }
 }
 
-/// Returns the warning to show in the confirmation prompt for deleting the snapshot `name`. Only pinned snapshots have
-/// one.
+/// Returns the warning to show in the confirmation prompt for deleting the snapshot `name`. Only pinned snapshots and
+/// merge bases have one.
 pub(super) fn deletion_warning(name: &str) -> &'static str {
+    if name == FORKED || name.starts_with("merged-") {
+        return "If this snapshot is a merge base, later merges may be refused without it. ";
+    }
     if !SnapshotPin::is_name(name) {
         return "";
     }

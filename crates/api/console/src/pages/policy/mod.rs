@@ -1,10 +1,10 @@
 //! The policy editor. It shows the JSON document next to a plain-language explanation.
 
 mod sentence;
-pub(super) mod template;
 
 use iam::{Policy, PolicyError};
 use maud::{Markup, html};
+pub(super) use s3_client::configuration::template;
 use s3_client::printable_json;
 use serde_json::Value;
 
@@ -56,7 +56,9 @@ fn meaning(policy: &Policy, document: &Value) -> Markup {
     };
     let items = fitting(statements.iter().map(item), SENTENCES_SIZE_MAX);
     html! {
-        @if policy.is_public() { p.notice.fair { "This policy makes the bucket public." } }
+        @if policy.is_public() && !statements.iter().any(sentence::is_trust) {
+            p.notice.fair { "This policy makes the bucket public." }
+        }
         @if document["Dialect"] == "MinIO" { p { "As in MinIO, this policy applies only to anonymous requests." } }
         ul.sentences { @for item in &items { li { (item) } } }
         @if items.len() < statements.len() { p { "Statements not shown: " (statements.len() - items.len()) } }
