@@ -365,7 +365,7 @@ pub enum Error {
         node: placement::NodeId,
     },
     /// A join token was requested from a node that accepts no connections from other nodes.
-    #[error("this node has no address for other nodes: restart it with --node-address, then create the token")]
+    #[error("this node has no address for other nodes: restart it with --node-address HOST:PORT --init")]
     NotJoinable,
     /// A node of a multi-node cluster was started without its address.
     #[error("node {} is part of a multi-node cluster: start it with --node-address", node.0)]

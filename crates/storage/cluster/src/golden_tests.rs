@@ -78,6 +78,7 @@ fn release_of(method: Method) -> FeatureLevel {
         Method::Introduce | Method::Measure => 3,
         Method::RootSecret
         | Method::Layouts
+        | Method::Activity
         | Method::AddDiskOfKind
         | Method::Metadata
         | Method::ShardAppendXxh3

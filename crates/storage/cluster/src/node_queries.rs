@@ -1,6 +1,6 @@
 //! Queries to all nodes, such as about background work. The crate that handles a query defines its meaning.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ pub enum Topic {
     RootSecret,
     /// The rewriting of layouts. The topic is used from feature level 7 on.
     Layouts,
+    /// The statistics and the trace of client requests.
+    Activity,
 }
 
 /// Sends and handles the queries between nodes for one topic.
@@ -41,6 +43,7 @@ pub(crate) struct NodeQueries {
     work: Arc<Responder>,
     root_secret: Arc<Responder>,
     layouts: Arc<Responder>,
+    activity: Arc<Responder>,
 }
 
 /// Responds to other nodes' queries once it has a handler. The arguments and the result of the RPC are opaque bytes.
@@ -53,6 +56,7 @@ impl NodeQueries {
         server.register(&[Method::Work], self.work.clone());
         server.register(&[Method::RootSecret], self.root_secret.clone());
         server.register(&[Method::Layouts], self.layouts.clone());
+        server.register(&[Method::Activity], self.activity.clone());
     }
 }
 
@@ -72,6 +76,7 @@ impl Cluster {
             Topic::Work => (Method::Work, &self.node_queries.work),
             Topic::RootSecret => (Method::RootSecret, &self.node_queries.root_secret),
             Topic::Layouts => (Method::Layouts, &self.node_queries.layouts),
+            Topic::Activity => (Method::Activity, &self.node_queries.activity),
         };
         Queries { cluster: self, method, responder }
     }
@@ -85,9 +90,26 @@ impl Queries<'_> {
 
     /// Sends `request` to all other nodes, and returns each node's response or error.
     pub async fn query_others(self, request: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
+        self.query(request, &BTreeSet::new()).await
+    }
+
+    /// As [`Queries::query_others`], but a node that is known to be down has an error at once, without a timeout.
+    pub async fn query_running(self, request: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
+        let down = self.cluster.down_nodes();
+        self.query(request, &down).await
+    }
+
+    async fn query(
+        self,
+        request: &[u8],
+        down: &BTreeSet<NodeId>,
+    ) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
         let Self { cluster, method, .. } = self;
         let others = cluster.links.peers.nodes().into_iter().filter(|node| *node != cluster.node());
         let pending = others.map(|node| async move {
+            if down.contains(&node) {
+                return (node, Err(format!("node {} is down", node.0)));
+            }
             let response = cluster.links.peers.call(node, Call::new(method, &request, DEADLINE)).await;
             (node, response.and_then(|response| response.parse(node)).map_err(|error| error.to_string()))
         });

@@ -11,6 +11,7 @@ mod table;
 pub use class::{FileSystemSpace, PlannedPool};
 pub use disks::DiskCommand;
 pub use nodes::NodeCommand;
+pub(crate) use overview::disk_state;
 pub use overview::{DiskOverview, NodeOverview, Overview};
 pub use safety::Safety;
 pub use table::{GroupOverview, TableOverview};

@@ -8,7 +8,9 @@ use serde::Serialize;
 
 use crate::cluster::Cluster;
 use crate::disks::Entry;
+use crate::disks::history::{DiskHistory, Histories};
 use crate::disks::state::DiskState;
+use crate::documents;
 use crate::error::Result;
 use crate::health::capacity::Capacity;
 use crate::health::metadata::MetadataReport;
@@ -90,6 +92,10 @@ pub struct DiskOverview {
     pub weight: u64,
     /// The number of slots that the disk holds or is receiving, in all pools.
     pub slots: usize,
+    /// Whether a drain was ordered, also if the disk is absent or offline.
+    pub is_draining: bool,
+    /// The disk's errors and events. `None` until its node has recorded them.
+    pub history: Option<DiskHistory>,
 }
 
 impl Cluster {
@@ -116,6 +122,10 @@ impl Cluster {
         for disk in slots().flat_map(Slot::read_sources) {
             *held.entry(disk).or_insert(0) += 1;
         }
+        let mut histories = BTreeMap::new();
+        for node in fleet.nodes.ids() {
+            histories.extend(documents::read::<Histories>(view.as_ref(), &Histories::name(node))?.0);
+        }
         let disk = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             let (state, slots) = (disk_state(&fleet, &topology, node, id, entry), held.get(&id).copied().unwrap_or(0));
             let is_mirror_needed = state.is_draining() && self.mirrors().depends_on(&fleet, id);
@@ -128,6 +138,8 @@ impl Cluster {
                 full: state.is_full(),
                 weight: entry.weight,
                 slots,
+                is_draining: state.is_draining(),
+                history: histories.remove(&id),
             }
         };
         let times = self.consensus.times();
@@ -167,7 +179,7 @@ impl Cluster {
 }
 
 /// Returns the state of a disk, combining the state recorded in the metadata with this node's own observations.
-fn disk_state(fleet: &Fleet, topology: &Topology, node: NodeId, id: DiskId, entry: &Entry) -> DiskState {
+pub(crate) fn disk_state(fleet: &Fleet, topology: &Topology, node: NodeId, id: DiskId, entry: &Entry) -> DiskState {
     let state = fleet.state(node, entry, &BTreeSet::new());
     topology.disks().get(&id).map_or(state, |cluster_disk| state.also_seen(cluster_disk.state().observed()))
 }

@@ -7,6 +7,7 @@ use disk::Disk;
 use placement::NodeId;
 
 use crate::disks::handle::DiskHandle;
+use crate::disks::history::DiskErrors;
 use crate::disks::state::{DesiredState, DiskState, ObservedState};
 
 /// A disk of the cluster.
@@ -19,6 +20,8 @@ pub struct ClusterDisk {
     state: DiskState,
     reason: String,
     disk: Option<DiskHandle>,
+    /// The errors that a local disk had when it was taken out of service.
+    last_errors: DiskErrors,
 }
 
 impl ClusterDisk {
@@ -26,18 +29,25 @@ impl ClusterDisk {
     pub(crate) fn open(node: NodeId, disk: Arc<Disk>) -> Self {
         let path = disk.path().to_path_buf();
         let disk = Some(DiskHandle::Local(disk));
-        Self { node, path, state: DiskState::default(), reason: String::new(), disk }
+        Self {
+            node,
+            path,
+            state: DiskState::default(),
+            reason: String::new(),
+            disk,
+            last_errors: DiskErrors::default(),
+        }
     }
 
     /// Creates the topology entry for a local disk that is absent.
     pub(crate) fn absent(node: NodeId, path: PathBuf, reason: String) -> Self {
         let state = DiskState::default().seen(ObservedState::Absent);
-        Self { node, path, state, reason, disk: None }
+        Self { node, path, state, reason, disk: None, last_errors: DiskErrors::default() }
     }
 
     /// Creates the topology entry for a disk of another node. `disk` is `None` if the disk is out of service.
     pub(crate) fn remote(node: NodeId, path: PathBuf, state: DiskState, disk: Option<DiskHandle>) -> Self {
-        Self { node, path, state, reason: String::new(), disk }
+        Self { node, path, state, reason: String::new(), disk, last_errors: DiskErrors::default() }
     }
 
     /// Returns the disk's state.
@@ -78,7 +88,14 @@ impl ClusterDisk {
     /// Marks the disk as absent and drops its handle.
     pub(crate) fn take_out(&mut self, reason: String) {
         self.see(ObservedState::Absent, reason);
+        self.last_errors = self.errors();
         self.disk = None;
+    }
+
+    /// Returns the errors of a local disk since it was last opened.
+    pub(crate) fn errors(&self) -> DiskErrors {
+        let stats = self.local().map(|disk| disk.stats());
+        stats.map_or(self.last_errors, |stats| DiskErrors { io: stats.io_errors, corrupt: stats.corrupt_blocks })
     }
 
     /// Returns whether `other` has the same node, path, state and availability.

@@ -42,14 +42,17 @@ pub(crate) async fn identify(
     let entry = config.node.as_ref().map(|node| &node.entry);
     match known {
         Some((cluster_id, path)) => {
+            let file = node_file(env, sites, cluster_id).await?;
             match entry {
-                Some(Entry::Init) if config.purpose == Purpose::Serve => return Err(Error::AlreadyStarted { path }),
+                // A single node has no node file, and `--init` makes it the first node of a cluster.
+                Some(Entry::Init) if config.purpose == Purpose::Serve && file.is_some() => {
+                    return Err(Error::AlreadyStarted { path });
+                }
                 Some(Entry::Join { token, .. }) if token.parse::<JoinToken>()?.cluster_id != cluster_id => {
                     return Err(Error::WrongCluster { path });
                 }
                 _ => {}
             }
-            let file = node_file(env, sites, cluster_id).await?;
             let node = file.as_ref().map_or(BOOTSTRAP_NODE, |file| file.credentials.node);
             Ok(Identity { cluster_id, node, file })
         }

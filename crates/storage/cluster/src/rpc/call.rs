@@ -81,11 +81,13 @@ pub(crate) enum Method {
     ShardAppendXxh3,
     /// As [`Method::ShardRead`], with an XXH3 checksum of the bytes. Used on channels.
     ShardReadXxh3,
+    /// Requests the statistics or the trace of the node's client requests. Not supported by releases up to 0.6.1.
+    Activity,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 28] = [
+    pub(crate) const ALL: [Self; 29] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -114,6 +116,7 @@ impl Method {
         Self::Metadata,
         Self::ShardAppendXxh3,
         Self::ShardReadXxh3,
+        Self::Activity,
     ];
 
     /// Returns the method's name in the request path.
@@ -147,6 +150,7 @@ impl Method {
             Self::Metadata => "node/metadata",
             Self::ShardAppendXxh3 => "shard/append-xxh3",
             Self::ShardReadXxh3 => "shard/read-xxh3",
+            Self::Activity => "node/activity",
         }
     }
 
@@ -176,7 +180,7 @@ impl Method {
             Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata => Class::Control,
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
-            Self::Work | Self::RootSecret | Self::Layouts => Class::Metadata,
+            Self::Work | Self::RootSecret | Self::Layouts | Self::Activity => Class::Metadata,
             Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk

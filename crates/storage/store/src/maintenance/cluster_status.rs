@@ -206,6 +206,7 @@ impl Maintenance {
         let lost_shards = audits().map(|audit| audit.lost).sum();
         let unknown_shards = audits().map(|audit| audit.unknown).sum();
         let slots_rebuilding = slots(|slot| matches!(slot, Slot::Rebuilding(_)));
+        let rebuild = of_slots(rebuild, slots_rebuilding);
         let slots_vacant = slots(|slot| matches!(slot, Slot::Vacant));
         let is_counted = audits().count() == nodes.len();
         let is_complete = queue.waiting.is_empty() && slots_rebuilding + slots_vacant == 0;
@@ -232,11 +233,12 @@ impl Maintenance {
     /// Returns the progress of rebalancing in the cluster.
     pub async fn rebalance_report(&self) -> RebalanceReport {
         let nodes = self.query_all(Question::Report).await;
-        let moves = sum(&nodes, |report| report.moves);
+        let slots_moving = self.count_slots(|slot| matches!(slot, Slot::Moving { .. }));
+        let moves = of_slots(sum(&nodes, |report| report.moves), slots_moving);
         let paused = self.shared.store.cluster().paused_work().rebalance;
         RebalanceReport {
             paused,
-            slots_moving: self.count_slots(|slot| matches!(slot, Slot::Moving { .. })),
+            slots_moving,
             seconds_left: longest(&[moves]).filter(|seconds| !paused || *seconds == 0),
             moves,
             nodes,
@@ -321,6 +323,11 @@ fn sum(nodes: &[NodeWork], part: impl Fn(&WorkReport) -> ShardWork) -> ShardWork
     let mut total = ShardWork { left: Some(Tally::default()), ..ShardWork::default() };
     nodes.iter().for_each(|node| total.join(node.report.as_ref().map_or(unknown, &part)));
     total
+}
+
+/// Completes `work` from the placement table: if no slot awaits shards, a node that does not report has no work either.
+fn of_slots(work: ShardWork, slot_count: usize) -> ShardWork {
+    ShardWork { left: work.left.or((slot_count == 0).then(Tally::default)), ..work }
 }
 
 /// Returns the seconds until all of `work` is done, or `None` if any estimate is unknown.

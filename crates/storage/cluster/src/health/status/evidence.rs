@@ -360,7 +360,8 @@ impl Cluster {
 
     /// Returns the cluster's health status as this node sees it. Performs no I/O.
     pub fn health_status(&self) -> HealthStatus {
-        HealthStatus::of(&self.evidence())
+        let status = HealthStatus::of(&self.evidence());
+        if self.paused_work().repair { status.with_repair_paused() } else { status }
     }
 
     /// Returns the health status that the cluster would have if `node` were down.

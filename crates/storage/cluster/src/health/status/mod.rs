@@ -123,6 +123,14 @@ impl HealthStatus {
         }
     }
 
+    /// Corrects the remark about a rebuild for a cluster whose repair is paused.
+    fn with_repair_paused(mut self) -> Self {
+        for phrase in self.missing.iter_mut().filter(|phrase| *phrase == BEING_REBUILT) {
+            *phrase = format!("repair is paused and no {BEING_REBUILT}");
+        }
+        self
+    }
+
     /// Replaces the remark about objects in closed pools with `progress`, a phrase that has the rewriter's figures. The
     /// health state does not change.
     #[must_use]
