@@ -197,7 +197,7 @@ def test_repair_stops_and_goes_on(cluster, operator):
     wait_until(lambda: (operator.ask("info")["heal"]["left"] or {}).get("shards", 0) > 0, 30, "what the emptied disk lacks")
     stopped = operator.ask("heal", "status")
     assert stopped["stopped"] and not stopped["whole"] and stopped["slots_rebuilding"] > 50
-    assert "STOPPED" in operator.order("info")
+    assert "repair is PAUSED" in operator.order("info")
     assert operator.run("safe-to-stop", 3).returncode == 1, "its disk is being filled"
     operator.order("heal", "start")
     wait_until(lambda: operator.ask("heal", "status")["whole"], 40, "a whole cluster")

@@ -94,7 +94,7 @@ OF_0_1 = [
     ("disk remove 0123", "POST /admin/v1/disk/0123/remove", "disk 0123456789 was removed"),
     ("node remove 2", "POST /admin/v1/node/2/remove", "node 2 will be removed"),
     ("heal status", "GET /admin/v1/heal", "complete: the shard audits of all nodes found no missing shards"),
-    ("heal stop", "POST /admin/v1/heal/stop", "background repair and rebuilding are stopped"),
+    ("heal stop", "POST /admin/v1/heal/stop", "background repair and rebuilding are paused"),
     ("rebalance pause", "POST /admin/v1/rebalance/pause", "rebalancing is paused"),
     ("scrub start", "POST /admin/v1/scrub/start", "every node is scrubbing its disks"),
     ("table show", "GET /admin/v1/table", "version 1, 1+0, 1 placement group\n"),

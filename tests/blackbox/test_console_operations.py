@@ -61,7 +61,7 @@ def test_work_trace_and_accounts(make_server, open_tab):
     server = make_server(disks=2).start()
     tab = open_tab(server).log_in()
     tab.go("work")
-    tab.submit("Stop repair", confirm=True)
+    tab.submit("Pause repair", confirm=True)
     assert json.loads(admin(server.admin_port, "heal", "status", "--json").stdout)["stopped"]
     for button in ["Resume repair", "Scrub now", "Run now"]:
         tab.submit(button)

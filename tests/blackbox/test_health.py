@@ -170,7 +170,7 @@ def test_the_console_names_lost_objects_and_shows_no_progress(make_server, open_
     wait_until(lambda: (info(server)["heal"]["left"] or {}).get("shards") == 0)
     tab = open_tab(server).log_in()
     tab.sees("3 objects cannot be read or repaired")
-    assert "of the data is in place" not in tab.main.inner_text()
+    assert "Repair:" not in tab.main.inner_text()
     tab.follow("View lost objects")
     tab.sees("photos/2")
     tab.sees("Restore lost objects from a backup or a replica")

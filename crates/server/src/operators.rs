@@ -15,6 +15,7 @@ use shadow::MigrationSources;
 use crate::certificates::{self, KeptCertificates};
 use crate::config::Config;
 use crate::keyring::MissingKeys;
+use crate::service_reports::{BACKUP_AGE_DEFAULT, Reports};
 use crate::stack::Stack;
 use crate::tasks::Tasks;
 use crate::trace;
@@ -48,6 +49,9 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
     } = services;
     let (cluster, store, maintenance) = (stack.cluster.clone(), stack.store.clone(), stack.maintenance.clone());
     let trace = trace::reader(cluster.node().0, frontend.trace());
+    let backup_age_max = config.store.backup_age_max.unwrap_or(BACKUP_AGE_DEFAULT);
+    let reports =
+        Reports { store: store.clone(), sites: sites.clone(), maintenance: maintenance.clone(), backup_age_max };
     let warnings = Warnings {
         sites,
         notifier: notifier.clone(),
@@ -73,13 +77,17 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         is_public,
         rotate_root,
         warnings: Arc::new(move || warnings.clone().find().boxed()),
+        reports: Arc::new(reports),
         s3_address,
     }
 }
 
-/// Starts the task that records the activity of the last hour.
+/// Starts the tasks that record the activity of the last hour and the history of the disks, and shares the activity
+/// with other nodes.
 pub(crate) fn keep_history(env: &Env, tasks: &mut Tasks, state: &AdminState) {
     let (clock, AdminState { history, cluster, .. }) = (env.clock.clone(), state.clone());
+    admin::share_activity(state);
+    tasks.start("disk history", cluster::DiskRecorder::default().run(cluster.clone()));
     tasks.start("history", async move { history.record(clock.as_ref(), &cluster).await });
 }
 

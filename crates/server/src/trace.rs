@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use admin::{TraceQuery, TraceReader};
+use admin::{TraceQuery, TraceReader, TraceWait};
 use admin_wire::trace::{Trace, TracedRequest};
 use futures_util::FutureExt;
 use s3::RequestTrace;
 
 /// Returns a reader for `trace`, the request trace of `node`.
 pub(crate) fn reader(node: u64, trace: Arc<RequestTrace>) -> TraceReader {
-    Arc::new(move |query| {
+    Arc::new(move |query, wait| {
         let trace = trace.clone();
         async move {
             let TraceQuery { after, errors, bucket, slower } = query;
@@ -19,7 +19,10 @@ pub(crate) fn reader(node: u64, trace: Arc<RequestTrace>) -> TraceReader {
                     && (bucket.is_none() || bucket == request.bucket)
                     && u128::from(slower) <= request.elapsed.as_millis()
             };
-            let page = trace.read(after, wanted).await;
+            let page = match wait {
+                TraceWait::FirstRequest => trace.read(after, wanted).await,
+                TraceWait::Never => trace.read_now(after, wanted),
+            };
             let requests = page.requests.iter().map(|request| described(request)).collect();
             Trace { node, next: page.next, missed: page.missed, requests }
         }

@@ -14,19 +14,23 @@
 
 mod api;
 mod class_report;
+mod disk_report;
 mod health;
 mod local;
 mod metrics;
+mod peers;
 mod permission;
 mod refused;
 mod report;
 mod v1;
 
 pub use api::root::RootRotator;
-pub use api::trace::{TraceQuery, TraceReader};
+pub use api::services::ServiceReports;
+pub use api::trace::{TraceQuery, TraceReader, TraceWait};
 pub use api::{AdminState, api_routes};
 pub use health::{health_routes, starting_routes};
 pub use local::{Local, PeerAddress};
 pub use metrics::{History, Metrics, MetricsAccess, admin_routes, minio_routes};
+pub use peers::share_activity;
 pub use refused::refuse;
 pub use v1::command_routes;

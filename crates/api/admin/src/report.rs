@@ -1,24 +1,27 @@
 //! Converts the reports of the cluster and the store to admin API types.
 
+use std::collections::BTreeMap;
+
 use admin_wire::cluster::{
-    Capacity, Disk, Group, Losses, Node, NodeMetadata, NodeReach, Overview, Slot, Table, Upgrade, Verdict,
+    Capacity, Group, Losses, Node, NodeMetadata, NodeReach, Overview, Slot, Table, Upgrade, Verdict,
 };
 use admin_wire::work::{
     Census, DiskScrub, HealStatus, NodeWork, Progress, RebalanceStatus, Scrub, ScrubProgress, ScrubStatus, ShardWork,
     SilentNode, Tally, Unreadable, WaitingStripes, WorkReport,
 };
-use cluster::{DiskOverview, GroupOverview, HealthState, NodeOverview, TableOverview, UnreadableObjects};
+use cluster::{DiskSpace, GroupOverview, HealthState, NodeOverview, TableOverview, UnreadableObjects};
 use store::{HealReport, RebalanceReport, RewriteReport, ScrubReport};
 
-use crate::class_report;
+use crate::{class_report, disk_report};
 
 /// Builds the cluster overview, including the progress of background work. Repair and the rewrite are unknown
-/// without a quorum. The caller adds the suggested erasure code and the small objects.
+/// without a quorum. The caller adds the suggested erasure code, the small objects and the obstacle to repair.
 pub(crate) fn overview(
     seen: cluster::Overview,
     heal: Option<&HealReport>,
     rewrite: Option<&RewriteReport>,
     rebalance: &RebalanceReport,
+    spaces: &BTreeMap<String, DiskSpace>,
 ) -> Overview {
     let objects = heal.map(|heal| heal.unreadable.clone()).unwrap_or_default();
     let queue = heal.iter().flat_map(|heal| &heal.queue);
@@ -35,7 +38,7 @@ pub(crate) fn overview(
         answered_by: seen.answered_by,
         leader: seen.leader,
         nodes: seen.nodes.into_iter().map(node).collect(),
-        disks: seen.disks.into_iter().map(disk).collect(),
+        disks: seen.disks.into_iter().map(|disk| disk_report::disk(disk, spaces)).collect(),
         groups: seen.groups as u64,
         slots_moving: seen.slots_moving as u64,
         slots_rebuilding: seen.slots_rebuilding as u64,
@@ -46,6 +49,7 @@ pub(crate) fn overview(
         silent_nodes: silent(&rebalance.nodes).into_iter().map(|silent| silent.node).collect(),
         classes: rewrite.map(|rewrite| rewrite.classes.iter().map(class_report::class).collect()),
         rewrite: rewrite.map(class_report::rewrite),
+        heal_obstacle: None,
         suggestion: None,
         small_objects: None,
     }
@@ -89,11 +93,6 @@ fn node(node: NodeOverview) -> Node {
     Node { id, address, rack, votes, state: state.to_owned().into(), clock_offset_seconds, metadata }
 }
 
-fn disk(disk: DiskOverview) -> Disk {
-    let DiskOverview { id, node, path, state, full, weight, slots, kind } = disk;
-    Disk { id, node, path, state: state.to_string().into(), full, weight, slots: slots as u64, kind }
-}
-
 fn heal_progress(report: &HealReport) -> Progress {
     let HealReport { repair, rebuild, .. } = report;
     let left = repair.left.zip(rebuild.left);
@@ -128,7 +127,7 @@ pub(crate) fn upgrade(upgrade: cluster::Upgrade) -> Upgrade {
     Upgrade { level: upgrade.level, highest: upgrade.highest, nodes: nodes.collect() }
 }
 
-pub(crate) fn heal(report: HealReport) -> HealStatus {
+pub(crate) fn heal(report: HealReport, obstacle: Option<String>) -> HealStatus {
     let waiting = |waiting: store::Waiting| WaitingStripes {
         spare_shards: waiting.spare_shards,
         stripes: waiting.stripes,
@@ -136,7 +135,9 @@ pub(crate) fn heal(report: HealReport) -> HealStatus {
     };
     HealStatus {
         stopped: report.stopped,
-        complete: report.complete,
+        // The last shard audits may predate the failure of a disk.
+        complete: report.complete && obstacle.is_none(),
+        obstacle,
         queue: report.queue.into_iter().map(waiting).collect(),
         queue_truncated: report.queue_truncated,
         slots_rebuilding: report.slots_rebuilding as u64,

@@ -100,16 +100,21 @@ impl RequestTrace {
     /// Without `next`, returns only the current position.
     pub async fn read(&self, next: Option<u64>, wanted: impl Fn(&TracedRequest) -> bool + Send) -> TracePage {
         let started = self.clock.monotonic();
-        self.watched_until.store(micros(started + WATCH), Ordering::Relaxed);
-        let Some(next) = next else { return TracePage { next: self.remembered.lock().end(), ..TracePage::default() } };
-        let mut page = TracePage { next, ..TracePage::default() };
-        loop {
-            self.remembered.lock().fill_page(&mut page, &wanted);
-            if !page.requests.is_empty() || started + TIMEOUT <= self.clock.monotonic() {
-                return page;
-            }
+        let mut page = self.read_now(next, &wanted);
+        while next.is_some() && page.requests.is_empty() && self.clock.monotonic() < started + TIMEOUT {
             self.clock.sleep(PERIOD).await;
+            self.remembered.lock().fill_page(&mut page, &wanted);
         }
+        page
+    }
+
+    /// As [`RequestTrace::read`], but does not wait.
+    pub fn read_now(&self, next: Option<u64>, wanted: impl Fn(&TracedRequest) -> bool) -> TracePage {
+        self.watched_until.store(micros(self.clock.monotonic() + WATCH), Ordering::Relaxed);
+        let remembered = self.remembered.lock();
+        let mut page = TracePage { next: next.unwrap_or(remembered.end()), ..TracePage::default() };
+        remembered.fill_page(&mut page, &wanted);
+        page
     }
 }
 

@@ -1,9 +1,11 @@
-//! The recent activity of a node, and its TLS certificates. Timestamps are in milliseconds since the Unix epoch.
+//! The recent activity of the cluster, and a node's TLS certificates.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The requests of one node in the last hour, and the growth of the cluster's used space.
+use crate::work::SilentNode;
+
+/// The requests of the responding node and of the cluster in the last hour, and the growth of the used space.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Activity {
     /// The node number.
@@ -12,8 +14,23 @@ pub struct Activity {
     pub hour: Requests,
     /// The request statistics of each minute, at most 60. The last entry is the current, incomplete minute.
     pub minutes: Vec<Requests>,
-    /// The growth of the cluster's used space. Null until the node has observed all disks for ten minutes.
+    /// The growth of the cluster's used space. Null until a running node has measured it for a day.
     pub growth: Option<Growth>,
+    /// The requests of all nodes. Not reported by releases up to 0.6.1.
+    pub cluster: Option<ClusterRequests>,
+}
+
+/// The requests of all nodes in the last hour. A node that has restarted contributes only the requests since then.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ClusterRequests {
+    /// The request statistics of the last hour.
+    pub hour: Requests,
+    /// The request statistics of each minute, at most 60. The last entry is the current, incomplete minute.
+    pub minutes: Vec<Requests>,
+    /// The nodes whose requests are included.
+    pub nodes: Vec<u64>,
+    /// The nodes whose requests are missing.
+    pub silent: Vec<SilentNode>,
 }
 
 /// Statistics of the requests that completed in a period.

@@ -7,6 +7,7 @@ use utoipa::ToSchema;
 
 use crate::bundles::SmallObjects;
 use crate::classes::{Class, Rewrite, Suggestion};
+use crate::disks::{DiskErrors, DiskEvent, DiskSpace};
 use crate::words::words;
 use crate::work::{Progress, Unreadable};
 
@@ -46,6 +47,8 @@ pub struct Overview {
     pub unreadable: Option<Unreadable>,
     /// The progress of repair and rebuilding.
     pub heal: Progress,
+    /// The reason why repair cannot restore full redundancy now, as a human-readable phrase. Null if there is none.
+    pub heal_obstacle: Option<String>,
     /// The progress of rebalancing.
     pub rebalance: Progress,
     /// The nodes that did not report the status of their background work.
@@ -62,6 +65,11 @@ pub struct Overview {
 }
 
 impl Overview {
+    /// Returns the reason why the remaining work of repair or rebalancing is null, as a phrase.
+    pub fn why_uncounted(&self) -> &'static str {
+        crate::work::why_uncounted(self.silent_nodes.len())
+    }
+
     /// Returns whether repair has finished all possible work, and only lost objects keep it from completing.
     pub fn is_repair_blocked_by_loss(&self) -> bool {
         let is_lost = self.unreadable.as_ref().is_some_and(|unreadable| unreadable.lost);
@@ -203,6 +211,16 @@ pub struct Disk {
     pub slots: u64,
     /// The kind of the disk, such as `ssd` or `hdd`. Null if it is not known.
     pub kind: Option<String>,
+    /// Whether a drain was ordered, also if the disk is absent or offline. Not reported by releases up to 0.6.1.
+    #[serde(default)]
+    pub draining: bool,
+    /// The used and free space. Null if the disk does not respond. Not reported by releases up to 0.6.1.
+    pub space: Option<DiskSpace>,
+    /// The errors of the disk. Null below feature level 7.
+    pub errors: Option<DiskErrors>,
+    /// The last ten events of the disk, newest first. They are recorded from feature level 7 on.
+    #[serde(default)]
+    pub events: Vec<DiskEvent>,
 }
 
 words! {

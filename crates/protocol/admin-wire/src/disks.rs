@@ -1,7 +1,58 @@
-//! Changes to disks and nodes.
+//! The space, errors and events of disks, and changes to disks and nodes.
+
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+/// The space of a disk, in bytes of shards, which include parity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DiskSpace {
+    /// The size of the shards on the disk.
+    pub used: u64,
+    /// The space for new shards. Directories on one file system have equal shares of its free space.
+    pub free: u64,
+}
+
+/// The numbers of errors on a disk. They persist across restarts, and repair does not reduce them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DiskErrors {
+    /// The number of calls to the file system that failed.
+    pub io: u64,
+    /// The number of shards and other records that did not match their checksums.
+    pub corrupt: u64,
+}
+
+impl DiskErrors {
+    /// Returns the number of errors of both kinds.
+    pub fn total(self) -> u64 {
+        self.io.saturating_add(self.corrupt)
+    }
+}
+
+/// Formats the errors as `2 I/O, 1 checksum`, or as `none`.
+impl fmt::Display for DiskErrors {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.total() {
+            0 => formatter.pad("none"),
+            _ => formatter.pad(&format!("{} I/O, {} checksum", self.io, self.corrupt)),
+        }
+    }
+}
+
+/// A change in the condition of a disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DiskEvent {
+    /// The time at which the disk's node noticed the change, in milliseconds since the Unix epoch.
+    pub time: u64,
+    /// `added`, `replaced`, `rebuilt`, `errors`, `full`, or the state that the disk has entered.
+    pub kind: String,
+    /// A human-readable description.
+    pub message: String,
+    /// The id of the disk that was in this directory before. Only an event of the kind `replaced` has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<String>,
+}
 
 /// A request to add a directory as a disk of a running node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

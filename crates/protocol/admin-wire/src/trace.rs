@@ -3,6 +3,27 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::work::SilentNode;
+
+/// The completed requests of all nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ClusterTrace {
+    /// The value of `after` for the next trace request.
+    pub next: String,
+    /// The requests of each node that responded.
+    pub nodes: Vec<Trace>,
+    /// The nodes whose requests are missing.
+    pub silent: Vec<SilentNode>,
+}
+
+/// Returns the requests of all `traces` with their nodes, in order of completion.
+pub fn interleave(traces: &[Trace]) -> Vec<(u64, &TracedRequest)> {
+    let mut all: Vec<_> =
+        traces.iter().flat_map(|trace| trace.requests.iter().map(|request| (trace.node, request))).collect();
+    all.sort_by_key(|(_, request)| request.ended);
+    all
+}
+
 /// The completed requests of one node, in order of completion.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Trace {

@@ -19,6 +19,14 @@ pub struct Progress {
     pub seconds_left: Option<u64>,
 }
 
+/// Returns the reason why an amount of remaining work is null, given the number of nodes that did not report it.
+pub fn why_uncounted(silent_count: usize) -> &'static str {
+    match silent_count {
+        0 => "calculating the remaining work",
+        _ => "the remaining work is unknown until all nodes respond",
+    }
+}
+
 /// A number of shards and their total payload size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Tally {
@@ -47,6 +55,8 @@ pub struct HealStatus {
     /// Whether every node has completed a shard audit and no shard is missing.
     #[serde(rename = "whole")]
     pub complete: bool,
+    /// The reason why repair cannot restore full redundancy now, as a human-readable phrase. Null if there is none.
+    pub obstacle: Option<String>,
     /// The stripes that are queued for repair, grouped by how many further shard losses they tolerate, fewest first.
     pub queue: Vec<WaitingStripes>,
     /// Whether more stripes are queued for repair than `queue` reports.

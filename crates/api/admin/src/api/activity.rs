@@ -1,15 +1,17 @@
-//! Routes for the recent activity and the certificates of this node.
+//! Routes for the recent activity of the cluster and the certificates of this node.
 
 use admin_wire::activity::{Activity, Certificates};
 use axum::Json;
 use axum::extract::State;
 
 use super::{AdminState, ApiResult};
+use crate::peers::PeerQuery;
 
-/// Returns this node's requests, errors and latency in the last hour, and the estimated time until the cluster is full.
+/// Returns the requests, errors and latency of the last hour, and the estimated time until the cluster is full.
 #[utoipa::path(get, path = "/admin/v2/activity", tag = "cluster", responses((status = 200, body = Activity)))]
 pub(crate) async fn activity(State(state): State<AdminState>) -> ApiResult<Activity> {
-    Ok(Json(state.history.activity(state.cluster.node().0)))
+    let (others, silent) = PeerQuery::Statistics.send(&state).await;
+    Ok(Json(state.history.activity(state.cluster.node().0, others, silent)))
 }
 
 /// Returns the TLS certificates that this node presents to clients.

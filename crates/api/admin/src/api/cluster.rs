@@ -5,12 +5,13 @@ use std::time::Duration;
 use admin_wire::cluster::{JoinToken, MetricsToken, Overview, Table, Upgrade};
 use axum::Json;
 use axum::extract::State;
+use cluster::DiskSpace;
 use store::Freshness;
 
 use super::{AdminState, ApiResult, bundles};
 use crate::permission::Caller;
 use crate::refused::Refused;
-use crate::{class_report, metrics, report};
+use crate::{class_report, disk_report, metrics, report};
 
 /// The validity period of a join token.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -30,18 +31,19 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
         (heal.ok(), rewrite.ok(), warnings)
     };
     let small_objects = bundles::small_objects(state.maintenance.packer(), state.cluster.health().can_commit);
-    let ((heal, rewrite, warnings), rebalance, small_objects) =
-        tokio::join!(metadata, state.maintenance.rebalance_report(), small_objects);
+    let ((heal, rewrite, warnings), rebalance, small_objects, spaces) =
+        tokio::join!(metadata, state.maintenance.rebalance_report(), small_objects, DiskSpace::query(&state.cluster));
     overview.health_status = overview.health_status.with_warnings(warnings);
     if let Some(rewrite) = &rewrite {
         overview.health_status = rewrite.add_to(overview.health_status);
     }
     let suggestion = class_report::suggestion(&state.store);
-    Ok(Json(Overview {
-        suggestion,
-        small_objects,
-        ..report::overview(overview, heal.as_ref(), rewrite.as_ref(), &rebalance)
-    }))
+    let mut overview = report::overview(overview, heal.as_ref(), rewrite.as_ref(), &rebalance, &spaces);
+    overview.heal.paused = state.cluster.paused_work().repair;
+    // Raft remembers its last leader after the quorum is lost.
+    let leader = overview.leader.filter(|_| state.cluster.health().can_commit);
+    let heal_obstacle = disk_report::heal_obstacle(&state.cluster);
+    Ok(Json(Overview { leader, heal_obstacle, suggestion, small_objects, ..overview }))
 }
 
 /// Creates a token with which nodes can join the cluster for 24 hours.

@@ -15,6 +15,7 @@ pub(crate) mod nodes;
 mod permissions;
 pub(crate) mod root;
 mod sent;
+pub(crate) mod services;
 mod shadows;
 mod speed;
 mod targets;
@@ -71,6 +72,8 @@ pub struct AdminState {
     pub rotate_root: root::RootRotator,
     /// Returns warnings about failing replication, notification targets and backups.
     pub warnings: Arc<dyn Fn() -> BoxFuture<'static, Vec<String>> + Send + Sync>,
+    /// The replication and the backups of all buckets.
+    pub reports: Arc<dyn services::ServiceReports>,
     /// The S3 address of this node.
     pub s3_address: SocketAddr,
 }
@@ -139,6 +142,9 @@ fn documented() -> OpenApiRouter<AdminState> {
         (routes!(buckets::list_buckets), AnyOf(&[Action::AdminDataUsageInfo])),
         (routes!(buckets::bucket_quota), AnyOf(&[Action::AdminGetBucketQuota])),
         (routes!(buckets::set_bucket_quota), AnyOf(&[Action::AdminSetBucketQuota])),
+        (routes!(services::list_replications), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(services::list_backups), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(services::list_shadows), AnyOf(&[Action::AdminDescribeBatchJob])),
         (routes!(shadows::shadow_status), AnyOf(&[Action::AdminDescribeBatchJob])),
         (routes!(shadows::begin_shadow), AnyOf(&[Action::AdminStartBatchJob])),
         (routes!(shadows::pace_shadow), AnyOf(&[Action::AdminStartBatchJob])),
@@ -159,6 +165,7 @@ fn documented() -> OpenApiRouter<AdminState> {
         (routes!(targets::notify_status), AnyOf(&[Action::AdminServerInfo, Action::AdminConfigUpdate])),
         (routes!(targets::test_target), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(targets::discard_events), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(trace::cluster_trace), AnyOf(&[Action::AdminServerTrace])),
         (routes!(trace::trace), AnyOf(&[Action::AdminServerTrace])),
     ];
     let guarded = table.into_iter().map(|(route, needed)| permissions::guard(route, needed));

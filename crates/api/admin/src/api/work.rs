@@ -13,12 +13,12 @@ use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult};
 use crate::refused::Refused;
-use crate::report;
+use crate::{disk_report, report};
 
 /// Reports the missing shards and the progress of their repair.
 #[utoipa::path(get, path = "/admin/v2/heal", tag = "work", responses((status = 200, body = HealStatus)))]
 pub(crate) async fn heal_status(State(state): State<AdminState>) -> ApiResult<HealStatus> {
-    Ok(Json(report::heal(state.maintenance.heal_report().await?)))
+    Ok(Json(report::heal(state.maintenance.heal_report().await?, disk_report::heal_obstacle(&state.cluster))))
 }
 
 /// The pagination cursor in the query of a listing request.

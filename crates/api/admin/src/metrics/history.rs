@@ -4,11 +4,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use admin_wire::activity::{Activity, Growth, Requests};
+use admin_wire::activity::{Activity, ClusterRequests, Growth, Requests};
 use admin_wire::cluster::Capacity;
+use admin_wire::work::SilentNode;
 use cluster::Cluster;
 use env::Clock;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
 use super::Metrics;
 use super::exposition::samples;
@@ -18,6 +20,16 @@ const MINUTES: usize = 60;
 const SPACE_PERIOD: Duration = Duration::from_secs(600);
 /// The number of samples of the used space in one week.
 const SPACE_SAMPLES: usize = 7 * 24 * 6 + 1;
+/// The shortest period from which growth is extrapolated. A shorter one would miss the daily cycle of writes and expiry.
+const GROWTH_PERIOD_MIN: Duration = Duration::from_secs(24 * 3600);
+
+/// The statistics that a node shares with other nodes. They have histograms, because percentiles cannot be added.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Statistics {
+    /// The requests of each minute, oldest first.
+    minutes: Vec<Counts>,
+    growth: Option<Growth>,
+}
 
 /// Past values of the request counters and the used space.
 pub struct History {
@@ -45,22 +57,45 @@ impl History {
                 let capacity = Capacity { used: found.used, available: found.available };
                 push(&self.space, (clock.monotonic(), capacity), SPACE_SAMPLES);
             }
-            clock.sleep(Duration::from_secs(60)).await;
+            // Minutes end at the same time on all nodes. The margin keeps an early wakeup from ending one twice.
+            clock.sleep(Duration::from_millis(60_200 - clock.now().0 % 60_000)).await;
             push(&self.counts, Counts::read(&self.metrics.render()), MINUTES);
         }
     }
 
-    pub(crate) fn activity(&self, node: u64) -> Activity {
+    pub(crate) fn statistics(&self) -> Statistics {
         let now = Counts::read(&self.metrics.render());
         let counts = self.counts.lock();
         let ends = counts.iter().skip(1).chain([&now]);
-        Activity {
-            node,
-            hour: now.since(counts.front().unwrap_or(&now)),
-            minutes: ends.zip(counts.iter()).map(|(end, start)| end.since(start)).collect(),
-            growth: growth(&self.space.lock()),
-        }
+        let minutes = ends.zip(counts.iter()).map(|(end, start)| end.since(start)).collect();
+        Statistics { minutes, growth: growth(&self.space.lock()) }
     }
+
+    /// Combines the statistics of this `node` with those of the other `nodes`.
+    pub(crate) fn activity(
+        &self,
+        node: u64,
+        mut nodes: BTreeMap<u64, Statistics>,
+        silent: Vec<SilentNode>,
+    ) -> Activity {
+        nodes.insert(node, self.statistics());
+        // Every node measures the growth of the whole cluster. The longest measurement is the best one.
+        let growth = nodes.values().filter_map(|node| node.growth).max_by_key(|growth| growth.measured_seconds);
+        let (hour, minutes) = summarize(nodes.values());
+        let cluster = ClusterRequests { hour, minutes, nodes: nodes.keys().copied().collect(), silent };
+        let (hour, minutes) = summarize(nodes.get(&node));
+        Activity { node, hour, minutes, growth, cluster: Some(cluster) }
+    }
+}
+
+/// Returns the requests of `nodes` in the last hour, and in each of its minutes.
+fn summarize<'a>(nodes: impl IntoIterator<Item = &'a Statistics>) -> (Requests, Vec<Requests>) {
+    let (mut hour, mut by_age) = (Counts::default(), BTreeMap::<usize, Counts>::new());
+    for (age, minute) in nodes.into_iter().flat_map(|node| node.minutes.iter().rev().enumerate()) {
+        hour.add(minute);
+        by_age.entry(age).or_default().add(minute);
+    }
+    (hour.requests(), by_age.values().rev().map(Counts::requests).collect())
 }
 
 fn push<T>(samples: &Mutex<VecDeque<T>>, sample: T, count_max: usize) {
@@ -73,16 +108,18 @@ fn push<T>(samples: &Mutex<VecDeque<T>>, sample: T, count_max: usize) {
 
 fn growth(space: &VecDeque<(Duration, Capacity)>) -> Option<Growth> {
     let ((start, first), (end, last)) = space.front().zip(space.back())?;
-    let measured_seconds = end.saturating_sub(*start).as_secs();
+    let measured_seconds = end.checked_sub(*start).filter(|period| GROWTH_PERIOD_MIN <= *period)?.as_secs();
     let grown = u128::from(last.used.saturating_sub(first.used));
     let bytes_per_day = (grown * 86_400).checked_div(measured_seconds.into())?.try_into().ok()?;
     Some(Growth { measured_seconds, bytes_per_day, days_until_full: last.available.checked_div(bytes_per_day) })
 }
 
-/// The request counters of all operations since the process started.
-#[derive(Default)]
+/// The request counters of all operations in a period.
+#[derive(Default, Serialize, Deserialize)]
 struct Counts {
-    requests: Requests,
+    count: u64,
+    refused: u64,
+    failed: u64,
     /// The cumulative number of responses by upper latency bound, in microseconds. `u64::MAX` means unbounded.
     within: BTreeMap<u64, u64>,
 }
@@ -95,9 +132,9 @@ impl Counts {
             let value = sample.value as u64;
             if sample.name == "stonecrop_s3_requests_total" {
                 let of_class = |digit| if sample.label("status").starts_with(digit) { value } else { 0 };
-                counts.requests.count += value;
-                counts.requests.refused += of_class('4');
-                counts.requests.failed += of_class('5');
+                counts.count += value;
+                counts.refused += of_class('4');
+                counts.failed += of_class('5');
             } else if sample.name == "stonecrop_s3_first_byte_seconds_bucket" {
                 let bound = sample.label("le").parse().unwrap_or(f64::INFINITY);
                 *counts.within.entry((bound * 1e6) as u64).or_default() += value;
@@ -106,15 +143,29 @@ impl Counts {
         counts
     }
 
-    fn since(&self, earlier: &Self) -> Requests {
+    fn since(&self, earlier: &Self) -> Self {
         let added =
             |(bound, count): (&u64, &u64)| (*bound, count.saturating_sub(*earlier.within.get(bound).unwrap_or(&0)));
-        Requests {
-            count: self.requests.count.saturating_sub(earlier.requests.count),
-            refused: self.requests.refused.saturating_sub(earlier.requests.refused),
-            failed: self.requests.failed.saturating_sub(earlier.requests.failed),
-            p99_milliseconds: p99(&self.within.iter().map(added).collect::<Vec<_>>()),
+        Self {
+            count: self.count.saturating_sub(earlier.count),
+            refused: self.refused.saturating_sub(earlier.refused),
+            failed: self.failed.saturating_sub(earlier.failed),
+            within: self.within.iter().map(added).collect(),
         }
+    }
+
+    fn add(&mut self, other: &Self) {
+        self.count += other.count;
+        self.refused += other.refused;
+        self.failed += other.failed;
+        for (bound, count) in &other.within {
+            *self.within.entry(*bound).or_default() += count;
+        }
+    }
+
+    fn requests(&self) -> Requests {
+        let within: Vec<_> = self.within.iter().map(|(bound, count)| (*bound, *count)).collect();
+        Requests { count: self.count, refused: self.refused, failed: self.failed, p99_milliseconds: p99(&within) }
     }
 }
 
@@ -143,7 +194,8 @@ mod tests {
     fn only_what_grows_becomes_full() {
         let at = |hours: u64, used| (Duration::from_secs(hours * 3600), Capacity { used, available: 1000 - used });
         assert_eq!(growth(&[at(1, 100)].into()), None);
-        assert_eq!(growth(&[at(1, 100), at(13, 200)].into()).unwrap().days_until_full, Some(4));
-        assert_eq!(growth(&[at(1, 200), at(13, 100)].into()).unwrap().days_until_full, None);
+        assert_eq!(growth(&[at(1, 100), at(24, 200)].into()), None, "less than a day of history");
+        assert_eq!(growth(&[at(1, 100), at(25, 200)].into()).unwrap().days_until_full, Some(8));
+        assert_eq!(growth(&[at(1, 200), at(25, 100)].into()).unwrap().days_until_full, None);
     }
 }

@@ -1,6 +1,6 @@
 //! The overview page: health status, capacity, request statistics and buckets.
 
-use admin_wire::activity::{Activity, Growth, Requests};
+use admin_wire::activity::{Activity, ClusterRequests, Growth, Requests};
 use admin_wire::cluster::{Capacity, Overview};
 use axum::response::Response;
 use iam::Action;
@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use s3_client::{number, size};
 
 use super::bucket::list;
-use super::cluster::{grid, health_status};
+use super::cluster::{class, grid, health_status, nodes};
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::text::{milliseconds, span};
@@ -25,9 +25,11 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
         is_available = health_status::is_available(&cluster);
         status = html! {
             div id="verdict" data-live { (health_status::banner(request, &cluster)) }
-            @if let Some(capacity) = cluster.capacity { (space(capacity, activity.growth)) }
-            div id="grid" data-live { (card("Nodes and disks", grid::draw(&cluster))) }
-            (requests(&activity))
+            @if let Some(capacity) = cluster.capacity { (space(request, &cluster, capacity, activity.growth)) }
+            div id="grid" data-live { (card("Nodes and disks", grid::draw(request, &cluster))) }
+            @if let Some(all) = &activity.cluster {
+                .stack id="requests" data-live { (nodes::omitted(&all.silent)) (requests(all)) }
+            }
         };
     }
     let buckets = match is_available {
@@ -39,6 +41,12 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     Ok(Page::new(request, "Overview").tools(list::creator(request)).render(html! {
         (status)
         div id="buckets" data-live[request.may(Action::AdminDataUsageInfo)] { (card("Buckets", buckets)) }
+        @if is_available && request.may_open("connect") { (connect()) }
+    }))
+}
+
+fn connect() -> Markup {
+    html! {
         section.card.split {
             div {
                 h2 { "Connect an application" }
@@ -46,48 +54,64 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
             }
             a.button.primary href="/console/connect" { "Create access key" }
         }
-    }))
+    }
 }
 
 fn figure(title: &str, value: &str, below: Markup) -> Markup {
     html! { .figure { h2 { (title) } strong { (value) } (below) } }
 }
 
-fn space(Capacity { used, available }: Capacity, growth: Option<Growth>) -> Markup {
+fn space(request: &PageRequest, cluster: &Overview, capacity: Capacity, growth: Option<Growth>) -> Markup {
+    let Capacity { used, available } = capacity;
     let all = used.saturating_add(available);
-    let (forecast, basis) = match growth {
-        None => ("Measuring".to_owned(), "Requires ten minutes with all disks online".to_owned()),
-        Some(Growth { measured_seconds, bytes_per_day, days_until_full }) => {
-            let days = match days_until_full {
-                None => "Not growing".to_owned(),
-                Some(0) => "Less than 1".to_owned(),
-                Some(1000..) => "Over 999".to_owned(),
-                Some(days) => days.to_string(),
-            };
-            (days, format!("{} per day over the last {}", size(bytes_per_day), span(measured_seconds)))
+    let is_partial = cluster.disks.iter().any(|disk| 0 < disk.slots && disk.space.is_none());
+    let free = html! {
+        p.hint { "of " (size(all)) ", after parity" @if is_partial { ", on the disks that respond" } }
+        // The forecast is based on the free space of all disks.
+        @if let Some(forecast) = growth.filter(|_| !is_partial).and_then(forecast) { (hint(&forecast)) }
+    };
+    let code = html! {
+        (hint("Data and parity shards"))
+        @if request.may_open("class") && health_status::is_available(cluster) {
+            p.hint { a href=(class::link("STANDARD", "")) { "Change the redundancy" } }
         }
     };
     html! {
         section.card.figures id="space" data-live aria-label="Space" {
             (figure("Used", &size(used), html! { progress value=(used) max=(all.max(1)) aria-label="Used space" {} }))
-            (figure("Free", &size(available), hint(&format!("of {}, after parity", size(all)))))
-            (figure("Days until full", &forecast, hint(&basis)))
+            (figure("Free", &size(available), free))
+            (figure("Erasure code", &cluster.profile, code))
         }
     }
 }
 
-fn requests(Activity { node, hour, minutes, .. }: &Activity) -> Markup {
+/// Describes when the cluster will be full. Returns `None` if the used space is not growing.
+fn forecast(Growth { measured_seconds, bytes_per_day, days_until_full }: Growth) -> Option<String> {
+    let days = match days_until_full? {
+        0 => "less than 1".to_owned(),
+        1000.. => "over 999".to_owned(),
+        days => days.to_string(),
+    };
+    Some(format!(
+        "Days until full: {days}, at {} per day over the last {}",
+        size(bytes_per_day),
+        span(measured_seconds)
+    ))
+}
+
+fn requests(ClusterRequests { hour, minutes, nodes, silent }: &ClusterRequests) -> Markup {
     let below = |value: fn(&Requests) -> f64, tone: &str, note: String| {
         html! {
             (chart(&minutes.iter().map(value).collect::<Vec<_>>(), tone)) (hint(&note))
         }
     };
-    let counts = below(|minute| minute.count as f64, "good", format!("Last hour, on node {node}"));
+    let counts =
+        below(|minute| minute.count as f64, "good", format!("Last hour, on {}", nodes::coverage(nodes.len(), silent)));
     let errors =
         below(|minute| minute.failed as f64, "bad", format!("Excludes {} rejected with 4xx", number(hour.refused)));
     let times = below(|minute| minute.p99_milliseconds.unwrap_or(0.0), "plain", "Time to first byte".to_owned());
     html! {
-        section.card.figures id="requests" data-live aria-label="Requests in the last hour" {
+        section.card.figures aria-label="Requests in the last hour" {
             (figure("Requests", &number(hour.count), counts))
             (figure("Errors", &number(hour.failed), errors))
             (figure("Latency, p99", &hour.p99_milliseconds.map_or("–".to_owned(), milliseconds), times))

@@ -6,19 +6,26 @@ use crate::terminal::quantity::{bytes, day, span};
 use crate::terminal::{Column, Table, Tone};
 
 pub(super) fn of(activity: &Activity) -> String {
-    let Requests { count, refused, failed, p99_milliseconds } = activity.hour;
+    let (scope, hour) = match &activity.cluster {
+        Some(all) if !all.silent.is_empty() => {
+            (format!("{} of {} nodes", all.nodes.len(), all.nodes.len() + all.silent.len()), all.hour)
+        }
+        Some(all) if 1 < all.nodes.len() => (format!("all {} nodes", all.nodes.len()), all.hour),
+        _ => (format!("node {}", activity.node), activity.hour),
+    };
+    let silent = activity.cluster.iter().flat_map(|all| &all.silent);
+    let silent: String =
+        silent.map(|silent| format!("node {} is not included: {}\n", silent.node, silent.error)).collect();
+    let Requests { count, refused, failed, p99_milliseconds } = hour;
     let p99 = p99_milliseconds.map(|p99| format!("; p99 time to first byte {p99:.1} ms")).unwrap_or_default();
     let growth = match activity.growth {
-        None => "unknown until this node has observed all disks for ten minutes".to_owned(),
+        None => "unknown until it has been measured for a day".to_owned(),
         Some(Growth { measured_seconds, bytes_per_day, days_until_full }) => {
             let full = days_until_full.map(|days| format!("; full in {days} days")).unwrap_or_default();
             format!("{} per day over the last {}{full}", bytes(bytes_per_day), span(measured_seconds))
         }
     };
-    format!(
-        "node {}, last hour: {count} requests, {refused} refused, {failed} failed{p99}\ngrowth: {growth}\n",
-        activity.node
-    )
+    format!("{scope}, last hour: {count} requests, {refused} refused, {failed} failed{p99}\n{silent}growth: {growth}\n")
 }
 
 pub(super) fn certificates(Certificates { certificates }: &Certificates) -> String {

@@ -2,15 +2,19 @@
 
 use std::fmt::Write;
 
-use admin_wire::cluster::{Capacity, DiskState, Node, NodeState, Overview, VerdictState};
+use admin_wire::cluster::{Capacity, Disk, DiskState, Node, NodeState, Overview, VerdictState};
 use admin_wire::work::Progress;
+use env::Env;
 
 use super::{class_text, lost};
 use crate::terminal::quantity::{bytes, pace, span, tally, time_left};
-use crate::terminal::{Column, Table, Tone};
+use crate::terminal::{Column, Table, Tone, plain};
 
 /// Clock offsets of up to this many seconds are not reported.
 const CLOCK_ERROR_SECONDS: u64 = 60;
+/// The number of events that are shown for each disk, and their maximum age. `--json` has all events.
+const EVENTS_MAX: usize = 3;
+const EVENT_AGE_SECONDS_MAX: u64 = 30 * 86_400;
 
 /// Formats the cluster overview.
 pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
@@ -41,8 +45,10 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     out.extend(seen.small_objects.map(super::bundles::summary));
     classes(&mut out, seen)?;
     writeln!(out, "data placement: {}", placement(seen))?;
-    work(&mut out, "repair", "STOPPED by an operator", &seen.heal)?;
-    work(&mut out, "rebalancing", "PAUSED by an operator", &seen.rebalance)?;
+    if seen.leader.is_some() || seen.heal.paused {
+        work(&mut out, seen, "repair", &seen.heal)?;
+    }
+    work(&mut out, seen, "rebalancing", &seen.rebalance)?;
     out.extend(seen.rewrite.iter().filter(|rewrite| rewrite.has_work()).map(class_text::progress));
     out.extend(seen.suggestion.iter().map(class_text::suggestion));
     if let Some(seconds) = seen.unproven_seconds.filter(|seconds| CLOCK_ERROR_SECONDS < *seconds) {
@@ -52,7 +58,8 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
             span(seconds)
         )?;
     }
-    for node in &seen.silent_nodes {
+    let is_down = |id| seen.nodes.iter().any(|node| node.id == id && node.state == NodeState::Down);
+    for node in seen.silent_nodes.iter().filter(|node| !is_down(**node)) {
         writeln!(out, "node {node} did not report its repair and rebalancing progress")?;
     }
     for node in &seen.nodes {
@@ -94,10 +101,12 @@ fn classes(out: &mut String, seen: &Overview) -> Result<(), std::fmt::Error> {
 
 /// Lists the pending changes of data placement. `stonecrop admin table show` has the details.
 fn placement(seen: &Overview) -> String {
-    let rebuild = if seen.is_repair_blocked_by_loss() { "rebuild incomplete" } else { "rebuilding" };
-    let states =
-        [(seen.slots_moving, "moving data"), (seen.slots_rebuilding, rebuild), (seen.slots_vacant, "too few disks")];
-    let pending: Vec<&str> = states.into_iter().filter(|(slots, _)| 0 < *slots).map(|(_, state)| state).collect();
+    let rebuild =
+        if seen.is_repair_blocked_by_loss() || seen.heal.paused { "rebuild incomplete" } else { "rebuilding" };
+    let moves = if seen.rebalance.paused { "rebalancing incomplete" } else { "moving data" };
+    let states = [(seen.slots_moving, moves), (seen.slots_rebuilding, rebuild), (seen.slots_vacant, "too few disks")];
+    let mut pending: Vec<&str> = states.into_iter().filter(|(slots, _)| 0 < *slots).map(|(_, state)| state).collect();
+    pending.extend(seen.heal_obstacle.as_deref().filter(|_| seen.slots_vacant == 0));
     if pending.is_empty() { "stable".to_owned() } else { pending.join(", ") }
 }
 
@@ -115,7 +124,7 @@ fn judged(sentence: &str, state: &VerdictState) -> String {
     }
 }
 
-fn title(node: &Node) -> String {
+pub(super) fn title(node: &Node) -> String {
     let tone = match node.state {
         NodeState::Up => Tone::Good,
         NodeState::Down => Tone::Bad,
@@ -139,10 +148,13 @@ fn title(node: &Node) -> String {
     format!("node {}{address} {state}, {role}{rack}{clock}{faults}", node.id)
 }
 
-fn disks(seen: &Overview, node: u64) -> String {
+pub(super) fn disks(seen: &Overview, node: u64) -> String {
     let columns = [
         Column::Left("DISK"),
         Column::Left("STATE"),
+        Column::Right("USED"),
+        Column::Right("FREE"),
+        Column::Left("ERRORS"),
         Column::Right("WEIGHT"),
         Column::Left("KIND"),
         Column::Left(""),
@@ -151,7 +163,7 @@ fn disks(seen: &Overview, node: u64) -> String {
     let mut table = Table::new(columns).indented("  ");
     let mut disks: Vec<_> = seen.disks.iter().filter(|disk| disk.node == node).collect();
     disks.sort_by_key(|disk| &disk.path);
-    for disk in disks {
+    for disk in &disks {
         let tone = match disk.state {
             DiskState::In => Tone::Good,
             DiskState::Suspect | DiskState::Offline | DiskState::Draining | DiskState::Empty => Tone::Fair,
@@ -159,16 +171,43 @@ fn disks(seen: &Overview, node: u64) -> String {
             DiskState::Removed | DiskState::Other(_) => Tone::Plain,
         };
         let full = if disk.full { "FULL" } else { "" };
+        let [used, free, errors] = disk_figures(disk);
         table.row([
             (format!("{:.8}", disk.id), Tone::Plain),
             (disk.state.to_string(), tone),
+            used,
+            free,
+            errors,
             (format!("{} GiB", disk.weight), Tone::Plain),
             (disk.kind.clone().unwrap_or_default(), Tone::Plain),
             (full.to_owned(), Tone::Bad),
             (disk.path.clone(), Tone::Plain),
         ]);
     }
-    table.text()
+    table.text() + &events(&disks, Env::real().clock.now().0)
+}
+
+/// Returns the table cells with a disk's used space, free space and errors.
+fn disk_figures(disk: &Disk) -> [(String, Tone); 3] {
+    let cell = |text: Option<String>, tone| (text.unwrap_or_else(|| "-".to_owned()), tone);
+    let has_errors = disk.errors.is_some_and(|errors| 0 < errors.total());
+    [
+        cell(disk.space.map(|space| bytes(space.used)), Tone::Plain),
+        cell(disk.space.map(|space| bytes(space.free)), Tone::Plain),
+        cell(disk.errors.map(|errors| errors.to_string()), if has_errors { Tone::Fair } else { Tone::Plain }),
+    ]
+}
+
+/// Formats the recent events of `disks`, newest first for each disk.
+fn events(disks: &[&Disk], now: u64) -> String {
+    let mut lines = String::new();
+    for disk in disks {
+        let aged = disk.events.iter().map(|event| (now.saturating_sub(event.time) / 1000, &event.message));
+        for (age, message) in aged.filter(|(age, _)| *age <= EVENT_AGE_SECONDS_MAX).take(EVENTS_MAX) {
+            lines.push_str(&format!("    disk {:.8}, {} ago: {}\n", disk.id, span(age), plain(message)));
+        }
+    }
+    if lines.is_empty() { lines } else { format!("  recent events:\n{lines}") }
 }
 
 /// Formats a clock offset, or returns an empty string if it is within the tolerance.
@@ -184,14 +223,15 @@ fn clock(offset: Option<i64>) -> String {
 }
 
 /// Writes one line about remaining background work. Writes nothing if the work is complete and not paused.
-fn work(out: &mut String, what: &str, paused: &str, progress: &Progress) -> Result<(), std::fmt::Error> {
+fn work(out: &mut String, seen: &Overview, what: &str, progress: &Progress) -> Result<(), std::fmt::Error> {
     let left = match progress.left {
         Some(left) if left.shards == 0 && !progress.paused => return Ok(()),
         Some(left) => format!("{} left", tally(left)),
-        None => "the remaining work is not known yet".to_owned(),
+        None => seen.why_uncounted().to_owned(),
     };
     match progress.paused {
-        true => writeln!(out, "{what} is {}; {left}", Tone::Bad.paint(paused)),
+        true => writeln!(out, "{what} is {}; {left}", Tone::Bad.paint("PAUSED by an operator")),
+        false if progress.left.is_none() => writeln!(out, "{what}: {left}"),
         false => {
             writeln!(out, "{what}: {left}, {}, time left: {}", pace(progress.rate), time_left(progress.seconds_left))
         }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use admin_wire::cluster::Overview;
-use admin_wire::trace::{Trace, TracedRequest};
+use admin_wire::trace::{ClusterTrace, Trace, TracedRequest, interleave};
 use anyhow::{Context, bail};
-use http::Uri;
+use http::{StatusCode, Uri};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 use time::OffsetDateTime;
@@ -25,8 +25,34 @@ const QUEUE_SIZE: usize = 16;
 /// Timeout for probing a guessed admin address.
 const GUESS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Prints requests as they complete, from every node with a known admin address. Returns only on an error.
+/// Prints the requests of all nodes as they complete. Returns only on an error.
 pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &TraceArguments) -> anyhow::Result<()> {
+    if !wanted.also.is_empty() {
+        return run_directly(session, arguments, wanted).await;
+    }
+    let mut response = match session.request(Request::get("cluster/trace")).await {
+        Err(error) if error.downcast_ref::<Rejected>().is_some_and(|error| error.status == StatusCode::NOT_FOUND) => {
+            return run_directly(session, arguments, wanted).await;
+        }
+        response => response?,
+    };
+    let mut missing = BTreeSet::new();
+    loop {
+        let ClusterTrace { next, nodes, silent } = read(&response)?;
+        for silent in silent.iter().filter(|silent| missing.insert(silent.node)) {
+            eprintln!("stonecrop: node {} is not traced: {}", silent.node, silent.error);
+        }
+        for trace in nodes.iter().filter(|trace| missing.remove(&trace.node)) {
+            eprintln!("stonecrop: node {} is traced again", trace.node);
+        }
+        show(&nodes, arguments.json)?;
+        let request = Request::get("cluster/trace").with_query(&format!("after={next}&{}", query(wanted)));
+        response = session.request(request).await.with_context(|| format!("tracing of {} has stopped", session.url))?;
+    }
+}
+
+/// Traces each node at its own admin address, because releases up to 0.6.1 do not forward traces.
+async fn run_directly(session: Session, arguments: &AdminArguments, wanted: &TraceArguments) -> anyhow::Result<()> {
     let (sender, mut responses) = mpsc::channel(QUEUE_SIZE);
     let mut followed = BTreeSet::new();
     for (session, begun) in begin(session, arguments, wanted).await? {
@@ -39,7 +65,7 @@ pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &T
     drop(sender);
     while let Some(response) = responses.recv().await {
         match response {
-            Ok(trace) => show(&trace, arguments.json)?,
+            Ok(trace) => show(&[trace], arguments.json)?,
             Err(error) if followed.len() == 1 => return Err(error),
             Err(error) => eprintln!("stonecrop: {error:#}"),
         }
@@ -71,7 +97,7 @@ async fn begin(
         followed.push((session, begun));
     }
     for node in nodes.iter().filter(|node| !known.contains(&node.id)) {
-        let Some(url) = likely_url(&arguments.endpoint, &node.address) else { continue };
+        let Some(url) = likely_url(&first.url, &node.address) else { continue };
         let session = first.beside(&url, arguments)?;
         let result = tokio::select! {
             result = session.request(Request::get("trace")) => result.ok(),
@@ -111,17 +137,17 @@ async fn follow(session: &Session, mut next: u64, query: &str, sender: &mpsc::Se
     }
 }
 
-fn show(Trace { node, missed, requests, .. }: &Trace, as_json: bool) -> anyhow::Result<()> {
-    if 0 < *missed {
+fn show(traces: &[Trace], as_json: bool) -> anyhow::Result<()> {
+    for Trace { node, missed, .. } in traces.iter().filter(|trace| 0 < trace.missed) {
         eprintln!("stonecrop: the request rate of node {node} is too high for the trace; requests skipped: {missed}");
     }
-    for request in requests {
+    for (node, request) in interleave(traces) {
         if as_json {
             let mut line = json!(request);
-            line["node"] = (*node).into();
+            line["node"] = node.into();
             terminal::print_json_line(&line)?;
         } else {
-            terminal::print(&line(*node, request));
+            terminal::print(&line(node, request));
         }
     }
     Ok(())
@@ -148,7 +174,7 @@ fn line(node: u64, request: &TracedRequest) -> String {
     let path: Vec<String> = [&request.bucket, &request.key].into_iter().flatten().map(|name| plain(name)).collect();
     let code = request.error_code.as_ref().map_or(String::new(), |code| format!(" {}", tone.paint(code)));
     format!(
-        "{hour:02}:{minute:02}:{second:02}.{milli:03} {node} {} {:>9.1} ms {:>9} {} {}{code}\n",
+        "{hour:02}:{minute:02}:{second:02}.{milli:03}Z {node} {} {:>9.1} ms {:>9} {} {}{code}\n",
         tone.paint(&format!("{status:<4}")),
         request.milliseconds,
         bytes(request.received.max(request.sent)),

@@ -4,7 +4,7 @@ use std::fmt::{Error, Write};
 
 use admin_wire::work::{
     Census, DiskScrub, HealStatus, Held, NodeWork, Ordered, RebalanceStatus, Scrub, ScrubStatus, ShardWork, SilentNode,
-    WorkReport,
+    WorkReport, why_uncounted,
 };
 use env::Env;
 use serde_json::Value;
@@ -19,7 +19,7 @@ pub(super) fn heal(action: &HealAction, response: &Value) -> anyhow::Result<Stri
     Ok(match action {
         HealAction::Start(_) => ordered("is searching for missing shards and repairing them", &read(response)?)?,
         HealAction::Stop => {
-            "background repair and rebuilding are stopped: resume them with `stonecrop admin heal start`\n".to_owned()
+            "background repair and rebuilding are paused: resume them with `stonecrop admin heal resume`\n".to_owned()
         }
         HealAction::Lost => unreachable!("this command prints its own output"),
         HealAction::Status(_) => heal_status(&read(response)?)?,
@@ -78,10 +78,13 @@ fn ordered(what: &str, Ordered { silent }: &Ordered) -> Result<String, Error> {
 fn heal_status(status: &HealStatus) -> Result<String, Error> {
     let mut out = String::new();
     if status.stopped {
-        writeln!(out, "{} by an operator: resume with `stonecrop admin heal start`", Tone::Bad.paint("STOPPED"))?;
+        writeln!(out, "{} by an operator: resume with `stonecrop admin heal resume`", Tone::Bad.paint("PAUSED"))?;
     }
     if status.complete {
         writeln!(out, "{}: the shard audits of all nodes found no missing shards", Tone::Good.paint("complete"))?;
+    }
+    if let Some(obstacle) = &status.obstacle {
+        writeln!(out, "{}: {obstacle}", Tone::Fair.paint("redundancy is reduced"))?;
     }
     let is_lost = status.unreadable.as_ref().is_some_and(|unreadable| unreadable.lost);
     for waiting in &status.queue {
@@ -106,11 +109,11 @@ fn heal_status(status: &HealStatus) -> Result<String, Error> {
         }
     }
     if !status.queue.is_empty() {
-        work_line(&mut out, "repair queue", &status.repair)?;
+        work_line(&mut out, "repair queue", &status.repair, &status.nodes)?;
     }
     let (rebuilding, vacant) = (status.slots_rebuilding, status.slots_vacant);
     if 0 < rebuilding + vacant {
-        work_line(&mut out, "rebuilding", &status.rebuild)?;
+        work_line(&mut out, "rebuilding", &status.rebuild, &status.nodes)?;
     }
     if 0 < vacant {
         writeln!(out, "too few disks are available to store all shards: add disks")?;
@@ -147,7 +150,7 @@ fn rebalance_status(status: &RebalanceStatus) -> Result<String, Error> {
     if status.slots_moving == 0 {
         writeln!(out, "no rebalancing is pending")?;
     } else {
-        work_line(&mut out, "rebalancing", &status.moves)?;
+        work_line(&mut out, "rebalancing", &status.moves, &status.nodes)?;
         writeln!(out, "time left: {}", time_left(status.seconds_left))?;
     }
     out.push_str(&nodes(&status.nodes, &["MOVED", "LEFT"], |report| {
@@ -156,8 +159,9 @@ fn rebalance_status(status: &RebalanceStatus) -> Result<String, Error> {
     Ok(out)
 }
 
-fn work_line(out: &mut String, what: &str, work: &ShardWork) -> Result<(), Error> {
-    let left = work.left.map_or("calculating the remaining work".to_owned(), |left| format!("{} left", tally(left)));
+fn work_line(out: &mut String, what: &str, work: &ShardWork, nodes: &[NodeWork]) -> Result<(), Error> {
+    let uncounted = why_uncounted(nodes.iter().filter(|node| node.report.is_none()).count());
+    let left = work.left.map_or(uncounted.to_owned(), |left| format!("{} left", tally(left)));
     writeln!(out, "{what}: {left}, {}", pace(work.rate))
 }
 
@@ -245,7 +249,7 @@ mod tests {
         let printed = strip_str(&printed).to_string();
         for expected in [
             "PAUSED",
-            "rebalancing: calculating the remaining work",
+            "rebalancing: the remaining work is unknown until all nodes respond",
             "time left: unknown",
             "node 2: NO RESPONSE: it is down",
         ] {

@@ -4,22 +4,29 @@ use std::collections::BTreeSet;
 
 use admin_wire::class_change::{ANY_DISK, ClassPlan, NewClass, Tier};
 use admin_wire::classes::{CLASS_NAMES, Classes, Medium};
-use admin_wire::cluster::Overview;
+use admin_wire::cluster::{DiskState, Overview};
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
-use s3_client::size;
+use s3_client::{count, size};
 use serde_json::json;
 
 use super::classes;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::pages::missing;
+use crate::view::table::{Column, table};
 use crate::view::text::short;
 use crate::view::{Page, card, form, hint, url};
 
+/// The largest numbers of data and parity shards that are offered. The form accepts any erasure code.
+const DATA_MAX: u64 = 8;
+const PARITY_MAX: u64 = 4;
+const COLUMNS: [Column; 3] =
+    [Column::Text("Code"), Column::Text("Tolerates the loss of"), Column::Number("Usable space")];
+
 /// Returns the URL of a storage class's page. Its form proposes `erasure`, unless that is empty.
-pub(super) fn link(class: &str, erasure: &str) -> String {
+pub(crate) fn link(class: &str, erasure: &str) -> String {
     url("class", &[("class", class), ("erasure", erasure)])
 }
 
@@ -40,9 +47,41 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             @else { "This class is not defined. " }
             "A change applies to new objects at once, and existing data is rewritten in the background."
         }
-        @if request.may_submit("disks") { (card("Store on disks", disk_form(request, &cluster, &medium))) }
+        @if request.may_submit("disks") {
+            .columns {
+                (card("Store on disks", disk_form(request, &cluster, &medium)))
+                (choices(name, &cluster, &medium))
+            }
+        }
         @if !is_standard && request.may_submit("tier") { (card("Store at a remote tier", tier_form(request, &medium))) }
     }))
+}
+
+/// Renders, for each number of parity shards, the most economical erasure code that fits on the disks of the class.
+fn choices(class: &str, cluster: &Overview, medium: &Medium) -> Markup {
+    let usable = cluster.disks.iter().filter(|disk| disk.state == DiskState::In);
+    let disks = usable.filter(|disk| medium.disk_kind.is_none() || disk.kind == medium.disk_kind).count() as u64;
+    let row = |parity: u64| {
+        let data = (disks - parity).min(DATA_MAX);
+        let code = format!("{data}+{parity}");
+        html! {
+            td {
+                @if medium.erasure.as_ref() == Some(&code) { (code) " (current)" }
+                @else { a href=(link(class, &code)) { "Choose " (code) } }
+            }
+            td { "up to " (count(parity, "disk")) }
+            td.number { (100 * data / (data + parity)) "%" }
+        }
+    };
+    let rows: Vec<_> = (1..disks.min(PARITY_MAX + 1)).map(row).collect();
+    let content = html! {
+        (table(&COLUMNS, &rows, "Redundancy requires at least 2 disks."))
+        p.hint {
+            "The preview shows the exact tolerance, which depends on the nodes and file systems. For more choices, "
+            a href="/console/nodes" { "add disks" } "."
+        }
+    };
+    card(&format!("Choices for {}", count(disks, "disk")), content)
 }
 
 fn disk_form(request: &PageRequest, cluster: &Overview, medium: &Medium) -> Markup {

@@ -32,21 +32,29 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     if seen.needs_count() && !request.is_scripted() {
         seen = request.api().admin(Method::POST, &["rewrite", "count"]).json().await?;
     }
-    let rows: Vec<Markup> = seen.classes.iter().map(class_row).chain(seen.closed_pools.iter().map(pool_row)).collect();
+    let rows: Vec<Markup> = seen
+        .classes
+        .iter()
+        .map(|class| class_row(request, class))
+        .chain(seen.closed_pools.iter().map(pool_row))
+        .collect();
     let undefined = CLASS_NAMES.into_iter().filter(|name| seen.classes.iter().all(|class| class.name != *name));
     let definitions = html! {
         (hint("An undefined class is stored like STANDARD. GLACIER and DEEP_ARCHIVE must be defined before use."))
         .tools { @for name in undefined { a.button href=(class::link(name, "")) { (name) } } }
     };
-    Ok(Page::new(request, "Storage classes").render(html! {
+    let tools = html! {
+        @if request.may_open("class") { a.button href=(class::link("STANDARD", "")) { "Change the redundancy" } }
+    };
+    Ok(Page::new(request, "Storage classes").tools(tools).render(html! {
         .stack id="classes" data-live {
-            @if let Some(suggestion) = &seen.suggestion { (self::suggestion(suggestion)) }
+            @if let Some(suggestion) = &seen.suggestion { (self::suggestion(request, suggestion)) }
             section.card {
                 (table(&COLUMNS, &rows, "No storage class is defined."))
                 p.hint {
                     @if let Some(counted) = seen.counted { "Sizes were counted at " (time_tag(counted)) ". " }
                     @else { "Sizes have not been counted yet. " }
-                    "Objects up to 16 KiB are stored in the metadata, and are not included."
+                    "Small objects that are stored in the metadata are not included."
                 }
             }
         }
@@ -55,9 +63,12 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn class_row(class: &Class) -> Markup {
+fn class_row(request: &PageRequest, class: &Class) -> Markup {
     html! {
-        td { a href=(class::link(&class.name, "")) { (class.name) } }
+        td {
+            @if request.may_open("class") { a href=(class::link(&class.name, "")) { (class.name) } }
+            @else { (class.name) }
+        }
         (cells(&class.pool, class.bytes))
         td.extra { @if 0 < class.bytes_left { (size(class.bytes_left)) } @else { "–" } }
     }
@@ -87,11 +98,13 @@ fn cells(pool: &Pool, bytes: u64) -> Markup {
 }
 
 /// Renders the suggested erasure code, with its command and a link to the form that applies it.
-pub(super) fn suggestion(Suggestion { erasure, command }: &Suggestion) -> Markup {
+pub(super) fn suggestion(request: &PageRequest, Suggestion { erasure, command }: &Suggestion) -> Markup {
     html! {
         p.notice.plain {
             "The disks allow a better erasure code. "
-            a href=(class::link("STANDARD", erasure)) { "Change to " (erasure) } ", or run " code { (command) } "."
+            @if request.may_open("class") {
+                a href=(class::link("STANDARD", erasure)) { "Change to " (erasure) } ", or run " code { (command) } "."
+            }
         }
     }
 }
@@ -108,6 +121,7 @@ fn rewrite(request: &PageRequest, rewrite: &Rewrite) -> Markup {
         Rewrite { finished: true, .. } => Tone::Good.badge("Finished"),
         Rewrite { stuck: true, .. } => Tone::Bad.badge("Objects are unreadable"),
         Rewrite { obstacle: Some(_), .. } => Tone::Fair.badge("Waiting"),
+        Rewrite { bytes_left: 0, .. } => Tone::Plain.badge("Checking"),
         _ => Tone::Fair.badge("Rewriting"),
     };
     let limit = rewrite.rate_max.map(|rate| rate.div_ceil(MIB).to_string()).unwrap_or_default();

@@ -1,18 +1,18 @@
 //! The page of one disk, with the actions to add, drain, replace and remove it.
 
-use admin_wire::cluster::{Disk, DiskState, Overview};
-use admin_wire::disks::{Directory, DiskLabel, NewDisk};
+use admin_wire::cluster::{Disk, DiskState, NodeState, Overview};
+use admin_wire::disks::{ChangedDisk, Directory, DiskLabel, NewDisk};
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::{grid, nodes};
+use super::{disk_health, grid, nodes};
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::text::short;
-use crate::view::{Page, Tone, form, hint};
+use crate::view::{Page, Tone, card, form, hint};
 
 pub(super) fn link(id: &str) -> String {
     format!("/console/disk?disk={id:.12}")
@@ -21,6 +21,7 @@ pub(super) fn link(id: &str) -> String {
 pub(super) fn state(disk: &Disk) -> (Tone, &str) {
     match disk.state {
         DiskState::In if disk.full => (Tone::Bad, "full"),
+        DiskState::In if disk.space.is_none() => (Tone::Fair, "not responding"),
         DiskState::In => (Tone::Good, "in service"),
         DiskState::Absent | DiskState::Out => (Tone::Bad, disk.state.as_str()),
         _ => (Tone::Fair, disk.state.as_str()),
@@ -43,25 +44,49 @@ fn find<'a>(request: &PageRequest, cluster: &'a Overview) -> Result<&'a Disk> {
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let cluster: Overview = request.api().status("cluster").await?;
-    let disk = find(request, &cluster)?;
+    let id = request.required("disk")?;
+    let is_successor =
+        |disk: &&Disk| disk.events.iter().flat_map(|event| &event.replaces).any(|old| old.starts_with(id));
+    let content = match (find(request, &cluster), cluster.disks.iter().find(is_successor)) {
+        (Err(_), Some(new)) => html! {
+            p.notice.plain {
+                "This disk was replaced by " a href=(link(&new.id)) { (format!("disk {:.8}", new.id)) } "."
+            }
+        },
+        (disk, _) => details(request, &cluster, disk?),
+    };
+    Ok(Page::new(request, &format!("Disk {id:.8}")).render(html! { .stack id="disk" data-live { (content) } }))
+}
+
+fn details(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Markup {
     let (tone, word) = state(disk);
-    Ok(Page::new(request, &format!("Disk {:.8}", disk.id)).render(html! {
-        section.card id="disk" data-live {
+    html! {
+        section.card {
             dl {
                 dt { "State" } dd { (tone.badge(word)) }
+                (disk_health::details(disk))
                 dt { "Node" } dd { a href=(nodes::link(disk.node)) { "Node " (disk.node) } }
                 dt { "Directory" } dd { (short(&disk.path, 1000)) }
                 dt { "Disk ID" } dd { code { (disk.id) } }
                 dt { "Kind" } dd { (short(disk.kind.as_deref().unwrap_or("Unknown"), 64)) }
-                dt { "Weight" } dd { (disk.weight) " GiB" }
+                dt { "Weight" } dd { (disk.weight) " GiB" small { "Determines the disk's share of the data." } }
             }
-            (grid::work(&cluster))
         }
-        section.card id="steps" data-live { h2 { "Actions" } (steps(request, disk)) }
-    }))
+        .columns {
+            (card("Actions", html! { (steps(request, cluster, disk)) (grid::progress(cluster)) }))
+            (card("Recent events", disk_health::events(disk)))
+        }
+    }
 }
 
-fn steps(request: &PageRequest, disk: &Disk) -> Markup {
+fn steps(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Markup {
+    let is_node_down = cluster.nodes.iter().any(|node| node.id == disk.node && node.state == NodeState::Down);
+    if is_node_down && 0 < disk.slots {
+        return html! {
+            p { "The disk may be intact, but its node is not responding." }
+            .tools { a.button href=(nodes::link(disk.node)) { "Check node " (disk.node) } }
+        };
+    }
     let state = &disk.state;
     let (drain, undrain, remove) = (("drain", "Drain"), ("undrain", "Undrain"), ("delete", "Remove"));
     let (advice, actions): (_, &[_]) = match state {
@@ -74,8 +99,11 @@ fn steps(request: &PageRequest, disk: &Disk) -> Markup {
         DiskState::Offline => {
             ("After 15 minutes offline, the disk's data is rebuilt on other disks.", &[("online", "Bring online")])
         }
-        DiskState::Absent | DiskState::Out if disk.slots == 0 => {
+        DiskState::Absent | DiskState::Out if disk.slots == 0 && cluster.slots_vacant == 0 => {
             ("No data is assigned to this disk. Remove it.", &[remove])
+        }
+        DiskState::Absent if disk.draining => {
+            ("The disk's data is being rebuilt on other disks. Remove the disk afterwards.", &[])
         }
         DiskState::Absent | DiskState::Suspect | DiskState::Out => (
             "Mount an empty file system at the same path, and the data is rebuilt automatically. Alternatively, \
@@ -84,7 +112,8 @@ fn steps(request: &PageRequest, disk: &Disk) -> Markup {
         ),
         DiskState::Removed | DiskState::Other(_) => ("The disk is not in use.", &[]),
     };
-    let is_replaceable = matches!(state, DiskState::In | DiskState::Absent | DiskState::Suspect | DiskState::Out);
+    let is_replaceable =
+        !disk.draining && matches!(state, DiskState::In | DiskState::Absent | DiskState::Suspect | DiskState::Out);
     let kind = form::suggesting("New kind", "kind", disk.kind.as_deref().unwrap_or_default(), &["ssd", "hdd"]);
     html! {
         p { (advice) }
@@ -107,11 +136,11 @@ pub(super) fn confirm_more_disks(request: &PageRequest, cluster: &Overview, ques
     ))
 }
 
-async fn add_to(request: &PageRequest, cluster: &Overview, node: &str) -> Result<()> {
+async fn add_to(request: &PageRequest, cluster: &Overview, node: &str) -> Result<ChangedDisk> {
     let kind = Some(request.field("kind").to_owned()).filter(|kind| !kind.is_empty());
     let new = NewDisk { directory: Directory::from_bytes(request.required("directory")?.into()), kind };
     confirm_more_disks(request, cluster, "Add the disk?")?;
-    request.api().admin(Method::POST, &["nodes", node, "disks"]).body(json!(new).to_string()).run().await.map(drop)
+    request.api().admin(Method::POST, &["nodes", node, "disks"]).body(json!(new).to_string()).json().await
 }
 
 pub(crate) async fn add(request: &PageRequest) -> Result<Response> {
@@ -122,22 +151,26 @@ pub(crate) async fn add(request: &PageRequest) -> Result<Response> {
 
 pub(crate) async fn replace(request: &PageRequest) -> Result<Response> {
     let cluster: Overview = request.api().status("cluster").await?;
-    add_to(request, &cluster, &find(request, &cluster)?.node.to_string()).await?;
+    let old = find(request, &cluster)?;
+    let new = add_to(request, &cluster, &old.node.to_string()).await?;
+    // A disk in the directory of a failed disk takes its place at once, which leaves nothing to drain.
+    let after: Overview = request.api().status("cluster").await?;
+    if after.disks.iter().all(|disk| disk.id != old.id) {
+        return request.done_at(&link(&new.disk), "The disk was replaced.");
+    }
     let drained = request.api().admin(Method::POST, &["disks", request.required("disk")?, "drain"]).run().await;
     let explain = |failure: Failure| Failure {
         message: format!("The new disk was added, but the old disk could not be drained: {}", failure.message),
         ..failure
     };
     drained.map_err(explain)?;
-    request.done("The new disk was added. The old disk is being drained.")
+    request.done("The new disk was added. It takes over from this disk.")
 }
 
 pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
     let command = request.field("do");
     let notice = match command {
-        "drain" => {
-            request.confirm("Move all data on this disk to other disks?").map(|()| "The disk is being drained.")?
-        }
+        "drain" => request.confirm("Move all data on this disk to other disks?").map(|()| "The drain was started.")?,
         "offline" => request
             .confirm("Take this disk offline? Objects on it will have one less redundant shard.")
             .map(|()| "The disk is offline.")?,

@@ -5,13 +5,14 @@ use admin_wire::work::Progress;
 use maud::{Markup, html};
 use s3_client::{count, size};
 
-use super::{classes, disk, nodes};
+use super::{classes, disk, disk_health, nodes};
+use crate::page_request::PageRequest;
 use crate::view::hint;
 use crate::view::table::{ROWS_SIZE_MAX, fitting};
 use crate::view::text::{short, span};
 
 /// Renders the grid of nodes and disks. If not all nodes fit on the overview page, unhealthy nodes come first.
-pub(crate) fn draw(cluster: &Overview) -> Markup {
+pub(crate) fn draw(request: &PageRequest, cluster: &Overview) -> Markup {
     let mut nodes: Vec<&Node> = cluster.nodes.iter().collect();
     let fit = |nodes: &[&Node]| fitting(nodes.iter().map(|node| row(cluster, node)), ROWS_SIZE_MAX);
     let mut rows = fit(&nodes);
@@ -23,7 +24,7 @@ pub(crate) fn draw(cluster: &Overview) -> Markup {
     html! {
         @for row in &rows { (row) }
         @if rows.len() < nodes.len() { a href="/console/nodes" { "All " (nodes.len()) " nodes" } }
-        (work(cluster))
+        (work(request, cluster))
     }
 }
 
@@ -41,12 +42,14 @@ pub(super) fn row(cluster: &Overview, node: &Node) -> Markup {
             div {
                 a href=(nodes::link(node.id)) {
                     "Node " (node.id)
-                } " " (nodes::badge(node)) small { (short(&node.address, 80)) }
+                } " " (nodes::badge(cluster, node)) small { (short(&node.address, 80)) }
             }
             .disks {
                 @for own in &disks {
                     @let (tone, state) = disk::state(own);
-                    a.(tone.class()) href=(disk::link(&own.id)) { (short(name(own, &disks), 16)) " " small { (state) } }
+                    a.(tone.class()) href=(disk::link(&own.id)) {
+                        (short(name(own, &disks), 16)) " " small { (state) } (disk_health::tile(own))
+                    }
                 }
             }
         }
@@ -61,49 +64,70 @@ fn name<'a>(disk: &'a Disk, all: &[&Disk]) -> &'a str {
     found.map_or_else(|| disk.path.trim_end_matches('/').rsplit('/').next().unwrap_or_default(), |(_, part)| part)
 }
 
-/// Renders the progress of repair, rebalancing and the rewrite, and the suggested erasure code.
-pub(super) fn work(cluster: &Overview) -> Markup {
-    let slots = cluster.disks.iter().map(|disk| disk.slots).sum();
-    let rebuilding = if cluster.is_repair_blocked_by_loss() { 0 } else { cluster.slots_rebuilding };
-    let lines = [
-        line("Repair", &cluster.heal, [rebuilding, slots]),
-        line("Rebalancing", &cluster.rebalance, [cluster.slots_moving, slots]),
-        cluster.rewrite.as_ref().and_then(classes::progress_line),
-    ];
+/// Renders the state of background work, and the suggested erasure code.
+pub(super) fn work(request: &PageRequest, cluster: &Overview) -> Markup {
+    let progress = progress(cluster);
     html! {
-        @for line in lines.iter().flatten() { (line) }
-        @if lines.iter().all(Option::is_none) {
-            (hint(&format!("Erasure code {}. No repair is in progress.", cluster.profile)))
+        @match &cluster.heal_obstacle {
+            _ if cluster.leader.is_none() => (hint("Background work waits for a quorum.")),
+            Some(obstacle) => p { "Redundancy is reduced: " (obstacle) "." },
+            None if progress.0.is_empty() => (hint("No repair is in progress.")),
+            None => {}
         }
-        @if let Some(suggestion) = &cluster.suggestion { (classes::suggestion(suggestion)) }
+        (progress)
+        @if let Some(suggestion) = cluster.suggestion.as_ref().filter(|_| cluster.heal_obstacle.is_none()) {
+            (classes::suggestion(request, suggestion))
+        }
     }
 }
 
+/// Renders a line for each of repair, rebalancing and the rewrite that has work left.
+pub(super) fn progress(cluster: &Overview) -> Markup {
+    let rebuilding = if cluster.is_repair_blocked_by_loss() { 0 } else { cluster.slots_rebuilding };
+    let lines = [
+        line(cluster, "Repair", &cluster.heal, rebuilding),
+        line(cluster, "Rebalancing", &cluster.rebalance, cluster.slots_moving),
+        cluster.rewrite.as_ref().and_then(classes::progress_line),
+    ];
+    // No background work runs without a leader.
+    html! { @if cluster.leader.is_some() { @for line in lines.iter().flatten() { (line) } } }
+}
+
 /// Renders the progress line of repair or rebalancing, or `None` if no work remains. The bar shows the share of
-/// placement slots whose data is in place.
-fn line(title: &str, progress: &Progress, [waiting, slots]: [u64; 2]) -> Option<Markup> {
+/// placement slots that are not `waiting` for this work.
+fn line(cluster: &Overview, title: &str, progress: &Progress, waiting: u64) -> Option<Markup> {
+    let slots: u64 = cluster.disks.iter().map(|disk| disk.slots).sum();
     let is_idle = waiting == 0 && !progress.paused && progress.left.is_some_and(|left| left.shards == 0);
     (!is_idle).then(|| {
         html! {
-            p { a href="/console/work" { (title) } ": " (summary(progress)) }
-            @if 0 < waiting {
+            p { a href="/console/work" { (title) } ": " (summary(progress, waiting, cluster.why_uncounted())) }
+            @if 0 < waiting && progress.left.is_some_and(|left| 0 < left.shards) {
                 @let percent = 100 * slots.saturating_sub(waiting) / slots.max(1);
-                label { progress value=(percent) max="100" {} small { (percent) "% of the data is in place" } }
+                label {
+                    progress value=(percent) max="100" {}
+                    small { "About " (percent) "% of the shards need no " (title.to_lowercase()) }
+                }
             }
         }
     })
 }
 
-/// Describes the remaining repair or rebalancing work, its rate and the estimated time.
-pub(super) fn summary(Progress { paused, left, rate, seconds_left }: &Progress) -> String {
+/// Describes the remaining repair or rebalancing work, its rate and the estimated time. `waiting` is the number of
+/// unfinished placement slots, and `uncounted` is the phrase for an unknown amount of work.
+pub(super) fn summary(
+    Progress { paused, left, rate, seconds_left }: &Progress,
+    waiting: u64,
+    uncounted: &str,
+) -> String {
     let mut parts = vec![match left {
-        None => "remaining work not yet known".to_owned(),
+        None => uncounted.to_owned(),
+        Some(left) if left.shards == 0 && 0 < waiting => "final check pending".to_owned(),
         Some(left) if left.shards == 0 => "no work remaining".to_owned(),
         Some(left) => format!("{} remaining in {}", size(left.bytes), count(left.shards, "shard")),
     }];
     if *paused {
         parts.push("paused by an operator".to_owned());
-    } else {
+    } else if left.is_none_or(|left| 0 < left.shards) {
         parts.extend(rate.map(|rate| format!("{}/s", size(rate))));
         parts
             .extend(seconds_left.filter(|seconds| 0 < *seconds).map(|seconds| format!("about {} left", span(seconds))));

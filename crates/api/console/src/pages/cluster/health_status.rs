@@ -1,7 +1,7 @@
 //! The health status banner, with a button for the recommended next step.
 
 use admin_wire::classes::Rewrite;
-use admin_wire::cluster::{DiskState, NodeState, Overview, VerdictState};
+use admin_wire::cluster::{Disk, DiskState, NodeState, Overview, VerdictState};
 use iam::Action;
 use maud::{Markup, html};
 
@@ -53,6 +53,10 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
     let has_only_warnings =
         *state == VerdictState::Degraded && cluster.verdict.as_ref().is_some_and(|verdict| verdict.missing.is_empty());
     let is_repairing = 0 < cluster.slots_rebuilding || cluster.heal.left.is_some_and(|left| 0 < left.shards);
+    // A failed disk that is being drained has its replacement already.
+    let needs_operator = |disk: &&Disk| {
+        matches!(disk.state, DiskState::Absent | DiskState::Suspect) && (!disk.draining || disk.slots == 0)
+    };
     if *state == VerdictState::Lost {
         link("View lost objects", "/console/work")
     } else if let Some(node) = cluster.nodes.iter().find(|node| node.state == NodeState::Down) {
@@ -61,7 +65,7 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
         work::button(request, "heal/start", "Resume repair")
     } else if let Some(offline) = disk_in(&[DiskState::Offline]) {
         change(Action::AdminDecommission, "Bring the disk online", &disk::link(&offline.id))
-    } else if let Some(failed) = disk_in(&[DiskState::Absent, DiskState::Suspect]) {
+    } else if let Some(failed) = cluster.disks.iter().find(needs_operator) {
         change(
             Action::AdminDecommission,
             if failed.slots == 0 { "Remove the failed disk" } else { "Replace the disk" },
@@ -71,6 +75,8 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
         link("View repair progress", "/console/work")
     } else if cluster.rebalance.paused {
         work::button(request, "rebalance/resume", "Resume rebalancing")
+    } else if 0 < cluster.slots_moving {
+        link("View rebalancing progress", "/console/work")
     } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {
         change(Action::AdminDecommission, "Remove the unused disk", &disk::link(&unused.id))
     } else if cluster.rewrite.as_ref().is_some_and(Rewrite::has_work) {

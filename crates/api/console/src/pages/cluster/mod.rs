@@ -5,6 +5,7 @@ pub(super) mod certificates;
 pub(super) mod class;
 pub(super) mod classes;
 pub(super) mod disk;
+mod disk_health;
 pub(super) mod grid;
 pub(super) mod health_status;
 pub(super) mod nodes;

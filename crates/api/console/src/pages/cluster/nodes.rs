@@ -1,12 +1,13 @@
 //! The node list and the page of one node.
 
 use admin_wire::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview, Safety, Upgrade};
+use admin_wire::work::SilentNode;
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
 use s3_client::size;
 
-use super::{classes, disk, grid, health_status};
+use super::{classes, disk, disk_health, grid, health_status};
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
@@ -17,23 +18,47 @@ use crate::view::{Page, Tone, card, form, hint, snippet};
 const COLUMNS: [Column; 5] = [
     Column::Text("Directory"),
     Column::Text("State"),
-    Column::Extra("Kind"),
-    Column::Extra("Disk ID"),
-    Column::Number("Weight"),
+    Column::Number("Used"),
+    Column::Extra("Errors"),
+    Column::Extra("Last event"),
 ];
 
 pub(super) fn link(node: u64) -> String {
     format!("/console/node?node={node}")
 }
 
-pub(super) fn badge(node: &Node) -> Markup {
+pub(super) fn badge(cluster: &Overview, node: &Node) -> Markup {
     let tone = match node.state {
         NodeState::Up if node.metadata.is_some_and(|metadata| metadata.stalled) => return Tone::Bad.badge("stalled"),
+        // Failure detection takes several seconds to declare a node down.
+        NodeState::Up if cluster.silent_nodes.contains(&node.id) => return Tone::Fair.badge("not responding"),
         NodeState::Up => Tone::Good,
         NodeState::Down => Tone::Bad,
         NodeState::Leaving | NodeState::Other(_) => Tone::Fair,
     };
     tone.badge(node.state.as_str())
+}
+
+/// Names the nodes that a figure covers, such as `all 4 nodes` or `3 of 4 nodes`.
+pub(crate) fn coverage(included: usize, silent: &[SilentNode]) -> String {
+    match (included, silent.len()) {
+        (1, 0) => "this server".to_owned(),
+        (_, 0) => format!("all {included} nodes"),
+        (_, omitted) => format!("{included} of {} nodes", included + omitted),
+    }
+}
+
+/// Renders a notice about the nodes whose requests are missing from the page, if there are any.
+pub(crate) fn omitted(silent: &[SilentNode]) -> Markup {
+    let numbers = silent.iter().map(|silent| silent.node.to_string()).collect::<Vec<_>>().join(", ");
+    html! {
+        @if let [first, others @ ..] = silent {
+            p.notice.fair {
+                "The requests of " @if others.is_empty() { "node " } @else { "nodes " } (numbers) " are not included"
+                @if others.is_empty() { ": " (short(&first.error, 200)) } "."
+            }
+        }
+    }
 }
 
 pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
@@ -45,8 +70,8 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     };
     let (rows, pager) = paged(request, &cluster.nodes, ROWS_SIZE_MAX, |node| grid::row(&cluster, node));
     Ok(Page::new(request, "Nodes and disks").tools(form::action(request, "join", "Add a node", &[])).render(html! {
-        (hint("Select a node to add a disk. Select a disk to drain, replace or remove it."))
-        section.card id="grid" data-live { @for row in &rows { (row) } (pager) (grid::work(&cluster)) }
+        (hint("Select a node to add a disk. Select a disk to see its events, or to replace or remove it."))
+        section.card id="grid" data-live { @for row in &rows { (row) } (pager) (grid::work(request, &cluster)) }
         (card("Cluster", html! {
             dl {
                 dt { "Cluster ID" } dd { code { (cluster.cluster) } }
@@ -88,13 +113,13 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
                     "This node is not responding. It rejoins when restarted. If it is permanently lost, remove it."
                 }
             }
-            section.card { (details(node, safety)) }
+            section.card { (details(&cluster, node, safety)) }
             (card("Disks", html! { (table(&COLUMNS, &rows, "This node has no disks.")) (pager) }))
         }
     }))
 }
 
-fn details(node: &Node, safety: Result<Safety>) -> Markup {
+fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Markup {
     let safety = match safety {
         Ok(Safety { safe: true, .. }) => "Yes: clients are not affected".to_owned(),
         Ok(Safety { reasons, .. }) => format!("No: {}", reasons.join("; ")),
@@ -102,7 +127,7 @@ fn details(node: &Node, safety: Result<Safety>) -> Markup {
     };
     html! {
         dl {
-            dt { "State" } dd { (badge(node)) }
+            dt { "State" } dd { (badge(cluster, node)) }
             dt { "Role" } dd { @if node.votes { "Voter" } @else { "Non-voter" } }
             @if !node.address.is_empty() { dt { "Address" } dd { (name(&node.address)) } }
             @if !node.rack.is_empty() { dt { "Rack" } dd { (name(&node.rack)) } }
@@ -119,11 +144,12 @@ fn details(node: &Node, safety: Result<Safety>) -> Markup {
 fn row(own: &Disk) -> Markup {
     let (tone, state) = disk::state(own);
     html! {
-        td { a href=(disk::link(&own.id)) { (short(&own.path, 200)) } }
+        td {
+            a href=(disk::link(&own.id)) { (short(&own.path, 200)) }
+            small { (format!("{:.8}", own.id)) @if let Some(kind) = &own.kind { ", " (short(kind, 64)) } }
+        }
         td { (tone.badge(state)) }
-        td.extra { (short(own.kind.as_deref().unwrap_or("–"), 64)) }
-        td.extra { code { (format!("{:.8}", own.id)) } }
-        td.number { (own.weight) " GiB" }
+        (disk_health::cells(own))
     }
 }
 
@@ -147,7 +173,8 @@ pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
 pub(crate) async fn invite(request: &PageRequest) -> Result<Response> {
     let cluster: Overview = request.api().status("cluster").await?;
     let own = cluster.nodes.iter().find(|node| node.id == cluster.answered_by && !node.address.is_empty());
-    let own = own.ok_or_else(|| Failure::invalid("To add nodes, start this server with --node-address."))?;
+    let own =
+        own.ok_or_else(|| Failure::invalid("To add nodes, start this server with --node-address HOST:PORT --init."))?;
     disk::confirm_more_disks(request, &cluster, "Add a node?")?;
     let JoinToken { token } = request.api().admin(Method::POST, &["join-tokens"]).json().await?;
     let command = format!("stonecrop server --node-address HOST:PORT --join {} --token {token} DISK...", own.address);

@@ -1,7 +1,7 @@
-//! The live trace of requests that this node completes. With `after`, the page waits for new requests, and the script
+//! The live trace of requests that all nodes complete. With `after`, the page waits for new requests, and the script
 //! polls it (long polling).
 
-use admin_wire::trace::{Trace, TracedRequest};
+use admin_wire::trace::{ClusterTrace, TracedRequest, interleave};
 use axum::response::Response;
 use env::UnixMillis;
 use http::Method;
@@ -9,11 +9,12 @@ use maud::{Markup, html};
 use s3_client::{count, size};
 use s3_wire::timestamp;
 
+use super::nodes;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::table::{Column, ROWS_SIZE_MAX, after, fitting, head};
 use crate::view::text::{milliseconds, short};
-use crate::view::{Page, Tone, form, hint};
+use crate::view::{Page, Tone, form};
 
 const COLUMNS: [Column; 5] = [
     Column::Extra("Time (UTC)"),
@@ -25,10 +26,11 @@ const COLUMNS: [Column; 5] = [
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let query = ["after", "errors", "bucket", "slower"].map(|name| (name, request.parameter(name)));
-    let trace: Trace = request.api().admin(Method::GET, &["trace"]).with(&query).json().await?;
-    let rows = fitting(trace.requests.iter().rev().map(row), ROWS_SIZE_MAX);
-    let missed = trace.missed + (trace.requests.len() - rows.len()) as u64;
-    let next = after(request, &trace.next.to_string());
+    let trace: ClusterTrace = request.api().admin(Method::GET, &["cluster", "trace"]).with(&query).json().await?;
+    let requests = interleave(&trace.nodes);
+    let rows = fitting(requests.iter().rev().map(|(node, request)| row(*node, request)), ROWS_SIZE_MAX);
+    let missed = trace.nodes.iter().map(|node| node.missed).sum::<u64>() + (requests.len() - rows.len()) as u64;
+    let next = after(request, &trace.next);
     Ok(Page::new(request, "Live trace").render(html! {
         section.card {
             form.row {
@@ -40,7 +42,10 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         }
         section.card {
             .split {
-                (hint(&format!("Live requests on node {}, newest first.", trace.node)))
+                .stack id="coverage" data-live {
+                    p.hint { "Live requests on " (nodes::coverage(trace.nodes.len(), &trace.silent)) ", newest first." }
+                    (nodes::omitted(&trace.silent))
+                }
                 (form::checkbox("Pause", "pause", false))
             }
             noscript { a href=(next) { "Show new requests" } }
@@ -55,7 +60,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(request: &TracedRequest) -> Markup {
+fn row(node: u64, request: &TracedRequest) -> Markup {
     let (tone, status) = match request.status {
         Some(status @ ..400) => (Tone::Good, status.to_string()),
         Some(status @ ..500) => (Tone::Fair, status.to_string()),
@@ -66,7 +71,7 @@ fn row(request: &TracedRequest) -> Markup {
     html! {
         tr {
             td.extra { (timestamp::iso_8601(UnixMillis(request.ended)).get(11..23).unwrap_or_default()) }
-            td { (tone.badge(&status)) }
+            td { (tone.badge(&status)) small { "Node\u{a0}" (node) } }
             td {
                 strong { (request.operation) } " " (text(&request.error_code))
                 small { (text(&request.bucket)) @if request.key.is_some() { "/" (text(&request.key)) } }

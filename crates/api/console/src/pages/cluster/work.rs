@@ -2,14 +2,17 @@
 
 use admin_wire::bundles::SmallObjects;
 use admin_wire::cluster::Overview;
-use admin_wire::work::{DiskScrub, HealStatus, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable};
+use admin_wire::work::{
+    DiskScrub, HealStatus, NodeWork, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable,
+    why_uncounted,
+};
 use axum::response::Response;
 use http::Method;
 use iam::Action;
 use maud::{Markup, html};
 use s3_client::{count, number, size};
 
-use super::{disk, grid};
+use super::{disk, grid, health_status};
 use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
@@ -20,14 +23,14 @@ use crate::view::{Page, Tone, card, form, hint};
 /// The admin API path of each command that controls background work, and the notice shown when it succeeds.
 const COMMANDS: [(&str, &str); 6] = [
     ("heal/start", "All nodes are checking for missing shards and repairing them."),
-    ("heal/stop", "Repair is stopped until you resume it."),
+    ("heal/stop", "Repair is paused until you resume it."),
     ("rebalance/pause", "Rebalancing is paused until you resume it."),
     ("rebalance/resume", "Rebalancing was resumed."),
     ("scrub/start", "All disks are being scrubbed."),
     ("reclaim", "Garbage collection was started."),
 ];
 const COLUMNS: [Column; 4] =
-    [Column::Text("Disk"), Column::Extra("Last pass"), Column::Text("Next pass"), Column::Number("Corrupt shards")];
+    [Column::Text("Disk"), Column::Extra("Last pass"), Column::Text("Next pass"), Column::Number("Awaiting repair")];
 
 pub(super) fn button(request: &PageRequest, order: &str, label: &str) -> Markup {
     let needed = if order.starts_with("rebalance/") { Action::AdminRebalance } else { Action::AdminHeal };
@@ -36,19 +39,25 @@ pub(super) fn button(request: &PageRequest, order: &str, label: &str) -> Markup 
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let api = request.api();
+    let seen: Option<Overview> = permitted(api.status("cluster").await)?;
+    if let Some(seen) = seen.as_ref().filter(|seen| seen.leader.is_none()) {
+        let status = html! { (health_status::banner(request, seen)) (hint("Background work waits for a quorum.")) };
+        return Ok(Page::new(request, "Background work").render(html! { .stack id="work" data-live { (status) } }));
+    }
     let (heal, scrubs) = (permitted(api.status("heal").await)?, permitted(api.status("scrub").await)?);
     let moves = api.status("rebalance").await;
     // A user who may see no part of the page gets the refusal.
     let moves = if heal.is_some() { permitted(moves)? } else { Some(moves?) };
-    let seen: Option<Overview> = permitted(api.status("cluster").await)?;
     Ok(Page::new(request, "Background work").render(html! {
-        .columns id="work" data-live {
-            @if let Some(heal) = &heal { (card("Repair", repair(request, heal))) }
-            @if let Some(moves) = &moves { (card("Rebalancing", rebalance(request, moves))) }
-        }
-        @if let Some(scrubs) = &scrubs { div id="scrub" data-live { (card("Scrub", scrub(request, scrubs))) } }
-        @if let Some(small) = seen.and_then(|seen| seen.small_objects) {
-            div id="small-objects" data-live { (card("Small objects", small_objects(small))) }
+        .stack id="work" data-live {
+            .columns {
+                @if let Some(heal) = &heal { (card("Repair", repair(request, heal))) }
+                @if let Some(moves) = &moves { (card("Rebalancing", rebalance(request, moves))) }
+            }
+            @if let Some(scrubs) = &scrubs { (card("Scrub", scrub(request, scrubs))) }
+            @if let Some(small) = seen.and_then(|seen| seen.small_objects) {
+                div id="small-objects" { (card("Small objects", small_objects(small))) }
+            }
         }
         section.card.split {
             div {
@@ -74,39 +83,51 @@ fn small_objects(SmallObjects { packed_bytes, waiting_bytes, dead_bytes, unbundl
     }
 }
 
-fn progress(title: &str, ShardWork { done, rate, left }: ShardWork, seconds_left: Option<u64>) -> Markup {
-    let waiting = left.filter(|left| 0 < left.shards);
+/// Renders one kind of shard work, for which `slots` placement slots are waiting.
+fn progress(title: &str, work: ShardWork, seconds_left: Option<u64>, slots: u64, nodes: &[NodeWork]) -> Markup {
+    let ShardWork { done, rate, left } = work;
+    let uncounted = why_uncounted(nodes.iter().filter(|node| node.report.is_none()).count());
     html! {
         dt { (title) }
         dd {
-            (grid::summary(&Progress { paused: false, left, rate, seconds_left: waiting.and(seconds_left) }))
+            (grid::summary(&Progress { paused: false, left, rate, seconds_left }, slots, uncounted))
             small { (size(done.bytes)) " done since the server started" }
-            @if let Some(left) = waiting {
-                progress value=(done.bytes) max=(done.bytes + left.bytes) aria-label=(title) {}
-            }
         }
     }
 }
 
 fn repair(request: &PageRequest, heal: &HealStatus) -> Markup {
+    let is_lost = heal.unreadable.as_ref().is_some_and(|objects| objects.lost);
+    let rebuilding = if is_lost { 0 } else { heal.slots_rebuilding };
+    let estimate = heal.seconds_left.filter(|_| !heal.stopped);
     let state = match (heal.stopped, heal.complete) {
-        (true, _) => Tone::Bad.badge("Stopped"),
-        _ if heal.unreadable.as_ref().is_some_and(|objects| objects.lost) => Tone::Bad.badge("Objects are lost"),
+        (true, _) => Tone::Bad.badge("Paused"),
+        _ if is_lost => Tone::Bad.badge("Objects are lost"),
         (false, true) => Tone::Good.badge("No missing shards"),
-        (false, false) => Tone::Fair.badge("Checking and repairing"),
+        _ if rebuilding == 0 && heal.obstacle.is_some() => Tone::Fair.badge("Waiting for disks"),
+        _ if rebuilding == 0 && heal.queue.is_empty() => Tone::Plain.badge("Checking for missing shards"),
+        (false, false) => Tone::Fair.badge("Repairing"),
     };
     html! {
         (hint("Reconstructs missing and corrupt shards from the remaining shards."))
         dl {
-            dt { "State" } dd { (state) }
-            (progress("Shard repair", heal.repair, heal.seconds_left))
-            (progress("Disk rebuild", heal.rebuild, heal.seconds_left))
-            @if 0 < heal.slots_vacant { dt { "Waiting for a disk" } dd { "Some shards have no disk assigned." } }
+            dt { "State" }
+            dd {
+                (state)
+                @if let Some(obstacle) = &heal.obstacle { small { "Redundancy is reduced: " (obstacle) "." } }
+            }
+            // The shards of an unavailable disk are not queued yet, so an empty queue is not shown as finished work.
+            @if heal.obstacle.is_none() || !heal.queue.is_empty() {
+                (progress("Shard repair", heal.repair, estimate, 0, &heal.nodes))
+            }
+            @if heal.obstacle.is_none() || 0 < rebuilding {
+                (progress("Disk rebuild", heal.rebuild, estimate, rebuilding, &heal.nodes))
+            }
         }
         @if let Some(objects) = &heal.unreadable { (unreadable(objects)) }
         .tools {
             (button(request, "heal/start", if heal.stopped { "Resume repair" } else { "Check now" }))
-            @if !heal.stopped { (button(request, "heal/stop", "Stop repair")) }
+            @if !heal.stopped { (button(request, "heal/stop", "Pause repair")) }
         }
     }
 }
@@ -135,7 +156,10 @@ fn rebalance(request: &PageRequest, status: &RebalanceStatus) -> Markup {
     };
     html! {
         (hint("Moves data to new disks and off draining disks."))
-        dl { dt { "State" } dd { (state) } (progress("Shards", status.moves, status.seconds_left)) }
+        dl {
+            dt { "State" } dd { (state) }
+            (progress("Shards", status.moves, status.seconds_left, status.slots_moving, &status.nodes))
+        }
         @if status.paused { (button(request, "rebalance/resume", "Resume rebalancing")) }
         @else { (button(request, "rebalance/pause", "Pause rebalancing")) }
     }
@@ -172,7 +196,7 @@ pub(crate) async fn order(request: &PageRequest) -> Result<Response> {
     let (path, notice) =
         COMMANDS.into_iter().find(|(path, _)| *path == request.field("order")).ok_or_else(|| missing("command"))?;
     if path == "heal/stop" {
-        request.confirm("Stop repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
+        request.confirm("Pause repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
     }
     let response = request.api().admin(Method::POST, &path.split('/').collect::<Vec<_>>()).run().await?;
     match serde_json::from_slice(&response).map_or(0, |Ordered { silent }| silent.len()) {

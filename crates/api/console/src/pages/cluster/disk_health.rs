@@ -1,0 +1,68 @@
+//! The space, errors and events of a disk.
+
+use admin_wire::cluster::Disk;
+use admin_wire::disks::DiskSpace;
+use maud::{Markup, html};
+use s3_client::{count, size};
+
+use crate::view::hint;
+use crate::view::text::{short, time_tag};
+
+fn bar(DiskSpace { used, free }: DiskSpace) -> Markup {
+    html! { progress value=(used) max=(used.saturating_add(free).max(1)) aria-label="Used space" {} }
+}
+
+/// Renders the lines of a disk's tile in the grid.
+pub(super) fn tile(disk: &Disk) -> Markup {
+    html! {
+        @if let Some(space) = disk.space { small { (size(space.used)) " used" br; (size(space.free)) " free" } }
+        @if let Some(errors) = disk.errors.filter(|errors| 0 < errors.total()) {
+            small { strong { (count(errors.total(), "error")) } }
+        }
+    }
+}
+
+/// Renders table cells with the used space, the free space, the errors and the last event.
+pub(super) fn cells(disk: &Disk) -> Markup {
+    html! {
+        td.number {
+            @if let Some(space) = disk.space { (size(space.used)) small { (size(space.free)) " free" } } @else { "–" }
+        }
+        td.extra { @if let Some(errors) = disk.errors { (errors) } @else { "–" } }
+        td.extra {
+            @if let Some(event) = disk.events.first() { (short(&event.message, 60)) small { (time_tag(event.time)) } }
+            @else { "–" }
+        }
+    }
+}
+
+/// Renders the space and the errors as entries of a description list.
+pub(super) fn details(disk: &Disk) -> Markup {
+    html! {
+        dt { "Space" }
+        dd {
+            @if let Some(space) = disk.space {
+                (size(space.used)) " used, " (size(space.free)) " free" (bar(space))
+                small { "Includes parity. Directories on one file system divide its free space." }
+            } @else { "Unknown while the disk is unavailable" }
+        }
+        @if let Some(errors) = disk.errors {
+            dt { "Errors" }
+            dd {
+                @if errors.total() == 0 { "None" }
+                @else { (errors) small { "Includes repaired errors. Replace the disk if the numbers keep rising." } }
+            }
+        }
+    }
+}
+
+pub(super) fn events(disk: &Disk) -> Markup {
+    html! {
+        @if disk.events.is_empty() { (hint("No events have been recorded.")) }
+        @else {
+            ol.timeline {
+                @for event in &disk.events { li { (short(&event.message, 300)) small { (time_tag(event.time)) } } }
+            }
+        }
+    }
+}

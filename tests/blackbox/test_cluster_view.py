@@ -1,0 +1,172 @@
+"""Disks, request statistics and background work, as the console and the command line show them."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+
+from playwright.sync_api import expect
+
+from browser import HOSTILE, client
+from cluster import join_token
+from stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, flip_extent_bytes, free_port, wait_until
+from test_console_classes import OBJECTS, contents, fill, pools, wait_for_rewrite
+
+STORED = sum(map(len, OBJECTS.values()))
+
+
+def said(server, *words):
+    done = admin(server.admin_port, *words)
+    assert done.stdout, done.stderr
+    print(done.stdout.decode())
+    return done.stdout.decode()
+
+
+def asked(server, *words):
+    return json.loads(admin(server.admin_port, *words, "--json").stdout)
+
+
+def disk_at(server, path):
+    return next(disk for disk in asked(server, "info")["disks"] if disk["path"] == str(path))
+
+
+def events(server, path):
+    return [event["kind"] for event in disk_at(server, path)["events"]]
+
+
+def test_errors_and_a_replacement_are_shown_after_a_restart(make_server, open_tab):
+    server = make_server(disks=3, flags=["--erasure", "1+2"]).start()
+    fill(server)
+    rotten, swapped, _ = server.disks
+    wait_until(lambda: STORED <= disk_at(server, rotten)["space"]["used"] < 1.1 * STORED)
+    space = os.statvfs(rotten)
+    assert 0 < disk_at(server, rotten)["space"]["free"] < space.f_bavail * space.f_frsize / 2, "three directories share it"
+    old = disk_at(server, swapped)["id"]
+    said(server, "heal", "stop")
+    server.stop()
+    flip_extent_bytes(rotten, 2)
+    server.blank_disk(1)
+    server.start()
+    said(server, "scrub", "start")
+    tab = open_tab(server).log_in()
+    tab.sees("paused by an operator")
+    tab.sees("no missing data is being rebuilt")
+    tab.audit("overview-repairing")
+    tab.submit("Resume repair")
+    wait_until(lambda: events(server, swapped) == ["rebuilt", "replaced"] and events(server, rotten) == ["errors"])
+    errors = disk_at(server, rotten)["errors"]
+    server.restart()
+    assert 0 < errors["corrupt"] <= disk_at(server, rotten)["errors"]["corrupt"]
+    assert re.search(rf"USED +FREE +ERRORS.*0 I/O, \d checksum.*ago: Replaced disk {old[:8]}", said(server, "info"), re.S)
+    tab.log_in().go("disk", disk=old)
+    tab.follow(f"disk {disk_at(server, swapped)['id'][:8]}")
+    tab.sees(f"Replaced disk {old[:8]}")
+    tab.audit("disk-replaced")
+    tab.follow("Node 1")
+    tab.sees("checksum")
+    tab.audit("node-errors")
+
+    tab.follow("disk3")
+    server.lose_disk(2)
+    wait_until(lambda: "absent" in events(server, server.disks[2]))
+    tab.dialog("Replace", "Add and drain", {"Directory": str(server.disks[2])})
+    tab.sees("The disk was replaced.")
+    wait_until(lambda: "replaced" in events(server, server.disks[2]))
+
+
+def test_a_failed_disk_is_replaced_and_the_redundancy_raised_in_the_console(make_server, open_tab):
+    server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
+    fill(server)
+    tab = open_tab(server).log_in()
+    assert "Days until full" not in tab.main.inner_text() and asked(server, "activity")["growth"] is None
+    server.lose_disk(0)
+    wait_until(lambda: "absent" in events(server, server.disks[0]))
+    assert not asked(server, "heal", "status")["whole"]
+    assert all("1 disk is unavailable" in said(server, *words) for words in [["info"], ["heal", "status"]])
+    for page in ["work", ""]:
+        tab.go(page)
+        tab.sees("1 disk is unavailable")
+        assert not re.search("No missing shards|No repair is in progress", tab.main.inner_text())
+    tab.follow("Replace the disk")
+    tab.sees("Went out of service")
+    new = server.root / re.sub("[/\r\n]", "", HOSTILE)
+    tab.dialog("Replace", "Add and drain", {"Directory": str(new)})
+    tab.sees("No data is assigned to this disk")
+    tab.submit("Remove", confirm=True)
+    assert events(server, new)[-1] == "added"
+    tab.follow("Node 1")
+    tab.check_hostile()
+    tab.go("")
+    tab.follow("Change the redundancy")
+    tab.follow("Choose 1+2")
+    tab.audit("class-choices")
+    tab.submit("Preview the change", confirm=True)
+    wait_for_rewrite(server)
+    assert pools(server)["STANDARD"]["erasure"] == "1+2"
+    server.stop()
+    server.lose_disk(1)
+    shutil.rmtree(new)
+    assert contents(server.start()) == OBJECTS, "one of three disks is enough"
+
+
+def test_charts_and_traces_cover_all_nodes_and_name_a_missing_one(make_server, open_tab):
+    address = f"127.0.0.1:{free_port()}"
+    first = make_server(disks=2, flags=["--node-address", address, "--init", "--erasure", "1+1"]).start()
+    second = make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", "--join", address, "--token", join_token(first.output_path)])
+    second.start().client().create_bucket(Bucket="watched")
+    for server in [first, second, second]:
+        server.client().head_bucket(Bucket="watched")
+    counted = [server.metrics()["stonecrop_s3_requests_total"] for server in [first, second]]
+    activity = asked(first, "activity")
+    assert (activity["hour"]["count"], activity["cluster"]["hour"]["count"]) == (counted[0], sum(counted))
+    assert sum(minute["count"] for minute in activity["cluster"]["minutes"]) == sum(counted)
+
+    keys = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
+    words = [binary(), "admin", "trace", "--json", "--endpoint", f"http://127.0.0.1:{first.admin_port}"]
+    with subprocess.Popen(words, env=keys, stdout=subprocess.PIPE) as trace:
+        os.set_blocking(trace.stdout.fileno(), False)
+        try:
+            wait_until(lambda: second.client().list_buckets() and b'"node":2' in (trace.stdout.read() or b""), 10)
+        finally:
+            trace.kill()
+
+    tab = open_tab(first).log_in()
+    tab.sees("Last hour, on all 2 nodes")
+    tab.go("trace", bucket="watched")
+    second.client().put_object(Bucket="watched", Key=HOSTILE, Body=b"")
+    tab.check_hostile()
+    first.client().head_bucket(Bucket="watched")
+    expect(tab.page.locator("#trace tr")).to_have_text([re.compile(r"Node\s1HeadBucket"), re.compile(r"Node\s2PutObject")])
+
+    wait_until(lambda: (seen := asked(first, "info"))["slots_moving"] == 0 and all(disk["slots"] for disk in seen["disks"]))
+    second.kill()
+    tab.sees("The requests of node 2 are not included")
+    tab.audit("trace-node-down")
+    wait_until(lambda: asked(first, "info")["nodes"][1]["state"] == "down")
+    assert "node 2 is not included" in said(first, "activity")
+    assert "remaining work" not in said(first, "info")
+    for page in ["work", ""]:
+        tab.go(page)
+        tab.sees("1 disk is unavailable")
+        assert "remaining work" not in tab.main.inner_text()
+        tab.audit(f"{page or 'overview'}-node-down")
+    tab.sees("Last hour, on 1 of 2 nodes")
+    tab.follow("suspect")
+    tab.sees("its node is not responding")
+
+
+def test_the_overview_of_a_user_without_admin_permissions_has_only_buckets(make_server, open_tab):
+    server = make_server().start()
+    for bucket in ["one", "two"]:
+        server.client().create_bucket(Bucket=bucket)
+    iam = client(server, "iam")
+    iam.create_user(UserName="reader")
+    policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ["s3:List*", "s3:Get*"], "Resource": "*"}]}
+    iam.put_user_policy(UserName="reader", PolicyName="read", PolicyDocument=json.dumps(policy))
+    key = iam.create_access_key(UserName="reader")["AccessKey"]
+    tab = open_tab(server).log_in(key["AccessKeyId"], key["SecretAccessKey"])
+    tab.go("")
+    tab.audit("overview-reader")
+    assert tab.main.get_by_role("link").all_inner_texts() == ["one", "two"]
+    assert tab.main.get_by_role("button").count() == 0
