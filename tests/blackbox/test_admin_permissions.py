@@ -166,7 +166,7 @@ def test_the_console_offers_what_the_permissions_allow(root, open_tab):
 
     def menu():
         tab.go("")
-        return tab.page.locator("#menu a").all_inner_texts()[7:]
+        return tab.page.locator("#menu p:text('Operations') ~ a").all_inner_texts()
 
     def buttons(page, **about):
         assert tab.go(page, **about).ok

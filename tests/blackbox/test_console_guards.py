@@ -89,7 +89,8 @@ def test_no_page_fails_at_odd_parameters(own):
     visitor = Visitor(own).log_in()
     own.client().create_bucket(Bucket="odd")
     pages = "buckets objects object download time changes access settings document user users group policy node disk work connect"
-    names = "key prefix search after version snapshot setting user group arn node disk".split()
+    pages += " roles role key keys"
+    names = "key prefix search after version snapshot setting user group role arn node disk".split()
     for page in pages.split():
         for value in ["", "%00", "%FF", "..%2F..", "9" * 30, "%C3%A9" * 300]:
             for bucket in ["odd", value]:

@@ -15,6 +15,7 @@ use crate::api::{Api, Parameters, Xml};
 use crate::failure::{Failure, Result};
 use crate::guard::{self, Cookie};
 use crate::page_request::PageRequest;
+use crate::permissions::folders::start_page;
 use crate::session::Session;
 use crate::view::{Page, url};
 
@@ -92,16 +93,19 @@ async fn temporary(request: &PageRequest, action: &str, parameters: Parameters<'
     })
 }
 
-/// Validates the credentials, starts a session and redirects to `wanted`.
+/// Validates the credentials, starts a session and redirects to `wanted`. A key for one bucket gets that bucket in
+/// place of the overview.
 async fn begin(request: &PageRequest, keys: Keys, name: Option<&str>, wanted: &str) -> Result<Response> {
     let (api, console) = (Api { request, keys: Some(&keys) }, &request.console);
     let arn = api.iam("GetCallerIdentity", &[]).await?.at("*/Arn").to_owned();
     let name = name.or_else(|| arn.rsplit([':', '/']).next()).unwrap_or_default().to_owned();
+    // The login must also succeed while the buckets cannot be read.
+    let start = if next(wanted) == "/console/" { start_page(api).await.unwrap_or_default() } else { None };
     let session = Session { keys, arn, name, token: console.random_token(), notice: None.into() };
     let cookie = console.random_token();
     console.sessions.end(SESSION.read(request).unwrap_or_default());
     console.sessions.begin(&cookie, session, console.env.clock.monotonic());
-    Ok(SESSION.write(request, &cookie, request.redirect(next(wanted))))
+    Ok(SESSION.write(request, &cookie, request.redirect(start.as_deref().unwrap_or(next(wanted)))))
 }
 
 /// Returns `wanted` if it is a console page, and the overview page otherwise.

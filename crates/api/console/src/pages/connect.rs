@@ -24,20 +24,28 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
         (form::required("Application name", "user", ""))
         (form::suggesting("Bucket", "bucket", chosen, &names))
         (form::select("Permissions", "rights", "", &[("write", "Read, write and delete"), ("read", "Read only")]))
-        (form::primary("create", "Create access key"))
+        @if request.may_submit("create") { (form::primary("create", "Create access key")) }
+        @else { p.notice.fair { "You need permission to create users, their inline policies and their access keys." } }
     };
     Ok(Page::new(request, "Connect an application")
         .render(html! { section.card.narrow { (form::post(request, fields)) } }))
 }
 
 pub(super) async fn create(request: &PageRequest) -> Result<Response> {
-    let (api, bucket, user) = (request.api(), request.required("bucket")?, ("UserName", request.required("user")?));
+    // User names cannot contain spaces.
+    let name = request.required("user")?.split_whitespace().collect::<Vec<_>>().join("-");
+    let (api, bucket, user) = (request.api(), request.required("bucket")?, ("UserName", name.as_str()));
     if !s3_wire::is_valid_bucket_name(bucket) {
         return Err(Failure::invalid("The bucket name is not valid."));
     }
     permitted(request.bucket(Method::GET, "location")?.run().await)?;
     let policy = if request.field("rights") == "write" { template::read_write(bucket) } else { template::read(bucket) };
-    api.iam("CreateUser", &[user]).await?;
+    api.iam("CreateUser", &[user]).await.map_err(|failure| match failure.code.as_str() {
+        "EntityAlreadyExists" => Failure::invalid(format!(
+            "The user {name} already exists. Choose another name, or add a key on its page under Users."
+        )),
+        _ => failure,
+    })?;
     let key = async {
         api.iam("PutUserPolicy", &[user, ("PolicyName", POLICY), ("PolicyDocument", &policy)]).await?;
         api.iam("CreateAccessKey", &[user]).await

@@ -7,6 +7,7 @@ use super::text::{cut, short};
 use super::{Icon, form};
 use crate::assets;
 use crate::page_request::PageRequest;
+use crate::permissions::BUCKET_PAGES;
 use crate::session::Session;
 
 /// A menu entry: label, icon and the pages that belong to it. It links to the first page.
@@ -14,12 +15,19 @@ type Entry = (&'static str, Icon, &'static [&'static str]);
 
 const STORAGE: [Entry; 3] = [
     ("Overview", Icon::OVERVIEW, &[""]),
-    ("Buckets", Icon::BUCKET, &["buckets", "objects", "object", "time", "changes", "access", "settings", "document"]),
+    ("Buckets", Icon::BUCKET, BUCKET_PAGES),
     ("Connect", Icon::PLUG, &["connect"]),
 ];
-const IDENTITIES: [Entry; 4] = [
+const SERVICES: [Entry; 4] = [
+    ("Replication", Icon::SITES, &["replication", "site"]),
+    ("Notifications", Icon::BELL, &["notifications"]),
+    ("Backups", Icon::ARCHIVE, &["backups"]),
+    ("Shadows", Icon::IMPORT, &["shadows"]),
+];
+const IDENTITIES: [Entry; 5] = [
     ("Users", Icon::USER, &["users", "user"]),
     ("Groups", Icon::GROUP, &["groups", "group"]),
+    ("Roles", Icon::ROLE, &["roles", "role"]),
     ("Policies", Icon::SHIELD, &["policies", "policy"]),
     ("My keys", Icon::KEY, &["keys"]),
 ];
@@ -82,21 +90,23 @@ impl<'a> Page<'a> {
     }
 
     fn menu(&self, session: &Session) -> Markup {
-        let links = |entries: &[Entry]| {
+        let links = |heading: Option<&str>, entries: &[Entry]| {
+            let entries: Vec<_> = entries.iter().filter(|(.., pages)| self.request.may_open(pages[0])).collect();
             html! {
+                @if let Some(heading) = heading.filter(|_| !entries.is_empty()) { p { (heading) } }
                 @for (label, icon, pages) in entries {
                     @let current = pages.contains(&self.request.page()).then_some("page");
                     a href={ "/console/" (pages[0]) } aria-current=[current] { (icon) (label) }
                 }
             }
         };
-        let operations: Vec<_> = OPERATIONS.into_iter().filter(|(.., pages)| self.request.may_open(pages[0])).collect();
         html! {
             button.opener popovertarget="menu" { "Menu" }
             nav id="menu" popover aria-label="Main" {
-                (links(&STORAGE))
-                p { "Identities" } (links(&IDENTITIES))
-                @if !operations.is_empty() { p { "Operations" } (links(&operations)) }
+                (links(None, &STORAGE))
+                (links(Some("Services"), &SERVICES))
+                (links(Some("Identities"), &IDENTITIES))
+                (links(Some("Operations"), &OPERATIONS))
                 (form::post(self.request, html! { (short(&session.name, 64)) (form::button("log-out", "Log out")) }))
             }
         }

@@ -34,12 +34,13 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let rows = if order == Order::LISTED { listed(request).await } else { sorted(request, order).await };
     let Rows { rows, next, notice } = match rows {
         Err(failure) if failure.is_denied() => {
-            let folders = request.denied_listing().await?;
+            let folders = request.denied_listing(&failure).await?;
             let content = html! {
                 @if may_upload { (progress()) }
                 section.card { (bucket::crumbs(folder[0].1, folder[1].1)) (folders) }
             };
-            let status = if may_upload { StatusCode::OK } else { failure.status };
+            // The script refreshes this page after an upload.
+            let status = if request.is_scripted() { StatusCode::OK } else { failure.status };
             return Ok((status, page.render(content)).into_response());
         }
         rows => rows?,

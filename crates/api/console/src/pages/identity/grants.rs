@@ -1,4 +1,4 @@
-//! The policies of a user or group, both attached and inline.
+//! The policies of a user, group or role, both attached and inline.
 
 use axum::response::Response;
 use maud::{Markup, html};
@@ -31,7 +31,12 @@ pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
                     (form::action(request, "delete-inline", "Delete", &[("policy", own)]))
                 }
             }
-            (form::post(request, html! { .row { (field) (form::button("attach", "Attach")) } }))
+            @if attached.all("*/*/member").is_empty() && inline.all("*/*/member").is_empty() {
+                (view::hint("No policies are attached."))
+            }
+            @if request.may_submit("attach") {
+                (form::post(request, html! { .row { (field) (form::button("attach", "Attach")) } }))
+            }
         },
     ))
 }

@@ -6,7 +6,7 @@ use s3_wire::xml::Element;
 
 use super::{GROUP, Holder, USER, grants, page_of};
 use crate::api::Xml;
-use crate::failure::Result;
+use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
 use crate::view::table::pager;
 use crate::view::{Page, card, form, hint};
@@ -21,9 +21,10 @@ pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let group = GROUP.call(request, "GetGroup", &page_of(request)).await?;
+    let policies = permitted(grants::card(request).await)?.unwrap_or_default();
     let content = html! {
         (hint(group.at("*/Group/Arn")))
-        .columns { (grants::card(request).await?) (card("Members", memberships(request, USER, &group).await?)) }
+        .columns { (policies) (card("Members", memberships(request, USER, &group).await?)) }
     };
     Ok(Page::new(request, group.at("*/Group/GroupName")).tools(GROUP.tools(request, &group)).render(content))
 }
@@ -36,7 +37,9 @@ pub(super) async fn memberships(request: &PageRequest, other: Holder, listed: &E
             .split { (other.link(name)) (form::action(request, "leave", "Remove", &[(other.page, name)])) }
         }
         (pager(request, Some(listed.at("*/Marker"))))
-        (form::post(request, html! { .row { (field) (form::button("join", "Add")) } }))
+        @if request.may_submit("join") {
+            (form::post(request, html! { .row { (field) (form::button("join", "Add")) } }))
+        }
     })
 }
 

@@ -31,7 +31,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         p { @if expires.is_empty() { "The key does not expire." } @else { "Expiry: " (date(expires)) } }
         (form::number("Days until expiry (empty for no change)", "period", ""))
         @if !expires.is_empty() { (form::checkbox("Never expire", "permanent", false)) }
-        (form::primary("save", "Save key"))
+        @if request.may_submit("save") { (form::primary("save", "Save key")) }
     };
     let owner = html! { @if request.query.has(USER.page) { (USER.link(request.parameter(USER.page))) } };
     let editor = policy::editor(request, document, policies::parse(document, dialect), controls);

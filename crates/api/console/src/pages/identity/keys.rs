@@ -77,7 +77,8 @@ fn row(request: &PageRequest, key: &Element, used: &str) -> Markup {
         if status == "Active" { (Tone::Good, "Disable", "Inactive") } else { (Tone::Plain, "Enable", "Active") };
     let buttons = html! {
         (form::hidden(&[("key", id), ("status", other)]))
-        (form::button("switch-key", label)) (form::button("delete-key", "Delete"))
+        @if request.may_submit("switch-key") { (form::button("switch-key", label)) }
+        @if request.may_submit("delete-key") { (form::button("delete-key", "Delete")) }
     };
     let user = if request.page() == USER.page { request.parameter(USER.page) } else { "" };
     let link = url("key", &[("user", user), ("key", id), ("after", request.parameter("after"))]);

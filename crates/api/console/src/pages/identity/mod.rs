@@ -1,11 +1,13 @@
-//! The pages for the users, groups, policies and access keys of the logged-in user's account.
+//! The pages for the users, groups, roles, policies and access keys of the logged-in user's account.
 
 pub(super) mod grants;
 pub(super) mod groups;
 pub(super) mod key;
 pub(super) mod keys;
 pub(super) mod policies;
+pub(super) mod roles;
 pub(super) mod routes;
+mod trust;
 pub(super) mod users;
 
 use axum::response::Response;
@@ -19,10 +21,10 @@ use crate::view::table::{Column, pager, table};
 use crate::view::text::{date, name};
 use crate::view::{Icon, Page, Tone, form, url};
 
-/// A kind of identity that can hold policies: user or group.
+/// A kind of identity that can hold policies: user, group or role.
 #[derive(Clone, Copy)]
 struct Holder {
-    /// The kind of identity (user or group), as spelled in IAM action names.
+    /// The kind of identity, as spelled in IAM action names.
     kind: &'static str,
     /// The IAM parameter for the identity's name.
     parameter: &'static str,
@@ -33,11 +35,14 @@ struct Holder {
 
 const USER: Holder = Holder { kind: "User", parameter: "UserName", page: "user", icon: Icon::USER };
 const GROUP: Holder = Holder { kind: "Group", parameter: "GroupName", page: "group", icon: Icon::GROUP };
+const ROLE: Holder = Holder { kind: "Role", parameter: "RoleName", page: "role", icon: Icon::ROLE };
 
 impl Holder {
     /// Returns the kind of identity that the URL refers to.
     fn of(request: &PageRequest) -> Self {
-        if request.page() != USER.page && request.query.has(GROUP.page) { GROUP } else { USER }
+        let all = [ROLE, GROUP, USER];
+        let of_page = all.into_iter().find(|holder| holder.page == request.page());
+        of_page.or_else(|| all.into_iter().find(|holder| request.query.has(holder.page))).unwrap_or(USER)
     }
 
     /// Calls an IAM action on the identity that `request` selects. `_` in `action` is replaced by the kind.

@@ -1,4 +1,4 @@
-//! The pages for identity policies: managed policies, and inline policies of users and groups.
+//! The pages for identity policies: managed policies, and inline policies of users, groups and roles.
 
 use axum::response::Response;
 use iam::{Policy, PolicyError, PolicyLimit};
@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use s3_wire::uri::decode;
 use s3_wire::xml::Element;
 
-use super::{GROUP, Holder, USER, page_of};
+use super::{GROUP, Holder, ROLE, USER, page_of};
 use crate::api::Xml;
 use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
@@ -88,7 +88,8 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
         }
     };
     let rows: Vec<_> = listed.all("*/*/member").into_iter().map(row).collect();
-    Ok(Page::new(request, "Policies").tools(html! { a.button href="/console/policy" { "New policy" } }).render(html! {
+    let creator = html! { @if request.may_submit("create") { a.button href="/console/policy" { "New policy" } } };
+    Ok(Page::new(request, "Policies").tools(creator).render(html! {
         section.card {
             (table(&[Column::Text("Name"), Column::Number("Kind")], &rows, "No more policies."))
             (pager(request, Some(listed.at("*/Marker"))))
@@ -100,14 +101,16 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let subject = Subject::of(request);
     let (stored, dialect) = subject.document(request).await?;
     let document = if request.form.has("document") { request.field("document").to_owned() } else { stored };
-    let save = form::primary("save", "Save policy");
+    let save = html! { @if request.may_submit("save") { (form::primary("save", "Save policy")) } };
     let (title, controls, holders) = match subject {
         Subject::New => ("New policy", html! { (form::required("Name", "name", request.field("name"))) (save) }, None),
         Subject::Inline { holder, name } => (name, save, Some(holder.link(request.parameter(holder.page)))),
         Subject::Managed { arn } => {
             let controls = html! {
                 @if is_builtin(arn) { (hint("A built-in policy cannot be changed.")) }
-                @else { .tools { (save) (form::button("delete", "Delete policy")) } }
+                @else {
+                    .tools { (save) @if request.may_submit("delete") { (form::button("delete", "Delete policy")) } }
+                }
             };
             (name_of(arn), controls, permitted(holders(request, arn).await)?)
         }
@@ -123,10 +126,9 @@ async fn holders(request: &PageRequest, arn: &str) -> Result<Markup> {
     let [size, marker] = page_of(request);
     let listed = request.api().iam("ListEntitiesForPolicy", &[("PolicyArn", arn), size, marker]).await?;
     Ok(html! {
-        @for holder in [GROUP, USER] {
+        @for holder in [GROUP, USER, ROLE] {
             @for own in listed.texts(&format!("*/*/member/{}", holder.parameter)) { (holder.link(own)) }
         }
-        @for role in listed.texts("*/*/member/RoleName") { p { "Role " (name(role)) } }
         @if listed.all("*/*/member").is_empty() { p { "No users, groups or roles." } }
         (hint("The policy also applies to external logins whose OIDC claim, LDAP group or certificate names it."))
         (pager(request, Some(listed.at("*/Marker"))))

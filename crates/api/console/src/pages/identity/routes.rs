@@ -1,6 +1,6 @@
 //! The routes of the pages for identities.
 
-use super::{grants, groups, key, keys, policies, users};
+use super::{grants, groups, key, keys, policies, roles, users};
 use crate::login::terminal;
 use crate::pages::{connect, pages};
 
@@ -16,6 +16,11 @@ pages! {
     "groups" => groups::list { "create" => groups::create }
     "group" => groups::show {
         "delete" => groups::delete, "switch" => groups::switch, "join" => groups::join, "leave" => groups::leave,
+        "attach" => grants::attach, "detach" => grants::detach, "delete-inline" => grants::delete_inline,
+    }
+    "roles" => roles::list { "create" => roles::create }
+    "role" => roles::show {
+        "explain" => roles::show, "trust" => roles::save_trust, "save" => roles::save, "delete" => roles::delete,
         "attach" => grants::attach, "detach" => grants::detach, "delete-inline" => grants::delete_inline,
     }
     "policies" => policies::list {}

@@ -19,13 +19,16 @@ pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let user = USER.call(request, "GetUser", &[]).await?;
-    let groups = USER.call(request, "ListGroupsForUser", &[]).await?;
+    let groups = permitted(USER.call(request, "ListGroupsForUser", &[]).await)?;
     let boundary = user.at("*/User/*/PermissionsBoundaryArn");
     let content = html! {
         (hint(user.at("*/User/Arn")))
         @if !boundary.is_empty() { (hint(&format!("Permissions boundary: {boundary}"))) }
         (permitted(keys::card(request).await)?.unwrap_or_default())
-        .columns { (grants::card(request).await?) (card("Groups", groups::memberships(request, GROUP, &groups).await?)) }
+        .columns {
+            (permitted(grants::card(request).await)?.unwrap_or_default())
+            @if let Some(groups) = &groups { (card("Groups", groups::memberships(request, GROUP, groups).await?)) }
+        }
     };
     Ok(Page::new(request, user.at("*/User/UserName")).tools(USER.tools(request, &user)).render(content))
 }

@@ -2,11 +2,13 @@
 
 use serde_json::Value;
 
-const ACTIONS: [(&str, &str); 24] = [
+const ACTIONS: [(&str, &str); 26] = [
     ("*", "do everything"),
     ("s3:*", "do everything in S3"),
     ("iam:*", "manage all identities"),
     ("admin:*", "administer the cluster"),
+    ("sts:AssumeRole", "assume the role"),
+    ("sts:AssumeRoleWithWebIdentity", "assume the role with an OpenID Connect token"),
     ("s3:Get*", "read objects and settings"),
     ("s3:List*", "list buckets, objects and versions"),
     ("s3:Put*", "write objects and settings"),
@@ -44,10 +46,16 @@ const OPERATORS: [(&str, &str); 9] = [
 /// Describes the principals, actions, resources and conditions of `statement`, which must be valid.
 pub(super) fn of(statement: &Value) -> String {
     let denies = statement["Effect"] == "Deny";
+    let is_trust = is_trust(statement);
     let who = match (principals(&statement["Principal"]), principals(&statement["NotPrincipal"])) {
-        (named, _) if named.iter().any(|name| name == "*") => {
-            (if denies { "Nobody may" } else { "Anyone, including anonymous users, may" }).to_owned()
-        }
+        (named, _) if named.iter().any(|name| name == "*") => (if denies {
+            "Nobody may"
+        } else if is_trust {
+            "Any identity of any account may"
+        } else {
+            "Anyone, including anonymous users, may"
+        })
+        .to_owned(),
         (named, spared) => {
             let who = match (&named[..], &spared[..]) {
                 ([], []) => "An identity with this policy".to_owned(),
@@ -58,9 +66,18 @@ pub(super) fn of(statement: &Value) -> String {
         }
     };
     let what = part(statement, "Action", action, ["do anything except", if denies { "or" } else { "and" }]);
+    if is_trust {
+        return format!("{who} {what}{}.", conditions(&statement["Condition"]));
+    }
     let place = part(statement, "Resource", resource, ["everything except", "and"]);
     let place = if place.is_empty() { "the cluster" } else { &place };
     format!("{who} {what}. This applies to {place}{}.", conditions(&statement["Condition"]))
+}
+
+/// Returns whether `statement` belongs to a trust policy, which has principals and no resources.
+pub(super) fn is_trust(statement: &Value) -> bool {
+    let has = |name: &str| !statement[name].is_null() || !statement[format!("Not{name}")].is_null();
+    has("Principal") && !has("Resource")
 }
 
 /// Returns the elements of an array, or a single value as a one-element slice.
