@@ -9,8 +9,7 @@ use std::time::Duration;
 use replication::Sites;
 use store::Maintenance;
 
-/// The age at which a backup is overdue without `--backup-max-age`. Weekly backups stay below it.
-const BACKUP_AGE_DEFAULT: Duration = Duration::from_secs(8 * 24 * 3600);
+use crate::service_reports::{BACKUP_AGE_DEFAULT, backup_age};
 
 /// Maximum number of warnings of one kind. `REASON_LENGTH_MAX` limits the characters of each reason.
 const WARNINGS_MAX: usize = 20;
@@ -64,13 +63,13 @@ impl Warnings {
 
     async fn replication(&self) -> anyhow::Result<Vec<String>> {
         let identities = self.sites.failing_identities().await?;
-        let buckets = self.sites.failures().await?;
+        let buckets = self.sites.summaries().await?;
         let identities = identities.into_iter().map(|(site, reason)| {
             format!("replication of identities to site {site} is failing ({})", shortened(&reason))
         });
-        let buckets = buckets.into_iter().map(|failure| {
-            let reason = shortened(&failure.reason);
-            format!("replication of {} to site {} is failing ({reason})", failure.bucket, failure.site)
+        let buckets = buckets.into_iter().filter_map(|summary| {
+            let reason = shortened(&summary.failure?);
+            Some(format!("replication of {} to site {} is failing ({reason})", summary.bucket, summary.site))
         });
         Ok(identities.chain(buckets).collect())
     }
@@ -88,16 +87,11 @@ impl Warnings {
         let ages = self.maintenance.backup_ages().await?;
         let (mut overdue, mut has_backup) = (Vec::new(), false);
         for (bucket, holders) in ages.buckets {
-            let mut newest: Option<Duration> = None;
-            let has_several = 1 < holders.len();
-            for (holder, age) in holders {
-                // Do not mistake a replication snapshot for a backup's: a site can be configured to keep its snapshots
-                // as long as a backup does. The common case skips this check.
-                let is_site = (has_several || limit < age) && self.sites.is_holder(&bucket, holder).await?;
-                if !is_site && newest.is_none_or(|newest| age < newest) {
-                    newest = Some(age);
-                }
-            }
+            // The common case skips the check for snapshots of a replication.
+            let newest = match holders.values().next() {
+                Some(&age) if holders.len() == 1 && age <= limit => Some(age),
+                _ => backup_age(&self.sites, &bucket, &holders).await?,
+            };
             has_backup |= newest.is_some();
             if let Some(age) = newest.filter(|age| limit < *age) {
                 overdue.push(format!(

@@ -22,6 +22,7 @@ pub mod notify;
 pub mod permissions;
 pub mod refusal;
 pub mod root;
+pub mod services;
 pub mod shadows;
 pub mod speed;
 pub mod trace;

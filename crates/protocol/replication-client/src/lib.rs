@@ -11,12 +11,16 @@
 mod error;
 mod fetch;
 mod peer;
+mod promotion;
 mod reconciler;
 mod repair;
 mod send;
+mod status;
 
 pub use error::{Error, Failures, REASON_LENGTH_MAX, Result};
 pub use peer::{Peer, is_stonecrop, request_cluster};
+pub use promotion::PromotionChecks;
 pub use reconciler::{Bytestream, Reconciler, Source, Tally};
 pub use repair::{ReadabilityStatus, Remedy, Repair, Repaired, repair};
 pub use send::{Failed, Sender, write_batches};
+pub use status::PAUSED_NOTE;

@@ -12,7 +12,8 @@
 //! * `takeover` reports which settings `--overwrite` keeps and how much data it removes.
 //! * `losses` protects the target's copies of versions that the source cannot read.
 //! * `identities` sends users and policies.
-//! * `status` queries both sides for the replication status.
+//! * `status` queries both sides for the replication status. `summary` lists all replications without doing so.
+//! * `pause` suspends the rounds of a link or a pair.
 //!
 //! Invariants:
 //!
@@ -25,7 +26,6 @@
 
 mod divergence;
 mod error;
-mod failures;
 #[cfg(test)]
 mod golden_tests;
 mod identities;
@@ -33,6 +33,7 @@ mod limit;
 mod link;
 mod losses;
 mod pair;
+mod pause;
 mod plain;
 mod round;
 #[cfg(test)]
@@ -42,10 +43,11 @@ mod site;
 mod source;
 mod status;
 mod stored;
+mod summary;
 mod takeover;
 
 pub use error::{Error, Result};
-pub use failures::FailingReplication;
 pub use link::Existing;
 pub use pair::Overwrites;
 pub use site::{RecordCheck, Sites};
+pub use summary::Summary;

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
 
 use crate::error::{Error, Result};
+use crate::pause;
 use crate::round::Target;
 use crate::site::Sites;
 use crate::stored::Stored;
@@ -121,7 +122,8 @@ impl Sites {
             by_target.entry((rule.site.clone(), rule.bucket.clone())).or_insert_with(empty).rules.push(rule);
         }
         let change = |link: &mut Link| link.configure(by_target.get(&(link.site.clone(), link.target.clone())));
-        self.change_links(bucket, by_target.keys().cloned().collect(), change).await
+        self.change_links(bucket, by_target.keys().cloned().collect(), change).await?;
+        self.end_unused_pauses(bucket).await
     }
 
     /// Makes `rule` the only replication rule for its target, after checking that the target responds and may be
@@ -153,7 +155,8 @@ impl Sites {
         if there.is_plain && removes_others {
             self.check_plain_takeover(bucket, &there.peer).await?;
         }
-        self.change_links(bucket, vec![(site.clone(), target.clone())], change).await
+        self.change_links(bucket, vec![(site.clone(), target.clone())], change).await?;
+        self.end_pauses(bucket.id, |name| name == pause::name(bucket.id, &site, &target)).await
     }
 
     /// Removes a bucket's replication rules that refer to `site`, and ends its two-way replication with that site.
@@ -164,14 +167,19 @@ impl Sites {
     pub async fn stop(&self, bucket: &Bucket, site: &str) -> Result<()> {
         let was_paired = self.stop_pair(bucket, site).await?;
         if self.rules(bucket).await?.is_none_or(|all| all.rules.iter().all(|rule| rule.site != site)) {
-            return if was_paired { Ok(()) } else { Err(Error::Invalid("the bucket is not replicated to this site")) };
+            return if was_paired {
+                self.end_unused_pauses(bucket).await
+            } else {
+                Err(Error::Invalid("the bucket is not replicated to this site"))
+            };
         }
         let change = |link: &mut Link| {
             if link.site == site {
                 link.configure(None);
             }
         };
-        self.change_links(bucket, Vec::new(), change).await
+        self.change_links(bucket, Vec::new(), change).await?;
+        self.end_unused_pauses(bucket).await
     }
 
     /// Returns whether a replication from or to `bucket` pins snapshots of it under this holder id. Only the upper 32

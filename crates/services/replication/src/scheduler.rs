@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use env::Task;
 use futures_util::future::BoxFuture;
+use store::bucket::BucketId;
 use tokio::sync::Semaphore;
 
 use crate::error::Result;
 use crate::link::{Existing, Link};
 use crate::pair::Pair;
+use crate::pause;
 use crate::site::{Site, Sites};
 use crate::stored::Stored;
 
@@ -31,6 +33,7 @@ enum Job {
     CompareIdentities,
     Link { name: String, site: Option<Site>, configuration: Option<String>, existing: Existing },
     Pair { name: String, site: Option<Site>, start: (u128, u64) },
+    Paused { bucket: String, id: BucketId, site: Option<Site> },
 }
 
 /// A running background loop of replication. Dropping it aborts the task.
@@ -50,7 +53,7 @@ impl Job {
         match self {
             Self::Identities(site) => Some(site),
             Self::CompareIdentities => None,
-            Self::Link { site, .. } | Self::Pair { site, .. } => site.as_ref(),
+            Self::Link { site, .. } | Self::Pair { site, .. } | Self::Paused { site, .. } => site.as_ref(),
         }
     }
 }
@@ -95,13 +98,20 @@ impl Sites {
             return Ok([(String::new(), Job::CompareIdentities)].into());
         }
         let (sites, links) = (self.all().await?, Stored::<Link>::list(&self.store, Link::PREFIX).await?);
-        let links =
-            links.into_iter().map(|Stored { name, value: Link { site, configuration, existing, .. }, .. }| {
-                (name.clone(), Job::Link { name, site: sites.get(&site).cloned(), configuration, existing })
-            });
-        let pairs = Stored::<Pair>::list(&self.store, Pair::PREFIX).await?.into_iter();
-        let pairs = pairs.map(|Stored { name, value: Pair { site, source, starts, .. }, .. }| {
-            (name.clone(), Job::Pair { name, site: sites.get(&site).cloned(), start: (source, starts) })
+        let (pairs, paused) = (Stored::<Pair>::list(&self.store, Pair::PREFIX).await?, self.paused().await?);
+        let pause = |bucket, id, site: &str, target: &str| {
+            let is_paused = paused.contains(&pause::name(id, site, target));
+            is_paused.then(|| Job::Paused { bucket, id, site: sites.get(site).cloned() })
+        };
+        let links = links.into_iter().map(|Stored { name, value, .. }| {
+            let Link { bucket, bucket_id, site, target, configuration, existing, .. } = value;
+            let job = Job::Link { name: name.clone(), site: sites.get(&site).cloned(), configuration, existing };
+            (name, pause(bucket, bucket_id, &site, &target).unwrap_or(job))
+        });
+        let pairs = pairs.into_iter().map(|Stored { name, value, .. }| {
+            let Pair { bucket, bucket_id, site, target, source, starts, .. } = value;
+            let job = Job::Pair { name: name.clone(), site: sites.get(&site).cloned(), start: (source, starts) };
+            (name, pause(bucket, bucket_id, &site, &target).unwrap_or(job))
         });
         let identities = sites.values().filter(|site| site.options.identities);
         Ok(links
@@ -117,6 +127,7 @@ impl Sites {
             let outcome = match &job {
                 Job::Identities(site) => self.send_identities(&site.name).await.map(|()| true),
                 Job::CompareIdentities => return self.compare_identities().await,
+                Job::Paused { bucket, id, .. } => self.end_pauses_if_deleted(bucket, *id).await.map(|()| true),
                 Job::Link { name, .. } => {
                     let _turn = turns.acquire().await;
                     self.round(name).await

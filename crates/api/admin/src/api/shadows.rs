@@ -5,6 +5,7 @@ use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowProbl
 use axum::Json;
 use axum::extract::{Path, State};
 use http::StatusCode;
+use store::bucket::Bucket;
 use store::shadow::{Outcome, Pass, Source};
 
 use super::{AdminState, ApiResult, Sent};
@@ -19,9 +20,15 @@ use crate::refused::Refused;
     responses((status = 200, body = Shadow))
 )]
 pub(crate) async fn shadow_status(State(state): State<AdminState>, Path(name): Path<String>) -> ApiResult<Shadow> {
-    let (bucket, shadows) = (state.store.buckets().find(&name).await?, state.store.shadows());
+    let bucket = state.store.buckets().find(&name).await?;
+    Ok(Json(find(&state, bucket).await?.ok_or_else(no_shadow)?))
+}
+
+/// Returns the status of a bucket's last shadow, if it ever had one.
+pub(super) async fn find(state: &AdminState, bucket: Bucket) -> store::Result<Option<Shadow>> {
+    let shadows = state.store.shadows();
+    let Some(progress) = shadows.progress(&bucket).await? else { return Ok(None) };
     let source = shadows.source(&bucket).await?;
-    let progress = shadows.progress(&bucket).await?.ok_or_else(no_shadow)?;
     let state = match progress.outcome {
         Some(Outcome::Complete) => ShadowState::Complete,
         Some(Outcome::Abandoned) => ShadowState::Abandoned,
@@ -30,7 +37,7 @@ pub(crate) async fn shadow_status(State(state): State<AdminState>, Path(name): P
     };
     let (current, previous) = (pass(progress.current), progress.previous.map(pass));
     let (from, rate) = source.map_or((progress.from, None), |source| (source.address(), source.rate));
-    Ok(Json(Shadow { bucket: name, from, state, rate, current, previous, error: progress.error }))
+    Ok(Some(Shadow { bucket: bucket.name, from, state, rate, current, previous, error: progress.error }))
 }
 
 /// Starts a shadow: the bucket serves the objects of a migration source while it copies them.

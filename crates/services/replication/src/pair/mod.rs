@@ -38,6 +38,7 @@ pub(crate) use self::conflicts::Conflicts;
 pub(crate) use self::side::{BySide, Side};
 use crate::error::{Error, Result};
 use crate::link::{ATTEMPTS_MAX, check_target_name};
+use crate::pause;
 use crate::site::Sites;
 use crate::stored::Stored;
 
@@ -179,7 +180,8 @@ impl Sites {
             self.in_time(lifecycle::check_new_pair(&buckets, &pair.value, &found)).await?;
             match pair.save(&self.store).await {
                 Err(Error::Store(store::Error::ConcurrentChange)) => {}
-                saved => return saved,
+                Err(error) => return Err(error),
+                Ok(()) => return self.end_pauses(bucket.id, |name| name == pause::name(bucket.id, site, target)).await,
             }
         }
         Err(store::Error::ConcurrentChange.into())

@@ -1,0 +1,58 @@
+//! Warnings about missing or unreadable objects, which are shown before a replica is promoted.
+
+use replication_wire::protocol::{FencingToken, SnapshotPin};
+use s3_client::count;
+
+use crate::repair::ReadabilityStatus;
+
+const NO_ROUND: &str =
+    "the bucket has no snapshot of a complete replication round, so it may lack objects of its source";
+
+/// The results of checking a replica. A failed check holds its error message.
+pub struct PromotionChecks {
+    /// The replica's fencing token.
+    pub binding: FencingToken,
+    /// Whether the replica can read its versions.
+    pub readability: Result<ReadabilityStatus, String>,
+    /// The name of each snapshot of the replica, and its expiry time in the form in which it is shown.
+    pub snapshots: Result<Vec<(String, Option<String>)>, String>,
+}
+
+impl PromotionChecks {
+    /// Returns one line for each warning. A failed check also becomes a warning, because it must not prevent a
+    /// failover.
+    pub fn warnings(self) -> Vec<String> {
+        let mut lines = Vec::from_iter(match self.readability {
+            Ok(ReadabilityStatus::Readable | ReadabilityStatus::Unknown) => None,
+            Ok(ReadabilityStatus::Inspecting) => {
+                Some("the bucket is still checking that it can read all versions".to_owned())
+            }
+            Ok(ReadabilityStatus::Unreadable { failures, .. }) => failures.named.first().map(|(key, reason)| {
+                let versions = count(failures.count, "version");
+                format!(
+                    "at least {versions} cannot be read, and promotion stops the repair; the first is {key}: {reason}"
+                )
+            }),
+            Err(error) => Some(format!("the bucket could not be checked for unreadable versions: {error}")),
+        });
+        match self.snapshots {
+            Ok(snapshots) => {
+                let has_base =
+                    snapshots.iter().any(|(name, _)| SnapshotPin::tag_of(self.binding.holder(), name).is_some());
+                lines.extend((!has_base).then(|| NO_ROUND.to_owned()));
+                lines.extend(snapshots.into_iter().filter_map(takeover_line));
+            }
+            Err(error) => {
+                lines.push(format!("the bucket could not be checked for a complete replication round: {error}"))
+            }
+        }
+        lines
+    }
+}
+
+fn takeover_line((name, expires): (String, Option<String>)) -> Option<String> {
+    let end = expires.filter(|_| name.starts_with("before-replication-"))?;
+    Some(format!(
+        "any versions that `replicate --overwrite` removed exist only in the snapshot {name}, which expires at {end}"
+    ))
+}
