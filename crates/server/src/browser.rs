@@ -13,7 +13,8 @@ use env::Env;
 use http::{Extensions, Method};
 use https::Roots;
 use oidc::RelyingParty;
-use s3::{Frontend, Logins};
+use s3::{ConsolePointer, Frontend, Logins};
+use tokio::net::TcpListener;
 
 use crate::config::{Config, LoginConfig};
 
@@ -28,6 +29,12 @@ pub(crate) fn logins(env: &Env, config: &LoginConfig, authorities: &[u8]) -> any
     Ok(Logins { oidc: config.oidc.clone().map(provider), ldap: config.ldap.clone().map(directory).transpose()? })
 }
 
+/// Returns where the console is served, unless it or the admin address is turned off.
+pub(crate) fn pointer(config: &Config, admin: Option<&TcpListener>) -> Option<ConsolePointer> {
+    let address = admin.filter(|_| !config.minio.disable_console)?.local_addr().ok()?;
+    Some(ConsolePointer { address, s3_ip: config.addresses.s3.ip(), has_tls: config.tls.is_some() })
+}
+
 /// Adds the console to the signed routes of `admin`. The console is a client of these routes and of `frontend`.
 pub(crate) fn with_console(
     env: &Env,
@@ -39,12 +46,13 @@ pub(crate) fn with_console(
 ) -> Router {
     let apis = console::Config {
         s3: s3::router(frontend.clone()),
-        admin: admin.clone(),
+        admin: admin.clone().merge(s3::console_routes(frontend.clone())),
         region: config.s3.region.clone(),
         s3_address,
         has_tls: config.tls.is_some(),
         public_url: config.addresses.public_url.clone(),
         oidc: logins.oidc,
+        has_website_domain: !config.s3.website_domains.is_empty(),
         has_ldap: logins.ldap.is_some(),
     };
     let console = Arc::new(Console::new(env.clone(), apis));

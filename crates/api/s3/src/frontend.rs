@@ -29,6 +29,7 @@ use crate::body::{BodyFraming, BufferedBodies, Received, RequestBody};
 use crate::bucket_logs::BucketLogs;
 use crate::caller::Caller;
 use crate::config::Config;
+use crate::console_pointer::{self, ConsolePointer};
 use crate::delayed_response::DelayedResponse;
 use crate::error::{Error, ErrorCode, Result};
 use crate::form::{self, Form};
@@ -63,6 +64,7 @@ pub struct Frontend {
     pub(crate) iam_api: IamApi,
     /// The server of MinIO's admin protocol. Without it, the routes of that protocol are refused.
     pub(crate) minio_admin: Option<MinioAdmin>,
+    console: Option<ConsolePointer>,
     pub(crate) sites: Arc<Sites>,
     pub(crate) authenticator: Authenticator,
     /// The buffer of server access log lines.
@@ -108,6 +110,7 @@ impl Frontend {
             directory,
             iam_api,
             minio_admin: None,
+            console: None,
             sites,
             authenticator,
             logs,
@@ -139,6 +142,12 @@ impl Frontend {
     #[must_use]
     pub fn with_minio_admin(self, api: MinioAdmin) -> Self {
         Self { minio_admin: Some(api), ..self }
+    }
+
+    /// Makes the frontend point browsers at the service root to the console, if there is one.
+    #[must_use]
+    pub fn with_console(self, console: Option<ConsolePointer>) -> Self {
+        Self { console, ..self }
     }
 
     /// Returns the client of a request. Restores the original `Host` in `head` if a trusted proxy reports it.
@@ -176,6 +185,8 @@ impl Frontend {
         let cors_headers = head.headers.contains_key(ORIGIN).then(|| head.headers.clone());
         let span = tracing::info_span!("request", request_id, bucket, operation = tracing::field::Empty);
         let known = target.as_ref().ok().cloned();
+        let is_root = website.is_none() && matches!(target, Ok(Target::Service));
+        let pointer = self.console.filter(|_| is_root).and_then(|console| console.page(&head));
         let reply = match (found, website) {
             (Err(error), _) => Err(error),
             (_, Some(bucket)) => {
@@ -188,6 +199,9 @@ impl Frontend {
             let (target, request_id, host_id) = (known.as_ref(), request_id.as_str(), self.host_id.as_str());
             response::error(&error, &ErrorContext { method: &method, path: &path, target, request_id, host_id })
         });
+        if let Some(page) = pointer {
+            console_pointer::show(page, &mut response);
+        }
         if let Some(delayed) = response.extensions_mut().remove::<DelayedResponse>() {
             let (context, request_id, host_id) = (context.clone(), request_id.clone(), self.host_id.clone());
             let method = method.clone();

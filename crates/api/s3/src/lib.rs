@@ -31,6 +31,7 @@ mod bucket_logs;
 mod caller;
 mod config;
 mod connection;
+mod console_pointer;
 mod delayed_response;
 mod error;
 mod form;
@@ -59,7 +60,9 @@ mod trace;
 mod version_id;
 mod website;
 
+pub use access::possible::console_routes;
 pub use config::{Config, Limits, Version2};
+pub use console_pointer::ConsolePointer;
 pub use error::{Error, ErrorCode};
 pub use frontend::{Frontend, check_replicated_record};
 pub use hold::hold;
