@@ -1,0 +1,98 @@
+//! The promotion of a replica to an ordinary bucket, with the same checks as `stonecrop replicate promote`.
+
+use axum::response::Response;
+use http::Method;
+use maud::{Markup, html};
+use replication_client::{PromotionChecks, ReadabilityStatus};
+use replication_wire::message;
+use replication_wire::protocol::{Description, Export, FencingToken, Receive};
+use replication_wire::settings::{Comparison, Difference};
+use s3_wire::sites::ReplicationStatus;
+use s3_wire::snapshots::SnapshotList;
+use serde::de::DeserializeOwned;
+
+use crate::failure::{Failure, Result};
+use crate::page_request::PageRequest;
+use crate::view::{card, form, hint};
+
+/// Renders the card with the button, if the bucket can be promoted.
+pub(super) async fn offer(request: &PageRequest, status: &ReplicationStatus) -> Option<Markup> {
+    let (title, text) = if status.replica {
+        (
+            "Read-only replica",
+            "This bucket receives its contents from another cluster or a backup. The source shows the status.",
+        )
+    } else if status.paired {
+        (
+            "Two-way partner",
+            "Another cluster replicates this bucket in both directions, and shows the status and conflicts.",
+        )
+    } else if request.may_submit("promote") && is_unfinished(&export(request, Export::CompareSettings).await.ok()?) {
+        ("Unfinished promotion", "An earlier promotion or restore has left settings of the source unapplied.")
+    } else {
+        return None;
+    };
+    let body = html! {
+        p { (text) }
+        (hint("Promotion makes this an ordinary, writable bucket. For a planned switchover, first stop the writers \
+               and wait until the source shows “Proven”."))
+        (form::action(request, "promote", "Promote", &[]))
+    };
+    Some(card(title, body))
+}
+
+pub(super) async fn promote(request: &PageRequest) -> Result<Response> {
+    let bucket = request.required("bucket")?;
+    let Description { binding, .. } = export(request, Export::Describe).await?;
+    let planned: Comparison = export(request, Export::CompareSettings).await?;
+    if binding.is_none() && !is_unfinished(&planned) {
+        return request.done(format!("{bucket} already is an ordinary bucket."));
+    }
+    let warnings = match binding {
+        Some(binding) if !request.form.has("confirmed") => check(request, binding).await?.warnings(),
+        _ => Vec::new(),
+    };
+    request.confirm(format!(
+        "Make {bucket} writable and stop replication from its source? It will lack changes that have not arrived.{}{}",
+        warnings.iter().map(|warning| format!(" Warning: {warning}.")).collect::<String>(),
+        settings(&planned, "will be applied"),
+    ))?;
+    let applied = post(request, "stonecrop-receive", message::encode(&Receive::PromoteWithSettings)).await?;
+    request.done(format!("{bucket} is now an ordinary bucket.{}", settings(&applied, "was applied")))
+}
+
+fn is_unfinished(comparison: &Comparison) -> bool {
+    comparison.stamp.is_some() || !comparison.differences.is_empty()
+}
+
+async fn check(request: &PageRequest, binding: FencingToken) -> Result<PromotionChecks> {
+    let readability =
+        ReadabilityStatus::settled(|| async { export(request, Export::Readability).await.map(Some) }).await;
+    let snapshots = match request.bucket(Method::GET, "stonecrop-snapshots")?.json::<SnapshotList>().await {
+        Ok(list) => Ok(list.snapshots.into_iter().map(|snapshot| (snapshot.name, snapshot.expires)).collect()),
+        Err(failure) => Err(failure.message),
+    };
+    Ok(PromotionChecks { binding, readability: readability.map_err(|failure| failure.message), snapshots })
+}
+
+/// Returns a sentence for each setting that differs. `verb` describes those that promotion applies.
+fn settings(comparison: &Comparison, verb: &str) -> String {
+    let sentence = |Difference { setting, is_pending, note }: &Difference| {
+        let note = if note.is_empty() { String::new() } else { format!(" ({note})") };
+        format!(
+            " The source's setting “{setting}” {}{note}.",
+            if *is_pending { verb } else { "differs from this bucket's" }
+        )
+    };
+    comparison.differences.iter().map(sentence).collect()
+}
+
+async fn export<T: DeserializeOwned>(request: &PageRequest, query: Export) -> Result<T> {
+    post(request, "stonecrop-export", message::encode(&query)).await
+}
+
+async fn post<T: DeserializeOwned>(request: &PageRequest, subresource: &str, body: Vec<u8>) -> Result<T> {
+    let size = body.len() as u64;
+    let response = request.bucket(Method::POST, subresource)?.stream(body.into(), size).run().await?;
+    message::decode(&response).map_err(|_| Failure::unreadable())
+}
