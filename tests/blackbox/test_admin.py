@@ -97,7 +97,7 @@ WRONG = [
     (["disk", "remove", "DISK"], REFUSED, "still holds data: drain it, and wait"),
     (["node", "drain", "9"], REFUSED, "node 9 does not exist"),
     (["node", "remove", "0"], REFUSED, "node 0 does not exist"),
-    (["heal", "pause"], WRONG_USE, "unrecognized subcommand"),
+    (["heal", "freeze"], WRONG_USE, "unrecognized subcommand"),
     (["safe-to-stop", "9"], REFUSED, "node 9 does not exist"),
 ]
 

@@ -239,7 +239,7 @@ def test_the_quick_start_works_as_printed(make_machine):
 @pytest.mark.nightly
 def test_a_single_node_becomes_a_cluster_as_printed(make_machine):
     [start] = sections("docs/operate/single-node.md")["Start"]
-    restart, token, *joins, status = sections("docs/operate/cluster.md")["From a single node to a cluster"]
+    restart, join, status = sections("docs/operate/cluster.md")["From a single node to a cluster"]
     first, *others = [make_machine(f"10.0.0.{number}") for number in (1, 2, 3)]
 
     # The example's node has only four of the six disks.
@@ -253,12 +253,10 @@ def test_a_single_node_becomes_a_cluster_as_printed(make_machine):
     single.close()
 
     restarted = first.serve(restart)
-    terminal = first.terminal()
-    terminal.run(token)
-    for machine, join in zip(others, joins, strict=True):
-        shutil.copy(first.home / "join.token", machine.home)
-        machine.serve(join)
-    terminal.run(status)
+    token = re.search(r"--token (\S+)", restarted.output())[1]
+    for machine in others:
+        machine.serve(join.replace("stonecrop1.…", token).replace("10.0.0.2", machine.host))
+    first.terminal().run(status)
 
     def is_complete():
         overview = first.overview(9001, keys)

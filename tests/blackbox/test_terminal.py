@@ -52,9 +52,9 @@ def commands(*above):
     """Every command there is, from its own help."""
     done = run(*above, "--help")
     assert done.returncode == 0, done.stderr
-    section = re.search(r"^Commands:\n(.*?)(?:\n\n|\Z)", done.stdout, re.M | re.S)
+    sections = re.findall(r"^(?!Examples|Options|Arguments)[A-Z][a-z, ]+:\n(  [a-z].*?)(?:\n\n|\Z)", done.stdout, re.M | re.S)
     yield above, done.stdout
-    for name in COMMANDS.findall(section[1] if section else ""):
+    for name in COMMANDS.findall("\n".join(sections)):
         if name != "help":
             yield from commands(*above, name)
 
@@ -103,7 +103,11 @@ def test_the_key_is_found_on_the_servers_own_machine(own, make_server):
     assert "from the server's configuration" in refused.stderr
 
 
-def test_who_asks_the_address_of_s3_is_told_so(own):
+def test_an_s3_address_without_an_admin_address_is_reported(make_server):
+    own = make_server()
+    command = ["off" if word.endswith(f":{own.admin_port}") else word for word in own.command()]
+    own.command = lambda: command
+    own.start()
     for keys in ({}, {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}):
         refused = run("admin", "info", STONECROP_ADMIN_URL=own.endpoint, **keys)
         assert refused.returncode == 1 and refused.stderr.startswith(f"stonecrop: {own.endpoint} is an S3 address"), refused.stderr

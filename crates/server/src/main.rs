@@ -11,6 +11,7 @@
 //! flags and variables of its own commands. No other crate reads any.
 
 mod acme;
+mod admin_pointer;
 mod arguments;
 mod authorities;
 mod banner;
@@ -34,6 +35,7 @@ mod operators;
 mod recover;
 mod secret_file;
 mod serve;
+mod service_reports;
 mod stack;
 mod startup;
 #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
@@ -45,7 +47,7 @@ mod warnings;
 
 use std::process::ExitCode;
 
-use cli::{dispatch, exit, manual, mc};
+use cli::{dispatch, exit, manual, mc, terminal};
 
 use arguments::{Cli, Command};
 use hooks::HOOKS;
@@ -59,13 +61,20 @@ fn main() -> ExitCode {
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
     static_glibc::use_builtin_resolvers();
     let words: Vec<_> = std::env::args_os().collect();
+    let mut is_json = false;
     let outcome = if mc::is_called(&words) {
         mc::run(&HOOKS, words)
     } else {
-        run(Cli::read(config::minio_flags::translate(arguments::without_image(words))))
+        let words = config::minio_flags::translate(arguments::without_image(words));
+        is_json = arguments::wants_json(&words);
+        run(Cli::read(&words))
     };
     outcome.unwrap_or_else(|error| {
-        eprintln!("stonecrop: {}", format!("{error:#}").trim_end());
+        let message = format!("{error:#}");
+        if is_json {
+            terminal::print_json_error(message.trim_end());
+        }
+        eprintln!("stonecrop: {}", message.trim_end());
         let is_usage = error.is::<config::Error>() || error.is::<exit::UsageError>();
         ExitCode::from(if is_usage { exit::WRONG_USE } else { exit::NO })
     })
@@ -76,7 +85,7 @@ fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Fsck(arguments) => fsck::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
-        Command::Admin(arguments) => dispatch::admin(&HOOKS, &arguments),
+        Command::Admin(arguments) => dispatch::admin(&HOOKS, *arguments),
         Command::Login(arguments) => dispatch::login(&HOOKS, &arguments),
         Command::Key(arguments) => keys::run(&arguments),
         Command::Client(command) => dispatch::client(&HOOKS, command),

@@ -13,6 +13,9 @@ use crate::arguments::RecoverArguments;
 /// Prints the Raft state of the stopped node. With `--take-over`, also makes it the only voter.
 pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     crate::logging::start(None, "error")?;
+    if arguments.take_over && !arguments.yes {
+        terminal::confirm_if_attended("Make this node the only voter, and lose all writes that its Raft log lacks?")?;
+    }
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let log_state = runtime.block_on(async {
@@ -66,7 +69,7 @@ fn text_of(log_state: &LogState, took_over: bool) -> Result<String, std::fmt::Er
         writeln!(
             text,
             "Node {} is the only voter from its next start. Start it first, and then the other remaining nodes.\n\
-             Remove the lost nodes with `stonecrop admin node remove`, and never start them again.",
+             Remove the lost nodes with `stonecrop admin node delete`, and never start them again.",
             node.0
         )?;
     } else {

@@ -42,7 +42,9 @@ use crate::operators::{self, Services};
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
 use crate::tasks::{Group, Tasks};
-use crate::{authorities, browser, cors, credentials, keys, logging, notifications, observers, supervisor};
+use crate::{
+    admin_pointer, authorities, browser, cors, credentials, keys, logging, notifications, observers, supervisor,
+};
 
 /// Lifetime of the join token that the first start prints.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -163,8 +165,9 @@ async fn run_node(
     };
     let address = listener.local_addr()?;
     let local_url = |address| supervisor::local_url(if acceptor.is_some() { "https" } else { "http" }, address);
-    let (url, console) =
-        (local_url(address), admin_listener.as_ref().map(TcpListener::local_addr).transpose()?.map(local_url));
+    let admin_address = admin_listener.as_ref().map(TcpListener::local_addr).transpose()?;
+    let (url, console) = (local_url(address), admin_address.map(local_url));
+    let pointer = browser::pointer(&config, admin_listener.as_ref());
     if let Some(path) = &config.url_file {
         supervisor::write_url(path, &url);
     }
@@ -206,6 +209,7 @@ async fn run_node(
     let (store, cluster, region) = (stack.store.clone(), stack.cluster.clone(), config.s3.region.clone());
     let minio_admin = minio_admin::MinioAdmin::new(env.clone(), directory.clone(), store, cluster, region)
         .with_targets(config.s3.notification_targets.clone());
+    let frontend = frontend.with_console(pointer);
     let frontend = Arc::new(frontend.observed_by(observers).with_logins(logins.clone()).with_minio_admin(minio_admin));
     warn_of_public_buckets(&config.plan, &frontend).await;
     let missing_keys = MissingKeys::default();
@@ -234,9 +238,12 @@ async fn run_node(
     };
     let access = if config.observers.has_public_metrics { MetricsAccess::Public } else { MetricsAccess::Token };
     let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access);
-    let admin = s3::with_conditions(frontend.clone(), admin).merge(commands);
+    let admin =
+        s3::with_conditions(frontend.clone(), admin_pointer::of_admin(admin, stack.cluster.id())).merge(commands);
+    let admin_port = admin_address.map(|address| address.port());
+    let health = admin_pointer::of_s3(admin::health_routes(&stack.store), stack.cluster.id(), admin_port);
     let pages = s3::with_conditions(frontend.clone(), admin::minio_routes(env.clone(), metrics, state.clone(), access))
-        .merge(s3::with_cors(frontend.clone(), admin::health_routes(&stack.store)));
+        .merge(s3::with_cors(frontend.clone(), health));
     let router = s3::router(frontend.clone()).merge(pages);
 
     announce(

@@ -6,13 +6,14 @@ use cli::exit;
 /// The subcommand path and the help examples of each command that this crate defines. A test checks that every example
 /// parses.
 const EXAMPLES: &[(&str, &[&str])] = &[
-    ("", &["server ./data", "admin info", "help admin disk add"]),
+    ("", &["server ./data", "mb photos", "cp holiday.jpg s3://photos/", "admin info", "help admin disk add"]),
     (
         "server",
         &[
             "server ./data",
             "server /mnt/disk{1...6}",
             "server --address :9000 --create-bucket photos /mnt/disk1 /mnt/disk2",
+            "server --init --node-address 10.0.0.1:9002 /mnt/disk{1...6}",
             "server --config /etc/stonecrop/server.toml",
         ],
     ),

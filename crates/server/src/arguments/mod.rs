@@ -3,6 +3,7 @@
 
 mod container;
 mod examples;
+mod groups;
 mod key;
 #[cfg(test)]
 mod reference_tests;
@@ -29,14 +30,26 @@ pub(crate) struct Cli {
 impl Cli {
     /// Returns the complete command definition, including examples.
     pub(crate) fn described() -> clap::Command {
-        examples::add(Self::command(), "")
+        groups::apply(examples::add(Self::command(), ""))
     }
 
     /// Parses a command line whose first word is the program. Exits the process on a usage error or a request for help.
-    pub(crate) fn read(words: Vec<OsString>) -> Self {
-        let matches = Self::described().get_matches_from(words);
-        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    pub(crate) fn read(words: &[OsString]) -> Self {
+        let parsed = Self::described().try_get_matches_from(words).and_then(|matches| Self::from_arg_matches(&matches));
+        parsed.unwrap_or_else(|error| {
+            if error.use_stderr() && wants_json(words) {
+                let text = error.to_string();
+                let reason = text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
+                cli::terminal::print_json_error(&Vec::from_iter(reason.lines().map(str::trim)).join(" "));
+            }
+            error.exit()
+        })
     }
+}
+
+/// Returns whether a command line has `--json`, even if it cannot be parsed.
+pub(crate) fn wants_json(words: &[OsString]) -> bool {
+    words.iter().take_while(|word| *word != "--").any(|word| word == "--json")
 }
 
 #[derive(Debug, Subcommand)]
@@ -50,7 +63,7 @@ pub(crate) enum Command {
     /// Without --take-over, the command only prints the node's last Raft term and index, and the cluster's members. See
     /// docs/operate/failure-recovery.md for the procedure.
     Recover(RecoverArguments),
-    /// Inspect and manage a running server or cluster.
+    /// Manage a running server or cluster: health, users, access keys, disks, nodes and redundancy.
     ///
     /// Requests are signed with the root credentials. `user`, `group`, `policy` and `key` also accept other credentials
     /// with IAM permissions. On the server's machine, the command can read the credentials that the first start
@@ -61,7 +74,7 @@ pub(crate) enum Command {
     /// The command prints an address to open in a browser, and a code to enter there. The credentials are valid for up
     /// to an hour.
     Login(LoginArguments),
-    /// Create encryption keys and show their usage.
+    /// Create encryption keys and show their usage. For access keys, see `admin key`.
     Key(KeyArguments),
     #[command(flatten)]
     Client(ClientCommand),
@@ -107,6 +120,10 @@ pub(crate) struct RecoverArguments {
     /// only the node's Raft state is printed.
     #[arg(long)]
     pub(crate) take_over: bool,
+
+    /// Do not prompt before --take-over. The prompt appears only on a terminal.
+    #[arg(long, short)]
+    pub(crate) yes: bool,
 
     /// Print the result as one JSON object.
     #[arg(long)]

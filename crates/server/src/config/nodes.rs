@@ -25,10 +25,10 @@ pub(super) struct NodeSettings {
     #[arg(long, value_name = "HOST:PORT", env = "STONECROP_NODE_ADDRESS")]
     node_address: Option<String>,
 
-    /// Create a cluster that other nodes can join, and print a join token.
+    /// Create a cluster, or turn a single node into one, and print the command with which other nodes join.
     ///
-    /// Use this only for the first start of the first node: the server refuses it for directories that are already in
-    /// use. Requires --node-address.
+    /// A single node keeps its data. Use the flag for one start only: the server refuses it for a node that already
+    /// belongs to a cluster. Requires --node-address.
     #[arg(long, conflicts_with_all = ["join", "token", "token_file"])]
     init: bool,
 

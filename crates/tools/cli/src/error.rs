@@ -242,6 +242,9 @@ pub(crate) enum Error {
     /// The user declined a confirmation prompt.
     #[error("nothing was changed")]
     Declined,
+    /// The user declined the deletions of a synchronization, whose copies are complete.
+    #[error("nothing was deleted")]
+    DeletionsDeclined,
     /// Standard input or output is closed or broken.
     #[error("I/O error on standard input or output: {0}")]
     Pipe(io::Error),

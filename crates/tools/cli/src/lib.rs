@@ -11,6 +11,7 @@
 //! | `admin` | `stonecrop admin`, a client of the admin API |
 //! | `commands` | all other commands; most are methods of `shell::Shell` |
 //! | `services` | resolves `s3://`, aliases and paths to endpoints and credentials |
+//! | [`discovery`] | finds the admin address, and the credentials of a local server |
 //! | `settings` | reads and edits the settings of buckets and objects |
 //! | `bulk` | lists and compares two trees, and runs the resulting jobs |
 //! | `transfer` | copies one file or object |
@@ -33,6 +34,7 @@ mod commands;
 mod shell;
 
 mod bulk;
+pub mod discovery;
 mod services;
 mod settings;
 mod transfer;

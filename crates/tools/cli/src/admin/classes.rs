@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use admin_wire::class_change::{ClassPlan, NewClass, Sweep, Tier};
+use admin_wire::class_change::{ClassPlan, NewClass, Sweep, Swept, Tier};
 use admin_wire::classes::{Classes, RewriteRate};
 use admin_wire::cluster::Overview;
 use admin_wire::refusal::Code;
@@ -22,7 +22,7 @@ use crate::dispatch::shell::consent;
 use crate::exit::UsageError;
 use crate::services::read_tier;
 use crate::terminal::quantity::{bytes, span};
-use crate::terminal::{self, StatusLine};
+use crate::terminal::{self, Consent, StatusLine};
 
 /// Number of consecutive failed status polls after which `--wait` gives up. They take at least ten minutes, so the wait
 /// outlasts a restart of the queried node.
@@ -41,6 +41,12 @@ pub(super) async fn run(
         }
         ClassAction::Remove(change) => apply(session, arguments, change, class_request(Method::DELETE, change)).await?,
         ClassAction::Sweep { tier, credentials_file, dry_run } => {
+            if !dry_run && Consent::if_attended(arguments.yes) == Consent::Ask {
+                let trial = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: true };
+                let found: Swept = read(&session.request_scan(Request::post("tiers/sweep").with(&trial)).await?)?;
+                let objects = s3_client::count(found.objects, "unknown object");
+                Consent::Ask.confirm(&format!("Permanently delete {objects} ({}) at {tier}?", bytes(found.bytes)))?;
+            }
             let sweep = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: *dry_run };
             report(arguments, &session.request_scan(Request::post("tiers/sweep").with(&sweep)).await?)?;
         }

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, ensure};
 use percent_encoding::percent_decode_str;
+use s3_client::configuration::template;
 use s3_client::printable_json;
 use serde_json::{Value, json};
 
@@ -11,6 +12,7 @@ use super::session::Session;
 use crate::arguments::{
     AdminArguments, GroupAction, Holder, IdentityCommand, PolicyAction, PolicyDialect, UserAction, read_text,
 };
+use crate::exit::UsageError;
 use crate::terminal::{self, Column, Table, Tone, plain};
 
 /// Maximum number of versions that IAM keeps of a policy.
@@ -72,8 +74,15 @@ async fn user(iam: Iam<'_>, action: &UserAction) -> anyhow::Result<Reply> {
     let groups = |name| iam.names("ListGroupsForUser", ("UserName", name), "Groups", "GroupName");
     let keys = |name| iam.names("ListAccessKeys", ("UserName", name), "AccessKeyMetadata", "AccessKeyId");
     Ok(match action {
-        UserAction::Create { name } => {
+        UserAction::Create { name, bucket, read_only } => {
+            // A wildcard in the name would extend the policy to other buckets.
+            ensure!(bucket.as_deref().is_none_or(s3_wire::is_valid_bucket_name), UsageError("invalid bucket name"));
             iam.call("CreateUser", &[("UserName", name)]).await?;
+            if let Some(bucket) = bucket {
+                let document = if *read_only { template::read(bucket) } else { template::read_write(bucket) };
+                let policy = [("UserName", name.as_str()), ("PolicyName", bucket), ("PolicyDocument", &document)];
+                iam.call("PutUserPolicy", &policy).await.context("the user was created, but has no permissions")?;
+            }
             Reply::done(
                 "user",
                 name,

@@ -15,7 +15,7 @@ use crate::exit;
 use crate::terminal::{self, plain};
 
 const INCOMPLETE: &str = "The list is incomplete: repair has not examined all unreadable objects.\n\
-                          Reconnect or replace the missing disks, and run `stonecrop admin heal start --wait`.";
+                          Reconnect or replace the missing disks, and run `stonecrop admin heal resume --wait`.";
 const RESTORE: &str = "Restore them from a backup (`stonecrop backup restore`) or a replica, or delete them.";
 
 /// Prints one line for each lost object version. The recovery advice goes to standard error.

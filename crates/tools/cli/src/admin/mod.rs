@@ -9,9 +9,11 @@ mod buckets;
 mod bundles;
 mod class_text;
 mod classes;
-mod credentials;
+mod confirmation;
+mod connection;
 mod iam;
 mod identities;
+mod inventory;
 mod lost;
 mod overview;
 mod parity;
@@ -43,7 +45,6 @@ use crate::arguments::{
 };
 use crate::dispatch::shell::consent_on_terminal;
 use crate::hooks::ServerHooks;
-use crate::terminal::Consent;
 use crate::{exit, terminal};
 use session::Session;
 
@@ -58,12 +59,15 @@ const CLEAR_BELOW: &str = "\x1b[J";
 /// # Errors
 ///
 /// Fails if credentials are missing, the node is unreachable, or it rejects the request.
-pub fn run(hooks: &'static ServerHooks, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
+pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow::Result<ExitCode> {
+    connection::extract_alias(&mut arguments)?;
+    let arguments = &arguments;
     syntax::check(hooks, &arguments.command)?;
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the runtime")?;
     runtime.block_on(async {
-        let session = Session::open(hooks, &arguments.endpoint, arguments).await?;
+        let session = Session::open(hooks, arguments).await?;
+        confirmation::ask(&session, arguments).await?;
         if let AdminCommand::Trace(wanted) = &arguments.command {
             return trace::run(session, arguments, wanted).await.map(|()| ExitCode::SUCCESS);
         }
@@ -104,7 +108,12 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
         parity::confirm_another_disk(session, consent_on_terminal(*yes), "Add the disk?").await?;
     }
     if let AdminCommand::Token = command {
-        parity::confirm_another_disk(session, Consent::AskOnTerminal, "Create a join token for more nodes?").await?;
+        parity::confirm_another_disk(
+            session,
+            consent_on_terminal(arguments.yes),
+            "Create a join token for more nodes?",
+        )
+        .await?;
     }
     let mut response = session.send_command(command).await?;
     if let AdminCommand::SafeToStop { node: None } = command {
@@ -112,11 +121,17 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
         response = session.send_command(&AdminCommand::SafeToStop { node: Some(node) }).await?;
     }
     report(arguments, &response)?;
+    if matches!(command, AdminCommand::Token) && !json && terminal::is_watched() {
+        inventory::print_join_command(session, &response).await?;
+    }
     if matches!(command, AdminCommand::Disk(DiskAction::Add { .. })) && !json {
         classes::print_suggestion(session).await;
     }
     if let Some(goal) = wait::Goal::of(command, &response)? {
         goal.reach(session).await?;
+        if !json {
+            eprintln!("done");
+        }
     }
     let is_no = match command {
         AdminCommand::SafeToStop { .. } => !text::read::<Safety>(&response)?.safe,
@@ -129,7 +144,7 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
 /// Prints the response to the command, as text or JSON.
 fn report(arguments: &AdminArguments, response: &Value) -> anyhow::Result<()> {
     if arguments.json {
-        return terminal::print_json(response);
+        return terminal::print_json(&inventory::select(&arguments.command, response));
     }
     terminal::print(&shown(&arguments.command, response)?);
     Ok(())

@@ -31,11 +31,6 @@ impl Request {
         Self { method, path: format!("/admin/v2/{}", utf8_percent_encode(path, PATH)), body: Bytes::new() }
     }
 
-    /// Builds a GET request for a path outside the admin API.
-    pub(super) fn plain(path: &str) -> Self {
-        Self { method: Method::GET, path: path.to_owned(), body: Bytes::new() }
-    }
-
     pub(super) fn get(path: &str) -> Self {
         Self::new(Method::GET, path)
     }
@@ -109,6 +104,7 @@ fn account(action: &AccountAction) -> Request {
 fn disk(action: &DiskAction) -> Request {
     let order = |disk: &str, order: &str| Request::post(&format!("disks/{disk}/{order}"));
     match action {
+        DiskAction::List => Request::get("cluster"),
         DiskAction::Add { node, path, kind, .. } => {
             let directory = Directory::from_bytes(path.as_os_str().as_bytes().to_vec());
             Request::post(&format!("nodes/{node}/disks")).with(&NewDisk { directory, kind: kind.clone() })
@@ -126,6 +122,7 @@ fn disk(action: &DiskAction) -> Request {
 
 fn node(action: &NodeAction) -> Request {
     match action {
+        NodeAction::List => Request::get("cluster"),
         NodeAction::Drain { node, .. } => Request::post(&format!("nodes/{node}/drain")),
         NodeAction::Undrain { node, .. } => Request::post(&format!("nodes/{node}/undrain")),
         NodeAction::Remove { node, .. } => Request::new(Method::DELETE, &format!("nodes/{node}")),

@@ -13,12 +13,14 @@ use super::request::Request;
 use super::session::Session;
 use super::text;
 use crate::arguments::{AdminArguments, read_text};
+use crate::exit::UsageError;
 use crate::terminal;
 
 /// Makes the secret in `file` the root secret. Fails unless every node has confirmed it.
 pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: &Path) -> anyhow::Result<ExitCode> {
+    let current = session.signer.keys.as_ref().ok_or(UsageError("the rotation requires the root user's own keys"))?;
     let (secret, is_generated) = read_or_generate(session, file)?;
-    let proof = (session.hooks.rotation_proof)(&session.keys.1, &secret);
+    let proof = (session.hooks.rotation_proof)(&current.secret_key, &secret);
     let new = NewRootSecret { secret_key: secret.expose().to_owned(), proof };
     let response = session.request(Request::new(Method::PUT, "root-secret").with(&new)).await;
     let mut response =

@@ -12,9 +12,11 @@ use s3_client::{Connection, Endpoint, Error};
 use serde_json::Value;
 
 use super::request::Request;
-use super::{credentials, v1};
+use super::{connection, v1};
 use crate::arguments::{AdminArguments, AdminCommand, DiskAction};
+use crate::discovery::Discovery;
 use crate::hooks::ServerHooks;
+use crate::services::Alias;
 use crate::terminal::plain;
 
 /// The request timeout. Timeouts between nodes are shorter, so a node can still report which peers did not respond.
@@ -26,8 +28,8 @@ const SCAN_TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
 /// The error for an S3 address that was given in place of the admin address.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{url} is an S3 address, not an admin address: the admin address is http://127.0.0.1:9001 unless it was set with \
-     `stonecrop server --admin-address`"
+    "{url} is an S3 address, and its admin address was not found: pass that with --endpoint. It is \
+     http://127.0.0.1:9001 on the server's machine, unless it was set with `stonecrop server --admin-address`"
 )]
 pub(super) struct S3Address {
     url: String,
@@ -53,46 +55,27 @@ impl Rejected {
 pub(super) struct Session {
     pub(super) env: Env,
     pub(super) hooks: &'static ServerHooks,
-    /// The admin URL as the user gave it.
+    /// The admin URL.
     pub(super) url: String,
     pub(super) endpoint: Endpoint,
-    /// The access key and the secret key.
-    pub(super) keys: (String, String),
+    /// The region and the credentials.
+    pub(super) signer: Alias,
 }
 
 impl Session {
-    /// Creates a session. Without given credentials, looks up the local root credentials.
-    pub(super) async fn open(
-        hooks: &'static ServerHooks,
-        url: &str,
-        arguments: &AdminArguments,
-    ) -> anyhow::Result<Self> {
-        let keys = match arguments.signing.keys() {
-            Some((access_key, secret_key)) => (access_key.to_owned(), secret_key.to_owned()),
-            None => {
-                let nobody = ("nobody".to_owned(), "nothing".to_owned());
-                match credentials::find(&Self::new(hooks, url, arguments, nobody)?).await {
-                    Ok(keys) => (keys.access_key, keys.secret_key),
-                    Err(error) => credentials::of_server_variables().ok_or(error)?,
-                }
-            }
-        };
-        Self::new(hooks, url, arguments, keys)
-    }
-
-    fn new(
-        hooks: &'static ServerHooks,
-        url: &str,
-        arguments: &AdminArguments,
-        keys: (String, String),
-    ) -> anyhow::Result<Self> {
-        let endpoint = arguments.signing.endpoint_as(url, &keys.0, &keys.1)?;
-        Ok(Self { env: Env::real(), hooks, url: url.to_owned(), endpoint, keys })
+    /// Creates a session for the server that the flags and the environment select.
+    pub(super) async fn open(hooks: &'static ServerHooks, arguments: &AdminArguments) -> anyhow::Result<Self> {
+        let env = Env::real();
+        let services = connection::services(hooks, &env, &arguments.connection);
+        let signer = connection::resolve(hooks, Discovery { env: &env, services: &services }, arguments).await?;
+        Ok(Self { env, hooks, url: signer.url.clone(), endpoint: services.endpoint(&signer)?, signer })
     }
 
     /// Creates a session for another node, with the same credentials.
     pub(super) fn beside(&self, url: &str, arguments: &AdminArguments) -> anyhow::Result<Self> {
-        Self::new(self.hooks, url, arguments, self.keys.clone())
+        let Self { env, hooks, signer, .. } = self;
+        let endpoint = connection::services(hooks, env, &arguments.connection).endpoint_at(url, signer)?;
+        Ok(Self { env: env.clone(), hooks, url: url.to_owned(), endpoint, signer: signer.clone() })
     }
 
     /// Sends the request for `command`. If the server lacks the route, retries in the format of release 0.1.
@@ -125,15 +108,8 @@ impl Session {
         limit: Duration,
         pending: impl Future<Output = s3_client::Result<Bytes>>,
     ) -> anyhow::Result<Value> {
-        match self.within(limit, pending).await? {
-            Ok(response) => serde_json::from_slice(&response).context("cannot parse the response"),
-            Err(Error::Refused { body, .. }) if is_s3(&body) => Err(S3Address { url: self.url.clone() }.into()),
-            Err(Error::Refused { status, body, .. }) => {
-                let code = serde_json::from_str::<Refusal>(&body).ok().map(|refusal| refusal.code);
-                Err(Rejected { status, code, reason: plain(&reason(status, &body)) }.into())
-            }
-            Err(error) => Err(error.into()),
-        }
+        let response = self.within(limit, pending).await?.map_err(|error| failure(&self.url, error))?;
+        serde_json::from_slice(&response).context("cannot parse the response")
     }
 
     /// Awaits `pending` with the default timeout.
@@ -155,6 +131,18 @@ impl Session {
         let mut connection = Connection::open(&self.env, &self.endpoint).await?;
         let Request { method, path, body } = request;
         Ok(connection.send_whole(method, &path, body).await?.body)
+    }
+}
+
+/// Converts the error of a request to the admin address `url`.
+pub(super) fn failure(url: &str, error: Error) -> anyhow::Error {
+    match error {
+        Error::Refused { body, .. } if is_s3(&body) => S3Address { url: url.to_owned() }.into(),
+        Error::Refused { status, body, .. } => {
+            let code = serde_json::from_str::<Refusal>(&body).ok().map(|refusal| refusal.code);
+            Rejected { status, code, reason: plain(&reason(status, &body)) }.into()
+        }
+        error => error.into(),
     }
 }
 

@@ -59,7 +59,7 @@ fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow:
         }
         (None, Some(ShadowAction::Status | ShadowAction::Abandon)) if wanted.rate.is_some() => {
             return Err(UsageError(
-                "--rate cannot be used with `status` or `abandon`: omit the action to set the limit",
+                "--rate cannot be used with `status` or `delete`: omit the action to set the limit",
             )
             .into());
         }

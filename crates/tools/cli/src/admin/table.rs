@@ -1,4 +1,4 @@
-//! Formats the output of `stonecrop admin table show` as text.
+//! Formats the output of `stonecrop admin table list` as text.
 
 use std::fmt::Write;
 

@@ -9,7 +9,7 @@ use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{activity, buckets, bundles, class_text, overview, table, upgrade, work};
+use super::{activity, buckets, bundles, class_text, inventory, overview, table, upgrade, work};
 use crate::arguments::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
 use crate::terminal::{Column, Table, Tone};
 
@@ -32,6 +32,8 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         }
         AdminCommand::Account(action) => account(action, response)?,
         AdminCommand::Class(action) => class_text::of(action, response)?,
+        AdminCommand::Disk(DiskAction::List) => inventory::disks(&read(response)?),
+        AdminCommand::Node(NodeAction::List) => inventory::nodes(&read(response)?),
         AdminCommand::Disk(action) => {
             format!("disk {} {}\n", read::<ChangedDisk>(response)?.disk, disk_outcome(action))
         }
@@ -86,6 +88,7 @@ fn account(action: &AccountAction, response: &Value) -> anyhow::Result<String> {
 
 fn disk_outcome(action: &DiskAction) -> &'static str {
     match action {
+        DiskAction::List => unreachable!("the caller handles the list"),
         DiskAction::Add { .. } => "was added and is receiving its share of the data: see `stonecrop admin info`",
         DiskAction::Label { .. } => "was labelled",
         DiskAction::Drain { .. } => "is being drained: see `stonecrop admin info`",
@@ -101,6 +104,7 @@ fn disk_outcome(action: &DiskAction) -> &'static str {
 
 fn node_outcome(action: &NodeAction) -> String {
     match action {
+        NodeAction::List => unreachable!("the caller handles the list"),
         NodeAction::Drain { node, .. } => {
             format!("the disks of node {node} are being drained: see `stonecrop admin info`\n")
         }

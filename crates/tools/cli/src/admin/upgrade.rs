@@ -18,7 +18,7 @@ pub(super) fn of(upgrade: &Upgrade) -> Result<String, std::fmt::Error> {
             }
             Some(reached) => writeln!(out, "supports level {reached}")?,
             None => {
-                writeln!(out, "does not respond: start it, or remove it with `stonecrop admin node remove {number}`")?;
+                writeln!(out, "does not respond: start it, or remove it with `stonecrop admin node delete {number}`")?;
             }
         }
     }
@@ -40,7 +40,7 @@ mod tests {
 The cluster is at feature level 1. This release supports up to level 2.
 node 1   supports level 2
 node 2   supports level 1: restart it with the new release
-node 3   does not respond: start it, or remove it with `stonecrop admin node remove 3`
+node 3   does not respond: start it, or remove it with `stonecrop admin node delete 3`
 ";
         assert_eq!(printed, expected);
     }

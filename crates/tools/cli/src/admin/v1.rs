@@ -17,7 +17,9 @@ use crate::arguments::{
 /// Builds the request for `command` in version 1 of the admin API, which release 0.1 serves.
 pub(super) fn of(command: &AdminCommand) -> Request {
     let (method, path) = match command {
-        AdminCommand::Info(_) => (Method::GET, "info".to_owned()),
+        AdminCommand::Info(_) | AdminCommand::Disk(DiskAction::List) | AdminCommand::Node(NodeAction::List) => {
+            (Method::GET, "info".to_owned())
+        }
         AdminCommand::Token => (Method::POST, "token".to_owned()),
         // Release 0.1 lacks the routes of the following commands, and responds to them with an error.
         AdminCommand::Class(_) => (Method::GET, "classes".to_owned()),
@@ -70,6 +72,7 @@ fn disk(action: &DiskAction) -> String {
         DiskAction::Add { node, path, kind: None, .. } => {
             format!("node/{node}/add-disk/{}", hex::encode(path.as_os_str().as_bytes()))
         }
+        DiskAction::List => unreachable!("the caller handles the list"),
         DiskAction::Drain { disk, .. } => format!("disk/{disk}/drain"),
         DiskAction::Undrain { disk, .. } => format!("disk/{disk}/undrain"),
         DiskAction::Offline { disk } => format!("disk/{disk}/offline"),
@@ -109,6 +112,7 @@ fn rebalance(action: &RebalanceAction) -> (Method, String) {
 
 fn node(action: &NodeAction) -> String {
     match action {
+        NodeAction::List => unreachable!("the caller handles the list"),
         NodeAction::Drain { node, .. } => format!("node/{node}/drain"),
         NodeAction::Undrain { node, .. } => format!("node/{node}/undrain"),
         NodeAction::Remove { node, .. } => format!("node/{node}/remove"),

@@ -134,7 +134,7 @@ impl Goal {
         let left =
             left.map_or("the remaining work is being calculated".to_owned(), |left| format!("{} left", tally(left)));
         match (paused, is_repair) {
-            (true, true) => format!("repair is STOPPED: resume it with `stonecrop admin heal start`; {left}"),
+            (true, true) => format!("repair is PAUSED: resume it with `stonecrop admin heal resume`; {left}"),
             (true, false) => {
                 format!("rebalancing is PAUSED: resume it with `stonecrop admin rebalance resume`; {left}")
             }

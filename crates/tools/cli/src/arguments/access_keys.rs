@@ -12,7 +12,8 @@ use super::read_span;
 pub(crate) enum AccessKeyAction {
     /// Create an access key for a user, and print it. The secret key is shown only once.
     ///
-    /// A user can have up to 20 access keys.
+    /// A user can have up to 20 access keys. For a key to one bucket, first create a user with `stonecrop admin user
+    /// create NAME --bucket BUCKET`.
     Create {
         /// User name.
         user: String,
@@ -38,6 +39,7 @@ pub(crate) enum AccessKeyAction {
         no_expiry: bool,
     },
     /// Show the settings and the policy of an access key.
+    #[command(alias = "status")]
     Show {
         /// User name.
         user: String,
@@ -63,7 +65,8 @@ pub(crate) enum AccessKeyAction {
         /// Access key id.
         key: String,
     },
-    /// Remove an access key permanently.
+    /// Delete an access key permanently.
+    #[command(name = "delete", alias = "remove")]
     Remove {
         /// User name.
         user: String,

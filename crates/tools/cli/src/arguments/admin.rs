@@ -5,20 +5,17 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{CONNECTION, ClassAction, DiskAction, IdentityCommand, NodeAction, NotifyAction, ShadowArguments, Signing};
-
-const ADMIN_URL: &str = "http://127.0.0.1:9001";
+use super::{AdminConnection, ClassAction, DiskAction, IdentityCommand, NodeAction, NotifyAction, ShadowArguments};
 
 /// Flags of `stonecrop admin`.
 #[derive(Debug, Args)]
 pub struct AdminArguments {
-    /// Connect to this admin address. Any node of the cluster can be used.
-    #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = ADMIN_URL)]
-    #[arg(global = true, help_heading = CONNECTION)]
-    pub(crate) endpoint: String,
-
     #[command(flatten)]
-    pub(crate) signing: Signing,
+    pub(crate) connection: AdminConnection,
+
+    /// Do not prompt for confirmation.
+    #[arg(long, short, global = true)]
+    pub(crate) yes: bool,
 
     /// Print the response as JSON.
     #[arg(long, global = true)]
@@ -31,12 +28,8 @@ pub struct AdminArguments {
 /// Flags of `stonecrop reclaim`, which is short for `stonecrop admin reclaim`.
 #[derive(Debug, Args)]
 pub(crate) struct ReclaimArguments {
-    /// Connect to this admin address. Any node of the cluster can be used.
-    #[arg(long, value_name = "URL", env = "STONECROP_ADMIN_URL", default_value = ADMIN_URL, help_heading = CONNECTION)]
-    endpoint: String,
-
     #[command(flatten)]
-    signing: Signing,
+    connection: AdminConnection,
 
     /// Print the response as JSON.
     #[arg(long)]
@@ -55,8 +48,8 @@ pub(crate) struct ReclaimScope {
 }
 
 impl From<ReclaimArguments> for AdminArguments {
-    fn from(ReclaimArguments { endpoint, signing, json, scope }: ReclaimArguments) -> Self {
-        Self { endpoint, signing, json, command: AdminCommand::Reclaim(scope) }
+    fn from(ReclaimArguments { connection, json, scope }: ReclaimArguments) -> Self {
+        Self { connection, yes: false, json, command: AdminCommand::Reclaim(scope) }
     }
 }
 
@@ -101,7 +94,7 @@ pub(crate) struct TraceArguments {
 
     /// Also trace the nodes at these comma-separated admin addresses.
     ///
-    /// Nodes that use the admin port of --endpoint are always traced. The flag is needed only for the others.
+    /// The flag is needed only for nodes that run release 0.6.1 or earlier.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     pub(crate) also: Vec<String>,
 }
@@ -145,13 +138,16 @@ pub(crate) enum SpeedtestPart {
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
     /// Show the health status, nodes, disks, capacity and background work.
+    #[command(alias = "status")]
     Info(Watch),
     /// Create and print a token with which any number of new nodes can join the cluster for 24 hours.
+    ///
+    /// To turn a single node into a cluster, restart it with `stonecrop server --init --node-address HOST:PORT`.
     Token,
     /// Print a token for reading the metrics that contain bucket names. The token is valid until the caller's secret
     /// key changes or the caller loses the permission admin:Prometheus.
     MetricsToken,
-    /// Show the queried node's requests, errors and latency in the last hour, and when the cluster will be full.
+    /// Show the cluster's requests, errors and latency in the last hour, and when it will be full.
     Activity,
     /// List the TLS certificates that the queried node presents to clients.
     Certificates,
@@ -170,13 +166,16 @@ pub(crate) enum AdminCommand {
     },
     #[command(flatten)]
     Identity(IdentityCommand),
-    /// Show or change storage classes: their erasure code, disks, compression and remote tiers.
+    /// Show or change storage classes: their redundancy (erasure code), disks, compression and remote tiers.
     #[command(subcommand)]
     Class(ClassAction),
-    /// Add, label, drain and remove disks, or take them offline.
+    /// List, add, replace and delete disks, or take them offline.
+    ///
+    /// To replace a working disk, `add` the new one, `drain` the old one with --wait, and `delete` it. To replace a
+    /// failed disk, `add` the new one, and `delete` the old one when `list` shows it as `out`.
     #[command(subcommand)]
     Disk(DiskAction),
-    /// Drain and remove nodes.
+    /// List, drain and delete nodes.
     #[command(subcommand)]
     Node(NodeAction),
     /// Show or control the repair of missing shards.
@@ -243,9 +242,10 @@ pub(crate) enum AccountAction {
     },
     /// List all accounts with their ids.
     List,
-    /// Remove an account. The account must have no buckets, users, groups, roles or policies.
+    /// Delete an account. The account must have no buckets, users, groups, roles or policies.
     ///
     /// A deleted bucket that still has snapshots counts as a bucket.
+    #[command(name = "delete", alias = "remove")]
     Remove {
         /// Account name.
         name: String,
@@ -261,9 +261,11 @@ pub(crate) enum HealAction {
     ///
     /// Snapshots are not listed. The exit code is 1 if any data is unreadable, or if the list is incomplete.
     Lost,
-    /// Resume the repair of missing shards if it was stopped, and make all nodes search for missing shards now.
+    /// Resume the repair of missing shards if it was paused, and make all nodes search for missing shards now.
+    #[command(name = "resume", alias = "start")]
     Start(Wait),
-    /// Stop repairing and rebuilding missing shards until `heal start`. The setting persists across restarts.
+    /// Pause repairing and rebuilding missing shards until `heal resume`. The setting persists across restarts.
+    #[command(name = "pause", alias = "stop")]
     Stop,
 }
 
@@ -317,7 +319,7 @@ pub(crate) enum BucketAction {
     /// Setting only one of --bytes and --objects removes the other limit. Writes that would exceed a limit are
     /// rejected. Existing objects are kept, and snapshots are not counted.
     Quota {
-        /// Bucket name.
+        /// Bucket, as BUCKET, s3://BUCKET or ALIAS/BUCKET.
         name: String,
 
         /// Limit the size of the bucket, in bytes or with a unit, such as 10GiB.
@@ -381,6 +383,7 @@ pub fn read_size(text: &str) -> Result<u64, String> {
 #[derive(Debug, Subcommand)]
 pub(crate) enum TableAction {
     /// Show each placement group (a set of disks that stores stripes) with its epoch and the state of each disk's slot.
+    #[command(name = "list", alias = "show")]
     Show,
 }
 

@@ -23,9 +23,10 @@ pub(crate) enum ClassAction {
         #[command(flatten)]
         settings: ClassSettings,
     },
-    /// Remove a storage class, and move its data to the pool of STANDARD in the background.
+    /// Delete a storage class, and move its data to the pool of STANDARD in the background.
     ///
     /// Objects keep the name of their class. STANDARD cannot be removed.
+    #[command(name = "delete", alias = "remove")]
     Remove(ClassChange),
     /// Delete this cluster's objects at a remote tier that no data refers to. Crashes can leave such objects.
     ///
@@ -61,7 +62,7 @@ pub(crate) struct ClassChange {
     #[arg(long, conflicts_with = "dry_run")]
     pub(crate) wait: bool,
     /// Proceed without a prompt if the change lowers the fault tolerance.
-    #[arg(long)]
+    #[arg(long, short)]
     pub(crate) yes: bool,
     /// Show the effects of the change, and change nothing.
     #[arg(long)]
@@ -71,7 +72,7 @@ pub(crate) struct ClassChange {
 /// The settings of a storage class.
 #[derive(Debug, Args)]
 pub(crate) struct ClassSettings {
-    /// Set the erasure code, as data and parity shards, such as 4+2.
+    /// Set the erasure code, as data and parity shards, such as 4+2. Data survives the loss of M disks.
     #[arg(long, value_name = "K+M")]
     pub(crate) erasure: Option<String>,
     /// Use only disks of this kind, such as ssd or hdd. The value `any` selects all disks.

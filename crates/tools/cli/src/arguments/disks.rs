@@ -9,9 +9,13 @@ use super::Wait;
 /// The subcommands of `stonecrop admin disk`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DiskAction {
+    /// List the disks with their ids, states, used and free space, and errors.
+    #[command(alias = "status")]
+    List,
     /// Add a directory of a running node as a disk, and move a share of the data to it in the background.
+    #[command(alias = "create")]
     Add {
-        /// Node number, as `stonecrop admin info` shows it.
+        /// Node number, as `stonecrop admin node list` shows it.
         node: u64,
         /// Absolute path of the directory on the node that receives the disk. The directory must be empty, missing, or
         /// a disk that was removed.
@@ -20,7 +24,7 @@ pub(crate) enum DiskAction {
         #[arg(long, value_name = "KIND")]
         kind: Option<String>,
         /// Add the disk without a prompt. The prompt appears only on a terminal, if the store has no parity.
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
 
         #[command(flatten)]
@@ -31,7 +35,7 @@ pub(crate) enum DiskAction {
     /// The data of classes that are restricted to the disk's former kind moves to other disks. The command fails if
     /// those disks are too few for the erasure code, or lack the space.
     Label {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        /// First digits of the disk id, as `stonecrop admin disk list` shows them.
         disk: String,
         /// Kind of the disk: ssd, hdd or another word.
         kind: String,
@@ -40,7 +44,7 @@ pub(crate) enum DiskAction {
     ///
     /// The command fails if the other disks are too few for the erasure code, or lack the space.
     Drain {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        /// First digits of the disk id, as `stonecrop admin disk list` shows them.
         disk: String,
 
         #[command(flatten)]
@@ -48,7 +52,7 @@ pub(crate) enum DiskAction {
     },
     /// Cancel a drain, so that the disk receives its share of the data again.
     Undrain {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        /// First digits of the disk id, as `stonecrop admin disk list` shows them.
         disk: String,
 
         #[command(flatten)]
@@ -59,19 +63,20 @@ pub(crate) enum DiskAction {
     /// The command fails if reads or writes would fail without the disk, if too few disks would remain for the erasure
     /// code, or if it is the node's last working disk.
     Offline {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        /// First digits of the disk id, as `stonecrop admin disk list` shows them.
         disk: String,
     },
     /// Return an offline disk to service.
     Online {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        /// First digits of the disk id, as `stonecrop admin disk list` shows them.
         disk: String,
     },
     /// Remove a disk permanently. The disk must be drained (`empty`), or its data rebuilt on other disks (`out`).
     ///
     /// The disk is not erased, and can still contain objects and secrets. A node's last working disk cannot be removed.
+    #[command(name = "delete", alias = "remove")]
     Remove {
-        /// First digits of the disk id, as `stonecrop admin info` shows them.
+        /// First digits of the disk id, as `stonecrop admin disk list` shows them.
         disk: String,
     },
 }
@@ -79,11 +84,14 @@ pub(crate) enum DiskAction {
 /// The subcommands of `stonecrop admin node`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum NodeAction {
+    /// List the nodes with their numbers, states, roles and addresses.
+    #[command(alias = "status")]
+    List,
     /// Move all data off the disks of a node in the background. The node continues to serve requests.
     ///
     /// The command fails if the other disks are too few for the erasure code, or lack the space.
     Drain {
-        /// Node number, as `stonecrop admin info` shows it.
+        /// Node number, as `stonecrop admin node list` shows it.
         node: u64,
 
         #[command(flatten)]
@@ -91,7 +99,7 @@ pub(crate) enum NodeAction {
     },
     /// Cancel a drain or a pending removal, so that the node's disks receive their share of the data again.
     Undrain {
-        /// Node number, as `stonecrop admin info` shows it.
+        /// Node number, as `stonecrop admin node list` shows it.
         node: u64,
 
         #[command(flatten)]
@@ -101,8 +109,9 @@ pub(crate) enum NodeAction {
     ///
     /// Keep the node running until `stonecrop admin info` no longer lists it. Its disks are not erased. The command
     /// fails if the other disks are too few for the erasure code, or lack the space.
+    #[command(name = "delete", alias = "remove")]
     Remove {
-        /// Node number, as `stonecrop admin info` shows it.
+        /// Node number, as `stonecrop admin node list` shows it.
         node: u64,
 
         #[command(flatten)]

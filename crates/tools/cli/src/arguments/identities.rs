@@ -27,13 +27,22 @@ pub(crate) enum IdentityCommand {
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserAction {
     /// Create a user, without access keys. The user has no permissions until a policy grants them.
+    ///
+    /// To give an application a key for one bucket, pass --bucket, and then run `stonecrop admin key create NAME`.
     Create {
         /// User name.
         name: String,
+        /// Allow the user to list, read, write and delete the objects of this bucket, by an inline policy.
+        #[arg(long, value_name = "BUCKET")]
+        bucket: Option<String>,
+        /// With --bucket, allow only listing and reading.
+        #[arg(long, requires = "bucket")]
+        read_only: bool,
     },
     /// List the users of the caller's account.
     List,
     /// Show the groups, policies and access keys of a user.
+    #[command(alias = "status")]
     Show {
         /// User name.
         name: String,
@@ -48,9 +57,10 @@ pub(crate) enum UserAction {
         /// User name.
         name: String,
     },
-    /// Remove a user permanently, with their access keys, inline policies and group memberships.
+    /// Delete a user permanently, with their access keys, inline policies and group memberships.
     ///
     /// Attached policies are detached and kept.
+    #[command(name = "delete", alias = "remove")]
     Remove {
         /// User name.
         name: String,
@@ -68,6 +78,7 @@ pub(crate) enum GroupAction {
     /// List the groups of the caller's account.
     List,
     /// Show the members and policies of a group.
+    #[command(alias = "status")]
     Show {
         /// Group name.
         name: String,
@@ -96,7 +107,8 @@ pub(crate) enum GroupAction {
         /// Group name.
         name: String,
     },
-    /// Remove a group that has no members, with its inline policies. Attached policies are detached and kept.
+    /// Delete a group that has no members, with its inline policies. Attached policies are detached and kept.
+    #[command(name = "delete", alias = "remove")]
     Remove {
         /// Group name.
         name: String,
@@ -131,6 +143,7 @@ pub(crate) enum PolicyAction {
     /// List the policies of the caller's account, and the built-in policies.
     List,
     /// Print the JSON document of a policy, in the version that is in effect.
+    #[command(alias = "status")]
     Show {
         /// Policy name.
         name: String,
@@ -151,7 +164,8 @@ pub(crate) enum PolicyAction {
         #[command(flatten)]
         holder: Holder,
     },
-    /// Remove a policy with all its versions. The policy must not be attached to any user, group or role.
+    /// Delete a policy with all its versions. The policy must not be attached to any user, group or role.
+    #[command(name = "delete", alias = "remove")]
     Remove {
         /// Policy name.
         name: String,

@@ -5,6 +5,7 @@ mod admin;
 mod bench;
 mod classes;
 mod client;
+mod connection;
 mod disks;
 mod examples;
 mod identities;
@@ -31,6 +32,7 @@ pub(crate) use admin::{
 pub(crate) use bench::{BenchArguments, BenchOperation, BenchPayload};
 pub(crate) use classes::{ClassAction, ClassChange, ClassSettings, Survive};
 pub(crate) use client::Command;
+pub(crate) use connection::AdminConnection;
 pub(crate) use disks::{DiskAction, NodeAction};
 pub(crate) use identities::{GroupAction, Holder, IdentityCommand, PolicyAction, PolicyDialect, UserAction};
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
@@ -39,11 +41,11 @@ pub(crate) use shell::{
     RemoveBucketArguments, RevisionArguments, ShareArguments, WriteArguments, values,
 };
 pub(crate) use shell::{
-    AliasAction, BackupCommand, CopyArguments, DiffArguments, DigestArguments, FilterArguments, FindArguments,
-    FolderArguments, HistoryCommand, In, MirrorArguments, Openness, RemoveArguments, ReplicateArguments,
-    ReplicateCommand, Repository, ShellCommand, SiteCommand, SnapshotCommand, SyncArguments, With,
+    AliasAction, BackupCommand, Confirmed, CopyArguments, DiffArguments, DigestArguments, FilterArguments,
+    FindArguments, FolderArguments, HistoryCommand, In, MirrorArguments, NewReplication, Openness, RemoveArguments,
+    ReplicateArguments, ReplicateCommand, Repository, ShellCommand, SiteCommand, SnapshotCommand, SyncArguments, With,
 };
-pub(crate) use signing::Signing;
+pub(crate) use signing::{Signing, variable};
 pub(crate) use targets::NotifyAction;
 
 /// The help heading for the endpoint and credential flags.

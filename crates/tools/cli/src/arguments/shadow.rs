@@ -33,7 +33,7 @@ pub(crate) struct ShadowArguments {
     /// Limit the migration's background copy to this many bytes per second, such as 100MiB. 0 means no limit.
     ///
     /// The flag also changes the limit of a running migration. Copies that clients' requests cause are not limited.
-    /// It cannot be used with the actions `status` and `abandon`.
+    /// It cannot be used with the actions `status` and `delete`.
     #[arg(long, value_name = "SIZE", value_parser = read_size)]
     pub(crate) rate: Option<u64>,
     #[command(flatten)]
@@ -52,5 +52,6 @@ pub(crate) enum ShadowAction {
     Resume,
     /// End the migration now, permanently. Copied objects are kept. The others are no longer served, and remain only in
     /// the source.
+    #[value(name = "delete", alias = "abandon")]
     Abandon,
 }

@@ -8,6 +8,7 @@ pub(crate) enum NotifyAction {
     /// List the targets of bucket event notifications, with their ARNs and numbers of queued events.
     ///
     /// The exit code is 1 if a target does not accept events.
+    #[command(alias = "list")]
     Status,
     /// Connect from the queried node to a notification target, and send a test event.
     ///

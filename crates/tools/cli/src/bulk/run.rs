@@ -257,6 +257,7 @@ impl Run {
                 "some files could not be copied, so only files that block a folder are deleted: run the command again"
             });
         }
+        self.confirm_deletions(&mut unwanted);
         let deleted = self.shell.delete_places(unwanted, self.mode).await?;
         self.tally.deleted.fetch_add(deleted, Relaxed);
         if let Some(bar) = self.bar.take() {
@@ -264,6 +265,24 @@ impl Run {
             drop(self.shell.output.clear_bar());
         }
         self.summarise()
+    }
+
+    /// Asks before the deletions if the shell requires it, and cancels them if the user declines.
+    fn confirm_deletions(&self, unwanted: &mut Vec<Place>) {
+        const NAMES_MAX: usize = 3;
+        if unwanted.is_empty() || self.mode == Mode::DryRun {
+            return;
+        }
+        let names = Vec::from_iter(unwanted.iter().take(NAMES_MAX).map(Place::shown)).join(", ");
+        let more = if NAMES_MAX < unwanted.len() { ", ..." } else { "" };
+        let files = count(unwanted.len() as u64, "file");
+        let bar = self.shell.output.clear_bar();
+        let answer = self.shell.consent.confirm(&format!("Delete {files} that the source lacks ({names}{more})?"));
+        drop(bar);
+        if answer.is_err() {
+            unwanted.clear();
+            self.shell.output.fail(&Error::DeletionsDeclined);
+        }
     }
 
     fn summarise(&self) -> Result<()> {

@@ -19,7 +19,7 @@ use crate::commands::public::closing::is_public;
 use crate::commands::sites::contents;
 use crate::commands::snapshots::read_time;
 use crate::services::place::{Place, Remote};
-use crate::terminal::text::format_time;
+use crate::terminal::text::{format_time, time_column};
 use crate::{Error, Result, Shell};
 
 /// The maximum number of identities that an error message lists.
@@ -144,7 +144,7 @@ impl Backups<'_> {
                     let taken = UnixMillis(point.taken);
                     let event = json!({ "point": point.number, "taken": iso_8601(taken), "versions": versions });
                     let text =
-                        || format!("point {}  {}  {}", point.number, format_time(taken), count(versions, "version"));
+                        || format!("point {}  {}  {}", point.number, time_column(taken), count(versions, "version"));
                     self.shell.output.report(&event, text)?;
                 }
                 Err(error) => self.fail(&format!("point {}", point.number), &error.to_string()),
@@ -174,6 +174,13 @@ impl Backups<'_> {
         let repository = self.open().await?;
         let pruning = repository.plan_pruning(keeps).await.map_err(self.failed())?;
         if mode == Mode::Act {
+            if !pruning.removed.is_empty() {
+                let (points, freed) = (count(pruning.removed.len() as u64, "restore point"), size(pruning.freed));
+                let (place, kept) = (self.place, pruning.kept);
+                self.shell
+                    .consent
+                    .confirm(&format!("Permanently delete {points} ({freed}) from {place}, and keep {kept}?"))?;
+            }
             repository.prune(&pruning).await.map_err(self.failed())?;
         }
         let (status, verb) = if mode == Mode::Act { ("success", "deleted") } else { ("would", "would delete") };
@@ -415,7 +422,7 @@ fn point_json(point: &Point) -> Value {
 }
 
 fn point_text(point: &Point) -> String {
-    let mut text = format!("point {}  {}", point.number, format_time(UnixMillis(point.taken)));
+    let mut text = format!("point {}  {}", point.number, time_column(UnixMillis(point.taken)));
     text.push_str(if point.has_identities() { "  all buckets and identities" } else { "" });
     text.extend((0 < point.failed).then(|| format!("  INCOMPLETE: {}", count(point.failed, "failure"))));
     for (name, SavedBucket { taken, digest, .. }) in &point.buckets {

@@ -66,13 +66,14 @@ impl Shell {
             FolderNames::WithoutSlash => !matches!(text.rsplit('/').next(), Some("" | "." | "..")),
         };
         let keep_names: Vec<bool> = sources.iter().map(keeps_name).collect();
-        let sources = sources.iter().map(parse).collect::<Result<Vec<_>>>()?;
+        let mut sources = sources.iter().map(parse).collect::<Result<Vec<_>>>()?;
         let is_mc_tree = options.is_recursive && options.folder_names == FolderNames::WithoutSlash;
         let is_folder = is_mc_tree || 1 < sources.len() || target.ends_with('/') || is_folder_here(Path::new(target));
-        let target = match Place::parse(&self.services, target)? {
+        let mut target = match Place::parse(&self.services, target)? {
             Place::Remote(remote) => Place::Remote(remote.in_bucket()?),
             local => local,
         };
+        self.services.find_remote_side(&mut sources, &mut target).await;
         sources.iter().try_for_each(|source| self.check_local_copy(source, &target))?;
         let is_folder = match &target {
             Place::Remote(remote) if is_folder || remote.key.is_empty() => true,

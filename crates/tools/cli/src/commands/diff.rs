@@ -42,7 +42,8 @@ impl Shell {
     /// mistyped.
     pub(crate) async fn diff(&self, first: &str, second: &str, compared: Compared) -> Result<u64> {
         let [first, second] = [first, second].map(|text| Place::parse(&self.services, text));
-        let (first, second) = (bucket_or_folder(first?)?, bucket_or_folder(second?)?);
+        let first = bucket_or_folder(self.services.or_bucket(first?).await)?;
+        let second = bucket_or_folder(self.services.or_bucket(second?).await)?;
         [&first, &second].into_iter().try_for_each(check_readable)?;
         let leaves = [&first, &second].map(|place| Some(Leaves::of(&self.env, place)));
         let [one, other] = leaves;

@@ -46,7 +46,7 @@ impl Shell {
     ///
     /// Fails if the name is invalid or a request fails.
     pub(crate) async fn find(&self, place: &str, options: &FindOptions) -> Result<()> {
-        let place = bucket_or_folder(Place::parse(&self.services, place)?)?;
+        let place = bucket_or_folder(self.services.or_bucket(Place::parse(&self.services, place)?).await)?;
         let now = self.env.clock.now();
         let mut leaves = Leaves::of(&self.env, &place);
         while let Some(found) = leaves.next().await {

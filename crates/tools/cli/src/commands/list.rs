@@ -4,7 +4,7 @@ use s3_client::{Object, Scope, Version, printable, size};
 use serde::Serialize;
 
 use crate::services::place::Remote;
-use crate::terminal::text::format_time;
+use crate::terminal::text::time_column;
 use crate::{Error, Result, Shell};
 
 /// The options of a listing.
@@ -85,7 +85,7 @@ impl Shell {
             is_empty &= page.folders.is_empty() && page.objects.is_empty();
             for key in &page.folders {
                 let entry = Entry { status: "success", kind: "folder", key, ..Entry::default() };
-                self.output.report(&entry, || format!("{:19} {:>10}  {}", "", "folder", printable(&key[folder..])))?;
+                self.output.report(&entry, || format!("{:20} {:>10}  {}", "", "folder", printable(&key[folder..])))?;
             }
             for object in &page.objects {
                 self.output.report(&Entry::of(object), || line(object, &object.key[folder..]))?;
@@ -104,7 +104,7 @@ async fn list_buckets(shell: &Shell, target: &Remote) -> Result<()> {
     for bucket in target.service.buckets().await.map_err(target.error())? {
         let last_modified = Some(s3_wire::timestamp::iso_8601(bucket.created));
         let entry = Entry { status: "success", kind: "bucket", key: &bucket.name, last_modified, ..Entry::default() };
-        let text = || format!("{} {:>10}  {}", format_time(bucket.created), "bucket", printable(&bucket.name));
+        let text = || format!("{} {:>10}  {}", time_column(bucket.created), "bucket", printable(&bucket.name));
         shell.output.report(&entry, text)?;
     }
     Ok(())
@@ -112,7 +112,7 @@ async fn list_buckets(shell: &Shell, target: &Remote) -> Result<()> {
 
 /// Formats the modification time, size and name of an object or version.
 fn line(object: &Object, name: &str) -> String {
-    let (when, name) = (format_time(object.modified), printable(name));
+    let (when, name) = (time_column(object.modified), printable(name));
     match &object.version {
         None => format!("{when} {:>10}  {name}", size(object.size)),
         Some(Version { id, is_latest, is_marker }) => {

@@ -16,6 +16,7 @@ pub(crate) mod import;
 pub(crate) mod list;
 pub(crate) mod locate;
 pub(crate) mod login;
+mod losses;
 mod minio_export;
 pub(crate) mod public;
 pub(crate) mod ready;

@@ -49,7 +49,7 @@ pub(crate) enum Removal {
 
 impl RemoveOptions {
     /// Returns whether an object or version in the listing of `start` is to be deleted.
-    fn selects_version(&self, start: &Remote, object: &Object, now: UnixMillis) -> bool {
+    pub(super) fn selects_version(&self, start: &Remote, object: &Object, now: UnixMillis) -> bool {
         let is_current = object.version.as_ref().is_none_or(|version| version.is_latest && !version.is_marker);
         let is_kept = is_current && self.removal == Removal::Noncurrent;
         !is_kept && self.selects(start, &object.key) && self.filter.age.has(object.modified, now)
@@ -57,7 +57,7 @@ impl RemoveOptions {
 
     /// Returns whether the listing of `start` has nothing to delete from `key` on. A key sorts before all longer keys
     /// that start with it.
-    fn ends_before(&self, start: &Remote, key: &str) -> bool {
+    pub(super) fn ends_before(&self, start: &Remote, key: &str) -> bool {
         !self.is_recursive && key != start.key
     }
 
@@ -155,7 +155,7 @@ impl Shell {
         if !options.is_recursive && !options.filter.is_empty() {
             return Err(Error::Usage("--include and --exclude require --recursive"));
         }
-        let parse = |text: &String| Remote::parse(&self.services, text)?.in_bucket();
+        let parse = |text: &String| Remote::parse_unambiguous(&self.services, text)?.in_bucket();
         let targets = targets.iter().map(parse).collect::<Result<Vec<_>>>()?;
         for target in &targets {
             let is_folder = if options.includes_named_object { target.key.is_empty() } else { target.is_folder() };
@@ -168,6 +168,7 @@ impl Shell {
                 ));
             }
         }
+        self.confirm_removal(&targets, options).await?;
         let mut deleted = 0;
         for target in targets {
             if options.removal == Removal::Uploads {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use env::UnixMillis;
 use http::Method;
+use s3_client::Scope;
 use s3_wire::timestamp::iso_8601;
 use serde::Serialize;
 use serde_json::json;
@@ -79,21 +80,53 @@ impl Shell {
                 Access::Download => {
                     // Check that the object exists, or only the recipient of the presigned URL would find out that it
                     // does not.
-                    target.service.head_explained(target.name()).await.map_err(target.error())?;
+                    match target.service.head_explained(target.name()).await {
+                        Err(error) if error.is_not_found() && target.is_folder() && !self.services.is_mc() => {
+                            return Err(Error::Usage("sharing a folder requires --recursive"));
+                        }
+                        found => found.map_err(target.error())?,
+                    };
                     Method::GET
                 }
             };
             target.service.prepare_presigning(&target.bucket).await.map_err(target.error())?;
-            let presigned_url =
-                target.service.presign(method, &target.bucket, &target.key, None, valid).map_err(target.error())?;
-            let event = PresignedUrl {
-                status: "success",
-                url: &target.shown(),
-                share: &presigned_url,
-                seconds: valid.as_secs(),
-            };
-            self.output.report(&event, || presigned_url.clone())?;
+            self.print_presigned(&target, method, valid)?;
         }
         Ok(())
+    }
+
+    /// Prints a download URL for every object below each folder.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Shell::share`], or if a folder has no objects.
+    pub(crate) async fn share_folders(&self, folders: &[String], valid: Duration) -> Result<()> {
+        check_lifetime(valid)?;
+        for folder in folders {
+            let folder = Remote::parse(&self.services, folder)?.in_bucket()?.as_folder();
+            folder.service.prepare_presigning(&folder.bucket).await.map_err(folder.error())?;
+            let (scope, mut next, mut is_empty) = (Scope { prefix: &folder.key, is_folded: false }, None, true);
+            loop {
+                let page = folder.service.list(&folder.bucket, scope, next.as_ref()).await.map_err(folder.error())?;
+                for object in page.objects.iter().filter(|object| !object.key.ends_with('/')) {
+                    self.print_presigned(&folder.at(&object.key), Method::GET, valid)?;
+                    is_empty = false;
+                }
+                next = page.next;
+                if next.is_none() {
+                    break;
+                }
+            }
+            if is_empty {
+                return Err(Error::Nothing { name: folder.shown() });
+            }
+        }
+        Ok(())
+    }
+
+    fn print_presigned(&self, target: &Remote, method: Method, valid: Duration) -> Result<()> {
+        let share = target.service.presign(method, &target.bucket, &target.key, None, valid).map_err(target.error())?;
+        let event = PresignedUrl { status: "success", url: &target.shown(), share: &share, seconds: valid.as_secs() };
+        self.output.report(&event, || share.clone())
     }
 }

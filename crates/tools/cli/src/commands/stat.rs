@@ -83,11 +83,7 @@ async fn stat_object(shell: &Shell, target: &Remote, version: Option<&str>) -> R
     };
     shell.output.report(&facts, || {
         let size = format!("{} ({} bytes)", size(found.size), found.size);
-        let head = [
-            ("size", size),
-            ("modified", format!("{} UTC", format_time(found.modified))),
-            ("etag", found.etag.clone()),
-        ];
+        let head = [("size", size), ("modified", format_time(found.modified)), ("etag", found.etag.clone())];
         let rest = metadata.iter().map(|(name, value)| (name.as_str(), value.clone()));
         let lines = head.into_iter().chain(rest);
         let lines = lines.map(|(name, value)| format!("\n  {:<28} {}", printable(name), printable(&value)));

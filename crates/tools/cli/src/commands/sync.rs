@@ -14,6 +14,7 @@ use crate::bulk::tree::{Leaf, Leaves, is_behind_link};
 use crate::commands::copy::{Targets, inside};
 use crate::commands::sync_buckets::is_service;
 use crate::services::place::Place;
+use crate::terminal::Consent;
 use crate::transfer::resolved;
 use crate::{Error, Result, Shell};
 
@@ -69,7 +70,8 @@ impl Shell {
     /// and the command continues.
     pub(crate) async fn sync(&self, source: &str, target: &str, options: &SyncOptions) -> Result<()> {
         let is_bare_alias = !source.contains('/');
-        let (source, target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
+        let (mut source, mut target) = (Place::parse(&self.services, source)?, Place::parse(&self.services, target)?);
+        self.services.find_remote_side(std::slice::from_mut(&mut source), &mut target).await;
         self.check_local_copy(&source, &target)?;
         for place in [&source, &target].into_iter().filter(|place| !is_service(place)) {
             bucket_or_folder(place.clone())?;
@@ -84,9 +86,17 @@ impl Shell {
         }
         refuse_nested(self, &source, &target, options).await?;
         let Some(interval) = options.watch else { return self.sync_once(&source, &target, options).await };
+        if options.deletes.is_some() && options.mode == Mode::Act {
+            self.consent.confirm(&format!(
+                "Keep deleting all files in {} that {} lacks?",
+                target.shown(),
+                source.shown()
+            ))?;
+        }
+        let shell = Self { consent: Consent::Given, ..self.clone() };
         loop {
             let started = self.env.clock.monotonic();
-            match self.sync_once(&source, &target, options).await {
+            match shell.sync_once(&source, &target, options).await {
                 // In watch mode, report a failed request and keep running, because the outage may be temporary.
                 Err(error @ Error::Service { .. }) => self.output.fail(&error),
                 done => done?,

@@ -28,7 +28,7 @@ impl Shell {
     /// Fails if a name is invalid or a request fails.
     pub(crate) async fn usage(&self, places: &[String], depth: usize) -> Result<()> {
         for place in places {
-            let place = bucket_or_folder(Place::parse(&self.services, place)?)?;
+            let place = bucket_or_folder(self.services.or_bucket(Place::parse(&self.services, place)?).await)?;
             let mut folders = FolderSizes::new(depth);
             let mut leaves = Leaves::of(&self.env, &place);
             while let Some(found) = leaves.next().await {

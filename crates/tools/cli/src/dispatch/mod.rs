@@ -30,7 +30,7 @@ pub fn client(hooks: &'static ServerHooks, command: ClientCommand) -> anyhow::Re
         Command::Replicate(arguments) => replicate::run(hooks, *arguments),
         Command::Digest(arguments) => replicate::digest(hooks, *arguments),
         Command::Backup(command) => backup::run(hooks, *command),
-        Command::Reclaim(arguments) => admin(hooks, &(*arguments).into()),
+        Command::Reclaim(arguments) => admin(hooks, (*arguments).into()),
     }
 }
 

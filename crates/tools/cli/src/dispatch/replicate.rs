@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use s3_wire::sites::SiteOptions;
 
-use crate::arguments::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand, With};
+use crate::arguments::{DigestArguments, NewReplication, ReplicateArguments, ReplicateCommand, SiteCommand, With};
 use crate::commands::sites::ReplicateOptions;
 use crate::dispatch::shell::{consent, just, with_shell};
 use crate::exit;
@@ -35,21 +35,11 @@ pub(crate) fn site(hooks: &ServerHooks, command: SiteCommand) -> anyhow::Result<
 }
 
 pub(crate) fn run(hooks: &ServerHooks, arguments: ReplicateArguments) -> anyhow::Result<ExitCode> {
-    let ReplicateArguments {
-        command,
-        bucket,
-        site,
-        to,
-        keep_deleted,
-        overwrite,
-        two_way,
-        last_writer_wins,
-        yes,
-        service,
-    } = arguments;
-    match command {
-        None => {
-            let (bucket, site) = bucket.zip(site).expect("the bucket and the site are required without a subcommand");
+    match arguments.command.unwrap_or_else(|| ReplicateCommand::Create(Box::new(arguments.new))) {
+        ReplicateCommand::Create(new) => {
+            let NewReplication { bucket, site, to, keep_deleted, overwrite, two_way, last_writer_wins, yes, service } =
+                *new;
+            let (bucket, site) = bucket.zip(site).expect("the bucket and the site are required");
             let options = ReplicateOptions {
                 to,
                 keeps_deleted: keep_deleted,
@@ -59,16 +49,22 @@ pub(crate) fn run(hooks: &ServerHooks, arguments: ReplicateArguments) -> anyhow:
             };
             just(hooks, &service, async |shell| shell.replication().start(&bucket, &site, options).await)
         }
-        Some(ReplicateCommand::Status(With { own, service })) => with_shell(hooks, &service, async |shell| {
-            shell.replication().status(&own.bucket, own.wait.unwrap_or_default()).await.map(exit::of_check)
+        ReplicateCommand::Status(With { own, service }) => with_shell(hooks, &service, async |shell| {
+            shell.replication().status(own.bucket.as_deref(), own.wait.unwrap_or_default()).await.map(exit::of_check)
         }),
-        Some(ReplicateCommand::Conflicts(With { own, service })) => {
+        ReplicateCommand::Conflicts(With { own, service }) => {
             just(hooks, &service, async |shell| shell.replication().conflicts(&own.bucket).await)
         }
-        Some(ReplicateCommand::Stop(With { own, service })) => {
+        ReplicateCommand::Pause(With { own, service }) => {
+            just(hooks, &service, async |shell| shell.replication().control(&own.bucket, &own.site, "pause").await)
+        }
+        ReplicateCommand::Resume(With { own, service }) => {
+            just(hooks, &service, async |shell| shell.replication().control(&own.bucket, &own.site, "resume").await)
+        }
+        ReplicateCommand::Stop(With { own, service }) => {
             just(hooks, &service, async |shell| shell.replication().stop(&own.bucket, &own.site).await)
         }
-        Some(ReplicateCommand::Promote(With { own, service })) => {
+        ReplicateCommand::Promote(With { own, service }) => {
             just(hooks, &service, async |shell| shell.replication().promote(&own.bucket, consent(own.yes)).await)
         }
     }

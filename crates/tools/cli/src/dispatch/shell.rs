@@ -11,8 +11,9 @@ use s3_client::Keys;
 
 use crate::arguments::{AgeArguments, CatArguments, HeadArguments, PutArguments, RevisionArguments};
 use crate::arguments::{
-    AliasAction, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments, HistoryCommand,
-    MirrorArguments, Openness, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand, SyncArguments, With,
+    AliasAction, Confirmed, CopyArguments, DiffArguments, FilterArguments, FindArguments, FolderArguments,
+    HistoryCommand, MirrorArguments, Openness, RemoveArguments, ServiceArguments, ShellCommand, SnapshotCommand,
+    SyncArguments, With,
 };
 use crate::bulk::age::Age;
 use crate::bulk::entries::Revision;
@@ -92,7 +93,8 @@ pub(crate) fn just(
 pub(crate) fn open(hooks: &ServerHooks, service: &ServiceArguments) -> Shell {
     let env = Env::real();
     let output = Output::new(if service.json { Form::Json } else { Form::Text });
-    Shell::new(&env, client_config(hooks, &env, service), output)
+    let config = ClientConfig { key_decoder: Some(hooks.decode_root_keys), ..client_config(hooks, &env, service) };
+    Shell::new(&env, config, output)
 }
 
 /// Returns the client configuration from the command's arguments and the environment.
@@ -118,6 +120,7 @@ pub(crate) fn client_config(hooks: &ServerHooks, env: &Env, service: &ServiceArg
         is_anonymous: no_sign_request,
         has_anonymous_aliases: no_sign_request && !has_s3_path,
         kept,
+        key_decoder: None,
     }
 }
 
@@ -147,12 +150,14 @@ pub(crate) async fn carry_out(shell: &Shell, command: ShellCommand) -> Result<Ex
         ShellCommand::Locate(With { own, .. }) => shell.locate(&own.place).await?,
         ShellCommand::Cp(With { own, .. }) => copy(shell, own, Afterwards::Keep, FolderNames::OfSeveral).await?,
         ShellCommand::Mv(With { own, .. }) => copy(shell, own, Afterwards::Delete, FolderNames::OfSeveral).await?,
-        ShellCommand::Sync(With { own, .. }) => sync(shell, own).await?,
-        ShellCommand::Mirror(With { own, .. }) => mirror(shell, own, PatternScope::LastPart, Existing::Keep).await?,
-        ShellCommand::Import(With { own, .. }) => {
-            return Ok(exit::of_check(shell.import(&own.from, own.options()).await? == 0));
+        ShellCommand::Sync(With { own: Confirmed { own, yes }, .. }) => sync(&shell.asking(yes), own).await?,
+        ShellCommand::Mirror(With { own: Confirmed { own, yes }, .. }) => {
+            mirror(&shell.asking(yes), own, PatternScope::LastPart, Existing::Keep).await?
         }
-        ShellCommand::Rm(With { own, .. }) => remove(shell, own).await?,
+        ShellCommand::Import(With { own: Confirmed { own, yes }, .. }) => {
+            return Ok(exit::of_check(shell.asking(yes).import(&own.from, own.options()).await? == 0));
+        }
+        ShellCommand::Rm(With { own: Confirmed { own, yes }, .. }) => remove(&shell.asking(yes), own).await?,
         ShellCommand::Cat(With { own, .. }) => cat(shell, own).await?,
         ShellCommand::Head(With { own, .. }) => head(shell, own).await?,
         ShellCommand::Stat(With { own, .. }) => shell.stat(&own.places, own.version_id.as_deref()).await?,
@@ -191,15 +196,22 @@ async fn change(shell: &Shell, command: ShellCommand) -> Result<()> {
             let options = BucketOptions { with_lock, with_versioning, may_exist: own.ignore_existing };
             shell.make_buckets(&own.places, options).await
         }
-        ShellCommand::History(command) => travel(&shell.snapshots(), command).await,
+        ShellCommand::History(command) => travel(shell, command).await,
         ShellCommand::Rb(With { own, .. }) if own.with_objects && !own.dry_run => {
             shell.snapshots().remove_with_objects(&own.places, consent(own.yes)).await
         }
         ShellCommand::Rb(With { own, .. }) => {
             let remains = if own.force || own.with_objects { Remains::Delete } else { Remains::Refuse };
-            shell.remove_buckets(&own.places, remains, mode(own.dry_run), consent_on_terminal(own.yes)).await
+            shell
+                .asking(own.yes)
+                .remove_buckets(&own.places, remains, mode(own.dry_run), consent_on_terminal(own.yes))
+                .await
+        }
+        ShellCommand::Share(With { own, .. }) if own.recursive => {
+            shell.share_folders(&own.share.places, own.share.expire).await
         }
         ShellCommand::Share(With { own, .. }) => {
+            let own = own.share;
             let access = if own.upload { Access::Upload } else { Access::Download };
             shell.share(&own.places, access, own.expire).await
         }
@@ -223,7 +235,8 @@ async fn change(shell: &Shell, command: ShellCommand) -> Result<()> {
     }
 }
 
-async fn travel(snapshots: &Snapshots, command: HistoryCommand) -> Result<()> {
+async fn travel(shell: &Shell, command: HistoryCommand) -> Result<()> {
+    let snapshots = &shell.snapshots();
     match command {
         HistoryCommand::Snapshot(command) => snapshot(snapshots, command).await,
         HistoryCommand::Restore(With { own, .. }) => {
@@ -241,9 +254,12 @@ async fn travel(snapshots: &Snapshots, command: HistoryCommand) -> Result<()> {
             snapshots.follow_changes(&own.bucket, own.after).await
         }
         HistoryCommand::Changes(With { own, .. }) => snapshots.list_changes(&own.bucket, own.after).await,
-        HistoryCommand::Merge(With { own, .. }) => {
+        HistoryCommand::Merge(With { own: Confirmed { own, yes }, .. }) => {
             let (conflicts, allows_unreadable, mode) = (own.conflicts, own.allow_unreadable, mode(own.dry_run));
-            snapshots.merge(&own.source, &own.target, MergeOptions { conflicts, allows_unreadable, mode }).await
+            let consent = shell.asking(yes).consent;
+            snapshots
+                .merge(&own.source, &own.target, MergeOptions { conflicts, allows_unreadable, mode, consent })
+                .await
         }
     }
 }
@@ -253,10 +269,8 @@ async fn snapshot(snapshots: &Snapshots, command: SnapshotCommand) -> Result<()>
         SnapshotCommand::Create(With { own, .. }) => {
             snapshots.take_snapshot(&own.bucket, own.name, (own.lock, own.expire), consent(own.yes)).await
         }
-        SnapshotCommand::List(With { own, .. }) => match own.bucket {
-            Some(bucket) if !own.deleted => snapshots.list_snapshots(&bucket).await,
-            bucket => snapshots.list_deleted(bucket.as_deref()).await,
-        },
+        SnapshotCommand::List(With { own, .. }) if own.deleted => snapshots.list_deleted(own.bucket.as_deref()).await,
+        SnapshotCommand::List(With { own, .. }) => snapshots.list(own.bucket.as_deref()).await,
         SnapshotCommand::Delete(With { own, .. }) => {
             snapshots
                 .delete_snapshots(&own.bucket, (&own.names, own.older_than), mode(own.dry_run), consent(own.yes))

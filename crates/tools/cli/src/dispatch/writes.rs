@@ -74,7 +74,7 @@ impl CustomerKeyArguments {
             let (path, key) = rule.trim_end_matches('=').rsplit_once('=').ok_or_else(wrong)?;
             let key = hex::decode(key).ok().or_else(|| STANDARD_NO_PAD.decode(key).ok());
             let key: [u8; 32] = key.and_then(|key| key.try_into().ok()).ok_or_else(wrong)?;
-            let place = Remote::parse(&shell.services, path)?;
+            let place = Remote::parse_qualified(&shell.services, path)?;
             let prefix = &prefix(shell, path)?[place.start.len()..];
             shell.services.adjust(&place, |endpoint| endpoint.with_customer_key(prefix, &key));
         }
@@ -85,7 +85,7 @@ impl CustomerKeyArguments {
 /// Returns the start of the paths that a rule for `path` covers. An unknown alias is an error, because the objects
 /// would be stored without encryption.
 fn prefix(shell: &Shell, path: &str) -> Result<String> {
-    let place = Remote::parse(&shell.services, path)?;
+    let place = Remote::parse_qualified(&shell.services, path)?;
     Ok(if place.bucket.is_empty() { place.start } else { place.shown_key(&place.key) })
 }
 

@@ -18,7 +18,7 @@ pub(super) fn size_word(bytes: u64) -> String {
 }
 
 pub(super) fn date(time: UnixMillis) -> String {
-    format!("{} UTC", format_time(time))
+    format_time(time)
 }
 
 /// Draws a table that has a heading and one value in each column.

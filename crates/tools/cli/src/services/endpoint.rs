@@ -20,7 +20,7 @@ impl Services {
     }
 
     /// Builds an endpoint with the settings of `alias`, for any address of its service.
-    pub(super) fn endpoint_at(&self, url: &str, alias: &Alias) -> Result<Endpoint> {
+    pub(crate) fn endpoint_at(&self, url: &str, alias: &Alias) -> Result<Endpoint> {
         let client_config = &self.client_config;
         let profile = alias.profile.as_deref().map(|name| aws_profile::read(client_config, Some(name)));
         let profile = profile.transpose()?.unwrap_or_default();
@@ -40,7 +40,7 @@ impl Services {
     }
 
     /// Builds an endpoint without credentials for the URL and the region of `alias`.
-    pub(super) fn anonymous_endpoint(&self, Alias { url, region, .. }: &Alias) -> Result<Endpoint> {
+    pub(crate) fn anonymous_endpoint(&self, Alias { url, region, .. }: &Alias) -> Result<Endpoint> {
         let client_config = &self.client_config;
         let endpoint = Endpoint::anonymous(url, region.as_deref().unwrap_or(REGION))
             .map_err(|source| Error::Service { place: url.clone(), source })?

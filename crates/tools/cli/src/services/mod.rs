@@ -6,6 +6,7 @@
 
 mod alias_file;
 mod aws_profile;
+mod bare_names;
 mod credential_process;
 mod endpoint;
 mod ini;
@@ -24,6 +25,7 @@ use env::{Env, UserFiles};
 use parking_lot::Mutex;
 use s3_client::{Addressing, Endpoint, Keys, Service};
 
+use crate::discovery::{Discovery, KeyDecoder};
 use crate::{Error, Result};
 use alias_file::AliasFile;
 pub(crate) use endpoint::process_proxies;
@@ -45,7 +47,7 @@ const FILE_SIZE_MAX: u64 = 4 << 20;
 pub(crate) struct ClientConfig {
     /// Environment variables.
     pub(crate) variables: BTreeMap<String, String>,
-    /// The address of the S3 service that `s3://` paths refer to.
+    /// The address or the alias of the S3 service that `s3://` paths refer to.
     pub(crate) endpoint: Option<String>,
     /// The signing region.
     pub(crate) region: Option<String>,
@@ -65,6 +67,8 @@ pub(crate) struct ClientConfig {
     pub(crate) has_anonymous_aliases: bool,
     /// The stored credentials of the local server, if this user can read them.
     pub(crate) kept: Option<Keys>,
+    /// If set, a local server is asked for its credentials file when no other credentials are found.
+    pub(crate) key_decoder: Option<KeyDecoder>,
 }
 
 /// An alias: a short name for a service.
@@ -197,14 +201,50 @@ impl Services {
         Ok(Some(service))
     }
 
+    /// Returns whether the program runs as `mc`.
+    pub(crate) fn is_mc(&self) -> bool {
+        self.client_config.is_mc
+    }
+
+    /// Returns the alias `name`, which must exist.
+    pub(crate) fn alias(&self, name: &str) -> Result<Alias> {
+        let alias = self.aliases()?.remove(name).map(|(alias, _)| alias);
+        alias.ok_or_else(|| Error::NoAlias { name: name.to_owned(), path: self.alias_file().path })
+    }
+
+    /// Returns the name of the profile that a flag or a variable selects.
+    pub(crate) fn profile_name(&self) -> Option<&str> {
+        let config = &self.client_config;
+        config.profile.as_deref().or(config.variable("AWS_PROFILE")).or(config.variable("AWS_DEFAULT_PROFILE"))
+    }
+
+    /// Returns the address of `s3://`, unless it is the default.
+    pub(crate) fn configured_url(&self) -> Result<Option<String>> {
+        let config = &self.client_config;
+        match config
+            .endpoint
+            .as_deref()
+            .or(config.variable("AWS_ENDPOINT_URL_S3"))
+            .or(config.variable("AWS_ENDPOINT_URL"))
+        {
+            Some(url) => Ok(Some(url.to_owned())),
+            None => Ok(aws_profile::read(config, self.profile_name())?.endpoint()),
+        }
+    }
+
     /// Resolves `s3://` from options, environment variables and `~/.aws`.
-    fn main_alias(&self) -> Result<Alias> {
+    pub(crate) fn main_alias(&self) -> Result<Alias> {
         let client_config = &self.client_config;
+        if let Some(name) = client_config.endpoint.as_deref().filter(|name| is_alias(name)) {
+            let mut alias = self.alias(name)?;
+            if client_config.is_anonymous || client_config.profile.is_some() {
+                (alias.keys, alias.profile) =
+                    (None, client_config.profile.clone().filter(|_| !client_config.is_anonymous));
+            }
+            return Ok(Alias { region: client_config.region.clone().or(alias.region), ..alias });
+        }
         let variable = |names: &[&str]| names.iter().find_map(|name| client_config.variable(name)).map(str::to_owned);
-        let profile_name = client_config.profile.clone().or_else(|| variable(&["AWS_PROFILE", "AWS_DEFAULT_PROFILE"]));
-        let profile = aws_profile::read(client_config, profile_name.as_deref())?;
-        let url = client_config.endpoint.clone().or_else(|| variable(&["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]));
-        let url = url.or(profile.endpoint());
+        let (profile, url) = (aws_profile::read(client_config, self.profile_name())?, self.configured_url()?);
         let region = client_config.region.clone().or_else(|| variable(&["AWS_REGION", "AWS_DEFAULT_REGION"]));
         let region = region.or(profile.get("region"));
         let is_own_server = url.as_deref().is_none_or(is_on_this_machine);
@@ -224,6 +264,8 @@ impl Services {
             preferred
         } else {
             let keys = preferred.or(profile.keys()).or(kept.filter(|_| client_config.profile.is_none()));
+            let decoder = client_config.key_decoder.filter(|_| is_own_server && self.profile_name().is_none());
+            let keys = keys.or_else(|| Discovery { env: &self.env, services: self }.root_keys_of_s3(&url, decoder?));
             Some(keys.ok_or_else(|| Error::NoCredentials { endpoint: url.clone() })?)
         };
         Ok(Alias { url, keys, region, addressing, profile: Some(profile.name).filter(|name| !name.is_empty()) })
@@ -236,11 +278,9 @@ pub(crate) fn is_alias(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_alphabetic()) && name.chars().all(is_allowed)
 }
 
-fn is_on_this_machine(url: &str) -> bool {
-    let authority = url.split("://").last().unwrap_or_default();
-    ["127.0.0.1", "localhost", "[::1]"]
-        .iter()
-        .any(|host| authority.strip_prefix(host).is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '/'])))
+/// Returns whether the host of `url` is a loopback address.
+pub(crate) fn is_on_this_machine(url: &str) -> bool {
+    url.parse::<http::Uri>().is_ok_and(|url| url.host().is_some_and(https::is_loopback))
 }
 
 /// Reads a small file. Returns `None` if it does not exist.

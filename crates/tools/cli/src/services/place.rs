@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use env::UserFiles;
 use s3_client::{Object, ObjectName, Service};
 
-use crate::services::Services;
+use crate::services::{Services, is_alias};
 use crate::{Error, Result};
 
 /// A local file or folder, or a location in an S3 service.
@@ -81,12 +81,31 @@ impl Remote {
         Self { service, start, bucket: bucket.to_owned(), key: key.to_owned(), version: None }
     }
 
-    /// Parses a location that must not be a local path.
+    /// Parses a location that cannot be a local path, so that `s3://` may be omitted.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Remote::parse_qualified`] unless `text` starts with a bucket name.
+    pub(crate) fn parse(services: &Services, text: &str) -> Result<Self> {
+        match Self::parse_qualified(services, text) {
+            Err(Error::NoPlace { .. }) if services.may_be_bucket(text) => {
+                Ok(Self::new(services.main()?, "s3://".to_owned(), text))
+            }
+            parsed => parsed,
+        }
+    }
+
+    /// Parses like [`Remote::parse`], but requires `s3://` if `text` could be mistaken for a local path.
+    pub(crate) fn parse_unambiguous(services: &Services, text: &str) -> Result<Self> {
+        if starts_locally(text) { Self::parse_qualified(services, text) } else { Self::parse(services, text) }
+    }
+
+    /// Parses a location that starts with `s3://` or an alias.
     ///
     /// # Errors
     ///
     /// Returns [`Error::NoPlace`] for a path. Also fails like [`Place::parse`].
-    pub(crate) fn parse(services: &Services, text: &str) -> Result<Self> {
+    pub(crate) fn parse_qualified(services: &Services, text: &str) -> Result<Self> {
         match Place::parse(services, text)? {
             Place::Remote(remote) => Ok(remote),
             Place::Local(_) => Err(Error::NoPlace { name: text.to_owned() }),
@@ -168,6 +187,21 @@ impl Remote {
     pub(crate) fn error(&self) -> impl FnOnce(s3_client::Error) -> Error + use<> {
         let place = if self.bucket.is_empty() { self.service.endpoint().to_string() } else { self.shown() };
         move |source| Error::Service { place, source }
+    }
+}
+
+/// Returns whether the first component of `text` may exist in the working directory.
+pub(super) fn starts_locally(text: &str) -> bool {
+    let first = text.split('/').next().unwrap_or_default();
+    !UserFiles.stat(Path::new(first)).is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+}
+
+/// Splits `BUCKET`, `s3://BUCKET` or `ALIAS/BUCKET` into the alias and the bucket name.
+pub(crate) fn split_bucket(text: &str) -> std::result::Result<(Option<String>, String), &'static str> {
+    match Vec::from_iter(text.trim_end_matches('/').split('/'))[..] {
+        [bucket] | ["s3:", "", bucket] => Ok((None, bucket.to_owned())),
+        [alias, bucket] if is_alias(alias) => Ok((Some(alias.to_owned()), bucket.to_owned())),
+        _ => Err("expected a bucket without a key: BUCKET, s3://BUCKET or ALIAS/BUCKET"),
     }
 }
 

@@ -18,6 +18,12 @@ pub(crate) enum Consent {
 }
 
 impl Consent {
+    /// Returns the consent for a command that scripts run without `--yes`. A script that captures standard error gets
+    /// no prompt even if it has inherited a terminal, because nobody would see the question.
+    pub(crate) fn if_attended(yes: bool) -> Self {
+        if !yes && stdin().is_terminal() && stderr().is_terminal() { Self::Ask } else { Self::Given }
+    }
+
     /// Prompts with `question` if confirmation is required, and succeeds only if the user agrees.
     ///
     /// # Errors
@@ -40,4 +46,13 @@ impl Consent {
 /// Prompts with `question` if standard input is a terminal. Returns `false` if the user does not agree.
 pub fn confirm(question: &str) -> bool {
     Consent::AskOnTerminal.confirm(question).is_ok()
+}
+
+/// Prompts with `question` if standard input and standard error are terminals.
+///
+/// # Errors
+///
+/// Fails if the user does not agree.
+pub fn confirm_if_attended(question: &str) -> anyhow::Result<()> {
+    Ok(Consent::if_attended(false).confirm(question)?)
 }

@@ -20,7 +20,7 @@ use s3_client::{printable, printable_json};
 use serde::Serialize;
 use serde_json::Value;
 
-pub use consent::confirm;
+pub use consent::{confirm, confirm_if_attended};
 pub use quantity::span;
 
 pub(crate) use consent::Consent;
@@ -83,6 +83,15 @@ pub fn print_json(response: &impl Serialize) -> anyhow::Result<()> {
 pub fn print_json_line(response: &impl Serialize) -> anyhow::Result<()> {
     print(&format!("{}\n", printable_json(&serde_json::to_string(response)?)));
     Ok(())
+}
+
+/// Prints an error to standard output, in the JSON format that all commands share.
+pub fn print_json_error(message: &str) {
+    print(&format!("{}\n", printable_json(&json_error(message).to_string())));
+}
+
+fn json_error(message: &str) -> Value {
+    serde_json::json!({ "status": "error", "error": message })
 }
 
 /// Returns whether standard output is a terminal.

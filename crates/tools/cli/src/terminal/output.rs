@@ -131,10 +131,7 @@ impl Output {
     pub(crate) fn warn(&self, error: &Error) {
         let Message { json, text } = match &self.dialect {
             Some(dialect) => dialect.failure(error),
-            None => Message {
-                json: serde_json::json!({ "status": "error", "error": error.to_string() }),
-                text: format!("stonecrop: {error}"),
-            },
+            None => Message { json: super::json_error(&error.to_string()), text: format!("stonecrop: {error}") },
         };
         if self.is_json() {
             // JSON errors go to standard output, so that programs read one stream. If that stream is closed, printing

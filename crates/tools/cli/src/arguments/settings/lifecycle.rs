@@ -6,7 +6,7 @@ use env::UnixMillis;
 
 use super::values::{read_date, read_tag};
 use super::{Bucket, BucketFile, BucketRules, Objects};
-use crate::arguments::{With, read_size};
+use crate::arguments::{Confirmed, With, read_size};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LifecycleCommand {
@@ -15,9 +15,9 @@ pub(crate) enum LifecycleCommand {
     /// Add a rule.
     ///
     /// The rule applies to all objects that meet its conditions, including existing objects.
-    Create(With<NewRule>),
+    Create(With<Confirmed<NewRule>>),
     /// Change a rule. Conditions and actions without a flag are preserved.
-    Set(With<EditedRule>),
+    Set(With<Confirmed<EditedRule>>),
     /// Delete one rule or all rules.
     Delete(With<BucketRules>),
     /// Print the rules as JSON, in the format of the AWS CLI.
@@ -25,7 +25,7 @@ pub(crate) enum LifecycleCommand {
     /// Replace all rules with those of a file.
     ///
     /// The file contains the JSON of the AWS CLI or of mc, or the XML of the S3 API.
-    Import(With<ImportedRules>),
+    Import(With<Confirmed<ImportedRules>>),
     /// Request temporary copies of archived objects (RestoreObject).
     Restore(With<RestoreArguments>),
 }

@@ -3,8 +3,7 @@
 use std::str::FromStr;
 
 use clap::ValueEnum;
-use env::UnixMillis;
-use s3_wire::timestamp;
+pub(crate) use s3_client::configuration::lifecycle::read_date;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum RetentionMode {
@@ -68,12 +67,6 @@ impl FromStr for Period {
         let period = number(['d', 'D'], 36_500).map(Self::Days).or(number(['y', 'Y'], 100).map(Self::Years));
         period.ok_or("expected days or years, such as 30d or 7y, between one day and 100 years")
     }
-}
-
-/// Parses an RFC 3339 timestamp, or a date, which stands for its start in UTC.
-pub(crate) fn read_date(text: &str) -> Result<UnixMillis, &'static str> {
-    let time = timestamp::parse_rfc_3339(text).or_else(|| timestamp::parse_rfc_3339(&format!("{text}T00:00:00Z")));
-    time.ok_or("expected a date such as 2030-01-31 or 2030-01-31T00:00:00Z")
 }
 
 pub(super) fn read_tag(text: &str) -> Result<(String, String), &'static str> {

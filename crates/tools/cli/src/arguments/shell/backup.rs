@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use super::ServiceArguments;
 use super::span::read_span;
+use super::{Confirmed, ServiceArguments};
+use crate::services::place::split_bucket;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
@@ -30,9 +31,9 @@ pub(crate) enum BackupCommand {
     Verify(In<VerifyArguments>),
     /// Delete the backups (restore points) that no retention rule keeps, and the data that only they reference.
     ///
-    /// The command does not prompt for confirmation. It deletes nothing if a point that would remain is damaged. In a
+    /// On a terminal, the command asks first. It deletes nothing if a point that would remain is damaged. In a
     /// versioned bucket, the deleted files remain as noncurrent versions.
-    Prune(In<PruneArguments>),
+    Prune(In<Confirmed<PruneArguments>>),
     /// Restore some or all buckets from a backup repository. Only missing or empty buckets are filled.
     ///
     /// A bucket that has objects is not rolled back, and its deleted objects do not return. Only its unreadable
@@ -68,7 +69,7 @@ pub(crate) struct Repository {
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArguments {
-    /// Buckets to back up.
+    /// Buckets to back up, as BUCKET, s3://BUCKET or ALIAS/BUCKET.
     #[arg(value_name = "BUCKET", required_unless_present = "all", value_parser = read_bucket)]
     pub(crate) buckets: Vec<String>,
 
@@ -177,8 +178,8 @@ pub(crate) struct RestoreArguments {
 }
 
 fn read_bucket(text: &str) -> Result<String, &'static str> {
-    let name = text.strip_prefix("s3://").unwrap_or(text).trim_end_matches('/');
-    s3_wire::is_valid_bucket_name(name).then(|| name.to_owned()).ok_or("not a valid bucket name")
+    let (_, name) = split_bucket(text)?;
+    s3_wire::is_valid_bucket_name(&name).then(|| text.to_owned()).ok_or("not a valid bucket name")
 }
 
 fn read_percent(text: &str) -> Result<u8, &'static str> {

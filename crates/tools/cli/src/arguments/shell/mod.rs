@@ -22,9 +22,10 @@ use import::ImportArguments;
 pub(crate) use objects::{
     AliasAction, AliasArguments, CatArguments, DiffArguments, FindArguments, HeadArguments, ListArguments,
     LocateArguments, MakeBucketArguments, Openness, PublicArguments, PutArguments, RemoveArguments,
-    RemoveBucketArguments, ShareArguments, StatArguments, UndoArguments, UsageArguments, VersionsArguments,
+    RemoveBucketArguments, ShareArguments, SharedPaths, StatArguments, UndoArguments, UsageArguments,
+    VersionsArguments,
 };
-pub(crate) use sites::{DigestArguments, ReplicateArguments, ReplicateCommand, SiteCommand};
+pub(crate) use sites::{DigestArguments, NewReplication, ReplicateArguments, ReplicateCommand, SiteCommand};
 pub(crate) use snapshots::{HistoryCommand, SnapshotCommand};
 pub use span::read_span;
 pub(crate) use writes::{CustomerKeyArguments, WriteArguments};
@@ -46,25 +47,25 @@ pub(crate) enum ShellCommand {
     Mv(With<CopyArguments>),
     /// Delete objects.
     ///
-    /// The command does not prompt. In a versioned bucket, it adds delete markers and keeps the data, unless --versions
-    /// is given.
-    Rm(With<RemoveArguments>),
+    /// On a terminal, the command asks before it deletes data permanently. In a versioned bucket, it adds delete
+    /// markers and keeps the data, unless --versions is given.
+    Rm(With<Confirmed<RemoveArguments>>),
     /// Copy new and changed files from one folder to another.
     ///
     /// A file in the target is overwritten if its size differs or if the source is newer. The source and the target
     /// cannot both be local. From a bare alias, all buckets are copied, and missing buckets are created.
-    Sync(With<SyncArguments>),
+    Sync(With<Confirmed<SyncArguments>>),
     /// Copy new files from one folder to another, like `mc mirror`.
     ///
     /// Files that differ are replaced only with --overwrite. The source and the target cannot both be local. From
     /// a bare alias, all buckets are copied, and missing buckets are created.
-    Mirror(With<MirrorArguments>),
+    Mirror(With<Confirmed<MirrorArguments>>),
     /// Import buckets, versions, settings and users from MinIO or any S3 service.
     ///
     /// The target is the service of `s3://` paths (see --endpoint). Users are imported only from MinIO. Each run
     /// compares both stores and copies what is missing, so it can be repeated. A newer source object replaces the
     /// current object in the target. The exit code is 1 if differences remain.
-    Import(With<ImportArguments>),
+    Import(With<Confirmed<ImportArguments>>),
     /// Write objects to standard output.
     Cat(With<CatArguments>),
     /// Upload a file or standard input as an object.
@@ -96,9 +97,11 @@ pub(crate) enum ShellCommand {
     /// A bucket must be empty, unless --force or --with-objects is given. A snapshot, named BUCKET--at-NAME, is deleted
     /// even if it contains objects.
     Rb(With<RemoveBucketArguments>),
-    /// Print presigned URLs, which allow anyone to download or upload an object until they expire.
-    Share(With<ShareArguments>),
-    /// Show or set anonymous access to a bucket.
+    /// Print presigned URLs, which allow anyone to download or upload objects until they expire.
+    ///
+    /// --recursive shares the present objects of a folder. `stonecrop public` opens a folder without a time limit.
+    Share(With<SharedPaths>),
+    /// Show or set anonymous access to a bucket or a folder.
     Public(With<PublicArguments>),
     /// List object versions and delete markers.
     Versions(With<VersionsArguments>),
@@ -158,11 +161,22 @@ pub(crate) struct With<T: Args> {
     pub(crate) service: ServiceArguments,
 }
 
+/// The arguments of a command that can delete data, and the flag that skips its prompt.
+#[derive(Debug, Args)]
+pub(crate) struct Confirmed<T: Args> {
+    /// Do not prompt before data is deleted. The prompt appears only on a terminal.
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+
+    #[command(flatten)]
+    pub(crate) own: T,
+}
+
 /// The endpoint and credentials for `s3://`. The defaults come from the AWS environment variables and `~/.aws`.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Service")]
 pub struct ServiceArguments {
-    /// Use this endpoint for `s3://` paths [default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, the profile's
+    /// Use this URL or alias for `s3://` paths [default: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, the profile's
     /// endpoint_url, or the server on this machine, in this order].
     #[arg(long, value_name = "URL")]
     pub(crate) endpoint: Option<String>,
@@ -181,7 +195,7 @@ pub struct ServiceArguments {
     /// Send anonymous requests, for public buckets.
     ///
     /// If the command has both `s3://` paths and paths with an alias, only the `s3://` paths are anonymous. With `alias
-    /// set`, the flag creates an alias without credentials.
+    /// create`, the flag creates an alias without credentials.
     #[arg(long)]
     pub(crate) no_sign_request: bool,
 

@@ -231,7 +231,7 @@ pub(crate) struct DiffArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct MakeBucketArguments {
-    /// Buckets, as s3://BUCKET or ALIAS/BUCKET.
+    /// Buckets, as BUCKET, s3://BUCKET or ALIAS/BUCKET.
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
@@ -252,11 +252,11 @@ pub(crate) struct MakeBucketArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveBucketArguments {
-    /// Buckets, as s3://BUCKET or ALIAS/BUCKET.
+    /// Buckets, as BUCKET, s3://BUCKET or ALIAS/BUCKET.
     #[arg(value_name = "PATH", required = true)]
     pub(crate) places: Vec<String>,
 
-    /// Permanently delete all objects and versions in the buckets first, without a prompt.
+    /// Permanently delete all objects and versions in the buckets first.
     ///
     /// Nothing is deleted from a bucket in which object lock protects a version.
     #[arg(long)]
@@ -273,11 +273,21 @@ pub(crate) struct RemoveBucketArguments {
     #[arg(long)]
     pub(crate) dry_run: bool,
 
-    /// Do not prompt for confirmation before deleting a snapshot, or a bucket with --with-objects.
+    /// Do not prompt for confirmation before deleting a snapshot, or a bucket with its objects.
     ///
-    /// Without a terminal, --with-objects requires this flag, but a snapshot is deleted even without it.
+    /// Without a terminal, --with-objects requires this flag, but --force and the deletion of a snapshot do not.
     #[arg(long, short)]
     pub(crate) yes: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SharedPaths {
+    #[command(flatten)]
+    pub(crate) share: ShareArguments,
+
+    /// Share folders: print a download URL for every object below each path.
+    #[arg(long, short, conflicts_with = "upload")]
+    pub(crate) recursive: bool,
 }
 
 #[derive(Debug, Args)]
@@ -360,6 +370,7 @@ pub(crate) enum AliasAction {
     ///
     /// The URL, the keys and --region are stored unencrypted in Stonecrop's alias file. --insecure and --ca-bundle are
     /// not stored.
+    #[command(name = "create", alias = "set")]
     Set {
         /// Alias name: a letter, followed by letters, digits, `-` and `_`.
         name: String,
@@ -376,10 +387,10 @@ pub(crate) enum AliasAction {
     /// List all aliases, and the files or environment variables that define them.
     #[command(alias = "ls")]
     List,
-    /// Remove an alias and its credentials from Stonecrop's alias file.
+    /// Delete an alias and its credentials from Stonecrop's alias file.
     ///
     /// Aliases from the configuration of `mc` or from environment variables cannot be removed with this command.
-    #[command(alias = "rm")]
+    #[command(name = "delete", aliases = ["remove", "rm"])]
     Remove {
         /// Name of the alias to remove.
         name: String,

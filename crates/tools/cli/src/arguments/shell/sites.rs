@@ -15,16 +15,19 @@ pub(crate) enum SiteCommand {
     ///
     /// The site must respond. An existing site with this name is replaced, and options that are not repeated return to
     /// their defaults.
+    #[command(name = "create", alias = "add")]
     Add(With<AddArguments>),
     /// List the sites, which are the clusters and S3 services to which buckets can be replicated.
     ///
     /// The command contacts each site, and sends it the identities (users, policies and keys) if they are replicated to
     /// it. The exit code is 1 if a site does not respond, or lacks those identities.
+    #[command(alias = "status")]
     List(ServiceArguments),
-    /// Remove a site (a replication destination) from this cluster's configuration. The data at the site is kept.
+    /// Delete a site (a replication destination) from this cluster's configuration. The data at the site is kept.
     ///
     /// The command fails while a bucket is replicated to the site. Access keys that were replicated to the site stay
     /// valid there.
+    #[command(name = "delete", alias = "remove")]
     Remove(With<SiteName>),
 }
 
@@ -98,11 +101,17 @@ pub(crate) struct ReplicateArguments {
     #[command(subcommand)]
     pub(crate) command: Option<ReplicateCommand>,
 
+    #[command(flatten)]
+    pub(crate) new: NewReplication,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct NewReplication {
     /// Bucket on this cluster to replicate.
     #[arg(required = true)]
     pub(crate) bucket: Option<String>,
 
-    /// Name of the site that receives the bucket: a cluster or S3 service that was added with `site add`.
+    /// Name of the site that receives the bucket: a cluster or S3 service that was added with `site create`.
     #[arg(required = true)]
     pub(crate) site: Option<String>,
 
@@ -151,11 +160,18 @@ pub(crate) struct ReplicateArguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReplicateCommand {
-    /// Query the source and its targets for a bucket's replication status.
+    /// Start replicating a bucket to a site. The word `create` may be omitted.
+    Create(Box<NewReplication>),
+    /// Query the source and its targets for the replication status of one or all buckets.
     ///
-    /// Run the command against the cluster on which the replication was started. The exit code is 0 if the bucket has
-    /// at least one target and every target is up to date.
+    /// Run the command against the cluster on which the replication was started. The exit code is 0 if there is at
+    /// least one target and every target is up to date.
+    #[command(alias = "list")]
     Status(With<StatusArguments>),
+    /// Pause the replication of a bucket to a site. Its settings are kept.
+    Pause(With<Link>),
+    /// Resume a paused replication, and send the changes since the pause.
+    Resume(With<Link>),
     /// List the writes that lost a conflict in two-way replication, and the snapshots that keep them.
     ///
     /// Up to 100 conflicts of the last 7 days are listed. Run the command against the cluster on which the replication
@@ -164,7 +180,8 @@ pub(crate) enum ReplicateCommand {
     /// Stop replicating a bucket to a remote site, or in both directions. The data at the site is kept.
     ///
     /// A one-way replica on a Stonecrop cluster stays read-only until `replicate promote` is run there.
-    Stop(With<StopArguments>),
+    #[command(name = "delete", alias = "stop")]
+    Stop(With<Link>),
     /// Make a read-only replica or a two-way replicated bucket an ordinary writable bucket, for a failover.
     ///
     /// Run the command against the cluster that has the bucket. The bucket then rejects replication from the other
@@ -177,8 +194,8 @@ pub(crate) enum ReplicateCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct StatusArguments {
-    /// Source bucket whose replication status is shown.
-    pub(crate) bucket: String,
+    /// Source bucket whose replication status is shown, or an alias [default: all buckets].
+    pub(crate) bucket: Option<String>,
 
     /// Wait at most this long, such as 5m, until no replication target is behind or failing. The units are d, h, m and
     /// s.
@@ -193,11 +210,11 @@ pub(crate) struct BucketName {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct StopArguments {
-    /// Source bucket whose replication is stopped.
+pub(crate) struct Link {
+    /// Source bucket of the replication.
     pub(crate) bucket: String,
 
-    /// Name of the site (the replication destination) that no longer receives the bucket's changes.
+    /// Name of the site (the replication destination).
     pub(crate) site: String,
 }
 

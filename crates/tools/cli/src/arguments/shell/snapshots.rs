@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 
 use super::span::read_span;
-use super::{ServiceArguments, With};
+use super::{Confirmed, ServiceArguments, With};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum HistoryCommand {
@@ -24,9 +24,9 @@ pub(crate) enum HistoryCommand {
     Fork(With<ForkArguments>),
     /// Apply the changes of a fork (a writable copy of a bucket), including deletions, to a related bucket.
     ///
-    /// The changes since the fork was created or last merged are applied key by key, without a confirmation prompt. The
+    /// The changes since the fork was created or last merged are applied key by key, after a prompt on a terminal. The
     /// previous state of the target is kept for 7 days, and `restore --undo` returns to it.
-    Merge(With<MergeArguments>),
+    Merge(With<Confirmed<MergeArguments>>),
     /// Print the change feed of a bucket: the changes to its objects, in order.
     ///
     /// Changes are recorded from the first request for the feed on. They are kept for 8 days, up to 10 million changes.
@@ -51,7 +51,7 @@ pub(crate) struct ChangesArguments {
 pub(crate) enum SnapshotCommand {
     /// Take a snapshot of a bucket. Every S3 client can read it as the bucket BUCKET--at-NAME.
     Create(With<CreateArguments>),
-    /// List the snapshots of a bucket, and the maximum space that deleting each one alone would free.
+    /// List the snapshots of one or all buckets, and the maximum space that deleting each one alone would free.
     List(With<ListArguments>),
     /// Permanently delete snapshots of a bucket, by name or by age. Locked snapshots cannot be deleted.
     Delete(With<DeleteArguments>),
@@ -87,8 +87,7 @@ impl HistoryCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArguments {
-    /// Bucket whose snapshots are listed.
-    #[arg(required_unless_present = "deleted")]
+    /// Bucket whose snapshots are listed, or an alias [default: all buckets].
     pub(crate) bucket: Option<String>,
 
     /// List the snapshots of deleted buckets with this name, or of all deleted buckets if no name is given.
@@ -217,7 +216,10 @@ pub(crate) struct RestoreArguments {
     pub(crate) place: String,
 
     /// Restore from the snapshot with this name, or from the last snapshot up to this time in UTC, such as "2026-12-18
-    /// 14:55".
+    /// 14:55", 2026-12-18, yesterday or 2h (ago). A day stands for its end.
+    ///
+    /// `snapshot list` shows the available states. `snapshot schedule` takes snapshots regularly. For a versioned
+    /// bucket without snapshots, use `cp --recursive --rewind`.
     #[arg(long, value_name = "SNAPSHOT", required_unless_present = "undo")]
     pub(crate) to: Option<String>,
 

@@ -88,6 +88,13 @@ impl Shell {
             self.services.endpoint(&Alias { url: url.clone(), keys, region, addressing, profile })?,
         );
         let (source, target) = (Remote::new(service, format!("{url}/"), ""), Remote::parse(&self.services, "s3://")?);
+        if options.is_exact && options.mode == Mode::Act {
+            let buckets =
+                if options.buckets.is_empty() { "all imported buckets".to_owned() } else { options.buckets.join(", ") };
+            let at = target.service.endpoint();
+            self.consent
+                .confirm(&format!("Permanently delete the versions that {url} lacks from {buckets} at {at}?"))?;
+        }
         if url == target.service.endpoint().to_string() {
             return Err(Error::Usage(
                 "the migration source and the target are the same store: specify the target with --endpoint",

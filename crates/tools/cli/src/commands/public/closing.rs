@@ -1,11 +1,11 @@
 //! `public none`: revokes anonymous access, including grants made with other tools, and verifies the result.
 
 use bytes::Bytes;
+use s3_client::configuration::exposure::find_grant;
 use s3_client::printable;
 use s3_wire::xml::{Element, Writer};
 use serde_json::Value;
 
-use super::{is_for_anybody, literal, statements, texts};
 use crate::services::place::Remote;
 use crate::terminal::output::Output;
 use crate::{Error, Result};
@@ -14,13 +14,6 @@ const BLOCK: &str = "PublicAccessBlockConfiguration";
 const IGNORE_ACLS: &str = "IgnorePublicAcls";
 const RESTRICT: &str = "RestrictPublicBuckets";
 const SWITCHES: [&str; 4] = ["BlockPublicAcls", IGNORE_ACLS, "BlockPublicPolicy", RESTRICT];
-
-/// Removes the anonymous grants of `policy` that lie entirely within `target`. Returns them.
-pub(super) fn remove_grants(target: &Remote, policy: &mut Value) -> Vec<Value> {
-    let Some(statements) = policy["Statement"].as_array_mut() else { return Vec::new() };
-    let is_removed = |it: &mut Value| is_for_anybody(it) && is_unconditional(it) && is_within(it, target);
-    statements.extract_if(.., is_removed).collect()
-}
 
 /// Makes the service ignore public ACLs, on the bucket and on its objects. No listing shows which objects have such an
 /// ACL.
@@ -60,8 +53,7 @@ pub(super) async fn ignore_public_acls(output: &Output, target: &Remote) -> Resu
 /// Fails if anonymous users still have access to `target`.
 pub(super) async fn check_closed(target: &Remote, policy: &Value) -> Result<()> {
     let is_public = is_public(target).await? == Some(true);
-    let opens = |it: &&Value| is_for_anybody(it) && overlaps(it, target) && !needs_identity(it);
-    let reason = match statements(policy).find(opens) {
+    let reason = match find_grant(policy, &target.bucket, &target.key) {
         Some(statement) => format!("this statement of the bucket policy: {}", printable(&statement.to_string())),
         None if is_public && !public_permissions(target).await?.is_empty() => "the bucket's ACL".to_owned(),
         None if is_public && target.key.is_empty() => "the bucket policy".to_owned(),
@@ -130,63 +122,4 @@ fn is_unsupported(error: &s3_client::Error) -> bool {
 
 fn is_true(element: &Element, name: &str) -> bool {
     element.child_text(name).ok().flatten().is_some_and(|text| text.eq_ignore_ascii_case("true"))
-}
-
-/// Returns whether a policy statement has no conditions other than `s3:prefix`, which limits the keys but not the
-/// callers.
-fn is_unconditional(statement: &Value) -> bool {
-    conditions(statement).all(|(key, _)| key == "s3:prefix")
-}
-
-/// Returns whether a condition demands an identity, so that no anonymous request satisfies the statement.
-fn needs_identity(statement: &Value) -> bool {
-    const OPERATORS: [&str; 5] = ["StringEquals", "StringEqualsIgnoreCase", "StringLike", "ArnEquals", "ArnLike"];
-    const KEYS: [&str; 5] =
-        ["aws:PrincipalAccount", "aws:PrincipalArn", "aws:PrincipalOrgID", "aws:userid", "aws:username"];
-    let is_identity = |value: &str| {
-        let start = value.split(['*', '?', '$']).next().unwrap_or_default();
-        !"anonymous".starts_with(&start.to_ascii_lowercase())
-    };
-    let mut tests = OPERATORS.iter().filter_map(|operator| statement["Condition"][operator].as_object()).flatten();
-    tests.any(|(key, values)| {
-        KEYS.iter().any(|known| known.eq_ignore_ascii_case(key)) && texts(values).into_iter().all(is_identity)
-    })
-}
-
-fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    let operators = statement["Condition"].as_object().into_iter().flat_map(|operators| operators.values());
-    operators.filter_map(Value::as_object).flatten()
-}
-
-/// Returns the patterns of the keys that a policy statement lets anybody use or list.
-fn key_patterns(statement: &Value, bucket: &str) -> Vec<String> {
-    let arn = format!("arn:aws:s3:::{bucket}");
-    let mut patterns = Vec::from_iter(statement.get("NotResource").map(|_| "*".to_owned()));
-    for resource in texts(&statement["Resource"]) {
-        match resource.strip_prefix(&arn) {
-            Some("") if texts(&statement["Action"]) == ["s3:GetBucketLocation"] => {}
-            Some("") => {
-                let like = |operator: &str| texts(&statement["Condition"][operator]["s3:prefix"]);
-                let listed = [like("StringLike"), like("StringEquals")].concat();
-                // Permission to list a prefix exposes every key that starts with it, and all keys if no prefix is
-                // required.
-                let listed = if listed.is_empty() { vec![""] } else { listed };
-                patterns.extend(listed.into_iter().map(|prefix| format!("{prefix}*")));
-            }
-            rest => patterns.push(rest.and_then(|rest| rest.strip_prefix('/')).unwrap_or("*").to_owned()),
-        }
-    }
-    patterns
-}
-
-fn is_within(statement: &Value, target: &Remote) -> bool {
-    let (patterns, prefix) = (key_patterns(statement, &target.bucket), literal(&target.key));
-    prefix.is_empty() || !patterns.is_empty() && patterns.iter().all(|pattern| pattern.starts_with(&prefix))
-}
-
-fn overlaps(statement: &Value, target: &Remote) -> bool {
-    key_patterns(statement, &target.bucket).iter().any(|pattern| {
-        let start = pattern.split(['*', '?', '$']).next().unwrap_or_default();
-        start.starts_with(&target.key) || start != pattern && target.key.starts_with(start)
-    })
 }

@@ -4,38 +4,15 @@ pub(crate) mod closing;
 pub(crate) mod levels;
 
 use bytes::Bytes;
-use s3_client::{hex_md5, printable};
+pub(crate) use s3_client::configuration::anonymous::Openness;
+use s3_client::configuration::anonymous::{self, WRITES, change, is_for_anybody, literal, statements, texts};
+use s3_client::configuration::exposure::remove_grants;
+use s3_client::printable;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::services::place::Remote;
 use crate::{Error, Result, Shell};
-
-/// The `Sid` prefix of the policy statements that the `public` command writes. It distinguishes them from other
-/// statements.
-const OWN: &str = "StonecropPublic";
-
-/// The S3 actions that `mc anonymous` grants for write access.
-const WRITES: [&str; 4] = ["s3:AbortMultipartUpload", "s3:DeleteObject", "s3:ListMultipartUploadParts", "s3:PutObject"];
-
-/// The access that anonymous users have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Openness {
-    /// No access.
-    Private,
-    /// Anonymous users may read objects, but not list them.
-    Download,
-    /// Anonymous users may write and overwrite objects.
-    Upload,
-    /// Anonymous users may list, read and write objects.
-    Public,
-    /// Anonymous users may list and read objects, as with `download` of `mc anonymous`.
-    ReadOnly,
-    /// Anonymous users may write and delete objects, as with `upload` of `mc anonymous`.
-    WriteOnly,
-    /// Anonymous users may list, read, write and delete objects, as with `public` of `mc anonymous`.
-    ReadWrite,
-}
 
 #[derive(Serialize)]
 struct Grant<'a> {
@@ -64,7 +41,7 @@ impl Shell {
         }
         change(&mut policy, &target.bucket, &target.key, openness);
         let is_closed = openness == Openness::Private;
-        let removed = if is_closed { closing::remove_grants(target, &mut policy) } else { Vec::new() };
+        let removed = if is_closed { remove_grants(&mut policy, &target.bucket, &target.key) } else { Vec::new() };
         if is_closed {
             levels::withdraw(&mut policy, target);
         }
@@ -150,77 +127,7 @@ pub(crate) async fn grants_of(target: &Remote, policy: &Value) -> Result<Grants>
 /// Returns the bucket policy with an array of statements, which is empty if the bucket has no policy.
 pub(crate) async fn policy_of(target: &Remote) -> Result<Value> {
     let document = target.service.bucket_document(&target.bucket, "policy").await.map_err(target.error())?;
-    let Some(document) = document else { return Ok(json!({ "Version": "2012-10-17", "Statement": [] })) };
-    let unreadable = |_| Error::Policy { name: target.shown() };
-    let mut policy: Value = serde_json::from_slice(&document).map_err(unreadable)?;
-    // A policy with a single statement may omit the array, so wrap the statement in one.
-    if policy["Statement"].is_object() {
-        policy["Statement"] = Value::Array(vec![policy["Statement"].take()]);
-    }
-    if policy["Statement"].is_array() { Ok(policy) } else { Err(Error::Policy { name: target.shown() }) }
-}
-
-/// Replaces the policy statements that the `public` command has written for `prefix`.
-fn change(policy: &mut Value, bucket: &str, prefix: &str, openness: Openness) {
-    let name = format!("{OWN}{}", hex_md5(prefix.as_bytes()));
-    let own = |statement: &Value| statement["Sid"].as_str().is_some_and(|sid| sid.starts_with(&name));
-    let Some(statements) = policy["Statement"].as_array_mut() else { return };
-    statements.retain(|statement| !own(statement));
-    let prefix = literal(prefix);
-    let mut allow = |kind: &str, actions: &[&str], resource: String, condition: Option<Value>| {
-        let mut statement = json!({
-            "Sid": format!("{name}{kind}"),
-            "Effect": "Allow",
-            "Principal": { "AWS": ["*"] },
-            "Action": actions,
-            "Resource": [resource],
-        });
-        if let Some(condition) = condition {
-            statement["Condition"] = condition;
-        }
-        statements.push(statement);
-    };
-    let actions: &[&str] = match openness {
-        Openness::Private => return,
-        Openness::Download | Openness::ReadOnly => &["s3:GetObject"],
-        Openness::Upload => &["s3:PutObject"],
-        Openness::Public => &["s3:GetObject", "s3:PutObject"],
-        Openness::WriteOnly => &WRITES,
-        Openness::ReadWrite => &[&["s3:GetObject"], &WRITES[..]].concat(),
-    };
-    allow("Objects", actions, format!("arn:aws:s3:::{bucket}/{prefix}*"), None);
-    if matches!(openness, Openness::ReadOnly | Openness::WriteOnly | Openness::ReadWrite) {
-        allow("Location", &["s3:GetBucketLocation"], format!("arn:aws:s3:::{bucket}"), None);
-    }
-    if matches!(openness, Openness::WriteOnly | Openness::ReadWrite) && prefix.is_empty() {
-        allow("Uploads", &["s3:ListBucketMultipartUploads"], format!("arn:aws:s3:::{bucket}"), None);
-    }
-    if matches!(openness, Openness::Public | Openness::ReadOnly | Openness::ReadWrite) {
-        let condition = (!prefix.is_empty()).then(|| json!({ "StringLike": { "s3:prefix": [format!("{prefix}*")] } }));
-        allow("List", &["s3:ListBucket"], format!("arn:aws:s3:::{bucket}"), condition);
-    }
-}
-
-/// Escapes the wildcards and `$` in a prefix, so that a policy matches it literally.
-fn literal(prefix: &str) -> String {
-    let mut text = String::new();
-    for letter in prefix.chars() {
-        match letter {
-            '*' | '?' | '$' => text.push_str(&format!("${{{letter}}}")),
-            _ => text.push(letter),
-        }
-    }
-    text
-}
-
-fn statements(policy: &Value) -> impl Iterator<Item = &Value> {
-    policy["Statement"].as_array().into_iter().flatten()
-}
-
-fn is_for_anybody(statement: &Value) -> bool {
-    let principal = &statement["Principal"];
-    statement["Effect"] == "Allow"
-        && texts(principal).into_iter().chain(texts(&principal["AWS"])).any(|name| name == "*")
+    anonymous::parse(document.as_deref()).ok_or_else(|| Error::Policy { name: target.shown() })
 }
 
 /// Returns the values of `field` in a policy statement for display, or "all but …" if the statement has the field
@@ -229,41 +136,5 @@ fn named(statement: &Value, field: &str, negated: &str) -> Vec<String> {
     match statement.get(negated) {
         Some(excluded) => vec![format!("all but {}", texts(excluded).join(" and "))],
         None => texts(&statement[field]).into_iter().map(str::to_owned).collect(),
-    }
-}
-
-/// Returns the strings of a value that is a string or an array.
-fn texts(value: &Value) -> Vec<&str> {
-    match value {
-        Value::String(text) => vec![text],
-        Value::Array(list) => list.iter().filter_map(Value::as_str).collect(),
-        _ => Vec::new(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_our_own_statements_of_the_same_prefix_change() {
-        let others =
-            json!({ "Sid": "theirs", "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "x" });
-        let mut policy = json!({ "Version": "2012-10-17", "Statement": [others] });
-        change(&mut policy, "photos", "a/", Openness::Public);
-        change(&mut policy, "photos", "", Openness::Download);
-        assert_eq!(statements(&policy).count(), 4);
-        assert!(statements(&policy).all(is_for_anybody));
-        change(&mut policy, "photos", "a/", Openness::Private);
-        change(&mut policy, "photos", "", Openness::Upload);
-        let actions: Vec<_> = statements(&policy).map(|statement| texts(&statement["Action"])).collect();
-        assert_eq!(actions, [["s3:GetObject"], ["s3:PutObject"]]);
-    }
-
-    #[test]
-    fn a_prefix_never_means_more_than_itself() {
-        let mut policy = json!({ "Statement": [] });
-        change(&mut policy, "photos", "a*$?", Openness::Download);
-        assert_eq!(policy["Statement"][0]["Resource"][0], "arn:aws:s3:::photos/a${*}${$}${?}*");
     }
 }

@@ -1,14 +1,15 @@
 //! `stonecrop lifecycle`.
 
-use s3_client::{count, size};
+use s3_client::configuration::lifecycle::{describe_actions, describe_conditions};
 use serde_json::json;
 
 use super::{bucket, export, report, report_deleted, report_rules, select};
-use crate::arguments::With;
 use crate::arguments::settings::{LifecycleCommand, RestoreArguments, RuleChange};
+use crate::arguments::{Confirmed, With};
 use crate::services::place::Remote;
-use crate::settings::lifecycle::{self, LIFECYCLE, RULE_ATTRIBUTES};
+use crate::settings::lifecycle::{self, LIFECYCLE};
 use crate::settings::{Node, refused, restore};
+use crate::terminal::Consent;
 use crate::{Result, Shell};
 
 pub(crate) async fn run(shell: &Shell, command: LifecycleCommand) -> Result<()> {
@@ -17,14 +18,20 @@ pub(crate) async fn run(shell: &Shell, command: LifecycleCommand) -> Result<()> 
             let bucket = bucket(shell, &own.bucket)?;
             list(shell, &bucket, &lifecycle::read(&bucket).await?)
         }
-        LifecycleCommand::Create(With { own, .. }) => {
+        LifecycleCommand::Create(With { own: Confirmed { own, yes }, .. }) => {
             let bucket = bucket(shell, &own.bucket)?;
+            if Consent::if_attended(yes) == Consent::Ask {
+                confirm_expiry(&bucket, [&lifecycle::preview(&shell.env, &bucket, None, &own.change).await?])?;
+            }
             let id = lifecycle::create(&shell.env, &bucket, own.id, &own.change).await?;
             report(shell, &bucket, json!({ "action": "create", "id": id }), &format!("rule {id} is set"))
         }
-        LifecycleCommand::Set(With { own, .. }) => {
+        LifecycleCommand::Set(With { own: Confirmed { own, yes }, .. }) => {
             let (bucket, id) = (bucket(shell, &own.bucket)?, own.id);
             let change = RuleChange { enable: own.enable, unset: own.unset, ..own.change };
+            if Consent::if_attended(yes) == Consent::Ask {
+                confirm_expiry(&bucket, [&lifecycle::preview(&shell.env, &bucket, Some(&id), &change).await?])?;
+            }
             lifecycle::edit(&shell.env, &bucket, &id, &change).await?;
             report(shell, &bucket, json!({ "action": "set", "id": id }), &format!("changed rule {id}"))
         }
@@ -42,16 +49,36 @@ pub(crate) async fn run(shell: &Shell, command: LifecycleCommand) -> Result<()> 
             configuration.find("Rule").ok_or_else(|| refused(&bucket, "the bucket has no lifecycle rules"))?;
             export(shell, &lifecycle::to_json(configuration))
         }
-        LifecycleCommand::Import(With { own, .. }) => {
+        LifecycleCommand::Import(With { own: Confirmed { own, yes }, .. }) => {
             let bucket = bucket(shell, &own.source.bucket)?;
             let configuration = lifecycle::read_file(&own.source.file)?;
             if !own.dry_run {
+                if Consent::if_attended(yes) == Consent::Ask {
+                    confirm_expiry(&bucket, configuration.all("Rule"))?;
+                }
                 lifecycle::write(&bucket, configuration.clone()).await?;
             }
             list(shell, &bucket, &configuration)
         }
         LifecycleCommand::Restore(With { own, .. }) => restore_objects(shell, own).await,
     }
+}
+
+/// Asks for confirmation if any of `rules` deletes objects or versions.
+fn confirm_expiry<'a>(bucket: &Remote, rules: impl IntoIterator<Item = &'a Node>) -> Result<()> {
+    let deletes = |rule: &&Node| {
+        rule.text_at("Status") == "Enabled" && rule.children.iter().any(|action| action.name.ends_with("Expiration"))
+    };
+    let describe = |rule: &Node| {
+        let conditions = describe_conditions(rule);
+        let objects = if conditions.is_empty() { "all objects".to_owned() } else { conditions.join(", ") };
+        format!("{objects}: {}", describe_actions(rule).join(", "))
+    };
+    let effects = Vec::from_iter(rules.into_iter().filter(deletes).map(describe)).join("; ");
+    if effects.is_empty() {
+        return Ok(());
+    }
+    Consent::Ask.confirm(&format!("Delete existing and future data in {} automatically ({effects})?", bucket.shown()))
 }
 
 async fn restore_objects(shell: &Shell, RestoreArguments { objects, days, wait }: RestoreArguments) -> Result<()> {
@@ -67,43 +94,12 @@ async fn restore_objects(shell: &Shell, RestoreArguments { objects, days, wait }
 
 fn list(shell: &Shell, bucket: &Remote, configuration: &Node) -> Result<()> {
     let rows = configuration.all("Rule").map(|rule| {
-        let conditions = Vec::from_iter(lifecycle::conditions(rule).children.iter().map(describe_field));
+        let conditions = describe_conditions(rule);
         let objects = if conditions.is_empty() { "all".to_owned() } else { conditions.join(", ") };
-        let actions = rule.children.iter().filter(|child| !RULE_ATTRIBUTES.contains(&child.name.as_str()));
-        let actions = Vec::from_iter(actions.map(describe_action)).join("; ");
+        let actions = describe_actions(rule).join("; ");
         let id = rule.text_at("ID");
         let cells = [id.to_owned(), rule.text_at("Status").to_lowercase(), objects, actions];
         (json!({ "id": id, "rule": lifecycle::rule_to_json(rule) }), cells)
     });
     report_rules(shell, bucket, ["ID", "STATE", "OBJECTS", "ACTIONS"], rows.collect())
-}
-
-fn describe_action(action: &Node) -> String {
-    let verb = match action.name.as_str() {
-        "Expiration" => "expire",
-        "Transition" => "move",
-        "NoncurrentVersionExpiration" => "expire noncurrent versions",
-        "NoncurrentVersionTransition" => "move noncurrent versions",
-        "AbortIncompleteMultipartUpload" => "abort uploads",
-        other => other,
-    };
-    let mut fields = Vec::from_iter(action.children.iter().map(describe_field));
-    fields.sort();
-    format!("{verb} {}", fields.join(" "))
-}
-
-fn describe_field(field: &Node) -> String {
-    let text = field.text.as_str();
-    match (field.name.as_str(), text.parse::<u64>()) {
-        ("Prefix", _) => format!("prefix \"{text}\""),
-        ("Tag", _) => format!("tag {}={}", field.text_at("Key"), field.text_at("Value")),
-        ("ObjectSizeGreaterThan", Ok(bytes)) => format!("larger than {}", size(bytes)),
-        ("ObjectSizeLessThan", Ok(bytes)) => format!("smaller than {}", size(bytes)),
-        ("Days" | "NoncurrentDays" | "DaysAfterInitiation", Ok(days)) => format!("after {}", count(days, "day")),
-        ("Date", _) => format!("from {}", text.get(..10).unwrap_or(text)),
-        ("StorageClass", _) => format!("to {text}"),
-        ("NewerNoncurrentVersions", _) => format!("except the newest {text}"),
-        ("ExpiredObjectDeleteMarker", _) if text == "true" => "delete markers without versions".to_owned(),
-        (name, _) => format!("{name}={text}"),
-    }
 }

@@ -2,6 +2,7 @@
 
 mod replica_warnings;
 mod site_texts;
+mod status;
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use replication_wire::protocol::{Pairing, Receive, SnapshotPin};
 use replication_wire::settings::Difference;
 use replication_wire::{Digest, Span};
 use s3_client::{count, printable, size};
-use s3_wire::sites::{ConflictList, NewSite, ReplicationStatus, SiteEntry, SiteOptions, TargetState};
+use s3_wire::sites::{ConflictList, NewSite, SiteEntry, SiteOptions};
 use s3_wire::uri::encode;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -23,9 +24,8 @@ use crate::terminal::Consent;
 use crate::terminal::output::Output;
 use crate::{Error, Result, Shell};
 use replica_warnings::before_promotion;
-use site_texts::{conflicts_text, difference_line, status_text};
+use site_texts::{conflicts_text, difference_line};
 
-const LOOK_PERIOD: Duration = Duration::from_millis(500);
 /// The lifetime of the snapshot that the `digest` command pins, so that it expires if the command is killed.
 const DIGEST_PIN_TIME: Duration = Duration::from_secs(24 * 3600);
 
@@ -147,6 +147,15 @@ impl Replication<'_> {
         })
     }
 
+    /// Sends the order `pause` or `resume` for the replication of a bucket to a site.
+    pub(crate) async fn control(&self, bucket: &str, site: &str, order: &str) -> Result<()> {
+        let bucket = self.0.snapshots().bucket_named(bucket)?;
+        let parameters = [("site", site.to_owned()), (order, String::new())];
+        call_extension::<()>(&bucket, Method::POST, "replication", &parameters).await?;
+        let result = json!({ "status": "success", "action": order, "bucket": bucket.bucket, "site": site });
+        self.0.output.report(&result, || format!("{order}d the replication of {} to {site}", bucket.bucket))
+    }
+
     /// Promotes a replica: makes it writable, applies the settings of its source, and lists those that differ.
     pub(crate) async fn promote(&self, bucket: &str, consent: Consent) -> Result<()> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
@@ -184,24 +193,6 @@ impl Replication<'_> {
             let lines = differences.iter().map(|difference| format!("\n  {}", difference_line(difference, "applied")));
             format!("{} is an ordinary bucket{}", bucket.shown(), lines.collect::<String>())
         })
-    }
-
-    /// Waits until no replication target is behind or failing, or until `timeout` expires, and prints the status.
-    /// Returns whether there are targets and all of them are up to date.
-    pub(crate) async fn status(&self, bucket: &str, timeout: Duration) -> Result<bool> {
-        let (bucket, clock) = (self.0.snapshots().bucket_named(bucket)?, &self.0.env.clock);
-        let deadline = clock.monotonic().saturating_add(timeout);
-        loop {
-            let status: ReplicationStatus = call_extension(&bucket, Method::GET, "replication", &[]).await?;
-            let mut states = status.targets.iter().map(|target| target.state);
-            let is_busy = states.clone().any(|state| matches!(state, TargetState::Behind | TargetState::Failing));
-            if !is_busy || deadline <= clock.monotonic() {
-                self.0.output.report(&status, || status_text(&bucket.bucket, &status))?;
-                let is_whole = states.all(|state| matches!(state, TargetState::Proven | TargetState::Compared));
-                return Ok(is_whole && !status.targets.is_empty());
-            }
-            clock.sleep(LOOK_PERIOD).await;
-        }
     }
 
     /// Lists the writes that lost a conflict in two-way replication.

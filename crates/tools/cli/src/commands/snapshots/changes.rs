@@ -4,9 +4,8 @@ use std::path::Path;
 
 use env::UserFiles;
 use http::Method;
-use s3_client::{number, printable};
+use s3_client::{Tally, printable};
 use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
-use serde::Serialize;
 
 use super::{Parameters, Snapshots, call_extension};
 use crate::services::place::{Place, Remote};
@@ -27,17 +26,6 @@ pub(super) struct Pages<'a> {
     pub(super) warning: Option<String>,
     /// The versions that an atomic restore would remove, as counted by its dry run.
     pub(super) removed_versions: Option<RemovedVersions>,
-}
-
-/// The number of keys with each outcome in a diff, a restore or a merge.
-#[derive(Clone, Copy, Default, Serialize)]
-pub(super) struct Tally {
-    added: u64,
-    replaced: u64,
-    deleted: u64,
-    pub(super) kept: u64,
-    pub(super) conflicts: u64,
-    pub(super) skipped: u64,
 }
 
 impl<'a> Pages<'a> {
@@ -82,32 +70,11 @@ impl<'a> Pages<'a> {
     }
 }
 
-impl Tally {
-    fn add(&mut self, change: &Change) {
-        *match (change.outcome, change.change) {
-            (Some(Outcome::Kept), _) => &mut self.kept,
-            (Some(Outcome::Conflict), _) => &mut self.conflicts,
-            (Some(Outcome::Skipped), _) => &mut self.skipped,
-            (_, ChangeKind::Added) => &mut self.added,
-            (_, ChangeKind::Replaced) => &mut self.replaced,
-            (_, ChangeKind::Deleted) => &mut self.deleted,
-        } += 1;
-    }
-
-    pub(super) fn changed(&self) -> u64 {
-        self.added + self.replaced + self.deleted
-    }
-
-    pub(super) fn text(&self) -> String {
-        format!("{} added, {} replaced, {} deleted", number(self.added), number(self.replaced), number(self.deleted))
-    }
-
-    /// Fails if a restore or a merge has skipped keys or found conflicts.
-    pub(super) fn check_complete(&self) -> Result<()> {
-        match self.skipped + self.conflicts {
-            0 => Ok(()),
-            keys => Err(Error::Skipped { keys }),
-        }
+/// Fails if a restore or a merge has skipped keys or found conflicts.
+pub(super) fn check_complete(tally: Tally) -> Result<()> {
+    match tally.skipped + tally.conflicts {
+        0 => Ok(()),
+        keys => Err(Error::Skipped { keys }),
     }
 }
 

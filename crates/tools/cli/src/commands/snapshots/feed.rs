@@ -6,7 +6,7 @@ use http::Method;
 use s3_client::printable;
 use s3_wire::events::{FeedChange, FeedPage};
 
-use super::{Snapshots, call_extension, shown_time};
+use super::{Snapshots, call_extension, listed_time};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
@@ -60,7 +60,8 @@ impl Snapshots {
         }
         for change in page.changes.iter().filter(|change| change.key.starts_with(&keys.key)) {
             let FeedChange { cursor, time, event, key, .. } = change;
-            self.output.report(change, || format!("{cursor}  {}  {event:20}  {}", shown_time(time), printable(key)))?;
+            self.output
+                .report(change, || format!("{cursor}  {}  {event:20}  {}", listed_time(time), printable(key)))?;
         }
         Ok(page)
     }

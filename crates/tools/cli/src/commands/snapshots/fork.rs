@@ -4,7 +4,7 @@ use http::Method;
 use s3_client::{count, number, printable};
 use serde_json::json;
 
-use super::changes::{Pages, is_left};
+use super::changes::{Pages, check_complete, is_left};
 use super::restore::undo_advice;
 use super::{Snapshots, call_extension};
 use crate::bulk::run::Mode;
@@ -22,6 +22,8 @@ pub(crate) struct MergeOptions {
     pub(crate) allows_unreadable: bool,
     /// Whether this is a dry run.
     pub(crate) mode: Mode,
+    /// Whether to prompt for confirmation.
+    pub(crate) consent: Consent,
 }
 
 impl Snapshots {
@@ -70,7 +72,7 @@ impl Snapshots {
     /// Returns [`Error::Conflicts`] if there are conflicts and no winning side was chosen. Also fails if a name is
     /// invalid or a request fails.
     pub(crate) async fn merge(&self, fork: &str, target: &str, options: MergeOptions) -> Result<()> {
-        let MergeOptions { conflicts, allows_unreadable, mode } = options;
+        let MergeOptions { conflicts, allows_unreadable, mode, consent } = options;
         let (fork, target) = self.buckets_named(fork, target)?;
         let conflicts = match conflicts.as_deref() {
             None | Some("source" | "target" | "newest") => conflicts,
@@ -102,6 +104,9 @@ impl Snapshots {
         if let keys @ 1.. = tally.conflicts {
             return Err(Error::Conflicts { keys });
         }
+        if 0 < tally.changed() {
+            consent.confirm(&format!("Merge {what}, with {}?", tally.text()))?;
+        }
         let undo = self.undo_name("merge");
         let mut pages = pages(("undo", undo.clone()));
         let tally = self.report_changes(&mut pages, is_left).await?;
@@ -114,7 +119,7 @@ impl Snapshots {
                 text
             },
         )?;
-        tally.check_complete()
+        check_complete(tally)
     }
 
     /// Removes buckets with all their objects. Each removal is atomic.

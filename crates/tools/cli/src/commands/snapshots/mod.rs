@@ -25,7 +25,7 @@ pub(crate) use self::restore::read_time;
 use crate::services::Services;
 use crate::services::place::{Place, Remote};
 use crate::terminal::output::Output;
-use crate::terminal::text::format_time;
+use crate::terminal::text::{format_time, time_column};
 use crate::{Error, Result, Shell};
 
 /// The query parameters of a request.
@@ -61,6 +61,17 @@ impl Snapshots {
         } else {
             Err(Error::Usage("expected a bucket without a key, as in s3://BUCKET"))
         }
+    }
+
+    /// Returns all buckets of a service if `text` is absent or a bare alias. An empty variable in `ALIAS/$BUCKET` does
+    /// not select them.
+    pub(crate) async fn all_buckets(&self, text: Option<&str>) -> Result<Option<Vec<Remote>>> {
+        if text.is_some_and(|text| text.contains('/')) {
+            return Ok(None);
+        }
+        let Place::Remote(service) = Place::parse(&self.services, text.unwrap_or("s3://"))? else { return Ok(None) };
+        let buckets = service.service.buckets().await.map_err(service.error())?;
+        Ok(Some(buckets.iter().map(|bucket| service.with_bucket(&bucket.name)).collect()))
     }
 
     /// Parses two bucket names, which must be in the same service.
@@ -112,4 +123,9 @@ async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
 /// Formats a timestamp from a response for display.
 pub(crate) fn shown_time(time: &str) -> String {
     timestamp::parse_any(time).map(format_time).unwrap_or_default()
+}
+
+/// Formats a timestamp from a response for a listing.
+fn listed_time(time: &str) -> String {
+    timestamp::parse_any(time).map(time_column).unwrap_or_default()
 }

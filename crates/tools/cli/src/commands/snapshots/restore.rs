@@ -9,8 +9,10 @@ use s3_wire::snapshots::{ChangePage, RemovedVersions, Snapshot, SnapshotList, UN
 use s3_wire::timestamp;
 use serde_json::json;
 
-use super::changes::{Pages, is_left, selection};
+use super::changes::{Pages, check_complete, is_left, selection};
 use super::{Parameters, Snapshots, call_extension, decode, shown_time, snapshots_of};
+use crate::arguments::values::read_duration;
+use crate::bulk::age::Moment;
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
@@ -45,7 +47,13 @@ impl Snapshots {
     pub(crate) async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
         let target = self.keys_named(target)?;
         let snapshot = match &options.to {
-            Some(to) => choose(&target, snapshots_of(&target).await?.snapshots, Some(to))?,
+            Some(to) => {
+                let snapshots = snapshots_of(&target).await?.snapshots;
+                // `1d` and `yesterday` are also valid names, which take precedence.
+                let is_name = snapshots.iter().any(|snapshot| snapshot.name == *to);
+                let time = read_day_or_age(to, self.env.clock.now()).filter(|_| !is_name).map(format_time);
+                choose(&target, snapshots, Some(time.as_ref().unwrap_or(to)))?
+            }
             None => self.choose_undo(&target).await?,
         };
         let mut parameters = vec![("to", snapshot.name.clone())];
@@ -54,7 +62,7 @@ impl Snapshots {
         parameters.extend(options.allows_unreadable.then(|| ("allow-unreadable", String::new())));
         let earlier = target.with_bucket(&snapshot.bucket).at(&target.key);
         let mut diff = Pages::diff(&target.bucket, &earlier);
-        let what = format!("{} to {} ({} UTC)", target.shown(), snapshot.name, shown_time(&snapshot.taken));
+        let what = format!("{} to {} ({})", target.shown(), snapshot.name, shown_time(&snapshot.taken));
         let what = printable(&what);
         if options.mode == Mode::DryRun {
             let tally = self.report_changes(&mut diff, |_| true).await?;
@@ -160,7 +168,7 @@ impl Snapshots {
             }
             text
         })?;
-        tally.check_complete()
+        check_complete(tally)
     }
 }
 
@@ -198,13 +206,24 @@ fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result
             // Compare snapshot times in whole seconds, because that is how listings show them.
             let is_earlier = |taken: UnixMillis| taken.0 / 1000 <= time.0 / 1000;
             let found = snapshots.find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(is_earlier));
-            (found, format!("from {} UTC or earlier", format_time(time)))
+            (found, format!("from {} or earlier", format_time(time)))
         }
     };
     found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.at("").shown(), wanted })
 }
 
+/// Parses an age such as `1d`, or a date or `yesterday`, which stand for the end of that day in UTC.
+fn read_day_or_age(text: &str, now: UnixMillis) -> Option<UnixMillis> {
+    const DAY_MILLIS: u64 = 86_400_000;
+    match read_duration(text) {
+        Ok(age) if text.ends_with(char::is_alphabetic) => Some(Moment::Ago(age).time(now)),
+        _ if text == "yesterday" => (now.0 - now.0 % DAY_MILLIS).checked_sub(1).map(UnixMillis),
+        _ => timestamp::parse_rfc_3339(&format!("{text}T23:59:59Z")),
+    }
+}
+
 /// Parses `2026-12-18 14:55`, the same with seconds, or ISO 8601. No snapshot name has one of these forms.
 pub(crate) fn read_time(text: &str) -> Option<UnixMillis> {
+    let text = text.trim_end_matches(" UTC");
     ["", "Z", ":00Z"].into_iter().find_map(|rest| timestamp::parse_any(&format!("{}{rest}", text.replace(' ', "T"))))
 }

@@ -8,7 +8,7 @@ use s3_wire::snapshots::{Snapshot, SnapshotList};
 use s3_wire::timestamp;
 use serde_json::json;
 
-use super::{Parameters, Snapshots, call_extension, refused, shown_time, snapshots_of};
+use super::{Parameters, Snapshots, call_extension, listed_time, refused, shown_time, snapshots_of};
 use crate::bulk::run::Mode;
 use crate::commands::sites::warn_of_pinned;
 use crate::services::place::Remote;
@@ -40,6 +40,32 @@ impl Snapshots {
         self.report_snapshot(&call_extension(&bucket, Method::POST, "snapshots", &parameters).await?)
     }
 
+    /// Lists the snapshots of one bucket, or of all buckets of a service. A bucket that fails does not end the list.
+    pub(crate) async fn list(&self, name: Option<&str>) -> Result<()> {
+        let Some(buckets) = self.all_buckets(name).await? else {
+            return self.list_snapshots(name.unwrap_or_default()).await;
+        };
+        let mut is_empty = true;
+        for bucket in buckets {
+            match sized_snapshots(&bucket).await {
+                Ok(snapshots) if snapshots.is_empty() => continue,
+                Ok(snapshots) => {
+                    if !self.output.is_json() {
+                        let gap = if is_empty { "" } else { "\n" };
+                        self.output.write(format!("{gap}{}:\n", printable(&bucket.shown())).as_bytes())?;
+                    }
+                    self.report_snapshots(&bucket, &snapshots)?;
+                }
+                Err(error) => self.output.fail(&error),
+            }
+            is_empty = false;
+        }
+        if is_empty {
+            self.output.notice("no bucket has snapshots");
+        }
+        Ok(())
+    }
+
     /// Lists the snapshots of a bucket, the oldest first.
     ///
     /// # Errors
@@ -47,22 +73,24 @@ impl Snapshots {
     /// Fails if a name is invalid or a request fails.
     pub(crate) async fn list_snapshots(&self, bucket: &str) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
-        let SnapshotList { snapshots, .. } =
-            call_extension(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
+        self.report_snapshots(&bucket, &sized_snapshots(&bucket).await?)
+    }
+
+    fn report_snapshots(&self, bucket: &Remote, snapshots: &[Snapshot]) -> Result<()> {
         let width = snapshots.iter().map(|snapshot| snapshot.name.len()).fold("NAME".len(), usize::max);
         let row = |[name, taken, objects, frees, term]: [&str; 5]| {
-            format!("{:width$}  {taken:19}  {objects:>11}  {frees:>11}  {term}", printable(name))
+            format!("{:width$}  {taken:20}  {objects:>11}  {frees:>11}  {term}", printable(name))
         };
         if !self.output.is_json() {
             let title = row(["NAME", "TAKEN (UTC)", "OBJECTS", "FREES UP TO", "KEPT"]);
             let title = if snapshots.is_empty() { format!("{} has no snapshots", bucket.shown()) } else { title };
             self.output.write(format!("{title}\n").as_bytes())?;
         }
-        for snapshot in &snapshots {
+        for snapshot in snapshots {
             let [objects, frees] =
                 [snapshot.objects.map(number), snapshot.frees.map(size)].map(|text| text.unwrap_or("?".to_owned()));
             self.output.report(snapshot, || {
-                row([&snapshot.name, &shown_time(&snapshot.taken), &objects, &frees, &term(snapshot)])
+                row([&snapshot.name, &listed_time(&snapshot.taken), &objects, &frees, &term(snapshot)])
             })?;
         }
         Ok(())
@@ -148,8 +176,7 @@ impl Snapshots {
         consent: Consent,
     ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
-        let SnapshotList { mut snapshots, .. } =
-            call_extension(&bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
+        let mut snapshots = sized_snapshots(&bucket).await?;
         if let Some(name) = names.iter().find(|name| !snapshots.iter().any(|snapshot| snapshot.name == **name)) {
             return Err(Error::NoSnapshot { bucket: bucket.shown(), wanted: name.clone() });
         }
@@ -203,8 +230,13 @@ impl Snapshots {
 
     fn report_snapshot(&self, snapshot: &Snapshot) -> Result<()> {
         let (name, taken) = (printable(&snapshot.bucket), shown_time(&snapshot.taken));
-        self.output.report(snapshot, || format!("{name}: taken {taken} UTC, kept {}", term(snapshot)))
+        self.output.report(snapshot, || format!("{name}: taken {taken}, kept {}", term(snapshot)))
     }
+}
+
+async fn sized_snapshots(bucket: &Remote) -> Result<Vec<Snapshot>> {
+    let list: SnapshotList = call_extension(bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
+    Ok(list.snapshots)
 }
 
 fn seconds(span: Duration) -> String {

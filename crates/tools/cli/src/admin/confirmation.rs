@@ -1,0 +1,69 @@
+//! Asks before an admin command deletes something permanently.
+
+use admin_wire::cluster::Overview;
+use s3_client::count;
+
+use super::iam::Iam;
+use super::request::Request;
+use super::session::Session;
+use super::text::read;
+use crate::arguments::{
+    AccessKeyAction, AccountAction, AdminArguments, AdminCommand, BucketAction, DiskAction, GroupAction,
+    IdentityCommand, NodeAction, NotifyAction, PolicyAction, ShadowAction, UserAction,
+};
+use crate::terminal::Consent;
+
+/// Prompts on a terminal if the command is destructive. Fails if the user does not agree.
+pub(super) async fn ask(session: &Session, arguments: &AdminArguments) -> anyhow::Result<()> {
+    let consent = Consent::if_attended(arguments.yes);
+    if consent == Consent::Ask
+        && let Some(question) = question(session, &arguments.command).await
+    {
+        consent.confirm(&format!("{}: {question}?", session.url))?;
+    }
+    Ok(())
+}
+
+async fn question(session: &Session, command: &AdminCommand) -> Option<String> {
+    Some(match command {
+        AdminCommand::Identity(command) => format!("Permanently delete {}", identity(session, command).await?),
+        AdminCommand::Account(AccountAction::Remove { name }) => {
+            format!("Permanently delete the account {name} and its root credentials")
+        }
+        AdminCommand::Disk(DiskAction::Remove { disk }) => {
+            let location = disk_location(session, disk).await.unwrap_or_default();
+            format!("Permanently remove the disk {disk}{location} from the cluster")
+        }
+        AdminCommand::Node(NodeAction::Remove { node, .. }) => {
+            format!("Move all data off node {node}, and permanently remove it and its disks from the cluster")
+        }
+        AdminCommand::Notify(NotifyAction::Discard { name, count: events }) => {
+            format!("Permanently discard up to {} of {name}", count(*events as u64, "undelivered event"))
+        }
+        AdminCommand::Bucket(BucketAction::Shadow(shadow)) if shadow.action == Some(ShadowAction::Abandon) => {
+            format!("End the migration into {}, and stop serving all objects that are not copied yet", shadow.name)
+        }
+        _ => return None,
+    })
+}
+
+/// Describes what `command` deletes. Details that the caller may not read are left out.
+async fn identity(session: &Session, command: &IdentityCommand) -> Option<String> {
+    Some(match command {
+        IdentityCommand::User(UserAction::Remove { name }) => {
+            let keys = Iam(session).names("ListAccessKeys", ("UserName", name), "AccessKeyMetadata", "AccessKeyId");
+            let keys = keys.await.map_or("all access keys".to_owned(), |keys| count(keys.len() as u64, "access key"));
+            format!("the user {name} with {keys} and all inline policies")
+        }
+        IdentityCommand::Group(GroupAction::Remove { name }) => format!("the group {name} and its inline policies"),
+        IdentityCommand::Policy(PolicyAction::Remove { name }) => format!("the policy {name} and all its versions"),
+        IdentityCommand::Key(AccessKeyAction::Remove { user, key }) => format!("the access key {key} of {user}"),
+        _ => return None,
+    })
+}
+
+async fn disk_location(session: &Session, id: &str) -> Option<String> {
+    let seen: Overview = read(&session.request(Request::get("cluster")).await.ok()?).ok()?;
+    let [disk] = Vec::from_iter(seen.disks.iter().filter(|disk| disk.id.starts_with(id)))[..] else { return None };
+    Some(format!(" ({} on node {})", disk.path, disk.node))
+}

@@ -1,0 +1,284 @@
+"""The client and `admin` as one program: addresses, credentials, bucket names, verbs, errors and prompts."""
+
+import http.server
+import json
+import os
+import pty
+import re
+import select
+import subprocess
+import threading
+import tomllib
+import urllib.request
+
+import pytest
+from botocore.exceptions import ClientError
+
+from stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, body, free_port, s3_client, wait_until
+from support.commands import Commands
+from support.terminal import typed
+
+NO_KEYS = {"AWS_ACCESS_KEY_ID": None, "AWS_SECRET_ACCESS_KEY": None}
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory):
+    server = Server(tmp_path_factory.mktemp("store"), disks=2).start()
+    yield server
+    server.kill()
+
+
+@pytest.fixture(scope="module")
+def far(tmp_path_factory):
+    """A second server, with generated root credentials."""
+    server = Server(tmp_path_factory.mktemp("far"), environment={"STONECROP_ACCESS_KEY": None, "STONECROP_SECRET_KEY": None}).start()
+    server.keys = list(tomllib.loads((server.disks[0] / "credentials.toml").read_text()).values())
+    server.s3 = s3_client(server.endpoint, *server.keys)
+    yield server
+    server.kill()
+
+
+@pytest.fixture
+def cli(store, far, tmp_path):
+    commands = Commands(tmp_path, store.endpoint)
+    commands("alias", "create", "far", far.endpoint, *far.keys)
+    return commands
+
+
+def fill(s3, bucket, *names):
+    s3.create_bucket(Bucket=bucket)
+    for name in names:
+        s3.put_object(Bucket=bucket, Key=name, Body=b"12345")
+
+
+def keys(s3, bucket):
+    return [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
+
+
+def attended(cli, answer, line, code, program="stonecrop"):
+    """Runs a command whose input and output are a terminal, and returns the screen."""
+    keyboard, terminal = pty.openpty()
+    try:
+        os.write(keyboard, answer.encode() + b"\n")
+        streams = dict.fromkeys(("stdin", "stdout", "stderr"), terminal)
+        done = subprocess.run([program, *line.split()], executable=binary(), cwd=cli.folder, env=cli.environment, timeout=60, **streams)
+        screen = b""
+        while select.select([keyboard], [], [], 0.05)[0]:
+            screen += os.read(keyboard, 65536)
+    finally:
+        os.close(keyboard)
+        os.close(terminal)
+    assert done.returncode == code, screen
+    return screen.decode()
+
+
+def test_admin_finds_its_server_as_the_client_does(cli, store, far):
+    def disks(*flags, **variables):
+        return sorted(disk["path"] for disk in json.loads(cli("admin", "disk", "list", "--json", *flags, **variables))["disks"])
+
+    (cli.folder / "home/.aws").mkdir()
+    profile = "[profile far]\nendpoint_url = {}\naws_access_key_id = {}\naws_secret_access_key = {}\n".format(far.endpoint, *far.keys)
+    (cli.folder / "home/.aws/config").write_text(profile)
+    here, there = ([str(disk) for disk in server.disks] for server in (store, far))
+    admin_url = f"http://127.0.0.1:{store.admin_port}"
+    assert disks() == disks("--endpoint", store.endpoint) == disks(STONECROP_ADMIN_URL=admin_url, AWS_ENDPOINT_URL=far.endpoint) == here
+    assert disks("--alias", "far", STONECROP_ADMIN_URL=admin_url) == disks("--endpoint", "far") == there
+    assert disks("--profile", "far", AWS_ENDPOINT_URL=None) == disks(AWS_PROFILE="far", AWS_ENDPOINT_URL=None, **NO_KEYS) == there
+    cli("admin", "info", "--alias", "typo", code=1, said="alias typo not found")
+    cli("admin", "info", "--alias", "far", "--profile", "far", code=2, said="only one")
+    assert re.search("USED +FREE +ERRORS", cli("admin", "disk", "list"))
+    assert re.search("1 +up +leader +2 of 2", cli("admin", "node", "list"))
+    with urllib.request.urlopen(f"{store.endpoint}/-/health/live") as response:
+        assert "stonecrop-" not in str(response.headers)
+
+
+def test_the_client_finds_the_keys_of_a_local_server(cli, far):
+    cli("mb", "found", AWS_ENDPOINT_URL=far.endpoint, **NO_KEYS)
+    far.s3.head_bucket(Bucket="found")
+
+
+def test_local_keys_stay_with_their_server(cli, far):
+    """The mock is the proxy that answers for a remote host, and then a tunnel whose admin port is another cluster's."""
+    seen = []
+
+    class Mock(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            seen.append((self.path, self.headers["Authorization"]))
+            self.send_response(200)
+            self.send_header("x-stonecrop-cluster", "1")
+            if not self.headers["Host"].endswith(f":{far.admin_port}"):
+                self.send_header("x-stonecrop-admin-port", str(far.admin_port))
+            self.end_headers()
+            if "remote.test" in self.path:
+                self.wfile.write(json.dumps({"file": str(far.disks[0] / "credentials.toml")}).encode())
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Mock) as mock:
+        threading.Thread(target=mock.serve_forever, daemon=True).start()
+        url = f"http://127.0.0.1:{mock.server_port}"
+        local = {"HTTP_PROXY": url, "STONECROP_ACCESS_KEY": ACCESS_KEY, "STONECROP_SECRET_KEY": SECRET_KEY}
+        for words in (["admin", "info"], ["ls"]):
+            cli(*words, "--endpoint", "http://remote.test", code=2, said="no credentials", **NO_KEYS, **local)
+            cli(*words, "--endpoint", url, code=2, said="no credentials", **NO_KEYS)
+        mock.shutdown()
+    assert any(f"remote.test:{far.admin_port}" in path for path, _ in seen)
+    assert not any(signature for _, signature in seen)
+
+
+def test_a_bucket_has_three_spellings(cli, store, far):
+    s3 = store.client()
+    (cli.folder / "a.txt").write_text("hello")
+    cli("mb", "photos", "far/photos")
+    cli("cp", "a.txt", "photos")
+    cli("sync", "photos", "copy")
+    assert keys(s3, "photos") == os.listdir(cli.folder / "copy") == ["a.txt"]
+    for command in ("ls", "du", "find", "stat", "public", "admin bucket quota"):
+        assert cli(*command.split(), "photos") == cli(*command.split(), "s3://photos")
+    assert re.fullmatch(r"[\d-]{10} [\d:]{8}Z +5 B  a.txt\n", cli("ls", "photos"))
+    cli("admin", "bucket", "quota", "far/photos", "--bytes", "1")
+    with pytest.raises(ClientError, match="Quota"):
+        far.s3.put_object(Bucket="photos", Key="a", Body=b"too much")
+    cli("cp", "a.txt", "b.txt", code=2, said="both local")
+    cli("cp", "-r", "s3://photos", "photos")
+    assert (cli.folder / "photos/a.txt").exists()
+    cli("rm", "photos/a.txt", code=2, said="s3://")
+    assert keys(s3, "photos") == ["a.txt"]
+
+
+@pytest.mark.parametrize("command", ["cp -r", "sync"])
+def test_copies_set_attributes(cli, store, command):
+    s3, bucket = store.client(), f"set-{command[:2]}"
+    fill(s3, bucket)
+    (cli.folder / "in").mkdir()
+    (cli.folder / "in/a").write_text("a")
+    flags = f"--content-type text/csv --metadata owner=ann --tags team=web --storage-class STANDARD_IA --enc-s3 s3://{bucket}"
+    cli(*f"{command} in {bucket} {flags}".split())
+    found = s3.get_object(Bucket=bucket, Key="a")
+    names = ("ContentType", "TagCount", "StorageClass", "ServerSideEncryption")
+    assert [found[name] for name in names] == ["text/csv", 1, "STANDARD_IA", "AES256"] and found["Metadata"]["owner"] == "ann"
+
+
+def test_errors_are_json(cli):
+    for line, code, said in [
+        ("ls missing", 1, "no such bucket"),
+        ("ls --wrong", 2, "--wrong"),
+        ("admin user show nobody", 1, "NoSuchEntity"),
+        ("admin disk drain", 2, "<DISK>"),
+        ("fsck nowhere", 1, "nowhere"),
+    ]:
+        [error] = cli.json(*line.split(), code=code)
+        assert error["status"] == "error" and said in error["error"]
+
+
+@pytest.mark.parametrize(
+    "line,question,left",
+    [
+        ("rm -r B/x/", "delete 2 objects (10 B) at s3://B/x/?", ["y"]),
+        ("rb --force B", "delete 3 object versions (15 B) at s3://B?", None),
+        ("sync --delete in B", "Delete 2 files that the source lacks (s3://B/x/1, s3://B/x/2)?", ["y"]),
+    ],
+)
+def test_deletions_ask_people_but_not_scripts(cli, store, line, question, left):
+    s3 = store.client()
+    (cli.folder / "in").mkdir()
+    (cli.folder / "in/y").write_text("12345")
+    for way in ("answer", "flag", "script", "captured"):
+        bucket = f"{line[:2]}-{way}"
+        command = line.replace("B", bucket).replace(" in ", f" {cli.folder}/in ")
+        fill(s3, bucket, "x/1", "x/2", "y")
+        if way == "answer":
+            assert question.replace("//B", f"//{bucket}") in attended(cli, "n", command, 1)
+            assert len(keys(s3, bucket)) == 3
+            attended(cli, "y", command, 0)
+        elif way == "flag":
+            attended(cli, "n", f"{command} --yes", 0)
+        elif way == "script":
+            cli(*command.split())
+        else:
+            assert typed(cli, b"n\n", *command.split()).returncode == 0
+        exists = any(entry["Name"] == bucket for entry in s3.list_buckets()["Buckets"])
+        assert (keys(s3, bucket) if exists else None) == left
+
+
+def test_mc_and_delete_markers_need_no_answer(cli, far):
+    fill(far.s3, "quiet", "a", "b")
+    attended(cli, "n", "rm far/quiet/a", 0, program="mc")
+    cli("versioning", "set", "far/quiet", "enabled")
+    attended(cli, "n", "rm far/quiet/b", 0)
+    assert keys(far.s3, "quiet") == []
+    assert "2 object versions" in attended(cli, "n", "rm --versions far/quiet/b", 1)
+
+
+def test_rules_merges_imports_and_pruning_ask(cli, far):
+    fill(far.s3, "logs", "a")
+    assert "all objects: expire after 30 days" in attended(cli, "n", "lifecycle create far/logs --expire-days 30", 1)
+    with pytest.raises(ClientError, match="NoSuchLifecycle"):
+        far.s3.get_bucket_lifecycle_configuration(Bucket="logs")
+    cli("fork", "far/logs", "far/draft")
+    cli("rm", "far/draft/a")
+    assert "1 deleted" in attended(cli, "n", "merge far/draft far/logs", 1)
+    assert keys(far.s3, "logs") == ["a"]
+    assert "lacks from logs" in attended(cli, "n", "import far/logs --exact", 1)
+    cli.environment["STONECROP_BACKUP_KEY_FILE"] = "vault.key"
+    cli("backup", "init", "vault")
+    for _ in range(3):
+        cli("backup", "run", "vault", "far/logs")
+    assert "restore point" in attended(cli, "n", "backup prune vault monthly:1", 1)
+    assert len(cli.json("backup", "list", "vault")) == 3
+
+
+def test_an_application_gets_a_key_for_one_bucket(cli, store):
+    cli("mb", "gallery", "private")
+    cli("admin", "user", "create", "app", "--bucket", "*", code=2)
+    cli("admin", "user", "create", "app", "--bucket", "s3://gallery")
+    key = json.loads(cli("admin", "key", "create", "app", "--json"))
+    app = s3_client(store.endpoint, key["access_key"], key["secret_key"])
+    assert "the user app with 1 access key" in attended(cli, "n", "admin user delete app", 1)
+    app.put_object(Bucket="gallery", Key="a", Body=b"a")
+    with pytest.raises(ClientError, match="AccessDenied"):
+        keys(app, "private")
+    attended(cli, "n", "admin user remove app --yes", 0)
+    with pytest.raises(ClientError, match="InvalidAccessKeyId"):
+        keys(app, "gallery")
+
+
+def test_a_folder_is_shared(cli, store):
+    fill(store.client(), "shared", "trip/a", "trip/b/c", "trip2")
+    cli("share", "shared/trip/", code=2, said="--recursive")
+    assert [urllib.request.urlopen(url).read() for url in cli("share", "-r", "shared/trip").split()] == [b"12345"] * 2
+
+
+def test_snapshots_and_replication_of_all_buckets(cli, store, far):
+    s3 = store.client()
+    cli("site", "create", "tokyo", "far", "--every", "1s")
+    for bucket in ("one", "two"):
+        fill(s3, bucket, "a")
+        cli("snapshot", "create", bucket, "--name", "first")
+    assert [entry["bucket"] for entry in cli.json("snapshot", "list")] == ["one--at-first", "two--at-first"]
+    s3.delete_object(Bucket="one", Key="a")
+    for past, said in (("1d", "UTC or earlier"), ("2020-01-31", "2020-01-31 23:59:59 UTC"), ("yesterday", "23:59:59 UTC")):
+        cli("restore", "one", "--to", past, "--yes", code=1, said=said)
+    cli("restore", "one", "--to", "0s", "--yes")
+    cli("replicate", "create", "one", "tokyo")
+    cli("replicate", "two", "tokyo")
+    assert [entry["bucket"] for entry in cli.json("replicate", "status", "--wait", "1m")] == ["one", "two"]
+    assert keys(far.s3, "one") == keys(far.s3, "two") == ["a"]
+    cli("replicate", "pause", "one", "tokyo")
+    s3.put_object(Bucket="one", Key="b")
+    assert "paused" in cli("replicate", "status", code=1)
+    cli("replicate", "resume", "one", "tokyo")
+    wait_until(lambda: keys(far.s3, "one") == ["a", "b"])
+    cli("replicate", "delete", "one", "tokyo")
+    cli("replicate", "stop", "two", "tokyo")
+    cli("replicate", "status", code=1, said="no bucket is replicated")
+
+
+def test_one_command_turns_a_node_into_a_cluster(cli, make_server):
+    first = make_server(disks=2).start()
+    fill(first.client(), "kept")
+    first.client().put_object(Bucket="kept", Key="a", Body=body(100_000))
+    first.stop()
+    first.flags = ["--init", "--node-address", f"127.0.0.1:{free_port()}"]
+    printed = re.search(r"stonecrop server (.*) DISK\.\.\.", first.start().output().replace("\\\n", ""))[1]
+    second = make_server(flags=printed.replace("HOST:PORT", f"127.0.0.1:{free_port()}").split()).start()
+    assert second.client().get_object(Bucket="kept", Key="a")["Body"].read() == body(100_000)
+    assert f"--join {first.flags[2]} --token" in attended(cli, "", f"admin token --endpoint {first.endpoint}", 0)
