@@ -111,7 +111,7 @@ def test_the_command_line_asks_servers_of_release_0_1_too(release_0_1, words, as
     assert (done.returncode, done.stderr) == (0, b"")
     assert printed in done.stdout.decode()
     # `disk add` also asks for the suggested erasure code, and ignores that the route is missing.
-    requests = [path for path in release_0_1.asked if path != "GET /admin/v2/classes"]
+    requests = [path for path in release_0_1.asked if path not in ("GET /admin/v2/classes", "GET /-/health/live?listener")]
     assert [path.split("/")[2] for path in requests] == ["v2", "v1"] and requests[-1] == asked
 
 
