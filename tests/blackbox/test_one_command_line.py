@@ -55,12 +55,12 @@ def keys(s3, bucket):
     return [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
 
 
-def attended(cli, answer, line, code, program="stonecrop"):
+def attended(cli, answer, line, code, program="stonecrop", process_group=0):
     """Runs a command whose input and output are a terminal, and returns the screen."""
     keyboard, terminal = pty.openpty()
     try:
         os.write(keyboard, answer.encode() + b"\n")
-        streams = dict.fromkeys(("stdin", "stdout", "stderr"), terminal)
+        streams = dict.fromkeys(("stdin", "stdout", "stderr"), terminal) | {"process_group": process_group}
         done = subprocess.run([program, *line.split()], executable=binary(), cwd=cli.folder, env=cli.environment, timeout=60, **streams)
         screen = b""
         while select.select([keyboard], [], [], 0.05)[0]:
@@ -282,3 +282,10 @@ def test_one_command_turns_a_node_into_a_cluster(cli, make_server):
     second = make_server(flags=printed.replace("HOST:PORT", f"127.0.0.1:{free_port()}").split()).start()
     assert second.client().get_object(Bucket="kept", Key="a")["Body"].read() == body(100_000)
     assert f"--join {first.flags[2]} --token" in attended(cli, "", f"admin token --endpoint {first.endpoint}", 0)
+
+
+def test_a_script_that_has_inherited_a_terminal_gets_no_question(cli):
+    cli("admin", "user", "create", "scripted")
+    assert "[y/N]" in attended(cli, "n", "admin user delete scripted", 1)
+    assert "[y/N]" not in attended(cli, "n", "admin user delete scripted", 0, process_group=None)
+    assert "scripted" not in cli("admin", "user", "list")

@@ -2,6 +2,7 @@
 
 use std::io::{IsTerminal, Write, stderr, stdin};
 
+use rustix::process::{getpgid, getpgrp, getppid};
 use s3_client::printable;
 
 use crate::{Error, Result};
@@ -18,10 +19,11 @@ pub(crate) enum Consent {
 }
 
 impl Consent {
-    /// Returns the consent for a command that scripts run without `--yes`. A script that captures standard error gets
-    /// no prompt even if it has inherited a terminal, because nobody would see the question.
+    /// Returns the consent for a command that scripts run without `--yes`. A script gets no prompt even if it has
+    /// inherited a terminal. It shares its process group with its commands, which an interactive shell does not.
     pub(crate) fn if_attended(yes: bool) -> Self {
-        if !yes && stdin().is_terminal() && stderr().is_terminal() { Self::Ask } else { Self::Given }
+        let is_in_script = getppid().is_some_and(|parent| getpgid(Some(parent)) == Ok(getpgrp()));
+        if !yes && !is_in_script && stdin().is_terminal() && stderr().is_terminal() { Self::Ask } else { Self::Given }
     }
 
     /// Prompts with `question` if confirmation is required, and succeeds only if the user agrees.
@@ -48,7 +50,7 @@ pub fn confirm(question: &str) -> bool {
     Consent::AskOnTerminal.confirm(question).is_ok()
 }
 
-/// Prompts with `question` if standard input and standard error are terminals.
+/// Prompts with `question` if the command was typed on a terminal.
 ///
 /// # Errors
 ///
