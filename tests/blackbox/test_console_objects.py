@@ -124,6 +124,7 @@ def test_rename_move_and_copy_overwrite_nothing_unasked(tab, s3, bucket):
     tab.submit("Move", {"new/": True})
     assert "overlaps" in tab.attempt("Move", {"Destination folder": "new/below"})
     assert "does not exist" in tab.attempt("Move", {"Destination bucket": "mistyped"})
+    assert "only the name" in tab.attempt("Move", {"Destination bucket": "archive/2026"})
     tab.audit("move")
     tab.submit("Move", {"Destination bucket": "archive", "Destination folder": "/2026"})
     tab.sees("Moved 1 object. Skipped 1 object")
@@ -259,3 +260,29 @@ def test_an_upload_is_cancelled_or_resumed_after_a_reload(tab, s3, bucket, tmp_p
     tab.audit("unfinished")
     tab.submit("Discard", confirm=True)
     assert "Uploads" not in s3.list_multipart_uploads(Bucket=bucket)
+
+
+def test_a_rename_asks_before_it_replaces_a_null_version(tab, s3, bucket):
+    for status in ["Enabled", "Suspended"]:
+        fill(s3, bucket, {"a": f"before {status}".encode()})
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
+    tab.go("object", bucket=bucket, key="a")
+    tab.submit("Rename")
+    tab.fill({"New name": "b"})
+    tab.press("Rename")
+    expect(tab.page.locator("#confirm")).to_contain_text("Versioning is suspended")
+    assert s3.get_object(Bucket=bucket, Key="a", VersionId="null")["Body"].read() == b"before Enabled"
+
+
+def test_consent_to_overwrite_covers_only_its_own_drop(tab, s3, bucket, tmp_path):
+    fill(s3, bucket, {"a": b"old", "b": b"old"})
+    tab.go("objects", bucket=bucket)
+    tab.page.route(re.compile("key=slow"), lambda route: None)
+    for name, answer in [("slow", None), ("slow", None), ("a", "Confirm"), ("b", "Cancel")]:
+        (tmp_path / name).write_bytes(b"new")
+        tab.drop(tmp_path / name)
+        if answer:
+            tab.press(answer, tab.page.locator("#confirm"))
+    tab.submit("Copy", {"Select all": True})
+    tab.sees(re.compile("1 of 4 files done.*slow: Another upload.*b: The object already exists"))
+    assert contents(s3, bucket) == {"a": b"new", "b": b"old"}

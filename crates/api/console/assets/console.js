@@ -36,8 +36,12 @@ function complaint(id, text) {
   return Object.assign(document.createElement("p"), { id, className: "notice bad", role: "alert", textContent: text });
 }
 
-/** Shows `question` in a dialog. Resolves to true if the user confirms. */
-export function confirm(question) {
+let lastAnswer = Promise.resolve();
+
+/** Shows `question` in a dialog, after all earlier questions are answered. Resolves to true if the user confirms. */
+export const confirm = (question) => (lastAnswer = lastAnswer.then(() => ask(question)));
+
+function ask(question) {
   const dialog = document.getElementById("confirm");
   dialog.querySelector("p").textContent = question;
   dialog.returnValue = "";
@@ -55,6 +59,7 @@ async function submit(body) {
   } else {
     const page = await read(answer);
     document.title = page.title;
+    page.querySelector("main").append(...document.querySelectorAll("#uploads:not([hidden])"));
     document.querySelector("main").replaceWith(page.querySelector("main"));
     document.querySelector("main").focus();
     document.querySelector("[data-continue]")?.requestSubmit();

@@ -51,6 +51,8 @@ export class Transfer {
     if (isContent) {
       request.upload.onprogress = (event) => (this.sent = before + event.loaded);
       this.request = request;
+      // Once the whole file is sent, an abort would only hide that the object was stored.
+      if (!part) request.upload.onload = () => (this.request = null);
     }
     request.send(body);
     return new Promise((resolve) => {

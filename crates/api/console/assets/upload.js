@@ -83,13 +83,17 @@ async function offerResumption() {
   }
 }
 
-async function upload(key, file) {
+async function upload(key, file, consent) {
+  if ([...batch.running.keys()].some((other) => other.key === key)) {
+    batch.size -= file.size;
+    return fail(key, new Error("Another upload of this name is running."));
+  }
   const [transfer, { row, detail, resume, button }] = [new Transfer(key, file), addRow(key)];
   resume.remove();
   button.onclick = () => transfer.cancel();
   batch.running.set(transfer, { detail, samples: [[performance.now(), 0]] });
   detail.textContent = `0 B of ${size(file.size)}`;
-  await transfer.run(batch.consent).then(() => batch.done++, (error) => fail(key, error));
+  await transfer.run(consent).then(() => batch.done++, (error) => fail(key, error));
   batch.running.delete(transfer);
   batch.ended.sent += transfer.sent;
   batch.ended.reused += transfer.reused;
@@ -120,10 +124,10 @@ function enqueue(files) {
     ask: (key) => (consent.given ??= confirm(`“${printable(key)}” exists. Overwrite it and any others that exist?`)),
   };
   batch ??= {
-    files: [], running: new Map(), consent, taken: 0, done: 0, workers: 0,
+    files: [], running: new Map(), taken: 0, done: 0, workers: 0,
     size: 0, ended: { sent: 0, reused: 0 }, samples: [], timer: setInterval(tick, TICK_MILLISECONDS),
   };
-  batch.files = batch.files.concat(files);
+  batch.files = batch.files.concat(files.map((entry) => [...entry, consent]));
   for (const [, file] of files) batch.size += file.size;
   cancel.hidden = bar.hidden = total.hidden = false;
   clear(".interrupted");

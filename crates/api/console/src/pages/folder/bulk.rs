@@ -67,6 +67,9 @@ impl Bulk<'_> {
         match is_finished {
             Err(failure) => Err(Failure { message: format!("{report} {}", failure.message), ..failure }),
             Ok(true) if progress.changed == 0 && 0 < progress.skipped => Err(Failure::invalid(report)),
+            Ok(true) if progress.changed == 0 => {
+                Err(Failure::invalid(format!("{report} The selection has none that this applies to.")))
+            }
             Ok(true) => request.done_at(&super::listing_url(request), report),
             Ok(false) => Ok(continuation(request, &progress, &report)),
         }

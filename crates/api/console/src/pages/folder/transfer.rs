@@ -1,10 +1,13 @@
 //! Renames, moves and copies the selected objects and folders. Decision 0062 has the rules that prevent data loss.
 
+use std::time::Duration;
+
 use axum::response::Response;
 use futures_util::FutureExt;
 use http::{Method, StatusCode};
 use maud::{Markup, html};
 use s3_wire::uri::{encode, encode_path};
+use s3_wire::{is_valid_bucket_name, timestamp};
 
 use super::bulk::{Bulk, Outcome};
 use super::selection::{Item, Selection};
@@ -77,10 +80,14 @@ pub(crate) async fn relocate(request: &PageRequest) -> Result<Response> {
     }
     let source_prefix = super::prefix(request);
     let target_prefix = match request.form.get("target-folder").unwrap_or_default() {
-        same if same == source_prefix => same.to_owned(),
+        // A text field drops line breaks.
+        same if same == source_prefix.replace(['\r', '\n'], "") => source_prefix.to_owned(),
         typed => folder_prefix(typed)?,
     };
     let (source_bucket, target_bucket) = (request.required("bucket")?, request.required("target-bucket")?);
+    if !is_valid_bucket_name(target_bucket) {
+        return Err(Failure::invalid("Enter only the name of the destination bucket. The folder has its own field."));
+    }
     Transfer { request, mode, source_bucket, source_prefix, target_bucket, target_prefix }.run(&selection, verb).await
 }
 
@@ -102,7 +109,7 @@ async fn destination_fields(request: &PageRequest, mode: Mode) -> Result<Markup>
         (form::suggesting("Destination bucket", "target-bucket", own, &names))
         (form::input("Destination folder (empty for the top level)", "target-folder", super::prefix(request)))
         @if mode == Mode::Move {
-            (hint("An object stays here if its name exists at the destination. Older versions also stay here."))
+            (hint("An object stays here if its name exists at the destination. Older versions are not moved."))
         } @else {
             (form::checkbox("Overwrite objects that exist at the destination", "overwrite", false))
         }
@@ -134,8 +141,34 @@ impl Transfer<'_> {
                 self.target_bucket, self.target_prefix
             ))?;
         }
+        self.confirm_if_suspended(self.target_bucket).await?;
+        if self.mode == Mode::Move && self.source_bucket != self.target_bucket {
+            self.confirm_if_suspended(self.source_bucket).await?;
+        }
         let change = &|key| self.transfer(key).boxed();
         Bulk { verb, kind: Kind::Object, batch_size: BATCH_SIZE, change }.run(self.request, selection).await
+    }
+
+    /// While versioning is suspended, any write or deletion replaces the null version of its key, also a noncurrent one.
+    async fn confirm_if_suspended(&self, bucket: &str) -> Result<()> {
+        let call = self.request.api().bucket(Method::GET, bucket).flag("versioning");
+        let state = match permitted(call.xml("VersioningConfiguration").await)? {
+            Some(versioning) if versioning.at("Status") != "Suspended" => return Ok(()),
+            Some(_) => "is",
+            None => "may be",
+        };
+        self.request.confirm(format!(
+            "Versioning {state} suspended in {bucket}. In such a bucket, the old and the new names permanently lose \
+             any older version that was written while versioning was off. Continue?"
+        ))
+    }
+
+    /// The condition of a deletion has whole seconds. After this wait, it detects every write that the copy has missed.
+    async fn wait_out_second(&self, head: &Head) {
+        let clock = &self.request.console.env.clock;
+        if timestamp::parse_http_date(head.get("last-modified")).is_some_and(|time| clock.now().0 < time.0 + 2000) {
+            clock.sleep(Duration::from_secs(1)).await;
+        }
     }
 
     fn target_key(&self, key: &str) -> String {
@@ -164,6 +197,9 @@ impl Transfer<'_> {
             return outcome(put.flag("renameObject").header("x-amz-rename-source", &source).run().await);
         }
         let Some(head) = self.head(&key).await? else { return Ok(Outcome::Unchanged) };
+        if self.mode == Mode::Move {
+            self.wait_out_second(&head).await;
+        }
         let copy = head.keep(&metadata::OF_EVERY_COPY, put).header("x-amz-copy-source", &source);
         match outcome(copy.header("x-amz-copy-source-if-match", head.get("etag")).xml("CopyObjectResult").await)? {
             Outcome::Changed if self.mode == Mode::Move => self.delete_source(&key, &head).await,

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use s3_client::printable;
+use unicode_normalization::UnicodeNormalization;
 
 /// File systems allow 255 bytes. The rest is for the suffix that makes a name unique.
 const NAME_SIZE_MAX: usize = 240;
@@ -12,7 +13,7 @@ const EXTENSION_SIZE_MAX: usize = 16;
 /// Returns one file path for each of `keys`. A key that ends with a slash yields the file `_` in that folder.
 pub(super) fn paths<'a>(keys: impl Iterator<Item = &'a str>) -> Vec<String> {
     let mut paths: Vec<String> = keys.map(|key| key.split('/').map(name).collect::<Vec<_>>().join("/")).collect();
-    let wanted: BTreeSet<String> = paths.iter().map(|path| path.to_uppercase()).collect();
+    let wanted: BTreeSet<String> = paths.iter().map(|path| folded(path)).collect();
     let is_folder = |path: &str| {
         let prefix = format!("{path}/");
         wanted.range(prefix.clone()..).next().is_some_and(|next| next.starts_with(&prefix))
@@ -20,15 +21,20 @@ pub(super) fn paths<'a>(keys: impl Iterator<Item = &'a str>) -> Vec<String> {
     // One counter for all paths keeps the work linear when many keys have the same path.
     let (mut used, mut numbers) = (BTreeSet::new(), 2_u64..);
     for path in &mut paths {
-        if wanted.get(&path.to_uppercase()).is_some_and(|own| !is_folder(own) && used.insert(own)) {
+        if wanted.get(&folded(path)).is_some_and(|own| !is_folder(own) && used.insert(own)) {
             continue;
         }
         let (stem, extension) = split_extension(path);
-        let is_free = |other: &String| !wanted.contains(&other.to_uppercase()) && !is_folder(&other.to_uppercase());
+        let is_free = |other: &String| !wanted.contains(&folded(other)) && !is_folder(&folded(other));
         let mut others = numbers.by_ref().map(|number| format!("{stem} ({number}){extension}"));
         *path = others.find(is_free).expect("there are more numbers than paths");
     }
     paths
+}
+
+/// Returns the form in which file systems that ignore case and Unicode composition compare `path`.
+fn folded(path: &str) -> String {
+    path.to_uppercase().nfc().collect()
 }
 
 /// Replaces whatever has a special meaning in a file name, or is invisible, by underscores.
@@ -41,7 +47,8 @@ fn name(text: &str) -> String {
         name.insert(0, '_');
     }
     // Windows drops trailing dots and spaces. This also covers `.` and `..`.
-    if name.is_empty() || name.ends_with(['.', ' ']) {
+    // Info-ZIP drops a trailing `;1` as a version number.
+    if name.is_empty() || name.trim_end_matches(char::is_numeric).ends_with(';') || name.ends_with(['.', ' ']) {
         name.push('_');
     }
     name
@@ -75,6 +82,9 @@ mod tests {
             ("trip", "trip (2)"),
             ("A.txt", "A.txt"),
             ("a.txt", "a (3).txt"),
+            ("é", "é"),
+            ("e\u{301}", "e\u{301} (4)"),
+            ("x;1", "x;1_"),
         ];
         assert_eq!(paths(cases.iter().map(|case| case.0)), cases.map(|case| case.1));
     }
