@@ -36,6 +36,7 @@ mod recover;
 mod secret_file;
 mod serve;
 mod service_reports;
+mod signals;
 mod stack;
 mod startup;
 #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]

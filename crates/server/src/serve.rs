@@ -26,9 +26,8 @@ use provision::Plan;
 use replication::Sites;
 use s3::{Frontend, Limits, Peer};
 use shadow::MigrationSources;
-use store::{Maintenance, StoreConfig};
+use store::StoreConfig;
 use tokio::net::TcpListener;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::arguments::ServerArguments;
 use crate::banner::{Banner, redundancy};
@@ -39,6 +38,7 @@ use crate::first_classes::FirstClasses;
 use crate::keyring::{self, Keyring, MissingKeys, Origin};
 use crate::memory::{Memory, System};
 use crate::operators::{self, Services};
+use crate::signals::Signals;
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
 use crate::tasks::{Group, Tasks};
@@ -204,12 +204,11 @@ async fn run_node(
         stack.store.clone(),
         directory.clone(),
         sites.clone(),
-        s3::Config { limits: limits.clone(), authorities, cors_origins, ..config.s3.clone() },
+        s3::Config { limits: limits.clone(), authorities, cors_origins, console: pointer, ..config.s3.clone() },
     );
     let (store, cluster, region) = (stack.store.clone(), stack.cluster.clone(), config.s3.region.clone());
     let minio_admin = minio_admin::MinioAdmin::new(env.clone(), directory.clone(), store, cluster, region)
         .with_targets(config.s3.notification_targets.clone());
-    let frontend = frontend.with_console(pointer);
     let frontend = Arc::new(frontend.observed_by(observers).with_logins(logins.clone()).with_minio_admin(minio_admin));
     warn_of_public_buckets(&config.plan, &frontend).await;
     let missing_keys = MissingKeys::default();
@@ -463,41 +462,4 @@ fn announce(config: &Config, banner: &Banner<'_>) {
         println!("{}", banner.text());
     }
     tracing::info!(address = %banner.address, redundancy = banner.redundancy, generated_credentials = generated, "ready");
-}
-
-/// The signals that a server reacts to.
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-    scrub: Signal,
-}
-
-impl Signals {
-    fn install() -> anyhow::Result<Self> {
-        let install = |kind| signal(kind).context("cannot install a signal handler");
-        Ok(Self {
-            terminate: install(SignalKind::terminate())?,
-            interrupt: install(SignalKind::interrupt())?,
-            scrub: install(SignalKind::user_defined1())?,
-        })
-    }
-
-    /// Returns when the process is asked to end.
-    async fn end(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-    }
-
-    /// Waits for a shutdown signal. Starts a scrub on each SIGUSR1 in the meantime.
-    async fn wait_for_end(&mut self, maintenance: &Maintenance) {
-        loop {
-            tokio::select! {
-                _ = self.terminate.recv() => return,
-                _ = self.interrupt.recv() => return,
-                _ = self.scrub.recv() => maintenance.scrubber().begin(),
-            }
-        }
-    }
 }

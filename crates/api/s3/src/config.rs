@@ -33,11 +33,14 @@ pub struct Config {
     pub notification_targets: Vec<String>,
     /// Timeouts and size limits.
     pub limits: Limits,
+    /// The console to which browsers at the service root are pointed.
+    pub console: Option<crate::ConsolePointer>,
 }
 
 impl Default for Config {
     fn default() -> Self {
         Self {
+            console: None,
             region: "us-east-1".to_owned(),
             any_region: false,
             domains: Vec::new(),

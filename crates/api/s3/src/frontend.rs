@@ -29,7 +29,7 @@ use crate::body::{BodyFraming, BufferedBodies, Received, RequestBody};
 use crate::bucket_logs::BucketLogs;
 use crate::caller::Caller;
 use crate::config::Config;
-use crate::console_pointer::{self, ConsolePointer};
+use crate::console_pointer;
 use crate::delayed_response::DelayedResponse;
 use crate::error::{Error, ErrorCode, Result};
 use crate::form::{self, Form};
@@ -64,7 +64,6 @@ pub struct Frontend {
     pub(crate) iam_api: IamApi,
     /// The server of MinIO's admin protocol. Without it, the routes of that protocol are refused.
     pub(crate) minio_admin: Option<MinioAdmin>,
-    console: Option<ConsolePointer>,
     pub(crate) sites: Arc<Sites>,
     pub(crate) authenticator: Authenticator,
     /// The buffer of server access log lines.
@@ -110,7 +109,6 @@ impl Frontend {
             directory,
             iam_api,
             minio_admin: None,
-            console: None,
             sites,
             authenticator,
             logs,
@@ -142,12 +140,6 @@ impl Frontend {
     #[must_use]
     pub fn with_minio_admin(self, api: MinioAdmin) -> Self {
         Self { minio_admin: Some(api), ..self }
-    }
-
-    /// Makes the frontend point browsers at the service root to the console, if there is one.
-    #[must_use]
-    pub fn with_console(self, console: Option<ConsolePointer>) -> Self {
-        Self { console, ..self }
     }
 
     /// Returns the client of a request. Restores the original `Host` in `head` if a trusted proxy reports it.
@@ -186,7 +178,7 @@ impl Frontend {
         let span = tracing::info_span!("request", request_id, bucket, operation = tracing::field::Empty);
         let known = target.as_ref().ok().cloned();
         let is_root = website.is_none() && matches!(target, Ok(Target::Service));
-        let pointer = self.console.filter(|_| is_root).and_then(|console| console.page(&head));
+        let pointer = self.config.console.filter(|_| is_root).and_then(|console| console.page(&head));
         let reply = match (found, website) {
             (Err(error), _) => Err(error),
             (_, Some(bucket)) => {

@@ -49,5 +49,6 @@ mod takeover;
 pub use error::{Error, Result};
 pub use link::Existing;
 pub use pair::Overwrites;
+pub use pause::Pauses;
 pub use site::{RecordCheck, Sites};
 pub use summary::Summary;

@@ -123,7 +123,7 @@ impl Sites {
         }
         let change = |link: &mut Link| link.configure(by_target.get(&(link.site.clone(), link.target.clone())));
         self.change_links(bucket, by_target.keys().cloned().collect(), change).await?;
-        self.end_unused_pauses(bucket).await
+        self.pauses().end_unused_pauses(bucket).await
     }
 
     /// Makes `rule` the only replication rule for its target, after checking that the target responds and may be
@@ -156,7 +156,7 @@ impl Sites {
             self.check_plain_takeover(bucket, &there.peer).await?;
         }
         self.change_links(bucket, vec![(site.clone(), target.clone())], change).await?;
-        self.end_pauses(bucket.id, |name| name == pause::name(bucket.id, &site, &target)).await
+        self.pauses().end_pauses(bucket.id, |name| name == pause::name(bucket.id, &site, &target)).await
     }
 
     /// Removes a bucket's replication rules that refer to `site`, and ends its two-way replication with that site.
@@ -168,7 +168,7 @@ impl Sites {
         let was_paired = self.stop_pair(bucket, site).await?;
         if self.rules(bucket).await?.is_none_or(|all| all.rules.iter().all(|rule| rule.site != site)) {
             return if was_paired {
-                self.end_unused_pauses(bucket).await
+                self.pauses().end_unused_pauses(bucket).await
             } else {
                 Err(Error::Invalid("the bucket is not replicated to this site"))
             };
@@ -179,7 +179,7 @@ impl Sites {
             }
         };
         self.change_links(bucket, Vec::new(), change).await?;
-        self.end_unused_pauses(bucket).await
+        self.pauses().end_unused_pauses(bucket).await
     }
 
     /// Returns whether a replication from or to `bucket` pins snapshots of it under this holder id. Only the upper 32

@@ -22,18 +22,30 @@ pub(crate) fn name(bucket: BucketId, site: &str, target: &str) -> String {
     format!("{PREFIX}{}/{site}/{target}", bucket.0)
 }
 
+/// The paused replications of a cluster.
+pub struct Pauses<'a> {
+    sites: &'a Sites,
+}
+
 impl Sites {
+    /// Returns the operations that pause and resume replications.
+    pub fn pauses(&self) -> Pauses<'_> {
+        Pauses { sites: self }
+    }
+}
+
+impl Pauses<'_> {
     /// Pauses the one-way and two-way replication of `bucket` with `site`. The leader interrupts a running round.
     ///
     /// # Errors
     ///
     /// [`Error::Invalid`] if there is no such replication; [`Error::Store`].
     pub async fn pause(&self, bucket: &Bucket, site: &str) -> Result<()> {
-        self.store.require_level(LEVEL)?;
+        self.sites.store.require_level(LEVEL)?;
         let (wanted, paused) = (self.pause_names(bucket, site).await?, self.paused().await?);
         let new: Vec<_> = wanted.difference(&paused).map(|name| Pause::new(name.clone(), ()).document()).collect();
         if !new.is_empty() {
-            self.store.documents().replace(new).await?;
+            self.sites.store.documents().replace(new).await?;
         }
         Ok(())
     }
@@ -42,7 +54,7 @@ impl Sites {
     ///
     /// # Errors
     ///
-    /// As [`Sites::pause`].
+    /// As [`Pauses::pause`].
     pub async fn resume(&self, bucket: &Bucket, site: &str) -> Result<()> {
         let names = self.pause_names(bucket, site).await?;
         self.end_pauses(bucket.id, |pause| names.contains(pause)).await
@@ -50,14 +62,14 @@ impl Sites {
 
     /// Returns the names of all pauses.
     pub(crate) async fn paused(&self) -> Result<BTreeSet<String>> {
-        Ok(Pause::list(&self.store, PREFIX).await?.into_iter().map(|pause| pause.name).collect())
+        Ok(Pause::list(&self.sites.store, PREFIX).await?.into_iter().map(|pause| pause.name).collect())
     }
 
     /// Removes the pauses of a bucket whose names are selected.
     pub(crate) async fn end_pauses(&self, bucket: BucketId, is_selected: impl Fn(&str) -> bool) -> Result<()> {
         for pause in self.pauses_of(bucket).await? {
             if is_selected(&pause.name) {
-                pause.remove(&self.store).await?;
+                pause.remove(&self.sites.store).await?;
             }
         }
         Ok(())
@@ -71,7 +83,7 @@ impl Sites {
 
     /// Removes the pauses of a bucket if it was deleted. The next rounds then remove its links and its pair.
     pub(crate) async fn end_pauses_if_deleted(&self, bucket: &str, id: BucketId) -> Result<()> {
-        match self.store.buckets().find(bucket).await {
+        match self.sites.store.buckets().find(bucket).await {
             Ok(found) if found.id == id => Ok(()),
             Ok(_) | Err(store::Error::NoSuchBucket) => self.end_pauses(id, |_| true).await,
             Err(error) => Err(error.into()),
@@ -91,7 +103,7 @@ impl Sites {
     }
 
     async fn pauses_of(&self, bucket: BucketId) -> Result<Vec<Pause>> {
-        Pause::list(&self.store, &format!("{PREFIX}{}/", bucket.0)).await
+        Pause::list(&self.sites.store, &format!("{PREFIX}{}/", bucket.0)).await
     }
 
     async fn pause_names(&self, bucket: &Bucket, site: &str) -> Result<BTreeSet<String>> {
@@ -102,8 +114,8 @@ impl Sites {
 
     /// Returns the site and the target bucket of each replication of `bucket`.
     async fn targets(&self, bucket: &Bucket) -> Result<Vec<(String, String)>> {
-        let pair = self.pair_of(bucket).await?.map(|pair| (pair.value.site, pair.value.target));
-        let links = self.links(bucket).await?.into_iter().filter(|link| link.value.configuration.is_some());
+        let pair = self.sites.pair_of(bucket).await?.map(|pair| (pair.value.site, pair.value.target));
+        let links = self.sites.links(bucket).await?.into_iter().filter(|link| link.value.configuration.is_some());
         Ok(links.map(|link| (link.value.site, link.value.target)).chain(pair).collect())
     }
 }

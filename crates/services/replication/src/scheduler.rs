@@ -98,7 +98,7 @@ impl Sites {
             return Ok([(String::new(), Job::CompareIdentities)].into());
         }
         let (sites, links) = (self.all().await?, Stored::<Link>::list(&self.store, Link::PREFIX).await?);
-        let (pairs, paused) = (Stored::<Pair>::list(&self.store, Pair::PREFIX).await?, self.paused().await?);
+        let (pairs, paused) = (Stored::<Pair>::list(&self.store, Pair::PREFIX).await?, self.pauses().paused().await?);
         let pause = |bucket, id, site: &str, target: &str| {
             let is_paused = paused.contains(&pause::name(id, site, target));
             is_paused.then(|| Job::Paused { bucket, id, site: sites.get(site).cloned() })
@@ -127,7 +127,7 @@ impl Sites {
             let outcome = match &job {
                 Job::Identities(site) => self.send_identities(&site.name).await.map(|()| true),
                 Job::CompareIdentities => return self.compare_identities().await,
-                Job::Paused { bucket, id, .. } => self.end_pauses_if_deleted(bucket, *id).await.map(|()| true),
+                Job::Paused { bucket, id, .. } => self.pauses().end_pauses_if_deleted(bucket, *id).await.map(|()| true),
                 Job::Link { name, .. } => {
                     let _turn = turns.acquire().await;
                     self.round(name).await

@@ -45,7 +45,7 @@ impl Sites {
             }
             targets.push(status);
         }
-        self.mark_paused(bucket, &mut targets).await?;
+        self.pauses().mark_paused(bucket, &mut targets).await?;
         let Pairing { description, is_paired: paired, .. } = self.store.records().pairing(bucket).await?;
         Ok(ReplicationStatus { replica: description.binding.is_some() && !paired, paired, targets })
     }

@@ -35,7 +35,7 @@ impl Sites {
     pub async fn summaries(&self) -> Result<Vec<Summary>> {
         let links = Stored::<Link>::list(&self.store, Link::PREFIX).await?;
         let pairs = Stored::<Pair>::list(&self.store, Pair::PREFIX).await?;
-        let paused = self.paused().await?;
+        let paused = self.pauses().paused().await?;
         let summary = |id, [bucket, site, target]: [String; 3], error: Option<String>, failed: u64| {
             let is_paused = paused.contains(&pause::name(id, &site, &target));
             let failure = error.or_else(|| (0 < failed).then(|| format!("failed versions: {failed}")));

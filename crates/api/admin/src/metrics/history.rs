@@ -20,7 +20,7 @@ const MINUTES: usize = 60;
 const SPACE_PERIOD: Duration = Duration::from_secs(600);
 /// The number of samples of the used space in one week.
 const SPACE_SAMPLES: usize = 7 * 24 * 6 + 1;
-/// The shortest period from which growth is extrapolated. A shorter one would miss the daily cycle of writes and expiry.
+/// The shortest period from which growth is extrapolated. A shorter one misses the daily cycle of writes and expiry.
 const GROWTH_PERIOD_MIN: Duration = Duration::from_secs(24 * 3600);
 
 /// The statistics that a node shares with other nodes. They have histograms, because percentiles cannot be added.

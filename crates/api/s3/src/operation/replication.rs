@@ -68,13 +68,13 @@ pub(super) async fn get_replication_status(frontend: &Frontend, request: Request
 pub(super) async fn change_replication(frontend: &Frontend, request: Request) -> Result<Response> {
     if request.flag("pause")? {
         request.check_parameters(&["site", "pause"])?;
-        frontend.sites.pause(request.found(), request.required("site")?).await?;
+        frontend.sites.pauses().pause(request.found(), request.required("site")?).await?;
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
     if request.flag("resume")? {
         request.check_parameters(&["site", "resume"])?;
         check_uses_sites(frontend, &request)?;
-        frontend.sites.resume(request.found(), request.required("site")?).await?;
+        frontend.sites.pauses().resume(request.found(), request.required("site")?).await?;
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
     request.check_parameters(&["site", "to", "keep-deleted", "overwrite", "two-way", "last-writer-wins", "stop"])?;

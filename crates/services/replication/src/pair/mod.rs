@@ -181,7 +181,12 @@ impl Sites {
             match pair.save(&self.store).await {
                 Err(Error::Store(store::Error::ConcurrentChange)) => {}
                 Err(error) => return Err(error),
-                Ok(()) => return self.end_pauses(bucket.id, |name| name == pause::name(bucket.id, site, target)).await,
+                Ok(()) => {
+                    return self
+                        .pauses()
+                        .end_pauses(bucket.id, |name| name == pause::name(bucket.id, site, target))
+                        .await;
+                }
             }
         }
         Err(store::Error::ConcurrentChange.into())

@@ -145,7 +145,7 @@ async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> 
         mode,
         filter: Filter::default(),
     };
-    shell.confirm_removal(std::slice::from_ref(bucket), &options).await?;
+    super::losses::confirm_removal(shell, std::slice::from_ref(bucket), &options).await?;
     let failures = shell.failures();
     let deleted = count(shell.remove_all(bucket, &options).await?, "version");
     if shell.failures() == failures {

@@ -168,7 +168,7 @@ impl Shell {
                 ));
             }
         }
-        self.confirm_removal(&targets, options).await?;
+        super::losses::confirm_removal(self, &targets, options).await?;
         let mut deleted = 0;
         for target in targets {
             if options.removal == Removal::Uploads {

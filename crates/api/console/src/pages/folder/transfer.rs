@@ -149,7 +149,7 @@ impl Transfer<'_> {
         Bulk { verb, kind: Kind::Object, batch_size: BATCH_SIZE, change }.run(self.request, selection).await
     }
 
-    /// While versioning is suspended, any write or deletion replaces the null version of its key, also a noncurrent one.
+    /// While versioning is suspended, a write or deletion replaces the null version of its key, also a noncurrent one.
     async fn confirm_if_suspended(&self, bucket: &str) -> Result<()> {
         let call = self.request.api().bucket(Method::GET, bucket).flag("versioning");
         let state = match permitted(call.xml("VersioningConfiguration").await)? {

@@ -11,7 +11,7 @@ use iam::partial::{GrantedNames, Scope, granted_names, may_allow};
 use iam::{AccessRequest, Action, Policy, Resource, evaluate};
 use serde_json::{Value, json};
 
-use super::Inquiry;
+use super::Viewer;
 use crate::access::{BucketAccess, resource_name};
 use crate::admin_context::AdminContext;
 use crate::error::Result;
@@ -24,14 +24,14 @@ const FOLDERS_MAX: usize = 50;
 
 /// Returns the folders, and whether the caller's policies are limited to one bucket.
 pub(super) async fn list(frontend: &Frontend, mut head: Parts) -> Result<Value> {
-    let inquiry = Inquiry::authenticate(frontend, &mut head).await?;
-    let layers = layers(&inquiry);
-    let wanted = inquiry.query.get_non_empty("bucket");
+    let viewer = Viewer::authenticate(frontend, &mut head).await?;
+    let layers = layers(&viewer);
+    let wanted = viewer.query.get_non_empty("bucket");
     let mut names: BTreeSet<String> = match wanted {
         Some(name) => BTreeSet::from([name.to_owned()]),
         None => layers.iter().flat_map(buckets).map(str::to_owned).collect(),
     };
-    let is_searched = names.is_empty() && !inquiry.known.principal.is_root();
+    let is_searched = names.is_empty() && !viewer.known.principal.is_root();
     if is_searched {
         // Only bucket policies can give this caller access.
         let first = frontend.store.buckets().list("", None, BUCKETS_MAX).await?;
@@ -40,12 +40,12 @@ pub(super) async fn list(frontend: &Frontend, mut head: Parts) -> Result<Value> 
     names.retain(|name| s3_wire::is_valid_bucket_name(name));
     let (mut folders, mut bucket_count) = (Vec::new(), 0);
     for name in names.into_iter().take(BUCKETS_MAX) {
-        let Some(access) = inquiry.bucket(&name).await? else { continue };
-        let own = granted_names(&inquiry.known.principal, &inquiry.context, access.policies().policy);
+        let Some(access) = viewer.bucket(&name).await? else { continue };
+        let own = granted_names(&viewer.known.principal, &viewer.context, access.policies().policy);
         if is_searched && own.resources.is_empty() {
             continue;
         }
-        let prefixes = prefixes(&inquiry, &access, &layers.iter().chain([&own]).collect::<Vec<_>>());
+        let prefixes = prefixes(&viewer, &access, &layers.iter().chain([&own]).collect::<Vec<_>>());
         bucket_count += usize::from(!prefixes.is_empty());
         folders.extend(prefixes.into_iter().map(|prefix| json!({ "bucket": name, "prefix": prefix })));
     }
@@ -55,9 +55,9 @@ pub(super) async fn list(frontend: &Frontend, mut head: Parts) -> Result<Value> 
 }
 
 /// Returns the names in the identity-based policies, the session policies and the boundary. Each limits the others.
-fn layers(inquiry: &Inquiry<'_>) -> [GrantedNames; 3] {
+fn layers(viewer: &Viewer<'_>) -> [GrantedNames; 3] {
     let (principal, context, policies) =
-        (&inquiry.known.principal, &inquiry.context, inquiry.known.policies.as_identity());
+        (&viewer.known.principal, &viewer.context, viewer.known.policies.as_identity());
     let of = |all: &[Arc<Policy>]| granted_names(principal, context, all.iter().map(Arc::as_ref));
     [
         of(policies.granted),
@@ -72,12 +72,12 @@ fn buckets(names: &GrantedNames) -> BTreeSet<&str> {
 
 /// Returns the outermost prefixes that the caller can use. Those with access to both the listing and the objects are
 /// preferred, because many policies allow listing the folders above them too.
-fn prefixes(inquiry: &Inquiry<'_>, access: &BucketAccess, names: &[&GrantedNames]) -> Vec<String> {
+fn prefixes(viewer: &Viewer<'_>, access: &BucketAccess, names: &[&GrantedNames]) -> Vec<String> {
     let (principal, identity, policies) =
-        (&inquiry.known.principal, inquiry.known.policies.as_identity(), access.policies());
+        (&viewer.known.principal, viewer.known.policies.as_identity(), access.policies());
     let bucket = access.bucket.plain_name();
     let may_list = |prefix: &str| {
-        let context = ListingContext { context: &inquiry.context, prefix };
+        let context = ListingContext { context: &viewer.context, prefix };
         let request =
             AccessRequest { principal, action: Action::ListBucket, resource: Resource::S3(bucket), context: &context };
         evaluate(&request, &identity, Some(&policies)).is_allowed()
@@ -88,7 +88,7 @@ fn prefixes(inquiry: &Inquiry<'_>, access: &BucketAccess, names: &[&GrantedNames
             principal,
             action: Action::PutObject,
             resource: Resource::S3(&name),
-            context: &inquiry.context,
+            context: &viewer.context,
         };
         may_allow(&request, Scope::Prefix, &identity, Some(&policies))
     };

@@ -51,8 +51,8 @@ fn respond(result: Result<Value>) -> Response {
     }
 }
 
-/// An authenticated request about the signer's own permissions.
-struct Inquiry<'a> {
+/// An authenticated user who asks about their own permissions.
+struct Viewer<'a> {
     frontend: &'a Frontend,
     query: Query,
     known: Arc<Known>,
@@ -61,7 +61,7 @@ struct Inquiry<'a> {
     seen_at: Option<u64>,
 }
 
-impl<'a> Inquiry<'a> {
+impl<'a> Viewer<'a> {
     async fn authenticate(frontend: &'a Frontend, head: &mut Parts) -> Result<Self> {
         let remote = frontend.remote(head)?;
         let query = Query::parse(head.uri.query().unwrap_or_default())?;
@@ -124,22 +124,22 @@ impl Context for WithMinioAction<'_> {
 }
 
 async fn actions(frontend: &Frontend, mut head: Parts) -> Result<Value> {
-    let inquiry = Inquiry::authenticate(frontend, &mut head).await?;
-    let access = match inquiry.query.get_non_empty("bucket") {
-        Some(name) => inquiry.bucket(name).await?,
+    let viewer = Viewer::authenticate(frontend, &mut head).await?;
+    let access = match viewer.query.get_non_empty("bucket") {
+        Some(name) => viewer.bucket(name).await?,
         None => None,
     };
     let request = iam_api::Request {
-        parameters: iam_api::Parameters::new(&inquiry.query, Query::default()),
-        signer: Some(inquiry.known.clone()),
+        parameters: iam_api::Parameters::new(&viewer.query, Query::default()),
+        signer: Some(viewer.known.clone()),
         headers: head.headers,
-        address: inquiry.remote.address,
-        is_secure: inquiry.remote.is_secure,
+        address: viewer.remote.address,
+        is_secure: viewer.remote.is_secure,
         client_certificate: None,
         request_id: String::new(),
     };
     let mut actions = frontend.iam_api.possible_actions(request).await;
     let of_s3 = Action::ALL.iter().copied().filter(|action| action.resource() != ActionResource::Other);
-    actions.extend(of_s3.chain([Action::ListAllMyBuckets]).filter(|action| inquiry.may(access.as_ref(), *action)));
+    actions.extend(of_s3.chain([Action::ListAllMyBuckets]).filter(|action| viewer.may(access.as_ref(), *action)));
     Ok(actions.into_iter().map(Action::name).collect())
 }
