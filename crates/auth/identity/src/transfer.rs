@@ -27,7 +27,7 @@ const OLDER: &str = "The identities are older than those previously received fro
 const ROLLED_BACK: &str = "The identities are older than those previously received from the same source, and would \
     restore revoked keys. To send them anyway, remove the site and add it again";
 const CIRCULAR: &str = "The target sends its own identities to this cluster, and identities replicate in one \
-    direction only. To reverse the direction, repeat `stonecrop site add` on the target without --identities";
+    direction only. To reverse the direction, repeat `stonecrop site create` on the target without --identities";
 
 /// An export of accounts, users, groups, roles, policies, providers and access keys. The secrets are in plaintext.
 #[derive(Serialize, Deserialize)]

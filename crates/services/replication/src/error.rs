@@ -10,13 +10,13 @@ pub enum Error {
     #[error("{0}")]
     Invalid(&'static str),
     /// No replication site has this name. The operator must add it first.
-    #[error("site {name:?} does not exist: add it with `stonecrop site add`")]
+    #[error("site {name:?} does not exist: add it with `stonecrop site create`")]
     NoSite {
         /// The requested site name.
         name: String,
     },
     /// The site is in use, because a bucket is replicated to it. That replication must be stopped first.
-    #[error("the bucket {bucket} is replicated to this site: run `stonecrop replicate stop {bucket} SITE` first")]
+    #[error("the bucket {bucket} is replicated to this site: run `stonecrop replicate delete {bucket} SITE` first")]
     InUse {
         /// One of the buckets that use the site.
         bucket: String,

@@ -65,7 +65,7 @@ impl Upgrade {
                 Some(format!("node {} supports only feature level {highest}: start it with the new release", node.node))
             }
             None => Some(format!(
-                "node {0} is not responding: start it, or remove it with `stonecrop admin node remove {0}`",
+                "node {0} is not responding: start it, or remove it with `stonecrop admin node delete {0}`",
                 node.node
             )),
         };
@@ -226,7 +226,7 @@ mod tests {
         let obstacles = upgrade(1, &[Some(3), Some(1), None, Some(2)]).obstacles();
         let expected = [
             "node 2 supports only feature level 1: start it with the new release",
-            "node 3 is not responding: start it, or remove it with `stonecrop admin node remove 3`",
+            "node 3 is not responding: start it, or remove it with `stonecrop admin node delete 3`",
         ];
         assert_eq!(obstacles, expected);
         assert_eq!(upgrade(1, &[Some(3), Some(2)]).obstacles(), Vec::<String>::new());

@@ -99,7 +99,7 @@ fn classes(out: &mut String, seen: &Overview) -> Result<(), std::fmt::Error> {
     classes.iter().try_for_each(|class| writeln!(out, "storage class {}: {}", class.name, class.pool.medium))
 }
 
-/// Lists the pending changes of data placement. `stonecrop admin table show` has the details.
+/// Lists the pending changes of data placement. `stonecrop admin table list` has the details.
 fn placement(seen: &Overview) -> String {
     let rebuild =
         if seen.is_repair_blocked_by_loss() || seen.heal.paused { "rebuild incomplete" } else { "rebuilding" };

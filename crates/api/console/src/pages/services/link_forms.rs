@@ -22,7 +22,7 @@ const MODES: [(&str, &str); 4] = [
 const ADVICE: [(&str, &str); 3] = [
     ("run `stonecrop replicate BUCKET SITE --overwrite`", "start the replication with “Overwrite the target”"),
     ("pass --last-writer-wins", "choose “Two-way, last writer wins”"),
-    ("add it with `stonecrop site add`", "the root user must add it first"),
+    ("add it with `stonecrop site create`", "the root user must add it first"),
 ];
 
 /// Replaces the advice in an error message with that for the console.
