@@ -286,3 +286,22 @@ def test_refusal_before_the_body_ends_the_connection(server, bucket):
         raw.settimeout(30)
         answer = raw.recv(65536).lower()
     assert b" 404 " in answer.split(b"\r\n")[0] and b"\r\nconnection: close\r\n" in answer, answer
+
+
+@pytest.mark.parametrize("size", [190_000, 250_000, 320_000])
+def test_a_download_is_complete_although_its_request_has_a_body(server, s3, bucket, size):
+    """The socket is full when the last bytes are written, and the unread body closes the connection."""
+    content = bytes(range(250)) * (size // 250)
+    s3.put_object(Bucket=bucket, Key="key", Body=content)
+    target = s3.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "key"}).removeprefix(server.endpoint)
+    with socket.socket() as connection:
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
+        connection.connect(server.address)
+        connection.sendall(f"GET {target} HTTP/1.1\r\nhost: {server.host}\r\ntransfer-encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n".encode())
+        answer = http.client.HTTPResponse(connection)
+        answer.begin()
+        received = b""
+        while piece := answer.read(8192):
+            received += piece
+            time.sleep(0.002)
+        assert len(received) == size and received == content

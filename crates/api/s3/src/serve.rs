@@ -235,7 +235,8 @@ impl Server {
             if shutting_down.as_mut().poll(context).is_ready() {
                 Pin::new(&mut connection).graceful_shutdown();
             }
-            connection.poll_without_shutdown(context)
+            // `poll_without_shutdown` would discard the buffered end of the last response.
+            Pin::new(&mut connection).poll(context)
         })
         .await;
         if let Err(error) = ended {
