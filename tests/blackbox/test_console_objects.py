@@ -278,9 +278,12 @@ def test_consent_to_overwrite_covers_only_its_own_drop(tab, s3, bucket, tmp_path
     fill(s3, bucket, {"a": b"old", "b": b"old"})
     tab.go("objects", bucket=bucket)
     tab.page.route(re.compile("key=slow"), lambda route: None)
-    for name, answer in [("slow", None), ("slow", None), ("a", "Confirm"), ("b", "Cancel")]:
+    drops = [("slow", None), ("slow", None), ("a", "Confirm"), ("b", "Cancel")]
+    for count, (name, answer) in enumerate(drops, 1):
         (tmp_path / name).write_bytes(b"new")
         tab.drop(tmp_path / name)
+        # Drops are delivered asynchronously, so the next one waits until this one is queued.
+        tab.sees(f"of {count} file")
         if answer:
             tab.press(answer, tab.page.locator("#confirm"))
     tab.submit("Copy", {"Select all": True})
