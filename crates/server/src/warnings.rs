@@ -69,7 +69,8 @@ impl Warnings {
         });
         let buckets = buckets.into_iter().filter_map(|summary| {
             let reason = shortened(&summary.failure?);
-            Some(format!("replication of {} to site {} is failing ({reason})", summary.bucket, summary.site))
+            let state = if summary.is_paused { "paused" } else { "failing" };
+            Some(format!("replication of {} to site {} is {state} ({reason})", summary.bucket, summary.site))
         });
         Ok(identities.chain(buckets).collect())
     }

@@ -44,7 +44,7 @@ pub struct ListedLink {
     pub two_way: bool,
     /// Whether the replication is paused.
     pub paused: bool,
-    /// The reason why the last round failed. Null if it succeeded, or if the replication is paused.
+    /// The reason why the last round failed, or why a paused replication needs attention. Otherwise null.
     pub error: Option<String>,
 }
 

@@ -28,6 +28,9 @@ pub enum Error {
     /// comparison.
     #[error("the target differs after all changes were sent; the next round runs a full comparison")]
     Unverified,
+    /// The replication was paused during a round. The round ends without storing an outcome.
+    #[error("the replication was paused")]
+    Paused,
     /// A bucket cannot take part in two-way replication. The message states the remedy.
     #[error("{bucket} {problem}")]
     Unpaired {

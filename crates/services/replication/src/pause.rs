@@ -7,6 +7,8 @@ use s3_wire::sites::{TargetState, TargetStatus};
 use store::bucket::{Bucket, BucketId};
 
 use crate::error::{Error, Result};
+use crate::link::ATTEMPTS_MAX;
+use crate::pair::Deadline;
 use crate::site::Sites;
 use crate::stored::Stored;
 
@@ -35,19 +37,26 @@ impl Sites {
 }
 
 impl Pauses<'_> {
-    /// Pauses the one-way and two-way replication of `bucket` with `site`. The leader interrupts a running round.
+    /// Pauses the one-way and two-way replication of `bucket` with `site`. No later change is sent, and the leader
+    /// interrupts a running round.
     ///
     /// # Errors
     ///
     /// [`Error::Invalid`] if there is no such replication; [`Error::Store`].
     pub async fn pause(&self, bucket: &Bucket, site: &str) -> Result<()> {
         self.sites.store.require_level(LEVEL)?;
-        let (wanted, paused) = (self.pause_names(bucket, site).await?, self.paused().await?);
-        let new: Vec<_> = wanted.difference(&paused).map(|name| Pause::new(name.clone(), ()).document()).collect();
-        if !new.is_empty() {
-            self.sites.store.documents().replace(new).await?;
+        for _ in 0..ATTEMPTS_MAX {
+            let (wanted, paused) = (self.pause_names(bucket, site).await?, self.paused().await?);
+            let new: Vec<_> = wanted.difference(&paused).map(|name| Pause::new(name.clone(), ()).document()).collect();
+            if new.is_empty() {
+                return Ok(());
+            }
+            match self.sites.store.documents().replace(new).await {
+                Err(store::Error::ConcurrentChange) => {}
+                replaced => return Ok(replaced?),
+            }
         }
-        Ok(())
+        Err(store::Error::ConcurrentChange.into())
     }
 
     /// Resumes the replication of `bucket` with `site`, if it is paused.
@@ -60,6 +69,12 @@ impl Pauses<'_> {
         self.end_pauses(bucket.id, |pause| names.contains(pause)).await
     }
 
+    /// Fails with [`Error::Paused`] if the replication is paused. A round calls this between taking a snapshot and
+    /// sending it, so that it sends no change that was made after a pause was acknowledged.
+    pub(crate) async fn require_running(&self, bucket: BucketId, site: &str, target: &str) -> Result<()> {
+        Pause::find(&self.sites.store, &name(bucket, site, target)).await?.map_or(Ok(()), |_| Err(Error::Paused))
+    }
+
     /// Returns the names of all pauses.
     pub(crate) async fn paused(&self) -> Result<BTreeSet<String>> {
         Ok(Pause::list(&self.sites.store, PREFIX).await?.into_iter().map(|pause| pause.name).collect())
@@ -69,7 +84,11 @@ impl Pauses<'_> {
     pub(crate) async fn end_pauses(&self, bucket: BucketId, is_selected: impl Fn(&str) -> bool) -> Result<()> {
         for pause in self.pauses_of(bucket).await? {
             if is_selected(&pause.name) {
-                pause.remove(&self.sites.store).await?;
+                match pause.remove(&self.sites.store).await {
+                    // A pause is never updated, so another request has removed it.
+                    Err(Error::Store(store::Error::ConcurrentChange)) => {}
+                    removed => removed?,
+                }
             }
         }
         Ok(())
@@ -97,6 +116,12 @@ impl Pauses<'_> {
             if pauses.iter().any(|pause| pause.name == name(bucket.id, &target.site, &target.bucket)) {
                 target.state = TargetState::Disabled;
                 target.notes.insert(0, PAUSED_NOTE.to_owned());
+                if target.two_way.is_some()
+                    && let Some(pair) = self.sites.pair_of(bucket).await?
+                    && let Some(deadline) = Deadline::of(self.sites, &pair.value).await?
+                {
+                    target.notes.insert(1, deadline.advice);
+                }
             }
         }
         Ok(())
@@ -109,7 +134,15 @@ impl Pauses<'_> {
     async fn pause_names(&self, bucket: &Bucket, site: &str) -> Result<BTreeSet<String>> {
         let targets = self.targets(bucket).await?.into_iter().filter(|(own, _)| own == site);
         let names: BTreeSet<_> = targets.map(|(_, target)| name(bucket.id, site, &target)).collect();
-        if names.is_empty() { Err(Error::Invalid("the bucket is not replicated to this site")) } else { Ok(names) }
+        if !names.is_empty() {
+            return Ok(names);
+        }
+        let is_bound = self.sites.store.records().describe(bucket).await?.binding.is_some();
+        Err(Error::Invalid(if is_bound && self.sites.pair_of(bucket).await?.is_none() {
+            "a replication can be paused and resumed only at the cluster where it was started"
+        } else {
+            "the bucket is not replicated to this site"
+        }))
     }
 
     /// Returns the site and the target bucket of each replication of `bucket`.

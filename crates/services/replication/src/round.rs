@@ -125,8 +125,10 @@ impl Sites {
             let connection = &self.connect(&before.site).await?;
             let target = Target::of(connection, &before);
             let outcome = Round { sites: self, connection, target, bucket: &bucket, link: &mut link }.run().await;
-            link.value.error = outcome.as_ref().err().map(Error::to_string);
-            link.value.failures = outcome.unwrap_or_default();
+            if !matches!(outcome, Err(Error::Paused)) {
+                link.value.error = outcome.as_ref().err().map(Error::to_string);
+                link.value.failures = outcome.unwrap_or_default();
+            }
         }
         if link.value != before {
             link.save(&self.store).await?;
@@ -204,6 +206,7 @@ impl Round<'_> {
         // round number therefore also has all data that the round sends.
         let here = SnapshotPin::new(self.link.value.holder, env.random_u128());
         store.records().pin(self.bucket, here, self.connection.site.options.hold_seconds * 1000).await?;
+        self.require_running().await?;
         self.acquire(&found).await?;
         // Settings are sent first, because they revoke the access that a bucket granted before its takeover. Once the
         // link has a base, a failure to send them does not block the versions.
@@ -215,11 +218,17 @@ impl Round<'_> {
         offered.map(|()| failures)
     }
 
+    async fn require_running(&self) -> Result<()> {
+        let Link { bucket_id, site, target, .. } = &self.link.value;
+        self.sites.pauses().require_running(*bucket_id, site, target).await
+    }
+
     /// Sends the bucket's settings to a Stonecrop target with this fencing token. A target on an older release is
     /// skipped.
     async fn offer_settings(&self, binding: Option<FencingToken>) -> Result<()> {
         let Some(binding) = binding.filter(|_| !self.target.is_plain) else { return Ok(()) };
         let offer = self.sites.store.records().offer_to_replica(self.bucket).await?;
+        self.require_running().await?;
         match self.target.peer.order(&Receive::Offer(binding, offer)).await {
             Err(error) if !error.is_unknown_request() => Err(error.into()),
             _ => Ok(()),

@@ -193,7 +193,7 @@ impl Sites {
         }
     }
 
-    async fn site(&self, name: &str) -> Result<Stored<Site>> {
+    pub(crate) async fn site(&self, name: &str) -> Result<Stored<Site>> {
         let found = Stored::find(&self.store, &format!("{}{name}", Site::PREFIX)).await?;
         found.ok_or_else(|| Error::NoSite { name: name.to_owned() })
     }

@@ -11,10 +11,12 @@
 //! * `restore` checks the partner before a bucket is restored.
 //! * `failures` collects the versions that a pass has not delivered.
 //! * `repair` restores unreadable versions from the partner.
+//! * `deadline` computes how long a pair can stay paused.
 //! * `lifecycle` compares the rules of both buckets before they become a pair.
 
 mod buckets;
 mod conflicts;
+mod deadline;
 mod failures;
 mod lifecycle;
 mod order;
@@ -35,6 +37,7 @@ use self::buckets::Buckets;
 #[cfg(test)]
 pub(crate) use self::conflicts::Conflict;
 pub(crate) use self::conflicts::Conflicts;
+pub(crate) use self::deadline::Deadline;
 pub(crate) use self::side::{BySide, Side};
 use crate::error::{Error, Result};
 use crate::link::{ATTEMPTS_MAX, check_target_name};

@@ -44,11 +44,10 @@ impl Sites {
             return Ok(true);
         };
         let buckets = Buckets::open(self, &bucket, &pair.value).await?;
-        let error = Round { buckets, pair: &mut pair, overflows: BySide::default() }
-            .run()
-            .await
-            .err()
-            .map(|error| error.to_string());
+        let error = match (Round { buckets, pair: &mut pair, overflows: BySide::default() }).run().await {
+            Err(Error::Paused) => return Ok(true),
+            outcome => outcome.err().map(|error| error.to_string()),
+        };
         let failed = pair.value.progress.failed().count();
         if error != pair.value.error {
             error.iter().for_each(|error| tracing::warn!(bucket = bucket.name, error, "replication is incomplete"));
@@ -175,6 +174,7 @@ impl Round<'_> {
 
     async fn pass(&mut self, found: &Found) -> Result<()> {
         let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
+        self.require_running().await?;
         let (target, set_digest) = (source.other(), self.compute_digest(source, snapshot).await?);
         // The remote bucket is claimed first, so that the local bucket stays unpaired if the site refuses.
         let there = self.acquire(Side::There, found, found.binding(Side::There), snapshot).await?;
@@ -235,6 +235,7 @@ impl Round<'_> {
         (open, taken): (SnapshotPin, u64),
         mut bindings: BySide<FencingToken>,
     ) -> Result<()> {
+        self.require_running().await?;
         let target = self.pair.value.progress.turn;
         let (source, snapshot) = (target.other(), return_snapshot(bindings[target.other()]));
         let unfinished = Unfinished {
@@ -362,6 +363,11 @@ impl Round<'_> {
             self.buckets.keep(side, bindings[side], tags).await?;
         }
         Ok(())
+    }
+
+    async fn require_running(&self) -> Result<()> {
+        let Pair { bucket_id, site, target, .. } = &self.pair.value;
+        self.buckets.sites.pauses().require_running(*bucket_id, site, target).await
     }
 
     async fn save(&mut self) -> Result<()> {
