@@ -1,16 +1,18 @@
 """Replication between two servers, set up and controlled in a real browser."""
 
 import re
+import signal
 import time
 
 import pytest
 from playwright.sync_api import expect
 
 from browser import HOSTILE
-from stonecrop import ACCESS_KEY, PATIENCE, SECRET_KEY, wait_until
+from machine_clock import machine_clock
+from stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 from test_admin_api import ask
 from test_identities import code
-from two_sites import add_site, commands, observe
+from two_sites import Link, add_site, commands, observe
 
 KEYS = {re.compile("^Access key"): ACCESS_KEY, "Secret key": SECRET_KEY}
 
@@ -40,6 +42,7 @@ def test_a_bucket_is_replicated_paused_and_promoted(sites, open_tab):
     tab = open_tab(here).log_in()
     tab.go("bucket-replication", bucket="photos")
     tab.press("Add a site")
+    assert "not its console" in tab.attempt("Add", {"Site name": "tokyo", "S3 address": f"http://127.0.0.1:{there.admin_port}"} | KEYS)
     assert "Signature" in tab.attempt("Add", {"Site name": "tokyo", "S3 address": there.endpoint} | KEYS | {"Secret key": "wrong"})
     tab.page.get_by_text("More options").click()
     tab.submit("Add", KEYS | {"Seconds between": "1"})
@@ -65,6 +68,7 @@ def test_a_bucket_is_replicated_paused_and_promoted(sites, open_tab):
     far = open_tab(there).log_in()
     far.go("replication")
     far.follow("photos")
+    far.sees("Last complete update")
     far.audit("replica")
     far.press("Promote")
     cancel(far, "lifecycle")
@@ -81,6 +85,7 @@ def test_a_bucket_is_replicated_paused_and_promoted(sites, open_tab):
     tab.submit("Stop", confirm=True)
     tab.go("replication")
     tab.press("Replicate a bucket")
+    assert "only the name" in tab.attempt("Start", {"Source bucket": "s3://photos"})
     assert "Overwrite the target" in tab.attempt("Start", {"Source bucket": "photos"})
     tab.fill({"Overwrite": True})
     tab.press("Start")
@@ -112,7 +117,7 @@ def test_a_paused_pair_has_conflicts_and_a_site_keeps_its_options(sites, open_ta
     tab.submit("Start", {"Mode": "Two-way, last writer wins"}, confirm=True)
     settle(run)
     tab.submit("Pause", confirm=True)
-    time.sleep(2 * PATIENCE)  # The leader looks for pauses once a second.
+    tab.sees("resume before")
     here.client().put_object(Bucket="photos", Key=HOSTILE, Body=b"the loser", ContentType="text/plain")
     time.sleep(1)  # The later Last-Modified wins.
     there.client().put_object(Bucket="photos", Key=HOSTILE, Body=b"the winner")
@@ -131,3 +136,48 @@ def test_a_paused_pair_has_conflicts_and_a_site_keeps_its_options(sites, open_ta
     wait_until(lambda: not ask(here, "GET", "/admin/v2/replication")[1]["links"], what="the end of the deleted bucket's pair")
     tab.submit("Remove", confirm=True)
     assert run.json("site", "list") == []
+
+
+@pytest.mark.parametrize("flags", [[], ["--two-way", "--last-writer-wins"]])
+def test_a_running_round_sends_no_deletion_that_follows_a_pause(sites, flags):
+    here, there, run = sites
+    source = here.client()
+    with Link(there.address) as link:
+        add_site(run, "tokyo", link.endpoint)
+        run("replicate", "photos", "tokyo", *flags)
+        settle(run)
+        # The next round waits for the site's first response.
+        there.process.send_signal(signal.SIGSTOP)
+        sent, end = link.count, time.monotonic() + 2
+        wait_until(lambda: sent < link.count or end < time.monotonic())
+        run("replicate", "pause", "photos", "tokyo")
+        source.delete_object(Bucket="photos", Key="first")
+        there.process.send_signal(signal.SIGCONT)
+        run("replicate", "status", "photos", "--wait", "1s", code=1)
+        there.client().head_object(Bucket="photos", Key="first")
+        run("replicate", "resume", "photos", "tokyo")
+        settle(run)
+    assert observe(there.client(), "photos") == []
+
+
+@pytest.mark.nightly
+def test_a_paused_pair_warns_of_its_deadline_and_is_resumed_while_its_site_is_down(sites, open_tab, tmp_path):
+    here, there, run = sites
+    add_site(run, "tokyo", there.endpoint, "--hold", "1h")
+    run("replicate", "photos", "tokyo", "--two-way", "--last-writer-wins")
+    settle(run)
+    run("replicate", "pause", "photos", "tokyo")
+    assert not ask(here, "GET", "/admin/v2/replication")[1]["links"][0]["error"]
+    for snapshot in run.json("snapshot", "list", "photos"):
+        run("snapshot", "expire", "photos", snapshot["name"], "10m", "--yes")
+    here.stop()
+    here.environment |= machine_clock(tmp_path, ahead_seconds=8 * 60)
+    here.start()
+    wait_until(lambda: b"is paused (resume before" in admin(here.admin_port, "info").stdout)
+    there.process.send_signal(signal.SIGSTOP)
+    tab = open_tab(here).log_in()
+    tab.go("bucket-replication", bucket="photos")
+    tab.sees("timed out")
+    tab.audit("site-down")
+    tab.submit("Resume")
+    assert not ask(here, "GET", "/admin/v2/replication")[1]["links"][0]["paused"]

@@ -9,6 +9,7 @@ from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from test_identities import allow, code, policy
 from test_notifications import HOOK, configure, rule, status
 from test_telemetry import HTTP, Receiver
+from test_tls import SecureServer, issue
 from two_sites import add_site, commands
 
 BROWSER = {"Accept": "text/html,*/*", "Upgrade-Insecure-Requests": "1"}
@@ -146,3 +147,15 @@ def test_only_a_browser_at_the_s3_root_is_pointed_to_the_console(make_server, op
     server.command = lambda: command
     server.restart()
     assert get(BROWSER).data.startswith(b"<?xml")
+
+
+def test_the_pointer_is_accessible_and_works_with_tls(open_tab, tmp_path, request):
+    certificates = issue(tmp_path / "certificates", "s3.test").parent
+    server = SecureServer(tmp_path / "server", flags=["--certs-dir", str(certificates)])
+    request.addfinalizer(server.kill)
+    tab = open_tab(server.start(), ignore_https_errors=True)
+    tab.page.goto(server.endpoint)
+    tab.check_size = lambda: None  # The check expects the console's style sheet.
+    tab.audit("pointer")
+    tab.follow("/console/")
+    tab.sees("Log in")

@@ -18,7 +18,7 @@ const HEADERS: [(&str, &str); 3] = [
 ];
 const START: &str = "<!DOCTYPE html><html lang=\"en\"><meta charset=\"utf-8\">\
     <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\"><title>Stonecrop</title>\
-    <style>:root{color-scheme:light dark;font:1rem/1.5 system-ui,sans-serif}\
+    <style>:root{color-scheme:light dark;background:Canvas;font:1rem/1.5 system-ui,sans-serif}\
     main{max-width:34rem;margin:15vh auto;padding:1rem;overflow-wrap:anywhere}</style>\
     <main><h1>Stonecrop</h1><p>This address is the S3 endpoint, for applications and S3 clients.</p>";
 
@@ -65,7 +65,7 @@ impl ConsolePointer {
             format!("The web console is at {}.", link(self.address.to_string()))
         } else if ip.is_loopback() || ip.is_unspecified() {
             format!(
-                "The web console accepts logins only from the server itself. Open a tunnel with \
+                "The web console is on the server's admin port. Unless a proxy publishes it, open a tunnel with \
                  <code>ssh -L {port}:localhost:{port} {host}</code>, and go to {}.",
                 link(format!("localhost:{port}"))
             )

@@ -2,16 +2,20 @@
 
 use admin_wire::services::{Backups, Replications, Shadows};
 use axum::Json;
-use axum::extract::State;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
 use futures_util::future::BoxFuture;
+use serde::Deserialize;
 use store::bucket::Bucket;
+use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult, shadows};
+use crate::refused::Refused;
 
 /// Buckets listed per query.
 const PAGE_SIZE: usize = 1000;
 
-/// The reports that need the replication service. Each receives all buckets.
+/// The reports that need the replication service. Each receives the buckets to examine.
 pub trait ServiceReports: Send + Sync {
     /// Lists the sites, links and replicas.
     fn replications(&self, buckets: Vec<Bucket>) -> BoxFuture<'_, store::Result<Replications>>;
@@ -20,10 +24,29 @@ pub trait ServiceReports: Send + Sync {
     fn backups(&self, buckets: Vec<Bucket>) -> BoxFuture<'_, store::Result<Backups>>;
 }
 
+/// The parts of the replication report to compute.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ReplicationScope {
+    /// Whether to list the replicas, which reads the record of every bucket. The default is true.
+    replicas: Option<bool>,
+}
+
 /// Lists the sites and the replicated buckets, with the outcome of their last rounds. No site is contacted.
-#[utoipa::path(get, path = "/admin/v2/replication", tag = "buckets", responses((status = 200, body = Replications)))]
-pub(crate) async fn list_replications(State(state): State<AdminState>) -> ApiResult<Replications> {
-    Ok(Json(state.reports.replications(all_buckets(&state).await?).await?))
+#[utoipa::path(
+    get,
+    path = "/admin/v2/replication",
+    tag = "buckets",
+    params(ReplicationScope),
+    responses((status = 200, body = Replications))
+)]
+pub(crate) async fn list_replications(
+    State(state): State<AdminState>,
+    scope: Result<Query<ReplicationScope>, QueryRejection>,
+) -> ApiResult<Replications> {
+    let Query(scope) = scope.map_err(|error| Refused::invalid(error.body_text()))?;
+    let buckets = if scope.replicas == Some(false) { Vec::new() } else { all_buckets(&state).await? };
+    Ok(Json(state.reports.replications(buckets).await?))
 }
 
 /// Lists the age of each bucket's last backup. The backup repositories are not checked.

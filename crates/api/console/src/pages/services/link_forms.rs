@@ -18,8 +18,10 @@ const MODES: [(&str, &str); 4] = [
     ("two-way", "Two-way (needs versioning)"),
     ("two-way last-writer-wins", "Two-way, last writer wins"),
 ];
-/// The server's advice for the command line, and its equivalent in the console.
-const ADVICE: [(&str, &str); 3] = [
+/// Parts of the server's messages, such as advice for the command line, and their equivalents in the console.
+const ADVICE: [(&str, &str); 5] = [
+    ("404 Not Found (NotFound)", "404 Not Found. Check that this is the site's S3 address, and not its console"),
+    ("received corrupt message of type InvalidContentType", "the site does not use TLS on this port"),
     ("run `stonecrop replicate BUCKET SITE --overwrite`", "start the replication with “Overwrite the target”"),
     ("pass --last-writer-wins", "choose “Two-way, last writer wins”"),
     ("add it with `stonecrop site create`", "the root user must add it first"),
@@ -28,6 +30,10 @@ const ADVICE: [(&str, &str); 3] = [
 /// Replaces the advice in an error message with that for the console.
 pub(super) fn reworded(message: &str) -> String {
     ADVICE.iter().fold(message.to_owned(), |message, (command, form)| message.replace(command, form))
+}
+
+pub(super) fn reworded_failure(failure: Failure) -> Failure {
+    Failure { message: reworded(&failure.message), ..failure }
 }
 
 /// Renders the fields that [`start`] reads. `sites` is empty if the user may not list them.
@@ -46,6 +52,7 @@ pub(super) fn fields(request: &PageRequest, sites: &[ListedSite]) -> Markup {
 
 pub(super) async fn start(request: &PageRequest) -> Result<Response> {
     let (bucket, site) = (request.required("bucket")?, request.required("site")?);
+    check_bucket_name(bucket)?;
     let to = request.required("to").unwrap_or(bucket);
     let call = start_call(request, Method::POST)?;
     if !request.form.has("confirmed") {
@@ -54,9 +61,18 @@ pub(super) async fn start(request: &PageRequest) -> Result<Response> {
             request.confirm(format!("{} Replicate {bucket} to {site}/{to}?", risks.join(" ")))?;
         }
     }
-    call.run().await.map_err(|failure| Failure { message: reworded(&failure.message), ..failure })?;
+    call.run().await.map_err(reworded_failure)?;
     let notice = format!("The replication of {bucket} to {site}/{to} was started.");
     request.done_at(&url("bucket-replication", &[("bucket", bucket)]), notice)
+}
+
+/// Rejects a path or a URL in a field for a bucket name.
+pub(super) fn check_bucket_name(name: &str) -> Result<()> {
+    if name.contains('/') {
+        Err(Failure::invalid("Enter only the name of the bucket, such as photos."))
+    } else {
+        Ok(())
+    }
 }
 
 /// Returns a sentence for each effect of the form that can lose data.
@@ -100,8 +116,8 @@ fn start_call(request: &PageRequest, method: Method) -> Result<Call<'_>> {
 pub(super) async fn pause(request: &PageRequest) -> Result<Response> {
     if request.field("mode") == "two-way" {
         request.confirm(
-            "If the pause outlasts the pinned snapshots (30 days by default), objects that only one site has deleted \
-             come back. Pause both directions?",
+            "If the pause outlasts the pinned snapshots, objects that only one site has deleted come back. This page \
+             will show the deadline. Pause both directions?",
         )?;
     }
     site_call(request, Method::POST)?.flag("pause").run().await?;
@@ -115,10 +131,12 @@ pub(super) async fn resume(request: &PageRequest) -> Result<Response> {
 
 pub(super) async fn stop(request: &PageRequest) -> Result<Response> {
     let (bucket, site) = (request.required("bucket")?, request.required("site")?);
-    request.confirm(format!(
-        "Stop all replication of {bucket} to {site}? The site keeps its data. A read-only replica stays read-only \
-         until it is promoted there."
-    ))?;
+    let effect = if request.field("mode") == "two-way" {
+        "If you start it again, objects that only one site has deleted come back."
+    } else {
+        "A read-only replica stays read-only until it is promoted there."
+    };
+    request.confirm(format!("Stop all replication of {bucket} to {site}? The site keeps its data. {effect}"))?;
     site_call(request, Method::POST)?.flag("stop").run().await?;
     request.done(format!("{bucket} is no longer replicated to {site}."))
 }

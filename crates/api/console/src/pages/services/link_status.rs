@@ -1,17 +1,49 @@
-//! Renders the status of the replication to one target.
+//! Queries and renders the status of the replication to one target.
 
+use std::pin::pin;
+use std::time::Duration;
+
+use admin_wire::services::ListedLink;
+use futures_util::future::{Either, select};
+use http::Method;
 use maud::{Markup, html};
 use replication_client::PAUSED_NOTE;
 use s3_client::{count, size};
-use s3_wire::sites::{Arrived, Pending, TargetState, TargetStatus};
+use s3_wire::sites::{Arrived, Pending, ReplicationStatus, TargetState, TargetStatus};
 use s3_wire::timestamp;
 
 use super::link_forms::reworded;
+use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::Tone;
 use crate::view::text::{date, short, span};
 
 const KEYS_SHOWN_MAX: usize = 10;
+/// The time after which a page shows the outcome of the last round instead of the live status.
+const STATUS_TIME_MAX: Duration = Duration::from_secs(3);
+pub(super) const TIMED_OUT: &str = "The status check timed out. The site may be unreachable.";
+
+/// Queries both sides of each replication of `bucket`.
+pub(super) async fn query(request: &PageRequest, bucket: &str) -> Result<ReplicationStatus> {
+    request.api().bucket(Method::GET, bucket).flag("stonecrop-replication").json().await
+}
+
+/// Like [`query`], but returns `None` if the query is slow.
+pub(super) async fn query_in_time(request: &PageRequest, bucket: &str) -> Result<Option<ReplicationStatus>> {
+    match select(pin!(query(request, bucket)), request.console.env.clock.sleep(STATUS_TIME_MAX)).await {
+        Either::Left((status, _)) => status.map(Some),
+        Either::Right(_) => Ok(None),
+    }
+}
+
+/// Renders the state that is known without querying the site.
+pub(super) fn stored_badge(link: &ListedLink) -> Markup {
+    match link.error {
+        _ if link.paused => Tone::Fair.badge("Paused"),
+        Some(_) => Tone::Bad.badge("Failing"),
+        None => Tone::Plain.badge("Not checked"),
+    }
+}
 
 pub(super) fn is_paused(target: &TargetStatus) -> bool {
     target.notes.iter().any(|note| note == PAUSED_NOTE)

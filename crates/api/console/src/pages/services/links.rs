@@ -1,6 +1,6 @@
 //! The replication tab of a bucket: its targets, its conflicts, and whether it is a replica.
 
-use admin_wire::services::Replications;
+use admin_wire::services::ListedLink;
 use axum::response::Response;
 use http::Method;
 use iam::Action;
@@ -16,19 +16,25 @@ use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{date, short};
 use crate::view::{card, form, hint, url};
 
+const PAUSE: (&str, &str) = ("pause", "Pause");
+const RESUME: (&str, &str) = ("resume", "Resume");
 const CONFLICTS: [Column; 3] = [Column::Text("Key"), Column::Extra("Written"), Column::Number("Size")];
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
-    let status: ReplicationStatus = request.bucket(Method::GET, "stonecrop-replication")?.json().await?;
-    let sites = if request.may(Action::AdminServerInfo) {
-        Some(request.api().status::<Replications>("replication").await?.sites)
+    let name = request.required("bucket")?;
+    let known = if request.may(Action::AdminServerInfo) { Some(site::configured(request).await?) } else { None };
+    let (sites, links) = known.map(|known| (known.sites, known.links)).unzip();
+    let links: Vec<_> = links.into_iter().flatten().filter(|link| link.bucket == name).collect();
+    let status = if links.is_empty() || request.query.has("wait") {
+        Some(link_status::query(request, name).await?)
     } else {
-        None
+        link_status::query_in_time(request, name).await?
+    };
+    let cards = match status {
+        Some(status) => live_cards(request, &status).await?,
+        None => links.iter().map(|link| stored_card(request, link, &links)).collect(),
     };
     let lacks_site = sites.as_ref().is_some_and(Vec::is_empty);
-    let is_coordinator = status.targets.iter().any(|target| target.two_way.is_some());
-    let last_card =
-        if is_coordinator { Some(conflicts(request).await?) } else { promotion::offer(request, &status).await };
     let fields = link_forms::fields(request, &sites.unwrap_or_default());
     let tools = html! {
         (site::add_dialog(request))
@@ -36,27 +42,59 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     };
     Ok(bucket::page(request).tools(tools).render(html! {
         .stack id="targets" data-live {
-            @for target in &status.targets { (target_card(request, target)) }
-            @if let Some(card) = last_card { (card) }
-            @else if status.targets.is_empty() {
-                section.card { p.empty { "This bucket is not replicated. " @if lacks_site { (site::NONE) } } }
+            @for card in &cards { (card) }
+            @if cards.is_empty() {
+                section.card {
+                    p.empty {
+                        "This bucket is not replicated. "
+                        @if lacks_site { (site::NONE) }
+                        @else if request.may_submit("start") { "Select “Replicate this bucket” to start." }
+                    }
+                }
             }
         }
     }))
 }
 
-fn target_card(request: &PageRequest, target: &TargetStatus) -> Markup {
-    let (way, mode) = if target.two_way.is_some() { ("To and from", "two-way") } else { ("To", "") };
-    let fields = [("site", target.site.as_str()), ("mode", mode)];
+async fn live_cards(request: &PageRequest, status: &ReplicationStatus) -> Result<Vec<Markup>> {
+    let partner = status.targets.iter().find(|target| target.two_way.is_some()).map(|target| target.site.as_str());
+    let last =
+        if partner.is_some() { Some(conflicts(request).await?) } else { promotion::offer(request, status).await };
+    Ok(status.targets.iter().map(|target| target_card(request, target, partner)).chain(last).collect())
+}
+
+fn target_card(request: &PageRequest, target: &TargetStatus, partner: Option<&str>) -> Markup {
+    let switch = match target.state {
+        _ if link_status::is_paused(target) => Some(RESUME),
+        TargetState::Disabled => None,
+        _ => Some(PAUSE),
+    };
+    let body = html! { (link_status::details(request, target)) (controls(request, &target.site, partner, switch)) };
+    let way = if target.two_way.is_some() { "To and from" } else { "To" };
+    card(&format!("{way} {}/{}", target.site, target.bucket), body)
+}
+
+/// Renders a link without its live status, so that it can be controlled while its site is down.
+fn stored_card(request: &PageRequest, link: &ListedLink, all: &[ListedLink]) -> Markup {
+    let partner = all.iter().find(|link| link.two_way).map(|link| link.site.as_str());
     let body = html! {
-        (link_status::details(request, target))
+        p { (link_status::stored_badge(link)) " " (link_status::TIMED_OUT) }
+        @if let Some(error) = &link.error { p.notice.bad { (short(&link_forms::reworded(error), 600)) } }
+        p { a href=(url("bucket-replication", &[("bucket", &link.bucket), ("wait", "1")])) { "Wait for all details" } }
+        (controls(request, &link.site, partner, Some(if link.paused { RESUME } else { PAUSE })))
+    };
+    card(&format!("{} {}/{}", if link.two_way { "To and from" } else { "To" }, link.site, link.target), body)
+}
+
+/// Renders the buttons. They act on all replication with `site`, which includes the pair if that is the `partner`.
+fn controls(request: &PageRequest, site: &str, partner: Option<&str>, switch: Option<(&str, &str)>) -> Markup {
+    let fields = [("site", site), ("mode", if partner == Some(site) { "two-way" } else { "" })];
+    html! {
         .tools {
-            @if link_status::is_paused(target) { (form::action(request, "resume", "Resume", &fields)) }
-            @else if target.state != TargetState::Disabled { (form::action(request, "pause", "Pause", &fields)) }
+            @if let Some((name, label)) = switch { (form::action(request, name, label, &fields)) }
             (form::action(request, "stop", "Stop", &fields))
         }
-    };
-    card(&format!("{way} {}/{}", target.site, target.bucket), body)
+    }
 }
 
 async fn conflicts(request: &PageRequest) -> Result<Markup> {

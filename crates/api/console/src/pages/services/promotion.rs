@@ -5,7 +5,7 @@ use http::Method;
 use maud::{Markup, html};
 use replication_client::{PromotionChecks, ReadabilityStatus};
 use replication_wire::message;
-use replication_wire::protocol::{Description, Export, FencingToken, Receive};
+use replication_wire::protocol::{Description, Export, FencingToken, Receive, SnapshotPin};
 use replication_wire::settings::{Comparison, Difference};
 use s3_wire::sites::ReplicationStatus;
 use s3_wire::snapshots::SnapshotList;
@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
+use crate::view::text::date;
 use crate::view::{card, form, hint};
 
 /// Renders the card with the button, if the bucket can be promoted.
@@ -32,8 +33,10 @@ pub(super) async fn offer(request: &PageRequest, status: &ReplicationStatus) -> 
     } else {
         return None;
     };
+    let received = if status.replica { last_round(request).await } else { None };
     let body = html! {
         p { (text) }
+        @if let Some(time) = &received { dl { dt { "Last complete update" } dd { (date(time)) } } }
         (hint("Promotion makes this an ordinary, writable bucket. For a planned switchover, first stop the writers \
                and wait until the source shows “Proven”."))
         (form::action(request, "promote", "Promote", &[]))
@@ -49,7 +52,7 @@ pub(super) async fn promote(request: &PageRequest) -> Result<Response> {
         return request.done(format!("{bucket} already is an ordinary bucket."));
     }
     let warnings = match binding {
-        Some(binding) if !request.form.has("confirmed") => check(request, binding).await?.warnings(),
+        Some(binding) if !request.form.has("confirmed") => check(request, binding).await.warnings(),
         _ => Vec::new(),
     };
     request.confirm(format!(
@@ -61,18 +64,30 @@ pub(super) async fn promote(request: &PageRequest) -> Result<Response> {
     request.done(format!("{bucket} is now an ordinary bucket.{}", settings(&applied, "was applied")))
 }
 
+/// Returns the time of the last verified round that sent changes, if there is one and the user may read it.
+async fn last_round(request: &PageRequest) -> Option<String> {
+    let holder = export::<Description>(request, Export::Describe).await.ok()?.binding?.holder();
+    // The oldest snapshot counts, because a round takes a new one before it verifies it.
+    let mut all = snapshots(request).await.ok()?.snapshots.into_iter();
+    all.find(|snapshot| SnapshotPin::tag_of(holder, &snapshot.name).is_some()).map(|snapshot| snapshot.taken)
+}
+
+async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
+    request.bucket(Method::GET, "stonecrop-snapshots")?.json().await
+}
+
 fn is_unfinished(comparison: &Comparison) -> bool {
     comparison.stamp.is_some() || !comparison.differences.is_empty()
 }
 
-async fn check(request: &PageRequest, binding: FencingToken) -> Result<PromotionChecks> {
+async fn check(request: &PageRequest, binding: FencingToken) -> PromotionChecks {
     let readability =
         ReadabilityStatus::settled(|| async { export(request, Export::Readability).await.map(Some) }).await;
-    let snapshots = match request.bucket(Method::GET, "stonecrop-snapshots")?.json::<SnapshotList>().await {
+    let snapshots = match snapshots(request).await {
         Ok(list) => Ok(list.snapshots.into_iter().map(|snapshot| (snapshot.name, snapshot.expires)).collect()),
         Err(failure) => Err(failure.message),
     };
-    Ok(PromotionChecks { binding, readability: readability.map_err(|failure| failure.message), snapshots })
+    PromotionChecks { binding, readability: readability.map_err(|failure| failure.message), snapshots }
 }
 
 /// Returns a sentence for each setting that differs. `verb` describes those that promotion applies.

@@ -1,16 +1,11 @@
 //! The overview of replication: all sites, and all buckets that are replicated from or to this cluster.
 
-use std::pin::pin;
-use std::time::Duration;
-
 use admin_wire::services::{ListedLink, ListedReplica, ListedSite, Replications};
 use axum::response::Response;
-use futures_util::future::{Either, join_all, select};
-use http::Method;
+use futures_util::future::join_all;
 use iam::Action;
 use maud::{Markup, html};
 use s3_client::count;
-use s3_wire::sites::{ReplicationStatus, TargetStatus};
 
 use super::{link_forms, link_status, site};
 use crate::failure::Result;
@@ -21,8 +16,6 @@ use crate::view::{Page, Tone, card, form, url};
 
 /// The rows of one page. Each queries a site.
 const PAGE_SIZE: usize = 10;
-/// The time after which a row shows the outcome of the last round instead of the live status.
-const STATUS_TIME_MAX: Duration = Duration::from_secs(3);
 const SITES: [Column; 3] = [Column::Text("Site"), Column::Text("Address"), Column::Extra("Receives")];
 const BUCKETS: [Column; 3] = [Column::Text("Bucket"), Column::Text("State"), Column::Extra("Lag")];
 
@@ -74,8 +67,15 @@ fn site_row(request: &PageRequest, site: &ListedSite) -> Markup {
 }
 
 async fn link_row(request: &PageRequest, link: &ListedLink) -> Markup {
-    let status = live_status(request, link).await;
-    let error = status.as_ref().map_or(&link.error, |status| &status.error);
+    // The query fails if the user may not read the bucket's status.
+    let queried = link_status::query_in_time(request, &link.bucket).await;
+    let has_timed_out = matches!(queried, Ok(None));
+    let mut targets = queried.ok().flatten().into_iter().flat_map(|status| status.targets);
+    let status = targets.find(|target| target.site == link.site && target.bucket == link.target);
+    let error = match &status {
+        Some(status) if status.error.is_some() || !link.paused => &status.error,
+        _ => &link.error,
+    };
     let conflicts = status.as_ref().and_then(|status| status.two_way.as_ref()).map_or(0, |it| it.conflicts);
     html! {
         td {
@@ -85,25 +85,15 @@ async fn link_row(request: &PageRequest, link: &ListedLink) -> Markup {
         td {
             @match &status {
                 Some(status) => (link_status::badge(status)),
-                None if link.paused => (Tone::Fair.badge("Paused")),
-                None if error.is_some() => (Tone::Bad.badge("Failing")),
-                None => { (Tone::Plain.badge("Not checked")) small { "The last round reported no error." } },
+                None => (link_status::stored_badge(link)),
             }
             @if 0 < conflicts { " " (Tone::Fair.badge(&count(conflicts, "conflict"))) }
             @if let Some(error) = error { small { (short(&link_forms::reworded(error), 300)) } }
+            @else if has_timed_out { small { (link_status::TIMED_OUT) } }
+            @else if status.is_none() && !link.paused { small { "The last round reported no error." } }
         }
         td.extra { @if let Some(status) = &status { (link_status::lag(request, status)) } @else { "–" } }
     }
-}
-
-/// Queries both sides. Returns `None` if the user may not do so, or if the query fails or is slow.
-async fn live_status(request: &PageRequest, link: &ListedLink) -> Option<TargetStatus> {
-    let call = request.api().bucket(Method::GET, &link.bucket).flag("stonecrop-replication");
-    let query = pin!(call.json::<ReplicationStatus>());
-    let Either::Left((status, _)) = select(query, request.console.env.clock.sleep(STATUS_TIME_MAX)).await else {
-        return None;
-    };
-    status.ok()?.targets.into_iter().find(|target| target.site == link.site && target.bucket == link.target)
 }
 
 fn replica_row(request: &PageRequest, replica: &ListedReplica) -> Markup {

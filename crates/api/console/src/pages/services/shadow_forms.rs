@@ -8,6 +8,7 @@ use maud::{Markup, html};
 use serde_json::json;
 
 use super::amount::Unit;
+use super::link_forms::check_bucket_name;
 use crate::api::Call;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
@@ -59,6 +60,7 @@ fn source_fields(from: &str) -> Markup {
 }
 
 pub(super) async fn start(request: &PageRequest) -> Result<Response> {
+    check_bucket_name(request.required("bucket")?)?;
     let given = |name| Some(request.field(name).to_owned()).filter(|text| !text.is_empty());
     let new = NewShadow {
         from: request.required("from")?.to_owned(),

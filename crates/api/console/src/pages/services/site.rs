@@ -8,6 +8,7 @@ use s3_wire::sites::{Limit, NewSite, SiteEntry, SiteOptions};
 use serde_json::json;
 
 use super::amount::Unit;
+use super::link_forms;
 use crate::api::Call;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
@@ -88,7 +89,7 @@ fn option_fields(options: &SiteOptions) -> Markup {
 }
 
 pub(super) async fn add(request: &PageRequest) -> Result<Response> {
-    let (name, known) = (request.required("name")?, request.api().status::<Replications>("replication").await?);
+    let (name, known) = (request.required("name")?, configured(request).await?);
     if known.sites.iter().any(|site| site.name == name) {
         return Err(Failure::invalid(format!("The site {name} already exists. Open it to change its settings.")));
     }
@@ -96,13 +97,13 @@ pub(super) async fn add(request: &PageRequest) -> Result<Response> {
 }
 
 pub(super) async fn save(request: &PageRequest) -> Result<Response> {
-    let (new, known) = (read(request)?, request.api().status::<Replications>("replication").await?);
+    let (new, known) = (read(request)?, configured(request).await?);
     if new.options.identities != known.sites.iter().any(|site| site.name == new.name && site.identities) {
         let effect = if new.options.identities { SENDS_IDENTITIES } else { KEEPS_IDENTITIES };
         request.confirm(format!("{effect} Save the site?"))?;
     }
     let SiteEntry { name, options, error, .. } =
-        sites(request, Method::POST).body(json!(new).to_string()).json().await?;
+        sites(request, Method::POST).body(json!(new).to_string()).json().await.map_err(link_forms::reworded_failure)?;
     let kind = if options.plain { " It is a plain S3 service, which receives only current objects." } else { "" };
     let notice = format!("The site {name} was saved.{kind}");
     // The site's page shows the error.
@@ -110,7 +111,7 @@ pub(super) async fn save(request: &PageRequest) -> Result<Response> {
 }
 
 pub(super) async fn delete(request: &PageRequest) -> Result<Response> {
-    let (name, known) = (request.required("name")?, request.api().status::<Replications>("replication").await?);
+    let (name, known) = (request.required("name")?, configured(request).await?);
     if let Some(link) = known.links.iter().find(|link| link.site == name) {
         return Err(Failure::invalid(format!(
             "The bucket {} is replicated to this site. Stop that first.",
@@ -122,6 +123,11 @@ pub(super) async fn delete(request: &PageRequest) -> Result<Response> {
     ))?;
     sites(request, Method::POST).with(&[("remove", name)]).run().await?;
     request.done_at(&url("replication", &[]), format!("The site {name} was removed."))
+}
+
+/// Lists the sites and the links. It omits the replicas, whose cost grows with the number of buckets.
+pub(super) async fn configured(request: &PageRequest) -> Result<Replications> {
+    request.api().admin(Method::GET, &["replication"]).with(&[("replicas", "false")]).json().await
 }
 
 fn sites(request: &PageRequest, method: Method) -> Call<'_> {
