@@ -33,3 +33,17 @@ pub fn check(and: &Node) -> Result<(), &'static str> {
     }
     Ok(())
 }
+
+/// Rejects a `Tag` or `And` that was left empty, if ignoring it would apply `rule` to more objects than intended.
+pub(super) fn check_complete(rule: &Node) -> Result<(), &'static str> {
+    let Some(filter) = rule.find("Filter") else { return Ok(()) };
+    let is_empty = |node: &Node| node.children.is_empty();
+    // Go programs write both elements when neither is set.
+    let is_incomplete = match (filter.find("And"), filter.find("Tag")) {
+        (Some(and), _) if and.all("Tag").any(is_empty) => true,
+        (Some(and), None) => is_empty(and) && conditions(rule).children.is_empty(),
+        (None, Some(tag)) => is_empty(tag),
+        _ => false,
+    };
+    if is_incomplete { Err("the filter has an empty Tag or And: complete or remove it") } else { Ok(()) }
+}

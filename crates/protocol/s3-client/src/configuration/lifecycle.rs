@@ -135,6 +135,7 @@ fn normalize(rule: &mut Node) -> Result<(), &'static str> {
     if !matches!(rule.text_at("Status"), "Enabled" | "Disabled") {
         return Err("Status must be Enabled or Disabled");
     }
+    filter::check_complete(rule)?;
     remove_zero_values(rule);
     let mut and = filter::conditions(rule);
     and.children.dedup();
@@ -145,8 +146,10 @@ fn normalize(rule: &mut Node) -> Result<(), &'static str> {
     }
     filter::set_conditions(rule, and);
     for date in rule.children.iter_mut().flat_map(|action| &mut action.children).filter(|it| it.name == "Date") {
-        let time = read_date(date.text.trim()).map_err(|_| "Date must have the form 2030-01-31T00:00:00Z")?;
-        date.text = timestamp::iso_8601(time);
+        // The AWS CLI also accepts a space before the time, and takes a time without a zone as UTC.
+        let text = date.text.trim().replacen(' ', "T", 1).replace("+0000", "Z");
+        let time = read_date(&text).or_else(|_| read_date(&format!("{text}Z")));
+        date.text = timestamp::iso_8601(time.map_err(|_| "Date must have the form 2030-01-31T00:00:00Z")?);
     }
     Ok(())
 }
