@@ -219,5 +219,20 @@ def test_an_auditor_sees_the_pages_and_no_form_that_changes_them(root, open_tab)
     assert forms(tab, "users") == set()
 
 
+def test_no_link_leads_to_a_page_that_is_always_denied(root, open_tab):
+    versions = allow("s3:ListBucketVersions", Resource=PHOTOS)
+    user = root.new_user(*folder("in/"), versions | {"Condition": {"StringLike": {"s3:prefix": "in/*"}}})
+    tab = open_tab(root.server).log_in(*user.keys)
+    assert tabs(tab) == ["Objects"]
+    tab.sees("Show deleted")
+    root.grant(user, *folder("in/"), versions, allow("iam:List*", "iam:CreateUser"))
+    assert tab.go("time", bucket="photos").ok and tabs(tab) == ["Objects", "Snapshots", "Forks"]
+    assert "Connect" not in menu(tab)
+    for page, name in [("users", user.user), ("policies", "AdministratorAccess")]:
+        tab.go(page)
+        tab.sees(name)
+        assert tab.main.locator("td a").count() == 0
+
+
 def test_the_routes_of_the_console_are_not_served_to_clients(root):
     assert {root.send("GET", f"/admin/v2/{route}").status for route in ("possible-actions", "granted-folders")} == {404}

@@ -84,6 +84,7 @@ impl PageRequest {
         match needs {
             Needs::All(actions) => actions.iter().all(|action| self.may(*action)),
             Needs::Any(actions) => actions.iter().any(|action| self.may(*action)),
+            Needs::Snapshots => self.permissions.actions.iter().any(|name| name == "ListSnapshots"),
             Needs::Root => self.permissions.root,
             Needs::RootOr(actions) => self.permissions.root || self.meets(Needs::All(actions)),
         }

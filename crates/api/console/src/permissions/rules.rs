@@ -5,7 +5,7 @@
 
 use iam::Action as A;
 
-use self::Needs::{All, Any, Root, RootOr};
+use self::Needs::{All, Any, Root, RootOr, Snapshots};
 use crate::page_request::PageRequest;
 
 /// The permissions that make a page or form visible.
@@ -17,9 +17,12 @@ pub(super) enum Needs {
     Root,
     /// All of the actions, except for the root user of the cluster, who needs none.
     RootOr(&'static [A]),
+    /// The user must be able to list the versions of the whole bucket, not only those of a folder.
+    Snapshots,
 }
 
 const NOTHING: Needs = All(&[]);
+const CONNECT: &[A] = &[A::CreateUser, A::PutUserPolicy, A::CreateAccessKey];
 
 /// The actions that each make a part of a bucket's settings page useful.
 const SETTINGS: &[A] = &[
@@ -44,7 +47,7 @@ pub(super) fn of_page(page: &str) -> Needs {
         "search" => All(&[A::ListBucket]),
         "unfinished" => All(&[A::ListBucketMultipartUploads]),
         "share-folder" => All(&[A::GetBucketPolicy]),
-        "time" | "changes" | "forks" => All(&[A::ListBucketVersions]),
+        "time" | "changes" | "forks" => Snapshots,
         "merge" => All(&[A::MergeBucket]),
         "bucket-replication" => RootOr(&[A::GetReplicationConfiguration]),
         "events" => All(&[A::GetBucketNotification]),
@@ -53,7 +56,10 @@ pub(super) fn of_page(page: &str) -> Needs {
         "lifecycle" => All(&[A::GetLifecycleConfiguration]),
         "cors" => All(&[A::GetBucketCors]),
 
-        "connect" => All(&[A::CreateUser]),
+        "connect" => All(CONNECT),
+        "user" => All(&[A::GetUser]),
+        "group" => All(&[A::GetGroup]),
+        "role" => All(&[A::GetRole]),
         "users" => All(&[A::ListUsers]),
         "groups" => All(&[A::ListGroups]),
         "roles" => All(&[A::ListRoles]),
@@ -141,7 +147,7 @@ fn of_bucket(page: &str, form: &str) -> Option<Needs> {
 
 fn of_identities(request: &PageRequest, form: &str) -> Option<Needs> {
     Some(All(match (request.page(), form) {
-        ("connect", "create") => &[A::CreateUser, A::PutUserPolicy, A::CreateAccessKey],
+        ("connect", "create") => CONNECT,
         ("users", "create") => &[A::CreateUser],
         ("user", "switch") => &[A::UpdateUser],
         ("user", "delete") => &[A::DeleteUser],

@@ -21,7 +21,10 @@ pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
         "Policies",
         html! {
             @for arn in attached.texts("*/*/member/PolicyArn") {
-                .split { (policies::link(arn)) (form::action(request, "detach", "Detach", &[("policy", arn)])) }
+                .split {
+                    (policies::link(request, arn))
+                    (form::action(request, "detach", "Detach", &[("policy", arn)]))
+                }
             }
             @for own in inline.texts("*/*/member") {
                 .split {

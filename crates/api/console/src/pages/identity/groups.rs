@@ -34,7 +34,7 @@ pub(super) async fn memberships(request: &PageRequest, other: Holder, listed: &E
     let field = other.field(request).await?;
     Ok(html! {
         @for name in listed.texts(&format!("*/*/member/{}", other.parameter)) {
-            .split { (other.link(name)) (form::action(request, "leave", "Remove", &[(other.page, name)])) }
+            .split { (other.link(request, name)) (form::action(request, "leave", "Remove", &[(other.page, name)])) }
         }
         (pager(request, Some(listed.at("*/Marker"))))
         @if request.may_submit("join") {

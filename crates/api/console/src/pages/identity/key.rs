@@ -33,7 +33,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         @if !expires.is_empty() { (form::checkbox("Never expire", "permanent", false)) }
         @if request.may_submit("save") { (form::primary("save", "Save key")) }
     };
-    let owner = html! { @if request.query.has(USER.page) { (USER.link(request.parameter(USER.page))) } };
+    let owner = html! { @if request.query.has(USER.page) { (USER.link(request, request.parameter(USER.page))) } };
     let editor = policy::editor(request, document, policies::parse(document, dialect), controls);
     Ok(Page::new(request, id).tools(owner).render(editor))
 }

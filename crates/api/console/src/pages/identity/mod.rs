@@ -51,8 +51,9 @@ impl Holder {
         request.api().iam(&action.replace('_', self.kind), &parameters).await
     }
 
-    fn link(self, own: &str) -> Markup {
-        html! { a.entry href=(url(self.page, &[(self.page, own)])) { (self.icon) (name(own)) } }
+    fn link(self, request: &PageRequest, own: &str) -> Markup {
+        let address = request.may_open(self.page).then(|| url(self.page, &[(self.page, own)]));
+        entry(address, html! { (self.icon) (name(own)) })
     }
 
     /// Renders a name field that suggests the first hundred identities.
@@ -66,7 +67,7 @@ impl Holder {
         let listed = request.api().iam(&format!("List{kind}s"), &page_of(request)).await?;
         let row = |one: &Element| {
             html! {
-                td { (self.link(one.at(parameter))) }
+                td { (self.link(request, one.at(parameter))) }
                 td { @if is_disabled(one, "Status") { (Tone::Plain.badge("Disabled")) } @else { "Enabled" } }
                 td.number { (date(one.at("CreateDate"))) }
             }
@@ -135,6 +136,11 @@ impl Holder {
             }
         }
     }
+}
+
+/// Renders the name of an identity or a policy. It has an `address` if the user may open its page.
+fn entry(address: Option<String>, label: Markup) -> Markup {
+    html! { @if let Some(address) = address { a.entry href=(address) { (label) } } @else { span.entry { (label) } } }
 }
 
 fn is_disabled(element: &Element, path: &str) -> bool {

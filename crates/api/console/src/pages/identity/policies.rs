@@ -1,12 +1,12 @@
 //! The pages for identity policies: managed policies, and inline policies of users, groups and roles.
 
 use axum::response::Response;
-use iam::{Policy, PolicyError, PolicyLimit};
+use iam::{Action, Policy, PolicyError, PolicyLimit};
 use maud::{Markup, html};
 use s3_wire::uri::decode;
 use s3_wire::xml::Element;
 
-use super::{GROUP, Holder, ROLE, USER, page_of};
+use super::{GROUP, Holder, ROLE, USER, entry, page_of};
 use crate::api::Xml;
 use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
@@ -72,15 +72,16 @@ fn is_builtin(arn: &str) -> bool {
     arn.starts_with("arn:aws:iam::aws:")
 }
 
-pub(super) fn link(arn: &str) -> Markup {
-    html! { a.entry href=(url("policy", &[("arn", arn)])) { (Icon::SHIELD) (name(name_of(arn))) } }
+pub(super) fn link(request: &PageRequest, arn: &str) -> Markup {
+    let address = request.may(Action::GetPolicy).then(|| url("policy", &[("arn", arn)]));
+    entry(address, html! { (Icon::SHIELD) (name(name_of(arn))) })
 }
 
 pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     let listed = request.api().iam("ListPolicies", &page_of(request)).await?;
     let row = |policy: &Element| {
         html! {
-            td { (link(policy.at("Arn"))) }
+            td { (link(request, policy.at("Arn"))) }
             td.number {
                 @if is_builtin(policy.at("Arn")) { (Tone::Plain.badge("Built in")) }
                 @else { (Tone::Good.badge("Custom")) }
@@ -104,7 +105,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let save = html! { @if request.may_submit("save") { (form::primary("save", "Save policy")) } };
     let (title, controls, holders) = match subject {
         Subject::New => ("New policy", html! { (form::required("Name", "name", request.field("name"))) (save) }, None),
-        Subject::Inline { holder, name } => (name, save, Some(holder.link(request.parameter(holder.page)))),
+        Subject::Inline { holder, name } => (name, save, Some(holder.link(request, request.parameter(holder.page)))),
         Subject::Managed { arn } => {
             let controls = html! {
                 @if is_builtin(arn) { (hint("A built-in policy cannot be changed.")) }
@@ -127,7 +128,7 @@ async fn holders(request: &PageRequest, arn: &str) -> Result<Markup> {
     let listed = request.api().iam("ListEntitiesForPolicy", &[("PolicyArn", arn), size, marker]).await?;
     Ok(html! {
         @for holder in [GROUP, USER, ROLE] {
-            @for own in listed.texts(&format!("*/*/member/{}", holder.parameter)) { (holder.link(own)) }
+            @for own in listed.texts(&format!("*/*/member/{}", holder.parameter)) { (holder.link(request, own)) }
         }
         @if listed.all("*/*/member").is_empty() { p { "No users, groups or roles." } }
         (hint("The policy also applies to external logins whose OIDC claim, LDAP group or certificate names it."))

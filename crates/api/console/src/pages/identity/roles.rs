@@ -24,7 +24,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     let listed = request.api().iam("ListRoles", &page_of(request)).await?;
     let row = |role: &Element| {
         html! {
-            td { (ROLE.link(role.at("RoleName"))) small { (short(role.at("Description"), 100)) } }
+            td { (ROLE.link(request, role.at("RoleName"))) small { (short(role.at("Description"), 100)) } }
             td { (duration(role.at("MaxSessionDuration"))) }
             td.extra { (date(role.at("CreateDate"))) }
         }

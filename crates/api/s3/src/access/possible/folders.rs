@@ -76,12 +76,7 @@ fn prefixes(viewer: &Viewer<'_>, access: &BucketAccess, names: &[&GrantedNames])
     let (principal, identity, policies) =
         (&viewer.known.principal, viewer.known.policies.as_identity(), access.policies());
     let bucket = access.bucket.plain_name();
-    let may_list = |prefix: &str| {
-        let context = ListingContext { context: &viewer.context, prefix };
-        let request =
-            AccessRequest { principal, action: Action::ListBucket, resource: Resource::S3(bucket), context: &context };
-        evaluate(&request, &identity, Some(&policies)).is_allowed()
-    };
+    let may_list = |prefix: &str| may_list(viewer, access, Action::ListBucket, prefix);
     let may_write = |prefix: &str| {
         let name = resource_name(bucket, Some(prefix));
         let request = AccessRequest {
@@ -99,6 +94,23 @@ fn prefixes(viewer: &Viewer<'_>, access: &BucketAccess, names: &[&GrantedNames])
         .or_else(|| outermost(&of_listings, &may_list))
         .or_else(|| outermost(&of_objects, &may_write))
         .unwrap_or_default()
+}
+
+/// Returns whether a condition on `s3:prefix` limits the listing `action` to some folders of the bucket.
+pub(super) fn is_confined(viewer: &Viewer<'_>, access: &BucketAccess, action: Action) -> bool {
+    if may_list(viewer, access, action, "") {
+        return false;
+    }
+    let own = granted_names(&viewer.known.principal, &viewer.context, access.policies().policy);
+    let prefixes = layers(viewer).into_iter().chain([own]).flat_map(|names| names.prefixes);
+    prefixes.take(FOLDERS_MAX).any(|prefix| may_list(viewer, access, action, &prefix))
+}
+
+fn may_list(viewer: &Viewer<'_>, access: &BucketAccess, action: Action, prefix: &str) -> bool {
+    let context = ListingContext { context: &viewer.context, prefix };
+    let resource = Resource::S3(access.bucket.plain_name());
+    let request = AccessRequest { principal: &viewer.known.principal, action, resource, context: &context };
+    evaluate(&request, &viewer.known.policies.as_identity(), Some(&access.policies())).is_allowed()
 }
 
 /// Returns each of `stems` and the folder that contains it.

@@ -26,7 +26,8 @@ use crate::remote::Remote;
 /// Returns the signed routes that the console calls in process. They must not be served on a listener.
 ///
 /// * `possible-actions` returns the names of actions. The parameters `bucket`, and `key` or `prefix`, select the S3
-///   resources. Without parameters, it reads no metadata for the root key, and so needs no quorum.
+///   resources. Without parameters, it reads no metadata for the root key, and so needs no quorum. The extra name
+///   `ListSnapshots` stands for `s3:ListBucketVersions` on the whole bucket.
 /// * `granted-folders` returns the folders that the signer's policies name, in all buckets or in `bucket`.
 pub fn console_routes(frontend: Arc<Frontend>) -> Router {
     async fn of_actions(State(frontend): State<Arc<Frontend>>, head: Parts) -> Response {
@@ -79,6 +80,24 @@ impl<'a> Viewer<'a> {
 
     /// Returns whether `action` may be allowed on the selected resources, or on any resource without a bucket.
     fn may(&self, access: Option<&BucketAccess>, action: Action) -> bool {
+        let of_minio = match action {
+            Action::ListBucketVersions => Some("s3:ListBucket"),
+            Action::PutBucketCors => Some("s3:DeleteBucketCors"),
+            _ => None,
+        };
+        self.may_in(access, action, &self.context)
+            || of_minio.is_some_and(|checked| {
+                self.may_in(access, action, &WithMinioAction { context: &self.context, checked })
+            })
+    }
+
+    fn may_list_snapshots(&self, access: Option<&BucketAccess>) -> bool {
+        let action = Action::ListBucketVersions;
+        self.may_in(access, action, &self.context)
+            && !access.is_some_and(|access| folders::is_confined(self, access, action))
+    }
+
+    fn may_in(&self, access: Option<&BucketAccess>, action: Action, context: &dyn Context) -> bool {
         let access = access.filter(|_| !matches!(action, Action::CreateBucket | Action::ListAllMyBuckets));
         let (name, scope) = match (access.map(|access| access.bucket.plain_name()), self.query.get_non_empty("key")) {
             (None, _) if action == Action::ListAllMyBuckets => ("*".to_owned(), Scope::Exact),
@@ -89,21 +108,14 @@ impl<'a> Viewer<'a> {
         };
         // The pages of a snapshot link to the live bucket, so its ACL counts.
         let policies = access.map(|access| ResourcePolicies { acl: access.settings.acl.as_ref(), ..access.policies() });
-        let allows = |action: Action, context: &dyn Context| {
+        let allows = |action: Action| {
             let request =
                 AccessRequest { principal: &self.known.principal, action, resource: Resource::S3(&name), context };
             may_allow(&request, scope, &self.known.policies.as_identity(), policies.as_ref())
         };
         let in_snapshot =
             access.is_some_and(|access| access.bucket.snapshot_of.is_some() || access.bucket.is_deleted());
-        let of_minio = match action {
-            Action::ListBucketVersions => Some("s3:ListBucket"),
-            Action::PutBucketCors => Some("s3:DeleteBucketCors"),
-            _ => None,
-        };
-        allows(action, &self.context)
-            || in_snapshot && allows(snapshot::action(action), &self.context)
-            || of_minio.is_some_and(|checked| allows(action, &WithMinioAction { context: &self.context, checked }))
+        allows(action) || in_snapshot && allows(snapshot::action(action))
     }
 }
 
@@ -141,5 +153,6 @@ async fn actions(frontend: &Frontend, mut head: Parts) -> Result<Value> {
     let mut actions = frontend.iam_api.possible_actions(request).await;
     let of_s3 = Action::ALL.iter().copied().filter(|action| action.resource() != ActionResource::Other);
     actions.extend(of_s3.chain([Action::ListAllMyBuckets]).filter(|action| viewer.may(access.as_ref(), *action)));
-    Ok(actions.into_iter().map(Action::name).collect())
+    let snapshots = viewer.may_list_snapshots(access.as_ref()).then_some("ListSnapshots");
+    Ok(actions.into_iter().map(Action::name).chain(snapshots).collect())
 }
