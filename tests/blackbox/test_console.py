@@ -262,7 +262,7 @@ def test_snapshots_are_browsed_compared_and_restored(tab, s3):
     tab.dialog("Fork", "Create", {"Name": "evidence"})
     assert "ransom.txt" in keys(s3, "evidence")
     tab.follow("Snapshots")
-    tab.submit("Save", {"Rules": "daily:30"}, confirm=True)
+    tab.submit("Save", {"Rules": "daily:30"})
     expect(tab.page.get_by_label("Rules")).to_have_value("daily:30")
 
 

@@ -3,8 +3,12 @@
 import json
 import os
 import pathlib
+import re
+import signal
 import subprocess
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
@@ -12,6 +16,7 @@ from playwright.sync_api import expect
 
 from browser import HOSTILE, MARKUP, client
 from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, binary
+from test_console_guards import Visitor
 
 
 @pytest.fixture(scope="module")
@@ -110,11 +115,29 @@ def test_an_edit_keeps_all_other_fields(tab, own, s3, bucket):
     expected[0]["NoncurrentVersionExpiration"] = {"NoncurrentDays": 90}
     expected[0]["Filter"]["And"]["Tags"].append({"Key": "b", "Value": "2"})
     assert lifecycle(s3, bucket) == expected
+    tab.follow("Edit")
+    tab.page.get_by_label("Tag name").nth(1).fill("")
+    assert "Fill in both" in tab.attempt("Save rule")
+    tab.follow("Cancel")
     tab.follow("JSON")
     tab.check_hostile()
     tab.submit("Save all rules", confirm=True)
     assert lifecycle(s3, bucket)[0] == expected[0]
     assert size.items() <= s3.get_bucket_lifecycle_configuration(Bucket=bucket).items()
+
+
+def test_pasted_rules_are_not_widened(tab, s3, bucket):
+    def pasted(**fields):
+        return {"Rules": json.dumps({"Rules": [{"Status": "Enabled", "Expiration": {"Days": 1}} | fields]})}
+
+    tab.go("lifecycle", bucket=bucket, view="json")
+    for incomplete in [{"Tag": {}}, {"And": {"Tags": []}}, {"And": {"Prefix": "a", "Tags": [{}]}}]:
+        assert "empty Tag or And" in tab.attempt("Save all rules", pasted(Filter=incomplete))
+    assert "Choose one" in tab.attempt("Save all rules", pasted(Expiration={"Days": 1, "Date": "2090-01-01"}))
+    tab.fill(pasted(Expiration={"Date": "2090-01-02 00:00:00"}))
+    assert "Scope: the whole bucket" in question(tab, "Save all rules")
+    tab.submit("Save all rules", confirm=True)
+    assert lifecycle(s3, bucket)[0]["Expiration"]["Date"].isoformat() == "2090-01-02T00:00:00+00:00"
 
 
 def test_cors_rules_and_stale_forms(tab, s3, bucket):
@@ -209,6 +232,35 @@ def test_a_merge_checks_all_pages_first(tab, s3, bucket, command, tmp_path):
     assert [one["Size"] for one in s3.list_objects_v2(Bucket=bucket, StartAfter="0998")["Contents"]] == [1] * 11
 
 
+@pytest.mark.nightly
+def test_an_interrupted_merge_is_continued_and_undone(own, s3, bucket, command, tmp_path):
+    def count():
+        return sum(page["KeyCount"] for page in s3.get_paginator("list_objects_v2").paginate(Bucket=bucket))
+
+    def merge():
+        return visitor.ask("POST", f"merge?bucket={bucket}&from={bucket}-fork", do="merge", confirmed="yes")
+
+    for number in range(5000):
+        (tmp_path / f"{number:04}").touch()
+    command("fork", bucket, f"{bucket}-fork")
+    command("sync", "./", f"s3://{bucket}-fork/")
+    visitor, (pid,) = Visitor(own).log_in(), own.pids()
+    with ThreadPoolExecutor() as pool:
+        response = pool.submit(merge)
+        while not response.done() and not s3.list_objects_v2(Bucket=bucket, MaxKeys=1)["KeyCount"]:
+            pass
+        # The merge then reaches its time limit of 25 seconds, or fails because a write has timed out.
+        os.kill(pid, signal.SIGSTOP)
+        time.sleep(26)
+        os.kill(pid, signal.SIGCONT)
+    text = response.result().data.decode()
+    assert "The merge is incomplete" in text and 0 < count() < 5000
+    assert merge().status == 303 and count() == 5000
+    undo = re.search(r"restore the snapshot ([\w-]+)", visitor.ask("GET", f"time?bucket={bucket}").data.decode())[1]
+    assert visitor.ask("POST", f"changes?bucket={bucket}&snapshot={undo}", do="restore", confirmed="yes").status == 303
+    assert count() == 0
+
+
 def test_a_restore_by_age_and_a_pinned_snapshot(tab, s3, bucket, command):
     put(s3, bucket, {"a": "old"})
     command("backup", "init", "./vault")
@@ -221,11 +273,18 @@ def test_a_restore_by_age_and_a_pinned_snapshot(tab, s3, bucket, command):
     assert "held-" not in tab.main.inner_text()
     tab.audit("time")
     tab.submit("Preview", {"Go back by": "0"})
-    assert "0 added, 1 replaced, 1 deleted" in question(tab, "Restore")
+    assert "brings back 0 objects, reverts 1 and deletes 1" in question(tab, "Restore")
     tab.submit("Restore", confirm=True)
     assert contents(s3, bucket) == {"a": "old"}
-    tab.submit("Use this example", confirm=True)
+    tab.submit("Use this example")
     assert "daily:30" in command("snapshot", "schedule", bucket)
+    pin = re.search(r"held-\S+", command("snapshot", "list", bucket))[0]
+    tab.go("objects", bucket=f"{bucket}--at-{pin}")
+    assert "held-" not in tab.main.inner_text()
+    tab.follow("Compare and restore")
+    assert "delete the pinned snapshot?" in question(tab, "Delete")
+    tab.dialog("Expiry", "Save", {"Days until": "90"}, confirm=True)
+    tab.sees("Replication or backup base")
 
 
 def test_a_recipient_uses_a_shared_folder_until_sharing_ends(tab, open_tab, own, s3, bucket, tmp_path):
@@ -275,7 +334,11 @@ def test_a_share_that_cannot_work_changes_nothing(tab, s3, bucket):
         s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={switch: True})
         assert reason in tab.attempt("Share publicly", confirm=True)
         pytest.raises(ClientError, s3.get_bucket_policy, Bucket=bucket)
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+    denial["Condition"] = {"StringEquals": {"aws:PrincipalType": "Anonymous"}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": denial}))
     tab.submit("Share publicly", {"Add a download page": False}, confirm=True)
+    tab.sees("cannot download “a/_shared.html”")
     tab.submit("Stop sharing")
     assert contents(s3, bucket) == {"a/_shared.html": "mine"}
 

@@ -1,6 +1,7 @@
 """What the console refuses, over plain HTTP."""
 
 import json
+import pathlib
 import re
 import urllib.parse
 
@@ -10,6 +11,7 @@ import urllib3
 from stonecrop import ACCESS_KEY, SECRET_KEY, Server
 
 HTTP = urllib3.PoolManager(retries=False)
+PAGES = pathlib.Path(__file__).parents[2] / "crates/api/console/src/pages"
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +29,7 @@ class Visitor:
         self.headers = {"Origin": self.url} | (headers or {})
         self.token = ""
 
-    def ask(self, method, page, headers=None, **fields):
+    def ask(self, method, page, /, headers=None, **fields):
         form = None if method == "GET" else urllib.parse.urlencode({"token": self.token} | fields)
         answer = HTTP.request(method, f"{self.url}/console/{page}", body=form, headers=self.headers | (headers or {}))
         if "Set-Cookie" in answer.headers:
@@ -88,11 +90,12 @@ def test_beyond_loopback_it_takes_tls_and_policies_see_the_browser(own):
 def test_no_page_fails_at_odd_parameters(own):
     visitor = Visitor(own).log_in()
     own.client().create_bucket(Bucket="odd")
-    pages = "buckets objects object download time changes access settings document user users group policy node disk work connect"
-    pages += " roles role key keys"
+    pages = [page for table in PAGES.glob("*/routes.rs") for page in re.findall(r'(?m)^    "([a-z-]*)" =>', table.read_text())]
+    assert {"merge", "zip", "site", "role", "disk"} < set(pages)
     names = "key prefix search after version snapshot setting user group role arn node disk".split()
-    for page in pages.split():
-        for value in ["", "%00", "%FF", "..%2F..", "9" * 30, "%C3%A9" * 300]:
+    names += "age class conflicts encoding from inline name rule site sort unit view with".split()
+    for page in pages:
+        for value in ["", "%00", "%FF", "..%2F..", "9" * 30, "%C3%A9" * 130]:
             for bucket in ["odd", value]:
                 query = "&".join([f"bucket={bucket}", *(f"{name}={value}" for name in names)])
-                assert visitor.ask("GET", f"{page}?{query}").status < 500, (page, bucket, value)
+                assert visitor.ask("GET", f"{page}?{query}").status < 431, (page, bucket, value)  # 431 would reach no page.

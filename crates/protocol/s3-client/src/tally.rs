@@ -8,9 +8,12 @@ use crate::number;
 /// The number of keys with each outcome in a diff, a restore or a merge.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Tally {
-    added: u64,
-    replaced: u64,
-    deleted: u64,
+    /// The number of keys that are added.
+    pub added: u64,
+    /// The number of keys that are replaced.
+    pub replaced: u64,
+    /// The number of keys that are deleted.
+    pub deleted: u64,
     /// The conflicts that the target has won.
     pub kept: u64,
     /// The conflicts without a winner.

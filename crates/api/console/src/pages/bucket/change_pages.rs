@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use s3_client::Tally;
+use http::StatusCode;
+use s3_client::{Tally, count};
 use s3_wire::snapshots::{Change, ChangePage, RemovedVersions};
 
+use super::time;
 use crate::api::Call;
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 
 /// The cursor and the totals of a paginated operation.
@@ -19,7 +21,7 @@ pub(super) struct ChangePages {
     pub(super) tally: Tally,
     pub(super) is_atomic: bool,
     pub(super) is_lifecycle_disabled: bool,
-    pub(super) undo: Option<String>,
+    undo: Option<String>,
     pub(super) warning: Option<String>,
     pub(super) removed_versions: Option<RemovedVersions>,
 }
@@ -56,6 +58,46 @@ impl ChangePages {
                 return Ok(());
             }
         }
+    }
+
+    /// Runs the `operation`, which is "merge" or "restore". Fails unless it is complete. The error then says whether
+    /// the bucket has changed, and how to continue or undo the operation.
+    pub(super) async fn apply<'a>(
+        request: &PageRequest,
+        operation: &str,
+        time_max: Duration,
+        call: impl Fn() -> Result<Call<'a>>,
+    ) -> Result<Self> {
+        let (undo, mut pages) = (format!("before-{operation}-{:.12}", request.console.random_token()), Self::default());
+        let outcome = pages.run(request, time_max, || Ok(call()?.with(&[("undo", &undo)])), drop).await;
+        if pages.is_atomic || 0 < pages.tally.changed() {
+            pages.undo.get_or_insert_with(|| undo.clone());
+        }
+        let reason = match (outcome, pages.tally.skipped + pages.tally.conflicts) {
+            (Err(failure), _) => {
+                if pages.undo.is_none() {
+                    // A page that fails may have changed keys. The server takes the undo snapshot before the first one.
+                    match time::snapshots(request).await {
+                        Ok(list) if list.snapshots.iter().any(|it| it.name == undo) => pages.undo = list.undo,
+                        Err(_) if failure.status.is_server_error() => {}
+                        _ => return Err(failure),
+                    }
+                }
+                format!("Some objects may have changed. {}", failure.message.trim_end_matches('.'))
+            }
+            (Ok(()), _) if !pages.has_ended => {
+                format!("It reached the console's time limit, with {}", pages.tally.text())
+            }
+            (Ok(()), 0) => return Ok(pages),
+            (Ok(()), left) => format!("It skipped {} that changed while it ran", count(left, "key")),
+        };
+        let message = format!("The {operation} is incomplete. {reason}. Repeat it to continue.{}", pages.undo_text());
+        Err(Failure::new(StatusCode::CONFLICT, message))
+    }
+
+    /// Returns how to undo the operation as a sentence with a leading space, or an empty string.
+    pub(super) fn undo_text(&self) -> String {
+        self.undo.as_ref().map(|undo| format!(" To undo this, restore the snapshot {undo}.")).unwrap_or_default()
     }
 
     /// Formats the numbers of added, replaced and deleted keys.

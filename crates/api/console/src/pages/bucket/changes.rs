@@ -126,7 +126,7 @@ pub(crate) async fn expire(request: &PageRequest) -> Result<Response> {
     let name = request.required("snapshot")?;
     let warning = time::deletion_warning(name);
     if !warning.is_empty() && request.number("period")?.is_some() {
-        request.confirm(format!("{warning}Set an expiry for the snapshot {name}?"))?;
+        request.confirm(format!("{warning}Set an expiry for {}?", time::in_words(name)))?;
     }
     set_period(request, "stonecrop-expiry").await
 }
@@ -143,7 +143,7 @@ async fn set_period(request: &PageRequest, subresource: &str) -> Result<Response
 
 pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
     let name = request.required("snapshot")?;
-    request.confirm(format!("{}Permanently delete the snapshot {name}?", time::deletion_warning(name)))?;
+    request.confirm(format!("{}Permanently delete {}?", time::deletion_warning(name), time::in_words(name)))?;
     request.api().bucket(Method::DELETE, &full_name(request)?).run().await?;
     request.done_at(&url("time", &[("bucket", request.parameter("bucket"))]), "The snapshot was deleted.")
 }

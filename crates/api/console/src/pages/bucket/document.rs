@@ -84,7 +84,8 @@ pub(super) async fn list(request: &PageRequest) -> Result<Markup> {
         if has_effect && let Some(text) = permitted(document.read(request).await)? {
             let state = if text.is_some() { Tone::Good.badge("Set") } else { Tone::Plain.badge("Not set") };
             let address = url("document", &[bucket, ("setting", document.subresource)]);
-            links.push(html! { .split { a href=(address) { (document.title) } (state) } });
+            let is_optional = document.subresource != "acl";
+            links.push(html! { .split { a href=(address) { (document.title) } @if is_optional { (state) } } });
         }
     }
     Ok(html! { @if !links.is_empty() { (card("Other settings", html! { @for link in &links { (link) } })) } })

@@ -147,22 +147,9 @@ pub(crate) async fn run(request: &PageRequest) -> Result<Response> {
         _ => String::new(),
     };
     request.confirm(format!("Merge {what}, with {}?{winner}{}", summary(&trial), trial.warning_text()))?;
-    let (undo, mut pages) = (format!("before-merge-{:.12}", request.console.random_token()), ChangePages::default());
-    let outcome = pages.run(request, RUN_TIME_MAX, || Ok(call(request)?.with(&[("undo", &undo)])), drop).await;
-    let undo = pages.undo.take().or((0 < pages.tally.changed()).then_some(undo));
-    let advice = undo.map(|undo| format!(" To undo this, restore the snapshot {undo}.")).unwrap_or_default();
-    let reason = match (outcome, pages.tally.skipped + pages.tally.conflicts) {
-        (Err(failure), _) if advice.is_empty() => return Err(failure),
-        (Err(failure), _) => failure.message.trim_end_matches('.').to_owned(),
-        (Ok(()), _) if !pages.has_ended => "It reached the console's time limit".to_owned(),
-        (Ok(()), 0) => {
-            let notice = format!("Merged {what}: {}.{advice}", summary(&pages));
-            return request.done_at(&url("time", &[("bucket", target)]), notice);
-        }
-        (Ok(()), left) => format!("{} changed during the merge", count(left, "key")),
-    };
-    let message = format!("The merge is incomplete: {}. {reason}. Merge again to continue.{advice}", pages.counts());
-    Err(Failure::new(StatusCode::CONFLICT, message))
+    let pages = ChangePages::apply(request, "merge", RUN_TIME_MAX, || call(request)).await?;
+    let notice = format!("Merged {what}: {}.{}", summary(&pages), pages.undo_text());
+    request.done_at(&url("time", &[("bucket", target)]), notice)
 }
 
 /// Dry-runs all pages. The server checks them against policies, the quota, encryption keys and shards.

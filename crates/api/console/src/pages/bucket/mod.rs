@@ -15,6 +15,7 @@ mod share;
 pub(super) mod time;
 
 use maud::{Markup, html};
+use replication_wire::protocol::SnapshotPin;
 
 use crate::page_request::PageRequest;
 use crate::view::text::short;
@@ -56,7 +57,7 @@ pub(super) fn page(request: &PageRequest) -> Page<'_> {
         @if let Some((_, name)) = snapshot {
             @let scope = ["prefix", "key"].map(|name| (name, request.parameter(name)));
             p.notice.fair {
-                "You are viewing the snapshot " strong { (short(time::readable(name), 64)) } ", which is read-only. "
+                "You are viewing " strong { (short(&time::in_words(name), 80)) } ", which is read-only. "
                 @if request.may_open("changes") {
                     a href=(url("changes", &[("bucket", bucket), ("snapshot", name), scope[0], scope[1]])) {
                         "Compare and restore"
@@ -71,10 +72,12 @@ pub(super) fn page(request: &PageRequest) -> Page<'_> {
 pub(super) fn crumbs(bucket: &str, path: &str) -> Markup {
     let ends: Vec<usize> = path.match_indices('/').map(|(at, _)| at).collect();
     let shown = (CRUMBS_SIZE_MAX / path.len().max(1)).clamp(1, CRUMBS_MAX);
+    let pinned = bucket.rsplit_once(AT).filter(|(_, name)| SnapshotPin::is_name(name));
+    let root = pinned.map_or_else(|| bucket.to_owned(), |(live, _)| format!("{live} (pinned snapshot)"));
     let skipped = ends.len().saturating_sub(shown);
     html! {
         nav.crumbs aria-label="Folders" {
-            a href=(url("objects", &[("bucket", bucket)])) { (short(bucket, 120)) }
+            a href=(url("objects", &[("bucket", bucket)])) { (short(&root, 120)) }
             @if 0 < skipped { span { "…" } }
             @for &end in &ends[skipped..] {
                 @let name = path[..end].rsplit('/').next().filter(|name| !name.trim().is_empty());

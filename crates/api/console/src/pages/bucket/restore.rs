@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use axum::response::Response;
 use http::Method;
-use s3_client::count;
+use s3_client::{count, number};
 
 use super::change_pages::ChangePages;
 use super::changes::{full_name, scope, scope_in_words};
 use super::time;
-use crate::failure::{Failure, Result, permitted};
+use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
 use crate::view::url;
 
@@ -21,29 +21,21 @@ pub(crate) async fn run(request: &PageRequest) -> Result<Response> {
     let call =
         || request.bucket(Method::POST, "stonecrop-restore").map(|it| it.with(&scope(request)).with(&[("to", name)]));
     let dry_run = || Ok(call()?.flag("dry-run"));
-    let (mut trial, mut pages) = (ChangePages::default(), ChangePages::default());
+    let mut trial = ChangePages::default();
     if !request.form.has("confirmed") {
         trial.run(request, Duration::ZERO, dry_run, drop).await?;
         request.confirm(question(request, &trial).await?)?;
     }
     // The server validates all pages before any key changes.
     trial.run(request, Duration::MAX, dry_run, drop).await?;
-    let undo = format!("before-restore-{:.12}", request.console.random_token());
-    pages.run(request, Duration::MAX, || Ok(call()?.with(&[("undo", &undo)])), drop).await?;
-    if let skipped @ 1.. = pages.tally.skipped {
-        let keys = count(skipped, "key");
-        return Err(Failure::invalid(format!(
-            "Skipped {keys} that changed during the restore. Run the restore again."
-        )));
-    }
+    let pages = ChangePages::apply(request, "restore", Duration::MAX, call).await?;
     let rules = if pages.is_lifecycle_disabled {
         " Lifecycle rules were disabled, because they would expire old objects again. Enable them under Settings."
     } else {
         ""
     };
     let notice = if pages.is_atomic || 0 < pages.tally.changed() {
-        let undo = pages.undo.as_ref().unwrap_or(&undo);
-        format!("Restored {what}. To undo this, restore the snapshot {undo}.{rules}{}", pages.warning_text())
+        format!("Restored {what}.{}{rules}{}", pages.undo_text(), pages.warning_text())
     } else {
         "There were no changes to restore.".to_owned()
     };
@@ -57,15 +49,26 @@ async fn question(request: &PageRequest, trial: &ChangePages) -> Result<String> 
     let call =
         || Ok(request.api().bucket(Method::GET, &snapshot).flag("stonecrop-diff").with(&from).with(&scope(request)));
     let counted = permitted(diff.run(request, COUNTING_TIME_MAX, call, drop).await)?;
-    let mut counts = counted.map(|()| format!(", with {}", diff.counts())).unwrap_or_default();
+    let mut effect = match counted {
+        Some(()) if diff.has_ended && diff.tally.changed() == 0 => "No current object differs from it.".to_owned(),
+        Some(()) if diff.has_ended => format!("This {}.", changes(&diff)),
+        Some(()) => format!("Among the first keys alone, this {}.", changes(&diff)),
+        None => "Objects added since then will be deleted.".to_owned(),
+    };
     if let Some(removed) = trial.removed_versions.filter(|removed| 0 < removed.count) {
         let bound = if removed.exact { "" } else { "at least " };
-        counts.push_str(&format!(", {bound}{} removed", count(removed.count, "version")));
+        effect.push_str(&format!(" The restore removes {bound}{}.", count(removed.count, "version")));
     }
     Ok(format!(
-        "Restore {} to the snapshot {}{counts}? Objects added since then will be deleted.{}",
+        "Restore {} to {}? {effect}{}",
         scope_in_words(request),
-        time::readable(request.required("snapshot")?),
+        time::in_words(request.required("snapshot")?),
         trial.warning_text()
     ))
+}
+
+/// Describes a restore without the words of the list of changes, which has the opposite direction.
+fn changes(ChangePages { tally, .. }: &ChangePages) -> String {
+    let (reverted, deleted) = (number(tally.replaced), number(tally.deleted));
+    format!("brings back {}, reverts {reverted} and deletes {deleted}", count(tally.added, "object"))
 }

@@ -4,14 +4,15 @@
 //! script lists the folder. The state of a share is verified with anonymous requests.
 
 use axum::response::Response;
-use http::Method;
+use http::{Method, StatusCode};
 use maud::{Markup, html};
 use s3_client::configuration::anonymous::{self, Openness};
 use s3_client::configuration::exposure;
 use s3_wire::uri::{encode, encode_path};
 use serde_json::Value;
 
-use crate::api::Api;
+use crate::api::listing::decode_key;
+use crate::api::{Api, Xml};
 use crate::failure::{Failure, Result, optional, permitted};
 use crate::page_request::PageRequest;
 use crate::view::table::{ROWS_SIZE_MAX, fitting};
@@ -22,6 +23,8 @@ const PAGE: &str = include_str!("../../../assets/shared-folder.html");
 const PAGE_NAME: &str = "_shared.html";
 /// The metadata that distinguishes a download page from a user's object with the same name.
 const PAGE_MARK: &str = "x-amz-meta-stonecrop-download-page";
+/// The number of objects whose anonymous download is tested.
+const SAMPLE_SIZE: &str = "5";
 
 /// The folder that the request names, with the policy of its bucket.
 struct Folder<'a> {
@@ -57,6 +60,21 @@ impl<'a> Folder<'a> {
         Ok(permitted(call.with(&[("prefix", self.prefix), ("max-keys", "1")]).run().await)?.is_some())
     }
 
+    /// Returns a key among the first of a listable folder that anonymous users are not allowed to download.
+    async fn refused_key(&self) -> Result<Option<String>> {
+        let (api, sample) =
+            (self.anonymous(), [("prefix", self.prefix), ("max-keys", SAMPLE_SIZE), ("encoding-type", "url")]);
+        let listing = api.bucket(Method::GET, self.bucket).with(&sample).xml("ListBucketResult").await?;
+        for key in listing.texts("Contents/Key") {
+            let key = decode_key(key)?;
+            let head = api.object(Method::HEAD, self.bucket, &key).run().await;
+            if head.is_err_and(|failure| failure.status == StatusCode::FORBIDDEN) {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
+    }
+
     async fn is_exposed(&self) -> Result<bool> {
         Ok(exposure::find_grant(&self.policy, self.bucket, self.prefix).is_some() || self.is_listable().await?)
     }
@@ -87,7 +105,7 @@ impl<'a> Folder<'a> {
             return Ok(());
         }
         self.remove_page().await?;
-        Err(Failure::invalid("A Deny in the bucket policy or SSE-KMS encryption prevents anonymous downloads."))
+        Err(Failure::invalid("A Deny in the bucket policy prevents anonymous downloads."))
     }
 
     async fn remove_page(&self) -> Result<()> {
@@ -155,7 +173,7 @@ async fn unshared(folder: &Folder<'_>) -> Result<Markup> {
             }
             p {
                 "Sharing lets anyone who knows or guesses its name list and download its objects without logging in. "
-                "This includes subfolders and future objects, until you stop sharing."
+                "This includes subfolders, future objects and those with SSE-S3 or SSE-KMS, until you stop sharing."
             }
             @if request.may_submit("share") { (form::post(request, fields)) }
             (hint("For confidential data, share single objects with URLs that expire, or create a user instead."))
@@ -166,6 +184,7 @@ async fn unshared(folder: &Folder<'_>) -> Result<Markup> {
 async fn shared(folder: &Folder<'_>, actions: &[&str]) -> Result<Markup> {
     let Folder { request, bucket, prefix, .. } = *folder;
     let (is_listable, has_page) = (folder.is_listable().await?, folder.has_page(folder.anonymous()).await);
+    let refused = if is_listable { folder.refused_key().await? } else { None };
     let endpoint = request.s3_url().trim_end_matches('/').to_owned();
     let is_local = ["//127.", "//localhost", "//[::1]"].iter().any(|host| endpoint.contains(host));
     let source = format!("s3://{bucket}/{prefix}").replace('\'', r"'\''");
@@ -182,7 +201,10 @@ async fn shared(folder: &Folder<'_>, actions: &[&str]) -> Result<Markup> {
             @if actions != ["s3:GetObject"] {
                 p.notice.fair { "The policy allows anyone these actions: " (short(&actions.join(", "), 300)) "." }
             }
-            @if is_listable { p { "Anyone can list and download its objects without logging in." } }
+            @if let Some(key) = &refused {
+                p.notice.fair { "Anonymous users can list it, but cannot download “" (short(key, 200)) "”. " (BLOCKED) }
+            }
+            @else if is_listable { p { "Anyone can list and download its objects without logging in." } }
             @else { p.notice.fair { "Anonymous users cannot list it. " (BLOCKED) } }
             @if is_local {
                 (hint("These addresses work only on this machine. Set --public-url to one that others reach."))

@@ -7,7 +7,7 @@ use replication_wire::protocol::{BACKUP_PIN_MILLIS, SnapshotPin};
 use s3_wire::snapshots::{Snapshot, SnapshotList, UNDO};
 use s3_wire::timestamp;
 
-use crate::failure::{Failure, Result};
+use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
 use crate::view::table::{ROWS_SIZE_MAX, paged};
 use crate::view::text::date;
@@ -17,6 +17,7 @@ use crate::view::{Tone, card, form, hint, url};
 pub(super) const FORKED: &str = "forked";
 pub(super) const FORK_BASE: &str = "fork-base";
 const HOUR_MILLIS: u64 = 3_600_000;
+const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
 const SUGGESTED_SCHEDULE: &str = "hourly:24 daily:30";
 
 /// Returns the bucket's snapshots, newest first.
@@ -60,7 +61,7 @@ fn find_by_age<'a>(request: &PageRequest, snapshots: &'a [Snapshot]) -> Result<O
     let unit = match request.parameter("unit") {
         "minutes" => HOUR_MILLIS / 60,
         "hours" => HOUR_MILLIS,
-        _ => 24 * HOUR_MILLIS,
+        _ => DAY_MILLIS,
     };
     let time = request.console.env.clock.now().0.saturating_sub(age.saturating_mul(unit));
     Ok(snapshots.iter().find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(|taken| taken.0 <= time)))
@@ -102,28 +103,28 @@ fn schedule_form(request: &PageRequest, rules: Option<&str>) -> Markup {
     }
 }
 
-/// Returns the name to show for a snapshot. A pinned snapshot is named after its purpose, which its lifetime and its
-/// tag reveal.
+/// Returns the name to show for a snapshot. A pinned snapshot is named after its purpose. That is not stored, so it is
+/// known only if the snapshot has the default lifetime for a purpose.
 pub(super) fn title(snapshot: &Snapshot) -> &str {
     if !SnapshotPin::is_name(&snapshot.name) {
         return &snapshot.name;
     }
     let times = timestamp::parse_any(&snapshot.taken).zip(snapshot.expires.as_deref().and_then(timestamp::parse_any));
-    let Some(lifetime) = times.map(|(taken, expires)| expires.0.saturating_sub(taken.0)) else {
-        return readable(&snapshot.name);
-    };
+    let lasts = |millis: u64| times.is_some_and(|(taken, expires)| expires.0.abs_diff(taken.0 + millis) <= HOUR_MILLIS);
     if snapshot.name.ends_with("-0000000000000000") {
-        if lifetime < 7 * 24 * HOUR_MILLIS { "Digest in progress" } else { "Replication conflicts" }
-    } else if lifetime.abs_diff(BACKUP_PIN_MILLIS) <= HOUR_MILLIS {
+        if lasts(DAY_MILLIS) { "Digest in progress" } else { "Replication conflicts" }
+    } else if lasts(BACKUP_PIN_MILLIS) {
         "Backup base"
-    } else {
+    } else if lasts(30 * DAY_MILLIS) {
         "Replication base"
+    } else {
+        "Replication or backup base"
     }
 }
 
-/// Returns the name to show for a snapshot of which only the name is known.
-pub(super) fn readable(name: &str) -> &str {
-    if SnapshotPin::is_name(name) { "pinned for replication or backup" } else { name }
+/// Refers to the snapshot `name` in a sentence.
+pub(super) fn in_words(name: &str) -> String {
+    if SnapshotPin::is_name(name) { "the pinned snapshot".to_owned() } else { format!("the snapshot {name}") }
 }
 
 /// Renders a choice between the current state and `snapshots`. Its value is the full name of the snapshot.
@@ -184,7 +185,8 @@ pub(crate) async fn take(request: &PageRequest) -> Result<Response> {
 
 pub(crate) async fn schedule(request: &PageRequest) -> Result<Response> {
     let rules = request.required("rules").unwrap_or("off");
-    if rules != "off" {
+    let has_scheduled = |list: SnapshotList| list.snapshots.iter().any(|snapshot| snapshot.kind == "scheduled");
+    if rules != "off" && permitted(snapshots(request).await)?.is_none_or(has_scheduled) {
         request
             .confirm(format!("Scheduled snapshots that “{rules}” does not keep will be deleted. Save the schedule?"))?;
     }

@@ -22,6 +22,7 @@ pub(super) const KIND: Kind = Kind {
     describe,
     fields,
     apply,
+    mistake,
 };
 
 const METHODS: [&str; 5] = ["GET", "HEAD", "PUT", "POST", "DELETE"];
@@ -79,10 +80,11 @@ fn apply(request: &PageRequest, rule: &mut Node) -> Result<()> {
             rule.children.push(Node::leaf(METHOD, method));
         }
     }
-    if rule.find(METHOD).is_none() || rule.find(ORIGIN).is_none() {
-        return Err(Failure::invalid("A rule needs at least one origin and one method."));
-    }
     Ok(())
+}
+
+fn mistake(rule: &Node) -> Option<&'static str> {
+    rule.find(METHOD).and(rule.find(ORIGIN)).is_none().then_some("A rule needs at least one origin and one method.")
 }
 
 /// Removes the slash of a copied address, and rejects a value that no `Origin` header can match.

@@ -1,12 +1,17 @@
 //! The description of a lifecycle rule, and the confirmation before it starts to delete data.
 
 use s3_client::configuration::{Node, filter, lifecycle};
+use s3_client::count;
 
 use super::{Kind, lifecycle_form};
 use crate::api::listing::Listing;
 use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::bucket::settings::VERSIONING;
+use crate::view::text::cut;
+
+/// Maximum number of rules that a confirmation prompt describes.
+const DESCRIBED_MAX: usize = 4;
 
 pub(super) const KIND: Kind = Kind {
     name: "lifecycle",
@@ -22,6 +27,7 @@ pub(super) const KIND: Kind = Kind {
     describe,
     fields: lifecycle_form::fields,
     apply: lifecycle_form::apply,
+    mistake,
 };
 
 fn describe(rule: &Node) -> Vec<String> {
@@ -32,8 +38,36 @@ fn describe(rule: &Node) -> Vec<String> {
     vec![format!("Scope: {scope}."), format!("Actions: {}.", lifecycle::describe_actions(rule).join("; "))]
 }
 
+fn mistake(rule: &Node) -> Option<&'static str> {
+    if lifecycle::describe_actions(rule).is_empty() {
+        return Some("A rule needs an action, such as the days after which objects expire.");
+    }
+    let kinds = ["Expiration/Days", "Expiration/Date", "Expiration/ExpiredObjectDeleteMarker"];
+    (1 < kinds.iter().filter_map(|path| rule.find(path)).count()).then_some(
+        "A rule can expire objects after some days, expire them from a date, or remove delete markers. Choose one.",
+    )
+}
+
+/// Describes those of `rules` that delete data, starting with those for the whole bucket. The text is empty or has a
+/// leading space.
+pub(super) fn deletion_warning(rules: &[Node]) -> String {
+    let mut deleting = Vec::from_iter(rules.iter().filter(|rule| deletes(rule)));
+    if deleting.is_empty() {
+        return String::new();
+    }
+    deleting.sort_by_cached_key(|rule| filter::conditions(rule).children.len());
+    let mut text = " The new rules delete data, including existing data that is old enough.".to_owned();
+    for sentence in deleting.iter().take(DESCRIBED_MAX).flat_map(|rule| describe(rule)) {
+        text.push_str(&format!(" {}", cut(&sentence, 200)));
+    }
+    if DESCRIBED_MAX < deleting.len() {
+        text.push_str(&format!(" Not shown: {}.", count((deleting.len() - DESCRIBED_MAX) as u64, "rule")));
+    }
+    text
+}
+
 /// Returns whether `rule` is an enabled lifecycle rule that deletes objects, versions or uploads.
-pub(super) fn deletes(rule: &Node) -> bool {
+fn deletes(rule: &Node) -> bool {
     let is_deletion = |action: &Node| action.name.ends_with("Expiration") || action.name.starts_with("Abort");
     rule.text_at("Status") == "Enabled" && rule.children.iter().any(is_deletion)
 }

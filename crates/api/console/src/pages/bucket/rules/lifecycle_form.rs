@@ -2,7 +2,7 @@
 
 use admin_wire::classes::CLASS_NAMES;
 use maud::{Markup, html};
-use s3_client::configuration::lifecycle::{RULE_ATTRIBUTES, read_date};
+use s3_client::configuration::lifecycle::read_date;
 use s3_client::configuration::{Node, filter};
 use s3_client::printable;
 use s3_wire::timestamp;
@@ -119,19 +119,20 @@ impl Rows {
         }
     }
 
-    /// Applies the submitted rows. Clearing the first field of a row removes its element.
+    /// Applies the submitted rows. “Do not move” removes a transition. A tag is removed only if both of its fields are
+    /// empty, because the rule then applies to more objects.
     fn apply(&self, request: &PageRequest, flat: &mut Node) -> Result<()> {
         let [first, second] = &self.1;
         for (index, mut node) in flat.remove(self.0).into_iter().chain([Node::new(self.0, [])]).enumerate() {
             let is_new = node.children.is_empty();
             self.1.iter().try_for_each(|field| field.apply(request, &mut node, &format!("{}/{index}/", self.0)))?;
-            let is_kept = node.find(first.1).is_some();
-            if is_kept && matches!(second.2, Text) {
+            let (is_kept, is_tag) = (node.find(first.1).is_some(), self.0 == TAGS.0);
+            if is_kept && is_tag {
                 // A tag may have an empty value.
                 node.entry(second.1);
             }
-            if node.children.len() == 1 && (is_new || is_kept) {
-                return Err(Failure::invalid(format!("Fill in both “{}” and “{}”.", first.0, second.0)));
+            if node.children.len() == 1 && (is_new || is_kept || is_tag && !node.text_at(second.1).is_empty()) {
+                return Err(Failure::invalid(format!("Fill in both “{}” and “{}”, or neither.", first.0, second.0)));
             }
             flat.children.extend(is_kept.then_some(node));
         }
@@ -185,13 +186,5 @@ pub(super) fn apply(request: &PageRequest, rule: &mut Node) -> Result<()> {
         filter::set_conditions(&mut flat, conditions);
     }
     *rule = flat;
-    if rule.children.iter().all(|child| RULE_ATTRIBUTES.contains(&child.name.as_str())) {
-        return Err(Failure::invalid("A rule needs an action, such as the days after which objects expire."));
-    }
-    if rule.find("Expiration").is_some_and(|expiration| 1 < expiration.children.len()) {
-        return Err(Failure::invalid(
-            "A rule can expire objects after some days, expire them from a date, or remove delete markers. Choose one.",
-        ));
-    }
     Ok(())
 }

@@ -43,6 +43,8 @@ struct Kind {
     fields: fn(&Node) -> Markup,
     /// Applies the submitted form fields to a rule.
     apply: fn(&PageRequest, &mut Node) -> Result<()>,
+    /// Explains a mistake in a rule that the S3 API would only call malformed XML.
+    mistake: fn(&Node) -> Option<&'static str>,
 }
 
 impl Kind {
@@ -174,6 +176,9 @@ pub(crate) async fn save(request: &PageRequest) -> Result<Response> {
     };
     let old_name = rules.all[index].text_at("ID").to_owned();
     (rules.kind.apply)(request, &mut rules.all[index])?;
+    if let Some(mistake) = (rules.kind.mistake)(&rules.all[index]) {
+        return Err(Failure::invalid(mistake));
+    }
     if rules.kind.name == lifecycle::KIND.name && rules.all[index].text_at("ID").is_empty() {
         // The server would choose 48 random characters.
         let name = rules.unused_name();
@@ -218,9 +223,13 @@ pub(crate) async fn import(request: &PageRequest) -> Result<Response> {
         text => (old.kind.parse)(text).map_err(invalid)?,
     };
     let new = Rules::new(old.kind, document);
+    for (index, rule) in new.all.iter().enumerate() {
+        if let Some(mistake) = (new.kind.mistake)(rule) {
+            return Err(Failure::invalid(format!("Rule {} is not valid. {mistake}", index + 1)));
+        }
+    }
     let [before, after] = [&old, &new].map(|rules| count(rules.all.len() as u64, "rule"));
-    let deletes = new.all.iter().any(lifecycle::deletes);
-    let warning = if deletes { " The new rules delete data, including existing data that is old enough." } else { "" };
+    let warning = lifecycle::deletion_warning(&new.all);
     request.confirm(format!("Replace {before} with {after}?{warning}"))?;
     new.write(request).await?;
     request.done_at(&list_address(request), "The rules were saved.")
