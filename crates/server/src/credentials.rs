@@ -1,10 +1,12 @@
 //! The root user's credentials: set by the operator, or generated at the first start and kept on every disk.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cli::arguments::read_text;
+use cluster::Cluster;
 use env::Env;
 use serde::{Deserialize, Serialize};
 
@@ -25,11 +27,22 @@ pub(crate) static ROOT: SecretFile<KeyPair> = SecretFile {
 /// Returns the credentials file in `directories` that contains exactly `pair`. The files may differ from `pair` if it
 /// was configured or came from another node.
 pub(crate) fn file_of(env: &Env, directories: &[PathBuf], pair: &KeyPair) -> Option<PathBuf> {
+    find(env, directories, |kept| {
+        kept.access_key == pair.access_key && kept.secret_key.expose() == pair.secret_key.expose()
+    })
+}
+
+/// Returns a credentials file of the root user `stored` on a disk that is in service now. The secret key is not
+/// compared, because it may have been rotated since the start.
+pub(crate) async fn current_file(env: Env, cluster: Arc<Cluster>, stored: Option<KeyPair>) -> Option<PathBuf> {
+    let access_key = stored?.access_key;
+    let directories = Vec::from_iter(cluster.topology().local_disks().map(|disk| disk.path().to_owned()));
+    env.clone().blocking(move || find(&env, &directories, |kept| kept.access_key == access_key)).await
+}
+
+fn find(env: &Env, directories: &[PathBuf], is_wanted: impl Fn(KeyPair) -> bool) -> Option<PathBuf> {
     let is_same = |path: &PathBuf| {
-        let kept = read_text(env.files.as_ref(), path).ok().and_then(|text| decode(text.as_bytes()));
-        kept.is_some_and(|kept| {
-            kept.access_key == pair.access_key && kept.secret_key.expose() == pair.secret_key.expose()
-        })
+        read_text(env.files.as_ref(), path).ok().and_then(|text| decode(text.as_bytes())).is_some_and(&is_wanted)
     };
     let file = directories.iter().map(|directory| directory.join(ROOT.file_name)).find(is_same);
     file.map(|path| std::path::absolute(&path).unwrap_or(path))

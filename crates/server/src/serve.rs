@@ -233,7 +233,11 @@ async fn run_node(
     let credentials_file = credentials::file_of(&env, &directories, &pair);
     let local = Local {
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
-        credentials: credentials_file.clone(),
+        credentials: {
+            let (env, cluster) = (env.clone(), stack.cluster.clone());
+            let stored = credentials_file.is_some().then(|| pair.clone());
+            Arc::new(move || Box::pin(credentials::current_file(env.clone(), cluster.clone(), stored.clone())))
+        },
     };
     let access = if config.observers.has_public_metrics { MetricsAccess::Public } else { MetricsAccess::Token };
     let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access);

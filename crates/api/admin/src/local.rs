@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::pin::Pin;
+use std::sync::Arc;
 
 use admin_wire::cluster::CredentialsFile;
 use admin_wire::refusal::Code;
@@ -17,13 +19,15 @@ use crate::refused::Refused;
 /// Extracts the client's address from a request.
 pub type PeerAddress = fn(&Extensions) -> Option<IpAddr>;
 
+type PendingPath = Pin<Box<dyn Future<Output = Option<PathBuf>> + Send>>;
+
 /// The settings for recognizing and serving requests from the local machine.
 #[derive(Clone)]
 pub struct Local {
     /// Extracts the client's address.
     pub peer: PeerAddress,
-    /// The file that contains the root credentials, if any.
-    pub credentials: Option<PathBuf>,
+    /// Finds a file that contains the root credentials. The result changes when disks are replaced.
+    pub credentials: Arc<dyn Fn() -> PendingPath + Send + Sync>,
 }
 
 impl Local {
@@ -62,7 +66,7 @@ async fn credentials_file(State(local): State<Local>, request: Request) -> ApiRe
     if !local.is_local(request.headers(), request.extensions()) {
         return refused("the server reports the location of the root credentials only to local clients");
     }
-    match local.credentials {
+    match (local.credentials)().await {
         Some(file) => Ok(Json(CredentialsFile { file: file.to_string_lossy().into_owned() })),
         None => refused("the root credentials come from the server's configuration, not from a credentials file"),
     }
