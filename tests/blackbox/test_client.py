@@ -208,7 +208,7 @@ def test_failures_say_what_helps(run, bucket):
     run("ls", place, code=2, said="no credentials found", AWS_ACCESS_KEY_ID=None)
     run("ls", place, code=1, said="Check that the server is running", AWS_ENDPOINT_URL=f"http://127.0.0.1:{free_port()}")
     run("ls", "s3://no-such-bucket", code=1, said="no such bucket")
-    run("ls", "./nowhere/bucket", code=2, said="alias")
+    run("ls", "nowhere/bucket", code=2, said="alias")
     run("cat", f"{place}/nothing", code=1, said="no such object")
     run("cp", "missing", place, code=1, said="No such file")
     run("cp", "home", "elsewhere", code=2, said="are both local")
@@ -230,7 +230,7 @@ def test_aliases_lead_to_services_and_objects_between_them(run, server, s3, buck
     assert s3.get_object(Bucket=bucket, Key="to/large")["Body"].read() == body(20 * MIB)
     assert keys(s3, bucket) == {"from/small", "from/large", "to/small", "to/large"}
     run("alias", "remove", "here")
-    run("ls", f"here/{bucket}", code=1, said=f"s3://here/{bucket}: no such bucket")
+    run("ls", f"here/{bucket}", code=2, said="is not a remote location")
 
 
 def test_links_and_policies_open_objects_to_others(run, server, bucket):

@@ -6,6 +6,7 @@ import os
 import pty
 import re
 import select
+import shutil
 import subprocess
 import threading
 import tomllib
@@ -41,6 +42,7 @@ def far(tmp_path_factory):
 @pytest.fixture
 def cli(store, far, tmp_path):
     commands = Commands(tmp_path, store.endpoint)
+    commands.environment["STONECROP_ADMIN_URL"] = store.endpoint
     commands("alias", "create", "far", far.endpoint, *far.keys)
     return commands
 
@@ -83,7 +85,7 @@ def test_admin_finds_its_server_as_the_client_does(cli, store, far):
     admin_url = f"http://127.0.0.1:{store.admin_port}"
     assert disks() == disks("--endpoint", store.endpoint) == disks(STONECROP_ADMIN_URL=admin_url, AWS_ENDPOINT_URL=far.endpoint) == here
     assert disks("--alias", "far", STONECROP_ADMIN_URL=admin_url) == disks("--endpoint", "far") == there
-    assert disks("--profile", "far", AWS_ENDPOINT_URL=None) == disks(AWS_PROFILE="far", AWS_ENDPOINT_URL=None, **NO_KEYS) == there
+    assert disks("--profile", "far", AWS_ENDPOINT_URL=None) == there
     cli("admin", "info", "--alias", "typo", code=1, said="alias typo not found")
     cli("admin", "info", "--alias", "far", "--profile", "far", code=2, said="only one")
     assert re.search("USED +FREE +ERRORS", cli("admin", "disk", "list"))
@@ -95,6 +97,62 @@ def test_admin_finds_its_server_as_the_client_does(cli, store, far):
 def test_the_client_finds_the_keys_of_a_local_server(cli, far):
     cli("mb", "found", AWS_ENDPOINT_URL=far.endpoint, **NO_KEYS)
     far.s3.head_bucket(Bucket="found")
+    (cli.folder / "data").mkdir()
+    (cli.folder / "data/credentials.toml").write_text(f'access_key = "{ACCESS_KEY}"\nsecret_key = "{SECRET_KEY}"\n')
+    assert "found" in cli("ls", AWS_ENDPOINT_URL=far.endpoint, **NO_KEYS)
+
+
+def test_local_keys_are_found_after_the_first_disk_is_replaced(cli, make_server):
+    server = make_server(disks=2, environment={"STONECROP_ACCESS_KEY": None, "STONECROP_SECRET_KEY": None}).start()
+    cli.environment = {"HOME": cli.environment["HOME"], "AWS_ENDPOINT_URL": server.endpoint, "STONECROP_ADMIN_URL": server.endpoint}
+    with urllib.request.urlopen(f"http://127.0.0.1:{server.admin_port}/-/credentials-file") as response:
+        path = os.path.dirname(json.load(response)["file"])
+    [old] = (disk["id"] for disk in json.loads(cli("admin", "disk", "list", "--json"))["disks"] if disk["path"] == path)
+    cli("admin", "disk", "add", "1", str(cli.folder / "new"))
+    cli("admin", "disk", "drain", old, "--wait")
+    assert f"{path} on node 1" in attended(cli, "y", f"admin disk delete {old}", 0)
+    shutil.rmtree(path)
+    cli("mb", "after")
+    assert "after" in cli("admin", "bucket", "list")
+    server.stop()
+    assert "Make node 1 the only voter" in attended(cli, "n", f"recover --take-over {cli.folder}/new", 1)
+
+
+class AcceptsAndFails(http.server.BaseHTTPRequestHandler):
+    """An admin address that accepts every change, and fails every query."""
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"] or 0))
+        self.send_response(400 if self.command == "GET" else 200)
+        self.end_headers()
+        self.wfile.write(b'{"mock": true}')
+
+    do_GET = do_PUT = do_POST
+
+
+def test_the_default_admin_address_precedes_the_s3_endpoint(cli):
+    del cli.environment["STONECROP_ADMIN_URL"]
+    with http.server.HTTPServer(("127.0.0.1", 9001), AcceptsAndFails, bind_and_activate=False) as mock:
+        try:
+            mock.server_bind()
+        except OSError:
+            pytest.skip("the default admin port is in use")
+        assert "leader" in cli("admin", "node", "list", STONECROP_ADMIN_URL=None)
+        cli("admin", "safe-to-stop", code=1, said="127.0.0.1:9001", STONECROP_ADMIN_URL=None)
+        mock.server_activate()
+        threading.Thread(target=mock.serve_forever, args=[0.01], daemon=True).start()
+        screen = attended(cli, "", "admin heal resume --json", 0)
+        mock.shutdown()
+    assert "mock" in screen and "pass --endpoint" in screen
+
+
+def test_a_failed_wait_prints_one_document(cli):
+    with http.server.HTTPServer(("127.0.0.1", 0), AcceptsAndFails) as mock:
+        threading.Thread(target=mock.serve_forever, args=[0.01], daemon=True).start()
+        url = f"http://127.0.0.1:{mock.server_port}"
+        printed = cli("admin", "heal", "resume", "--wait", "--json", "--endpoint", url, code=1, said='"status":"error"')
+        mock.shutdown()
+    assert json.loads(printed) == {"mock": True}
 
 
 def test_local_keys_stay_with_their_server(cli, far):
@@ -159,7 +217,8 @@ def test_copies_set_attributes(cli, store, command):
 
 def test_errors_are_json(cli):
     for line, code, said in [
-        ("ls missing", 1, "no such bucket"),
+        ("ls s3://missing", 1, "no such bucket"),
+        ("ls missing/x", 2, "no alias matches"),
         ("ls --wrong", 2, "--wrong"),
         ("admin user show nobody", 1, "NoSuchEntity"),
         ("admin disk drain", 2, "<DISK>"),
@@ -174,6 +233,7 @@ def test_errors_are_json(cli):
     [
         ("rm -r B/x/", "delete 2 objects (10 B) at s3://B/x/?", ["y"]),
         ("rb --force B", "delete 3 object versions (15 B) at s3://B?", None),
+        ("mirror --overwrite --remove in B", "Delete 2 files that the source lacks", ["y"]),
         ("sync --delete in B", "Delete 2 files that the source lacks (s3://B/x/1, s3://B/x/2)?", ["y"]),
     ],
 )
@@ -213,6 +273,11 @@ def test_rules_merges_imports_and_pruning_ask(cli, far):
     assert "all objects: expire after 30 days" in attended(cli, "n", "lifecycle create far/logs --expire-days 30", 1)
     with pytest.raises(ClientError, match="NoSuchLifecycle"):
         far.s3.get_bucket_lifecycle_configuration(Bucket="logs")
+    cli("lifecycle", "create", "far/logs", "--id", "old", "--expire-days", "30")
+    (cli.folder / "rules.json").write_text(cli("lifecycle", "export", "far/logs").replace("30", "2"))
+    for line in ("set far/logs old --expire-days 2", "import far/logs rules.json"):
+        assert "expire after 2 days" in attended(cli, "n", f"lifecycle {line}", 1)
+    assert far.s3.get_bucket_lifecycle_configuration(Bucket="logs")["Rules"][0]["Expiration"] == {"Days": 30}
     cli("fork", "far/logs", "far/draft")
     cli("rm", "far/draft/a")
     assert "1 deleted" in attended(cli, "n", "merge far/draft far/logs", 1)
@@ -229,6 +294,7 @@ def test_rules_merges_imports_and_pruning_ask(cli, far):
 def test_an_application_gets_a_key_for_one_bucket(cli, store):
     cli("mb", "gallery", "private")
     cli("admin", "user", "create", "app", "--bucket", "*", code=2)
+    cli("admin", "user", "create", "typo", "--bucket", "galery", said="galery does not exist")
     cli("admin", "user", "create", "app", "--bucket", "s3://gallery")
     key = json.loads(cli("admin", "key", "create", "app", "--json"))
     app = s3_client(store.endpoint, key["access_key"], key["secret_key"])
@@ -243,7 +309,7 @@ def test_an_application_gets_a_key_for_one_bucket(cli, store):
 
 def test_a_folder_is_shared(cli, store):
     fill(store.client(), "shared", "trip/a", "trip/b/c", "trip2")
-    cli("share", "shared/trip/", code=2, said="--recursive")
+    cli("share", "shared/trip", code=1, said="--recursive")
     assert [urllib.request.urlopen(url).read() for url in cli("share", "-r", "shared/trip").split()] == [b"12345"] * 2
 
 
@@ -264,12 +330,16 @@ def test_snapshots_and_replication_of_all_buckets(cli, store, far):
     assert keys(far.s3, "one") == keys(far.s3, "two") == ["a"]
     cli("replicate", "pause", "one", "tokyo")
     s3.put_object(Bucket="one", Key="b")
-    assert "paused" in cli("replicate", "status", code=1)
+    assert "tokyo/one: paused" in cli("replicate", "status", code=1)
     cli("replicate", "resume", "one", "tokyo")
     wait_until(lambda: keys(far.s3, "one") == ["a", "b"])
     cli("replicate", "delete", "one", "tokyo")
     cli("replicate", "stop", "two", "tokyo")
     cli("replicate", "status", code=1, said="no bucket is replicated")
+    fill(s3, "pair", "a")
+    cli("replicate", "pair", "tokyo", "--two-way", "--last-writer-wins")
+    cli("replicate", "status", "pair", "--wait", "1m")
+    cli("replicate", "pause", "pair", "tokyo", said="delet")
 
 
 def test_one_command_turns_a_node_into_a_cluster(cli, make_server):

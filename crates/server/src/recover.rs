@@ -13,14 +13,11 @@ use crate::arguments::RecoverArguments;
 /// Prints the Raft state of the stopped node. With `--take-over`, also makes it the only voter.
 pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     crate::logging::start(None, "error")?;
-    if arguments.take_over && !arguments.yes {
-        terminal::confirm_if_attended("Make this node the only voter, and lose all writes that its Raft log lacks?")?;
-    }
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let log_state = runtime.block_on(async {
         let node = StoppedNode::open(&env::Env::real(), arguments.disks.clone()).await?;
-        let recovered = recover(&node, arguments.take_over).await;
+        let recovered = recover(&node, arguments).await;
         node.close().await;
         recovered
     })?;
@@ -32,10 +29,16 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Makes the node the only voter if `take_over` is set, and returns its Raft log state from before that.
-async fn recover(node: &StoppedNode, take_over: bool) -> cluster::Result<LogState> {
+/// Makes the node the only voter with `--take-over`, and returns its Raft log state from before that.
+async fn recover(node: &StoppedNode, arguments: &RecoverArguments) -> anyhow::Result<LogState> {
     let log_state = node.log_state()?;
-    if take_over {
+    if arguments.take_over {
+        if !arguments.yes {
+            let (id, (term, index)) = (log_state.node.0, log_state.newest);
+            terminal::confirm_if_attended(&format!(
+                "Make node {id} the only voter, and lose all writes after Raft term {term}, index {index}?"
+            ))?;
+        }
         node.take_over().await?;
     }
     Ok(log_state)

@@ -21,6 +21,9 @@ class Commands:
 
     def start(self, *words, **variables):
         environment = {name: value for name, value in (self.environment | variables).items() if value is not None}
+        if words[:1] == ("admin",) and "STONECROP_ADMIN_URL" not in variables and "AWS_ENDPOINT_URL" in environment:
+            # Without this, a developer's own server at the default admin address would take precedence.
+            environment.setdefault("STONECROP_ADMIN_URL", environment["AWS_ENDPOINT_URL"])
         return subprocess.Popen(
             [str(binary()), *words], cwd=self.folder, env=environment,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,

@@ -81,14 +81,10 @@ impl Discovery<'_> {
         decode(read_text(self.env.files.as_ref(), &path)?.as_bytes()).with_context(|| format!("{path:?} is corrupt"))
     }
 
-    /// Returns the root credentials of the local server with the S3 address `url`. Blocks the calling thread, which
-    /// must belong to a multi-threaded runtime.
-    pub(crate) fn root_keys_of_s3(self, url: &str, decode: KeyDecoder) -> Option<Keys> {
-        let lookup = async {
-            let Listener::S3(admin) = self.identify(url).await else { return None };
-            self.root_keys(&admin?, decode).await.ok()
-        };
-        tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(lookup))
+    /// Returns the root credentials of the local server with the S3 address `url`.
+    pub(crate) async fn root_keys_of_s3(self, url: &str, decode: KeyDecoder) -> Option<Keys> {
+        let Listener::S3(admin) = self.identify(url).await else { return None };
+        self.root_keys(&admin?, decode).await.ok()
     }
 
     async fn get(self, url: &str, path: &str, keep: Keep) -> anyhow::Result<Response> {

@@ -20,6 +20,14 @@ pub(crate) enum Error {
         /// The given name.
         name: String,
     },
+    /// The name starts with neither an alias nor a bucket of `s3://`. Create either, or correct the name.
+    #[error("{} is not a remote location: no alias matches (see `stonecrop alias`); {source}", printable(.name))]
+    NoAliasOrBucket {
+        /// The given name.
+        name: String,
+        /// Why the name cannot be used as a bucket.
+        source: Box<Self>,
+    },
     /// The alias does not exist. See `stonecrop alias list`.
     #[error("alias {} not found in {path:?}", printable(.name))]
     NoAlias {
@@ -256,7 +264,14 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 impl Error {
     /// Returns whether this is a usage error.
     pub(crate) fn is_usage(&self) -> bool {
-        matches!(self, Self::Usage(_) | Self::NoPlace { .. } | Self::AliasName { .. } | Self::NoCredentials { .. })
+        matches!(
+            self,
+            Self::Usage(_)
+                | Self::NoPlace { .. }
+                | Self::NoAliasOrBucket { .. }
+                | Self::AliasName { .. }
+                | Self::NoCredentials { .. }
+        )
     }
 
     /// Returns whether the error affects only one file, so that the command can continue with the others.

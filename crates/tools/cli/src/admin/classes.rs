@@ -103,7 +103,11 @@ async fn apply(
     if !moves_data {
         count_again(session).await?;
     }
-    wait(session).await
+    wait(session).await?;
+    if !arguments.json {
+        eprintln!("done");
+    }
+    Ok(())
 }
 
 /// Counts the data of all pools, and waits for the result. The last count can be a day old, and lack transitions and

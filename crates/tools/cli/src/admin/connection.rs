@@ -2,6 +2,8 @@
 //!
 //! Invariant: root credentials that are found on this machine never sign for a discovered address on another host.
 
+use std::io::{IsTerminal, stderr};
+
 use anyhow::ensure;
 use env::Env;
 use s3_client::Keys;
@@ -66,7 +68,7 @@ pub(super) async fn resolve(
     let given = flags.endpoint.clone().or(named_url).or(of_variable);
     let start = match &given {
         Some(url) => url.clone(),
-        None => default_url(discovery).await,
+        None => fallback_url(discovery, &arguments.command).await.unwrap_or_else(|| DEFAULT_URL.to_owned()),
     };
     let is_iam = matches!(arguments.command, AdminCommand::Identity(_));
     let listener = discovery.identify(&start).await;
@@ -96,22 +98,29 @@ pub(super) async fn resolve(
     }
 }
 
-/// Returns the address for a command that names none. A server on this machine takes precedence over a remote
-/// `s3://`, because scripts on a node set that to a load balancer and expect `admin` to query their own node.
-async fn default_url(discovery: Discovery<'_>) -> String {
-    let Ok(Some(url)) = discovery.services.configured_url() else { return DEFAULT_URL.to_owned() };
+/// Returns the endpoint of `s3://` if it replaces [`DEFAULT_URL`]. A server at that address takes precedence, because
+/// scripts on a node point `s3://` at a load balancer or another store, and expect `admin` to query their own node.
+async fn fallback_url(discovery: Discovery<'_>, command: &AdminCommand) -> Option<String> {
+    let url = discovery.services.configured_url().ok()??;
     let is_local = is_on_this_machine(&url);
-    let is_eligible = is_local || discovery.identify(DEFAULT_URL).await == Listener::Absent;
-    if !is_eligible {
-        return DEFAULT_URL.to_owned();
+    if discovery.identify(DEFAULT_URL).await != Listener::Absent {
+        let is_default = |listener| matches!(listener, Listener::S3(Some(admin)) if admin.ends_with(":9001"));
+        if stderr().is_terminal() && !(is_local && is_default(discovery.identify(&url).await)) {
+            eprintln!("stonecrop: the command uses the server at {DEFAULT_URL}; for {url}, pass --endpoint");
+        }
+        return None;
+    }
+    // Another node would answer this question about itself.
+    if matches!(command, AdminCommand::SafeToStop { node: None }) {
+        return None;
     }
     match discovery.identify(&url).await {
-        Listener::S3(Some(_)) if is_local => url,
+        Listener::S3(Some(_)) if is_local => Some(url),
         Listener::S3(_) if !is_local => {
             eprintln!("stonecrop: no server listens at {DEFAULT_URL}, so the command uses {url}");
-            url
+            Some(url)
         }
-        _ => DEFAULT_URL.to_owned(),
+        _ => None,
     }
 }
 

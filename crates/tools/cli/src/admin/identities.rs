@@ -1,5 +1,6 @@
 //! `stonecrop admin user`, `group`, `policy` and `key`: common IAM operations, with names instead of ARNs.
 
+use admin_wire::buckets::Buckets;
 use anyhow::{Context, ensure};
 use percent_encoding::percent_decode_str;
 use s3_client::configuration::template;
@@ -8,7 +9,9 @@ use serde_json::{Value, json};
 
 use super::access_keys;
 use super::iam::{Iam, OLDER_RELEASE, Refusal, text};
+use super::request::Request;
 use super::session::Session;
+use super::text::read;
 use crate::arguments::{
     AdminArguments, GroupAction, Holder, IdentityCommand, PolicyAction, PolicyDialect, UserAction, read_text,
 };
@@ -70,6 +73,15 @@ pub(super) async fn run(
     Ok(())
 }
 
+/// Warns of a mistyped bucket name. The caller may lack access to the admin API, so errors are ignored.
+async fn warn_if_missing(session: &Session, name: &str) {
+    if let Ok(Buckets { buckets }) = session.request(Request::get("buckets")).await.and_then(|listed| read(&listed))
+        && buckets.iter().all(|bucket| bucket.bucket != name)
+    {
+        eprintln!("stonecrop: the bucket {name} does not exist, and the user cannot create it: see `stonecrop mb`");
+    }
+}
+
 async fn user(iam: Iam<'_>, action: &UserAction) -> anyhow::Result<Reply> {
     let groups = |name| iam.names("ListGroupsForUser", ("UserName", name), "Groups", "GroupName");
     let keys = |name| iam.names("ListAccessKeys", ("UserName", name), "AccessKeyMetadata", "AccessKeyId");
@@ -82,6 +94,7 @@ async fn user(iam: Iam<'_>, action: &UserAction) -> anyhow::Result<Reply> {
                 let document = if *read_only { template::read(bucket) } else { template::read_write(bucket) };
                 let policy = [("UserName", name.as_str()), ("PolicyName", bucket), ("PolicyDocument", &document)];
                 iam.call("PutUserPolicy", &policy).await.context("the user was created, but has no permissions")?;
+                warn_if_missing(iam.0, bucket).await;
             }
             Reply::done(
                 "user",

@@ -50,7 +50,7 @@ impl Shell {
     ///
     /// Fails if a name is invalid, a request fails, or an existing bucket lacks the requested object lock.
     pub(crate) async fn make_buckets(&self, targets: &[String], options: BucketOptions) -> Result<()> {
-        for target in whole_buckets(self, targets)? {
+        for target in whole_buckets(targets, |text| Remote::parse_new(&self.services, text))? {
             self.make_bucket(&target, options).await?;
         }
         Ok(())
@@ -107,7 +107,7 @@ impl Shell {
         if targets.iter().any(|text| text.trim_start_matches("s3://").ends_with("//")) {
             return Err(Error::Usage("the path has an empty folder name: expected a bucket without a key"));
         }
-        for target in whole_buckets(self, targets)? {
+        for target in whole_buckets(targets, |text| Remote::parse(&self.services, text))? {
             // Deleting a snapshot needs confirmation, because unlike a bucket it is deleted even if it contains
             // objects.
             let is_snapshot = target.bucket.contains("--at-");
@@ -145,7 +145,13 @@ async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> 
         mode,
         filter: Filter::default(),
     };
-    super::losses::confirm_removal(shell, std::slice::from_ref(bucket), &options).await?;
+    super::losses::confirm_removal(shell, std::slice::from_ref(bucket), &options).await.map_err(
+        |error| match error {
+            // The command may already have removed other buckets.
+            Error::Declined => Error::Refused { place: bucket.shown(), message: error.to_string() },
+            error => error,
+        },
+    )?;
     let failures = shell.failures();
     let deleted = count(shell.remove_all(bucket, &options).await?, "version");
     if shell.failures() == failures {
@@ -188,9 +194,9 @@ async fn refuse_locked_versions(bucket: &Remote) -> Result<()> {
 }
 
 /// Parses bucket names. All names are validated before any bucket is changed.
-fn whole_buckets(shell: &Shell, targets: &[String]) -> Result<Vec<Remote>> {
+fn whole_buckets(targets: &[String], locate: impl Fn(&str) -> Result<Remote>) -> Result<Vec<Remote>> {
     let parse = |text: &String| {
-        let bucket = Remote::parse(&shell.services, text)?.in_bucket()?;
+        let bucket = locate(text)?.in_bucket()?;
         let is_whole = bucket.key.trim_matches('/').is_empty();
         if is_whole {
             Ok(bucket.at(""))

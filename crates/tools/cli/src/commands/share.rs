@@ -48,6 +48,13 @@ pub(crate) fn check_lifetime(valid: Duration) -> Result<()> {
     Ok(())
 }
 
+/// Returns whether `target` ends with a slash, or has objects below it.
+async fn is_folder(target: &Remote) -> bool {
+    let folder = target.as_folder();
+    let page = folder.service.list(&folder.bucket, Scope { prefix: &folder.key, is_folded: false }, None);
+    target.is_folder() || page.await.is_ok_and(|page| !page.objects.is_empty())
+}
+
 impl Shell {
     /// Returns the fields, other than `key` and `file`, of a form that uploads to `target` with POST.
     pub(crate) fn upload_form(&self, target: &Remote, options: &FormOptions) -> Result<Vec<(&'static str, String)>> {
@@ -81,8 +88,9 @@ impl Shell {
                     // Check that the object exists, or only the recipient of the presigned URL would find out that it
                     // does not.
                     match target.service.head_explained(target.name()).await {
-                        Err(error) if error.is_not_found() && target.is_folder() && !self.services.is_mc() => {
-                            return Err(Error::Usage("sharing a folder requires --recursive"));
+                        Err(error) if error.is_not_found() && !self.services.is_mc() && is_folder(&target).await => {
+                            let message = "no such object: sharing a folder requires --recursive".to_owned();
+                            return Err(Error::Refused { place: target.shown(), message });
                         }
                         found => found.map_err(target.error())?,
                     };

@@ -67,7 +67,7 @@ pub(crate) struct ClientConfig {
     pub(crate) has_anonymous_aliases: bool,
     /// The stored credentials of the local server, if this user can read them.
     pub(crate) kept: Option<Keys>,
-    /// If set, a local server is asked for its credentials file when no other credentials are found.
+    /// If set, a local server is asked for its credentials file before `kept` is used.
     pub(crate) key_decoder: Option<KeyDecoder>,
 }
 
@@ -248,24 +248,31 @@ impl Services {
         let region = client_config.region.clone().or_else(|| variable(&["AWS_REGION", "AWS_DEFAULT_REGION"]));
         let region = region.or(profile.get("region"));
         let is_own_server = url.as_deref().is_none_or(is_on_this_machine);
-        let kept = client_config.kept.clone().filter(|_| is_own_server);
+        let kept = client_config.kept.clone().filter(|_| is_own_server && !client_config.is_anonymous);
+        let address = url.clone().unwrap_or_else(|| OWN_SERVER.to_owned());
+        let reported = || {
+            let decoder = client_config.key_decoder.filter(|_| is_own_server)?;
+            block_on(Discovery { env: &self.env, services: self }.root_keys_of_s3(&address, decoder))
+        };
+        // A directory such as `./data` may belong to another server than the one at this address.
+        let is_explicit = |keys: &Keys| client_config.variable("STONECROP_ACCESS_KEY") == Some(&keys.access_key);
+        let kept = || kept.clone().map(|keys| if is_explicit(&keys) { keys } else { reported().unwrap_or(keys) });
         // The credentials that take precedence over the profile.
         let preferred = match client_config.profile {
             Some(_) => None,
             // A profile without an endpoint has credentials for Amazon S3, not for the local server.
-            None if url.is_none() => client_config.keys().or(kept.clone()),
+            None if url.is_none() => client_config.keys().or_else(kept),
             None => client_config.keys(),
         };
-        let (url, addressing) = (url.unwrap_or_else(|| OWN_SERVER.to_owned()), profile.addressing(client_config)?);
+        let (url, addressing) = (address.clone(), profile.addressing(client_config)?);
         if client_config.is_anonymous {
             return Ok(Alias { url, region, addressing, ..Alias::default() });
         }
         let keys = if profile.has_provider() {
             preferred
         } else {
-            let keys = preferred.or(profile.keys()).or(kept.filter(|_| client_config.profile.is_none()));
-            let decoder = client_config.key_decoder.filter(|_| is_own_server && self.profile_name().is_none());
-            let keys = keys.or_else(|| Discovery { env: &self.env, services: self }.root_keys_of_s3(&url, decoder?));
+            let keys = preferred.or(profile.keys()).or_else(|| client_config.profile.is_none().then(kept)?);
+            let keys = keys.or_else(|| self.profile_name().is_none().then(reported)?);
             Some(keys.ok_or_else(|| Error::NoCredentials { endpoint: url.clone() })?)
         };
         Ok(Alias { url, keys, region, addressing, profile: Some(profile.name).filter(|name| !name.is_empty()) })
@@ -281,6 +288,11 @@ pub(crate) fn is_alias(name: &str) -> bool {
 /// Returns whether the host of `url` is a loopback address.
 pub(crate) fn is_on_this_machine(url: &str) -> bool {
     url.parse::<http::Uri>().is_ok_and(|url| url.host().is_some_and(https::is_loopback))
+}
+
+/// Waits for a request while a name is resolved. The calling thread must belong to a multi-threaded runtime.
+fn block_on<T>(request: impl Future<Output = T>) -> T {
+    tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(request))
 }
 
 /// Reads a small file. Returns `None` if it does not exist.

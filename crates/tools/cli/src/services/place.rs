@@ -85,8 +85,18 @@ impl Remote {
     ///
     /// # Errors
     ///
-    /// Fails like [`Remote::parse_qualified`] unless `text` starts with a bucket name.
+    /// Fails like [`Remote::parse_qualified`] unless `text` starts with the name of an existing bucket.
     pub(crate) fn parse(services: &Services, text: &str) -> Result<Self> {
+        match Self::parse_qualified(services, text) {
+            Err(Error::NoPlace { name }) if services.may_be_bucket(text) => services
+                .in_existing_bucket(text)
+                .map_err(|source| Error::NoAliasOrBucket { name, source: source.into() }),
+            parsed => parsed,
+        }
+    }
+
+    /// Parses like [`Remote::parse`], but the bucket need not exist.
+    pub(crate) fn parse_new(services: &Services, text: &str) -> Result<Self> {
         match Self::parse_qualified(services, text) {
             Err(Error::NoPlace { .. }) if services.may_be_bucket(text) => {
                 Ok(Self::new(services.main()?, "s3://".to_owned(), text))

@@ -14,6 +14,7 @@ mod table;
 pub(crate) mod text;
 
 use std::io::{IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use anstyle::{AnsiColor, Style};
 use s3_client::{printable, printable_json};
@@ -26,6 +27,9 @@ pub use quantity::span;
 pub(crate) use consent::Consent;
 pub(crate) use status_line::StatusLine;
 pub(crate) use table::{Column, Table};
+
+/// Whether standard output already has a complete JSON document. The flag is global because that stream is.
+static HAS_DOCUMENT: AtomicBool = AtomicBool::new(false);
 
 /// The style of a piece of text, mostly by severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +76,7 @@ pub fn print(text: &str) {
 /// Fails if the value cannot be serialized.
 pub fn print_json(response: &impl Serialize) -> anyhow::Result<()> {
     print(&format!("{}\n", printable_json(&serde_json::to_string_pretty(response)?)));
+    HAS_DOCUMENT.store(true, Relaxed);
     Ok(())
 }
 
@@ -85,9 +90,11 @@ pub fn print_json_line(response: &impl Serialize) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints an error to standard output, in the JSON format that all commands share.
+/// Prints an error in the JSON format that all commands share. After [`print_json`], the error goes to standard error,
+/// so that standard output remains one document.
 pub fn print_json_error(message: &str) {
-    print(&format!("{}\n", printable_json(&json_error(message).to_string())));
+    let line = format!("{}\n", printable_json(&json_error(message).to_string()));
+    if HAS_DOCUMENT.load(Relaxed) { eprint!("{line}") } else { print(&line) }
 }
 
 fn json_error(message: &str) -> Value {

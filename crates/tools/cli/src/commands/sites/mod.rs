@@ -7,12 +7,12 @@ mod status;
 use std::time::Duration;
 
 use http::Method;
-use replication_client::Peer;
+use replication_client::{PAUSED_NOTE, Peer};
 use replication_wire::protocol::{Pairing, Receive, SnapshotPin};
 use replication_wire::settings::Difference;
 use replication_wire::{Digest, Span};
 use s3_client::{count, printable, size};
-use s3_wire::sites::{ConflictList, NewSite, SiteEntry, SiteOptions};
+use s3_wire::sites::{ConflictList, NewSite, ReplicationStatus, SiteEntry, SiteOptions};
 use s3_wire::uri::encode;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -152,6 +152,15 @@ impl Replication<'_> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
         let parameters = [("site", site.to_owned()), (order, String::new())];
         call_extension::<()>(&bucket, Method::POST, "replication", &parameters).await?;
+        // The status of a paused pair has the time by which it must be resumed. The pause has succeeded in any case.
+        if order == "pause"
+            && let Ok(status) = call_extension::<ReplicationStatus>(&bucket, Method::GET, "replication", &[]).await
+        {
+            let pairs = status.targets.iter().filter(|target| target.site == site && target.two_way.is_some());
+            for note in pairs.flat_map(|target| &target.notes).filter(|note| *note != PAUSED_NOTE) {
+                self.0.output.notice(&printable(note));
+            }
+        }
         let result = json!({ "status": "success", "action": order, "bucket": bucket.bucket, "site": site });
         self.0.output.report(&result, || format!("{order}d the replication of {} to {site}", bucket.bucket))
     }

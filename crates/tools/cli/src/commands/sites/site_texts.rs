@@ -43,6 +43,7 @@ fn target_lines(bucket: &str, target: &TargetStatus) -> Vec<String> {
         TargetState::Incomplete => "has all versions except SSE-C versions",
         TargetState::Behind => "behind",
         TargetState::Failing => "failing",
+        TargetState::Disabled if target.notes.iter().any(|note| note == replication_client::PAUSED_NOTE) => "paused",
         TargetState::Disabled => "disabled",
     };
     let (arrow, own) = if target.two_way.is_some() { ("<->", "here") } else { ("->", "source") };

@@ -13,7 +13,7 @@ impl Snapshots {
     ///
     /// Fails if a name is invalid or a request fails.
     pub(crate) async fn list_deleted(&self, bucket: Option<&str>) -> Result<()> {
-        let former = match Remote::parse(&self.services, bucket.unwrap_or("s3://")) {
+        let former = match Remote::parse_qualified(&self.services, bucket.unwrap_or("s3://")) {
             Ok(service) if service.bucket.is_empty() => service,
             _ => self.bucket_named(bucket.unwrap_or_default())?,
         };

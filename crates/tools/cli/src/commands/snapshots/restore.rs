@@ -206,7 +206,8 @@ fn choose(bucket: &Remote, snapshots: Vec<Snapshot>, to: Option<&str>) -> Result
             // Compare snapshot times in whole seconds, because that is how listings show them.
             let is_earlier = |taken: UnixMillis| taken.0 / 1000 <= time.0 / 1000;
             let found = snapshots.find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(is_earlier));
-            (found, format!("from {} or earlier", format_time(time)))
+            let advice = "see `stonecrop snapshot list`, or use `cp --recursive --rewind` for a versioned bucket";
+            (found, format!("from {} or earlier: {advice}", format_time(time)))
         }
     };
     found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.at("").shown(), wanted })
