@@ -1,16 +1,14 @@
 //! Converts the reports about disks to admin API types.
 
-use std::collections::BTreeMap;
-
 use admin_wire::cluster::Disk;
 use admin_wire::disks::{DiskErrors, DiskEvent, DiskSpace};
 use cluster::{Cluster, DiskOverview};
 
-/// Describes a disk. `spaces` has the space of the disks that respond.
-pub(crate) fn disk(disk: DiskOverview, spaces: &BTreeMap<String, cluster::DiskSpace>) -> Disk {
-    let DiskOverview { id, node, path, state, full, weight, slots, kind, is_draining, history } = disk;
+/// Describes a disk.
+pub(crate) fn disk(disk: DiskOverview) -> Disk {
+    let DiskOverview { id, node, path, state, full, weight, slots, kind, is_draining, space, history } = disk;
     Disk {
-        space: spaces.get(&id).map(|space| DiskSpace { used: space.used, free: space.free }),
+        space: space.map(|space| DiskSpace { used: space.used, free: space.free }),
         errors: history.as_ref().map(|history| DiskErrors { io: history.errors.io, corrupt: history.errors.corrupt }),
         events: history.into_iter().flat_map(|history| history.events).map(event).collect(),
         state: state.to_owned().into(),

@@ -27,7 +27,7 @@ impl PeerQuery {
     pub(crate) async fn send<T: DeserializeOwned>(&self, state: &AdminState) -> (BTreeMap<u64, T>, Vec<SilentNode>) {
         let query = serde_json::to_vec(self).expect("queries are plain values, which always encode");
         let (mut responses, mut silent) = (BTreeMap::new(), Vec::new());
-        for (node, response) in state.cluster.queries(Topic::Activity).query_running(&query).await {
+        for (node, response) in state.cluster.queries(Topic::Activity).query_reports(&query).await {
             match response.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string())) {
                 Ok(response) => responses.extend([(node.0, response)]),
                 Err(error) => silent.push(SilentNode { error, node: node.0 }),

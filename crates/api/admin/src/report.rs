@@ -1,7 +1,5 @@
 //! Converts the reports of the cluster and the store to admin API types.
 
-use std::collections::BTreeMap;
-
 use admin_wire::cluster::{
     Capacity, Group, Losses, Node, NodeMetadata, NodeReach, Overview, Slot, Table, Upgrade, Verdict,
 };
@@ -9,7 +7,7 @@ use admin_wire::work::{
     Census, DiskScrub, HealStatus, NodeWork, Progress, RebalanceStatus, Scrub, ScrubProgress, ScrubStatus, ShardWork,
     SilentNode, Tally, Unreadable, WaitingStripes, WorkReport,
 };
-use cluster::{DiskSpace, GroupOverview, HealthState, NodeOverview, TableOverview, UnreadableObjects};
+use cluster::{GroupOverview, HealthState, NodeOverview, TableOverview, UnreadableObjects};
 use store::{HealReport, RebalanceReport, RewriteReport, ScrubReport};
 
 use crate::{class_report, disk_report};
@@ -21,7 +19,6 @@ pub(crate) fn overview(
     heal: Option<&HealReport>,
     rewrite: Option<&RewriteReport>,
     rebalance: &RebalanceReport,
-    spaces: &BTreeMap<String, DiskSpace>,
 ) -> Overview {
     let objects = heal.map(|heal| heal.unreadable.clone()).unwrap_or_default();
     let queue = heal.iter().flat_map(|heal| &heal.queue);
@@ -38,7 +35,7 @@ pub(crate) fn overview(
         answered_by: seen.answered_by,
         leader: seen.leader,
         nodes: seen.nodes.into_iter().map(node).collect(),
-        disks: seen.disks.into_iter().map(|disk| disk_report::disk(disk, spaces)).collect(),
+        disks: seen.disks.into_iter().map(disk_report::disk).collect(),
         groups: seen.groups as u64,
         slots_moving: seen.slots_moving as u64,
         slots_rebuilding: seen.slots_rebuilding as u64,
@@ -169,7 +166,9 @@ pub(crate) fn scrub(nodes: Vec<store::NodeWork>) -> ScrubStatus {
     let scrubs = nodes.into_iter().filter_map(|node| Some((node.node, node.report?.scrubs)));
     let disks = scrubs
         .flat_map(|(node, scrubs)| scrubs.into_iter().map(move |scrub| DiskScrub { node, scrub: disk_scrub(scrub) }));
-    ScrubStatus { disks: disks.collect(), silent }
+    let mut disks: Vec<_> = disks.collect();
+    disks.sort_by_cached_key(|disk| (disk.node, disk.scrub.path.len(), disk.scrub.path.clone()));
+    ScrubStatus { disks, silent }
 }
 
 /// Returns the nodes that did not respond, each with its error.

@@ -1,6 +1,6 @@
 //! The routes that describe nodes and disks. The cluster appears as one pool with one erasure set.
 
-use cluster::{DiskOverview, DiskSpace, NodeOverview, Overview};
+use cluster::{DiskOverview, NodeOverview, Overview};
 use iam::Action;
 use serde_json::{Value, json};
 
@@ -73,10 +73,9 @@ pub(crate) fn backend(call: &Call<'_>) -> Value {
 
 impl<'a> Survey<'a> {
     async fn take(call: &'a Call<'a>) -> Result<Self> {
-        let (overview, spaces) = tokio::join!(call.api.cluster.overview(), DiskSpace::query(&call.api.cluster));
-        let overview = overview.map_err(Error::unavailable)?;
+        let overview = call.api.cluster.overview().await.map_err(Error::unavailable)?;
         let drive = |(index, disk): (usize, &DiskOverview)| {
-            let space = spaces.get(&disk.id);
+            let space = disk.space;
             let is_online = space.is_some() && matches!(disk.state, "in" | "draining" | "empty");
             let drive = json!({
                 "endpoint": disk.path,

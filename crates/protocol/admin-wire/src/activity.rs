@@ -54,7 +54,8 @@ pub struct Growth {
     pub measured_seconds: u64,
     /// The average growth of the used space per day. Zero if the used space has decreased.
     pub bytes_per_day: u64,
-    /// The number of days until the cluster is full at the measured growth rate. Null if the used space is not growing.
+    /// The number of days until the cluster is full at the measured growth rate. Null if the used space is not growing,
+    /// or a disk is missing.
     pub days_until_full: Option<u64>,
 }
 

@@ -1,6 +1,6 @@
 //! Queries to all nodes, such as about background work. The crate that handles a query defines its meaning.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,9 +10,18 @@ use placement::NodeId;
 
 use crate::cluster::Cluster;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response, Server};
+use crate::topology::Topology;
 
 /// Timeout for a node to respond to a query.
 const DEADLINE: Duration = Duration::from_secs(5);
+/// Timeout for a report from a node that is known to be down. It may have returned just now, but a machine without
+/// power must not delay every status page.
+const DEADLINE_WHILE_DOWN: Duration = Duration::from_millis(200);
+
+/// Returns the timeout for a report from `node`.
+pub(crate) fn report_deadline(topology: &Topology, node: NodeId) -> Duration {
+    if topology.is_down(node) { DEADLINE_WHILE_DOWN } else { DEADLINE }
+}
 
 /// Handles a query from another node and returns the response, or `None` if the query is malformed.
 pub type QueryHandler = Arc<dyn Fn(Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
@@ -90,27 +99,25 @@ impl Queries<'_> {
 
     /// Sends `request` to all other nodes, and returns each node's response or error.
     pub async fn query_others(self, request: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
-        self.query(request, &BTreeSet::new()).await
+        self.query(request, |_| DEADLINE).await
     }
 
-    /// As [`Queries::query_others`], but a node that is known to be down has an error at once, without a timeout.
-    pub async fn query_running(self, request: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
-        let down = self.cluster.down_nodes();
-        self.query(request, &down).await
+    /// As [`Queries::query_others`], but with a short timeout for a node that is known to be down.
+    pub async fn query_reports(self, request: &[u8]) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
+        let topology = self.cluster.topology();
+        self.query(request, |node| report_deadline(&topology, node)).await
     }
 
     async fn query(
         self,
         request: &[u8],
-        down: &BTreeSet<NodeId>,
+        deadline: impl Fn(NodeId) -> Duration,
     ) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
         let Self { cluster, method, .. } = self;
         let others = cluster.links.peers.nodes().into_iter().filter(|node| *node != cluster.node());
+        let deadline = &deadline;
         let pending = others.map(|node| async move {
-            if down.contains(&node) {
-                return (node, Err(format!("node {} is down", node.0)));
-            }
-            let response = cluster.links.peers.call(node, Call::new(method, &request, DEADLINE)).await;
+            let response = cluster.links.peers.call(node, Call::new(method, &request, deadline(node))).await;
             (node, response.and_then(|response| response.parse(node)).map_err(|error| error.to_string()))
         });
         join_all(pending).await.into_iter().collect()

@@ -5,13 +5,19 @@ use axum::Json;
 use axum::extract::State;
 
 use super::{AdminState, ApiResult};
+use crate::disk_report::heal_obstacle;
 use crate::peers::PeerQuery;
 
 /// Returns the requests, errors and latency of the last hour, and the estimated time until the cluster is full.
 #[utoipa::path(get, path = "/admin/v2/activity", tag = "cluster", responses((status = 200, body = Activity)))]
 pub(crate) async fn activity(State(state): State<AdminState>) -> ApiResult<Activity> {
     let (others, silent) = PeerQuery::Statistics.send(&state).await;
-    Ok(Json(state.history.activity(state.cluster.node().0, others, silent)))
+    let mut activity = state.history.activity(state.cluster.node().0, others, silent);
+    // The forecast uses the present free space, which is unknown while a disk is missing.
+    if let Some(growth) = activity.growth.as_mut().filter(|_| heal_obstacle(&state.cluster).is_none()) {
+        growth.days_until_full = state.cluster.shard_capacity().await.available.checked_div(growth.bytes_per_day);
+    }
+    Ok(Json(activity))
 }
 
 /// Returns the TLS certificates that this node presents to clients.

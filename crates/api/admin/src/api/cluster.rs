@@ -5,7 +5,6 @@ use std::time::Duration;
 use admin_wire::cluster::{JoinToken, MetricsToken, Overview, Table, Upgrade};
 use axum::Json;
 use axum::extract::State;
-use cluster::DiskSpace;
 use store::Freshness;
 
 use super::{AdminState, ApiResult, bundles};
@@ -31,14 +30,14 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
         (heal.ok(), rewrite.ok(), warnings)
     };
     let small_objects = bundles::small_objects(state.maintenance.packer(), state.cluster.health().can_commit);
-    let ((heal, rewrite, warnings), rebalance, small_objects, spaces) =
-        tokio::join!(metadata, state.maintenance.rebalance_report(), small_objects, DiskSpace::query(&state.cluster));
+    let ((heal, rewrite, warnings), rebalance, small_objects) =
+        tokio::join!(metadata, state.maintenance.rebalance_report(), small_objects);
     overview.health_status = overview.health_status.with_warnings(warnings);
     if let Some(rewrite) = &rewrite {
         overview.health_status = rewrite.add_to(overview.health_status);
     }
     let suggestion = class_report::suggestion(&state.store);
-    let mut overview = report::overview(overview, heal.as_ref(), rewrite.as_ref(), &rebalance, &spaces);
+    let mut overview = report::overview(overview, heal.as_ref(), rewrite.as_ref(), &rebalance);
     overview.heal.paused = state.cluster.paused_work().repair;
     // Raft remembers its last leader after the quorum is lost.
     let leader = overview.leader.filter(|_| state.cluster.health().can_commit);

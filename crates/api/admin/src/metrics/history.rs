@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use admin_wire::activity::{Activity, ClusterRequests, Growth, Requests};
-use admin_wire::cluster::Capacity;
 use admin_wire::work::SilentNode;
 use cluster::Cluster;
 use env::Clock;
@@ -36,8 +35,8 @@ pub struct History {
     metrics: Metrics,
     /// The values of the request counters at the start of each minute.
     counts: Mutex<VecDeque<Counts>>,
-    /// The samples of the capacity, each with its monotonic time.
-    space: Mutex<VecDeque<(Duration, Capacity)>>,
+    /// The samples of the used space, each with its monotonic time.
+    space: Mutex<VecDeque<(Duration, u64)>>,
 }
 
 impl History {
@@ -53,9 +52,8 @@ impl History {
             let is_due = self.space.lock().back().is_none_or(|(at, _)| *at + SPACE_PERIOD <= clock.monotonic());
             // Sample the used space only while all disks respond. Data on the others would appear to have been deleted.
             if is_due && cluster.health_status().missing.is_empty() {
-                let found = cluster.capacity().await;
-                let capacity = Capacity { used: found.used, available: found.available };
-                push(&self.space, (clock.monotonic(), capacity), SPACE_SAMPLES);
+                let used = cluster.capacity().await.used;
+                push(&self.space, (clock.monotonic(), used), SPACE_SAMPLES);
             }
             // Minutes end at the same time on all nodes. The margin keeps an early wakeup from ending one twice.
             clock.sleep(Duration::from_millis(60_200 - clock.now().0 % 60_000)).await;
@@ -106,12 +104,13 @@ fn push<T>(samples: &Mutex<VecDeque<T>>, sample: T, count_max: usize) {
     samples.push_back(sample);
 }
 
-fn growth(space: &VecDeque<(Duration, Capacity)>) -> Option<Growth> {
+/// Returns the growth of the used space, without a forecast.
+fn growth(space: &VecDeque<(Duration, u64)>) -> Option<Growth> {
     let ((start, first), (end, last)) = space.front().zip(space.back())?;
     let measured_seconds = end.checked_sub(*start).filter(|period| GROWTH_PERIOD_MIN <= *period)?.as_secs();
-    let grown = u128::from(last.used.saturating_sub(first.used));
+    let grown = u128::from(last.saturating_sub(*first));
     let bytes_per_day = (grown * 86_400).checked_div(measured_seconds.into())?.try_into().ok()?;
-    Some(Growth { measured_seconds, bytes_per_day, days_until_full: last.available.checked_div(bytes_per_day) })
+    Some(Growth { measured_seconds, bytes_per_day, days_until_full: None })
 }
 
 /// The request counters of all operations in a period.
@@ -191,11 +190,11 @@ mod tests {
     }
 
     #[test]
-    fn only_what_grows_becomes_full() {
-        let at = |hours: u64, used| (Duration::from_secs(hours * 3600), Capacity { used, available: 1000 - used });
+    fn growth_needs_a_day_of_history() {
+        let at = |hours: u64, used| (Duration::from_secs(hours * 3600), used);
         assert_eq!(growth(&[at(1, 100)].into()), None);
         assert_eq!(growth(&[at(1, 100), at(24, 200)].into()), None, "less than a day of history");
-        assert_eq!(growth(&[at(1, 100), at(25, 200)].into()).unwrap().days_until_full, Some(8));
-        assert_eq!(growth(&[at(1, 200), at(25, 100)].into()).unwrap().days_until_full, None);
+        assert_eq!(growth(&[at(1, 100), at(25, 200)].into()).unwrap().bytes_per_day, 100);
+        assert_eq!(growth(&[at(1, 200), at(25, 100)].into()).unwrap().bytes_per_day, 0);
     }
 }

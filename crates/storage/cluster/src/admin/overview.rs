@@ -12,7 +12,7 @@ use crate::disks::history::{DiskHistory, Histories};
 use crate::disks::state::DiskState;
 use crate::documents;
 use crate::error::Result;
-use crate::health::capacity::Capacity;
+use crate::health::capacity::{Capacity, DiskSpace};
 use crate::health::metadata::MetadataReport;
 use crate::health::status::HealthStatus;
 use crate::membership::fleet::Fleet;
@@ -94,6 +94,8 @@ pub struct DiskOverview {
     pub slots: usize,
     /// Whether a drain was ordered, also if the disk is absent or offline.
     pub is_draining: bool,
+    /// The disk's used and free space. `None` if the disk does not respond.
+    pub space: Option<DiskSpace>,
     /// The disk's errors and events. `None` until its node has recorded them.
     pub history: Option<DiskHistory>,
 }
@@ -108,7 +110,8 @@ impl Cluster {
         let newest = if self.consensus.can_commit() { self.consensus.read().await.ok() } else { None };
         let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
         let fleet = Fleet::read(view.as_ref())?;
-        let capacity = self.capacity().await;
+        let capacities = self.capacities().await;
+        let (capacity, spaces) = (capacities.of_objects(self).await, capacities.spaces());
         let health_status = self.health_status();
         let topology = self.topology();
         let (leader, voters) = {
@@ -139,6 +142,7 @@ impl Cluster {
                 weight: entry.weight,
                 slots,
                 is_draining: state.is_draining(),
+                space: spaces.get(&id).copied(),
                 history: histories.remove(&id),
             }
         };

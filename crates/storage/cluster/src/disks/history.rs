@@ -51,6 +51,8 @@ pub(crate) struct Observation {
     pub(crate) condition: Condition,
     /// The reason for a failure.
     pub(crate) reason: String,
+    /// Whether a drain was ordered. The state of a failed disk does not show that.
+    pub(crate) is_draining: bool,
     /// The errors since the previous observation.
     pub(crate) errors: DiskErrors,
 }
@@ -66,7 +68,7 @@ pub struct DiskHistory {
 }
 
 impl DiskHistory {
-    fn observe(&mut self, now: UnixMillis, Observation { condition, reason, errors }: Observation) {
+    fn observe(&mut self, now: UnixMillis, Observation { condition, reason, is_draining, errors }: Observation) {
         if errors != DiskErrors::default() {
             self.errors.io = self.errors.io.saturating_add(errors.io);
             self.errors.corrupt = self.errors.corrupt.saturating_add(errors.corrupt);
@@ -81,6 +83,10 @@ impl DiskHistory {
             self.add(now, &condition.state, &reason);
         } else if condition.state == "in" && self.condition.is_rebuilding && !condition.is_rebuilding {
             self.add(now, "rebuilt", "");
+        }
+        let mut since_service = self.events.iter().take_while(|event| event.kind != "in");
+        if is_draining && condition.state == "absent" && since_service.all(|event| event.kind != "draining") {
+            self.add(now, "draining", "");
         }
         self.condition = condition;
     }
@@ -143,7 +149,7 @@ mod tests {
 
     fn observe(histories: &mut Histories, state: &str, errors: DiskErrors) {
         let condition = Condition { path: "/a".to_owned(), state: state.to_owned(), is_rebuilding: false };
-        let observation = Observation { condition, reason: String::new(), errors };
+        let observation = Observation { condition, errors, ..Observation::default() };
         histories.observe(UnixMillis(300), BTreeMap::from([(DiskId(9), observation)]));
     }
 

@@ -87,7 +87,8 @@ impl DiskRecorder {
             let path = entry.path.display().to_string();
             let condition = Condition { path, state: word.to_owned(), is_rebuilding: rebuilding.contains(&id) };
             let errors = seen.map(|seen| self.new_errors(id, seen)).unwrap_or_default();
-            observations.insert(id, Observation { condition, reason: reason.to_owned(), errors });
+            let (reason, is_draining) = (reason.to_owned(), state.is_draining());
+            observations.insert(id, Observation { condition, reason, is_draining, errors });
         }
         Ok(observations)
     }

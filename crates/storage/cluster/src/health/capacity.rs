@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use env::Env;
 use futures_util::future::join_all;
@@ -10,11 +9,9 @@ use placement::{DiskId, NodeId, Profile};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
+use crate::node_queries::report_deadline;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
-use crate::topology::Publisher;
-
-/// Timeout for a node to report the space on its disks.
-const DEADLINE: Duration = Duration::from_secs(5);
+use crate::topology::{Publisher, Topology};
 
 /// The space on one disk. The response to [`Method::DiskRooms`] maps disk IDs to these values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,26 +34,12 @@ pub struct Capacity {
 }
 
 /// The space of one disk, in bytes of shards.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct DiskSpace {
     /// The bytes of the live shards.
     pub used: u64,
     /// The bytes available for new shards. The disks on one file system have equal shares of its free space.
     pub free: u64,
-}
-
-impl DiskSpace {
-    /// Returns the space of each disk that responds, by its ID in hexadecimal.
-    pub async fn query(cluster: &Cluster) -> BTreeMap<String, Self> {
-        let DiskCapacities(capacities) = cluster.capacities().await;
-        let mut sharers: BTreeMap<(NodeId, u64), u64> = BTreeMap::new();
-        for (node, capacity) in capacities.values() {
-            *sharers.entry((*node, capacity.file_system)).or_default() += 1;
-        }
-        let space =
-            |node, own: DiskCapacity| Self { used: own.live, free: own.free / sharers[&(node, own.file_system)] };
-        capacities.into_iter().map(|(disk, (node, capacity))| (disk.to_string(), space(node, capacity))).collect()
-    }
 }
 
 /// The space on each disk that has reported it.
@@ -68,7 +51,8 @@ impl DiskCapacities {
     pub(crate) async fn query(env: &Env, node: NodeId, publisher: &Publisher, peers: &Peers) -> Self {
         let others = peers.nodes().into_iter().filter(|other| *other != node);
         let pending = others.map(|other| async move {
-            let response = peers.call(other, Call::new(Method::DiskRooms, &(), DEADLINE)).await;
+            let deadline = report_deadline(&publisher.current(), other);
+            let response = peers.call(other, Call::new(Method::DiskRooms, &(), deadline)).await;
             (other, response.and_then(|response| response.parse::<BTreeMap<DiskId, DiskCapacity>>(other)))
         });
         let mut capacities = Self::of_node(env, node, publisher).await;
@@ -87,6 +71,35 @@ impl DiskCapacities {
     pub(crate) async fn of_node(env: &Env, node: NodeId, publisher: &Publisher) -> Self {
         let own = own_capacities(env, publisher).await;
         Self(own.into_iter().map(|(disk, capacity)| (disk, (node, capacity))).collect())
+    }
+
+    /// Returns the used and free space of each disk.
+    pub(crate) fn spaces(&self) -> BTreeMap<DiskId, DiskSpace> {
+        let mut sharers: BTreeMap<(NodeId, u64), u64> = BTreeMap::new();
+        for (node, capacity) in self.0.values() {
+            *sharers.entry((*node, capacity.file_system)).or_default() += 1;
+        }
+        let space =
+            |node, own: DiskCapacity| DiskSpace { used: own.live, free: own.free / sharers[&(node, own.file_system)] };
+        self.0.iter().map(|(&disk, &(node, capacity))| (disk, space(node, capacity))).collect()
+    }
+
+    /// Returns the capacity for the class STANDARD. See [`Cluster::shard_capacity`].
+    fn of_shards(&self, topology: &Topology) -> Capacity {
+        let open = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.state().is_open());
+        let mut disks: BTreeSet<DiskId> = open.map(|(disk, _)| *disk).collect();
+        let standard = topology.standard_table();
+        let used = self.capacity(&disks, standard.profile()).used;
+        disks.retain(|disk| topology.accepts(standard.pool(), *disk));
+        Capacity { used, ..self.capacity(&disks, standard.profile()) }
+    }
+
+    /// As [`DiskCapacities::of_shards`], but `used` is counted in the metadata of `cluster`.
+    pub(crate) async fn of_objects(&self, cluster: &Cluster) -> Capacity {
+        let shards = self.of_shards(&cluster.topology());
+        let stored = cluster.stored_bytes.count(&cluster.env, || cluster.consensus.engine().view()).await;
+        let used = if stored.is_complete { stored.bytes } else { stored.bytes.max(shards.used) };
+        Capacity { used, ..shards }
     }
 
     /// Returns the file system of each disk.
@@ -131,23 +144,13 @@ impl Handler for CapacityHandler {
 impl Cluster {
     /// Returns the used and available capacity of the cluster.
     pub async fn capacity(&self) -> Capacity {
-        let shards = self.shard_capacity().await;
-        let stored = self.stored_bytes.count(&self.env, || self.consensus.engine().view()).await;
-        let used = if stored.is_complete { stored.bytes } else { stored.bytes.max(shards.used) };
-        Capacity { used, ..shards }
+        self.capacities().await.of_objects(self).await
     }
 
     /// As [`Cluster::capacity`], but `used` is computed from the shards on the disks that respond, including garbage.
     /// All shards are counted as if they had the profile of the class STANDARD.
     pub async fn shard_capacity(&self) -> Capacity {
-        let capacities = self.capacities().await;
-        let topology = self.topology();
-        let open = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.state().is_open());
-        let mut disks: BTreeSet<DiskId> = open.map(|(disk, _)| *disk).collect();
-        let standard = topology.standard_table();
-        let used = capacities.capacity(&disks, standard.profile()).used;
-        disks.retain(|disk| topology.accepts(standard.pool(), *disk));
-        Capacity { used, ..capacities.capacity(&disks, standard.profile()) }
+        self.capacities().await.of_shards(&self.topology())
     }
 
     /// Returns the capacities of the disks of all nodes that respond.

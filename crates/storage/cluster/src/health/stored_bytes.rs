@@ -19,6 +19,9 @@ const PAGE_SIZE: usize = 1000;
 /// buckets.
 const COMPARED_MAX: usize = 200_000;
 
+/// The number of later restores with whose results a snapshot is compared.
+const RESTORES_MAX: usize = 4;
+
 /// If counting the stored bytes takes longer than this, the result is reused for `REUSE_FACTOR` times as long as it
 /// took.
 const SLOW: Duration = Duration::from_millis(250);
@@ -83,15 +86,18 @@ fn count(view: &dyn View) -> meta::Result<StoredBytes> {
         } else {
             tally.add_exclusive(bucket, &relatives)?;
         }
-        let (mut next, mut restored) = (bucket, None);
+        let (mut next, mut restored) = (bucket, Vec::new());
         for (age, snapshot) in query::snapshots_by_age(view, bucket)?.into_iter().enumerate().rev() {
-            let mut counted: Vec<BucketId> = [next].into_iter().chain(restored).chain(relatives.clone()).collect();
+            let mut counted: Vec<BucketId> = [&[next][..], &restored[..], &relatives[..]].concat();
             // The first snapshots of forks often share bodies that no bucket has any more.
             counted.extend((age == 0).then(|| first_state_of.insert(origin, snapshot.bucket.id)).flatten());
             tally.add_exclusive(snapshot.bucket.id, &counted)?;
             // Also compare older snapshots with the bucket's state after a restore, which has the bodies of one of them
             // again.
-            restored = if snapshot.record.kind == SnapshotKind::Undo { Some(next) } else { restored };
+            if snapshot.record.kind == SnapshotKind::Undo {
+                restored.insert(0, next);
+                restored.truncate(RESTORES_MAX);
+            }
             next = snapshot.bucket.id;
         }
     }

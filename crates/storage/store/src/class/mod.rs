@@ -83,10 +83,13 @@ impl StorageClasses<'_> {
     }
 
     /// Returns the default profile for the disks in service, if it is better than the present profile of `STANDARD`.
-    /// Returns `None` while the feature level does not allow a change.
+    /// Returns `None` while the feature level does not allow a change, or a disk with data is unavailable.
     pub fn suggestion(&self) -> Option<Profile> {
         self.store.require_level(level::CLASSES).ok()?;
         let topology = self.store.cluster().topology();
+        if topology.disks().iter().any(|(id, disk)| !disk.state().is_responsive() && topology.has_slot(*id)) {
+            return None;
+        }
         let settings = topology.classes().disk_pool(topology.classes().standard_pool())?;
         let disks = self.store.cluster().disks_for(settings).ok()?;
         spread::better_profile(topology.standard_table().profile(), &disks.into_values().collect::<Vec<_>>())

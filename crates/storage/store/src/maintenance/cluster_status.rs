@@ -174,7 +174,11 @@ impl Maintenance {
     /// Sends a query about background work to all nodes, including this one.
     async fn query_all(&self, query: Question) -> Vec<NodeWork> {
         let asked = postcard::to_stdvec(&query).expect("queries are plain values, which always encode");
-        let mut responses = self.shared.store.cluster().queries(Topic::Work).query_others(&asked).await;
+        let queries = self.shared.store.cluster().queries(Topic::Work);
+        let mut responses = match query {
+            Question::Report => queries.query_reports(&asked).await,
+            Question::Heal | Question::Scrub => queries.query_others(&asked).await,
+        };
         let own = postcard::to_stdvec(&self.obey(query).await).expect("reports are plain values");
         responses.insert(self.shared.store.cluster().node(), Ok(own));
         let parsed = responses.into_iter().map(|(node, response)| {

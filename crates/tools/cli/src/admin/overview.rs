@@ -74,7 +74,8 @@ fn metadata(nodes: &[Node]) -> Option<String> {
     let spaces = nodes.iter().filter_map(|node| Some((node.metadata?.free_bytes?, node.id, node.metadata?.bytes)));
     let (free, node, size) = spaces.min()?;
     let place = if nodes.len() == 1 { String::new() } else { format!(" on node {node}, which has the least") };
-    Some(format!("metadata has {} on each mirror; {} of space is left for it{place}\n", bytes(size), bytes(free)))
+    let (size, free) = (bytes(size), bytes(free));
+    Some(format!("metadata has {size} on each mirror, plus its log; {free} of space is left for it{place}\n"))
 }
 
 /// Formats the line about the `nodes` whose metadata is on hard disks and too large for their memory, if there are any.
@@ -198,15 +199,18 @@ fn disk_figures(disk: &Disk) -> [(String, Tone); 3] {
     ]
 }
 
-/// Formats the recent events of `disks`, newest first for each disk.
+/// Formats the recent events of `disks`, newest first.
 fn events(disks: &[&Disk], now: u64) -> String {
-    let mut lines = String::new();
+    let mut recent = Vec::new();
     for disk in disks {
-        let aged = disk.events.iter().map(|event| (now.saturating_sub(event.time) / 1000, &event.message));
-        for (age, message) in aged.filter(|(age, _)| *age <= EVENT_AGE_SECONDS_MAX).take(EVENTS_MAX) {
-            lines.push_str(&format!("    disk {:.8}, {} ago: {}\n", disk.id, span(age), plain(message)));
-        }
+        let aged = disk.events.iter().map(|event| (now.saturating_sub(event.time) / 1000, &disk.id, &event.message));
+        recent.extend(aged.filter(|(age, ..)| *age <= EVENT_AGE_SECONDS_MAX).take(EVENTS_MAX));
     }
+    recent.sort_by_key(|(age, ..)| *age);
+    let lines: String = recent
+        .into_iter()
+        .map(|(age, id, message)| format!("    disk {id:.8}, {} ago: {}\n", span(age), plain(message)))
+        .collect();
     if lines.is_empty() { lines } else { format!("  recent events:\n{lines}") }
 }
 

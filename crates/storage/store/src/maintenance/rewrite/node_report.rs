@@ -144,7 +144,7 @@ impl Rewriter {
             nodes.rate_max = metadata.query_small(reading, read_rate).await?;
             let request = postcard::to_stdvec(&question).expect("queries are plain values, which always encode");
             let (mirrors, classes) = (cluster.mirrors(), self.classes());
-            for (node, response) in cluster.queries(Topic::Layouts).query_others(&request).await {
+            for (node, response) in cluster.queries(Topic::Layouts).query_reports(&request).await {
                 let report = response.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());
                 nodes.reports.extend(report.map(|report| (node, report)));
             }
