@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 
 from playwright.sync_api import expect
@@ -11,6 +12,7 @@ from playwright.sync_api import expect
 from browser import HOSTILE, client
 from cluster import join_token
 from stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, flip_extent_bytes, free_port, wait_until
+from support.commands import Commands
 from test_console_classes import OBJECTS, contents, fill, pools, wait_for_rewrite
 
 STORED = sum(map(len, OBJECTS.values()))
@@ -93,6 +95,7 @@ def test_a_failed_disk_is_replaced_and_the_redundancy_raised_in_the_console(make
     new = server.root / re.sub("[/\r\n]", "", HOSTILE)
     tab.dialog("Replace", "Add and drain", {"Directory": str(new)})
     tab.sees("No data is assigned to this disk")
+    wait_until(lambda: "draining" in events(server, server.disks[0]))
     tab.submit("Remove", confirm=True)
     assert events(server, new)[-1] == "added"
     tab.follow("Node 1")
@@ -140,7 +143,8 @@ def test_charts_and_traces_cover_all_nodes_and_name_a_missing_one(make_server, o
     expect(tab.page.locator("#trace tr")).to_have_text([re.compile(r"Node\s1HeadBucket"), re.compile(r"Node\s2PutObject")])
 
     wait_until(lambda: (seen := asked(first, "info"))["slots_moving"] == 0 and all(disk["slots"] for disk in seen["disks"]))
-    second.kill()
+    # Like a machine without power, a stopped process does not refuse connections.
+    second.process.send_signal(signal.SIGSTOP)
     tab.sees("The requests of node 2 are not included")
     tab.audit("trace-node-down")
     wait_until(lambda: asked(first, "info")["nodes"][1]["state"] == "down")
@@ -154,6 +158,30 @@ def test_charts_and_traces_cover_all_nodes_and_name_a_missing_one(make_server, o
     tab.sees("Last hour, on 1 of 2 nodes")
     tab.follow("suspect")
     tab.sees("its node is not responding")
+    tab.follow("Check node 2")
+    assert "Safe to stop" not in tab.main.inner_text()
+
+
+def test_no_erasure_code_is_suggested_while_a_disk_is_missing(make_server):
+    server = make_server(disks=5, flags=["--erasure", "1+1"]).start()
+    assert asked(server, "info")["suggestion"]
+    server.lose_disk(0)
+    wait_until(lambda: "absent" in events(server, server.disks[0]))
+    assert not asked(server, "info").get("suggestion") and not asked(server, "class", "list").get("suggestion")
+
+
+def test_an_object_that_a_second_restore_brings_back_is_counted_once(make_server, tmp_path):
+    server = make_server().start()
+    s3, run = server.client(), Commands(tmp_path, server.endpoint)
+    s3.create_bucket(Bucket="twice")
+    s3.put_object(Bucket="twice", Key="key", Body=bytes(900_000))
+    run("snapshot", "create", "s3://twice", "--name", "with")
+    s3.delete_object(Bucket="twice", Key="key")
+    run("snapshot", "create", "s3://twice", "--name", "without")
+    s3.put_object(Bucket="twice", Key="empty", Body=b"")
+    for snapshot in ["without", "with"]:
+        run("restore", "s3://twice", "--to", snapshot, "--yes")
+    assert s3.head_object(Bucket="twice", Key="key")["ContentLength"] == asked(server, "info")["capacity"]["used"]
 
 
 def test_the_overview_of_a_user_without_admin_permissions_has_only_buckets(make_server, open_tab):

@@ -65,10 +65,12 @@ fn space(request: &PageRequest, cluster: &Overview, capacity: Capacity, growth: 
     let Capacity { used, available } = capacity;
     let all = used.saturating_add(available);
     let is_partial = cluster.disks.iter().any(|disk| 0 < disk.slots && disk.space.is_none());
+    let share = html! {
+        progress value=(used) max=(all.max(1)) aria-label="Used space" {}
+        (hint("With snapshots, without parity"))
+    };
     let free = html! {
         p.hint { "of " (size(all)) ", after parity" @if is_partial { ", on the disks that respond" } }
-        // The forecast is based on the free space of all disks.
-        @if let Some(forecast) = growth.filter(|_| !is_partial).and_then(forecast) { (hint(&forecast)) }
     };
     let code = html! {
         (hint("Data and parity shards"))
@@ -78,14 +80,15 @@ fn space(request: &PageRequest, cluster: &Overview, capacity: Capacity, growth: 
     };
     html! {
         section.card.figures id="space" data-live aria-label="Space" {
-            (figure("Used", &size(used), html! { progress value=(used) max=(all.max(1)) aria-label="Used space" {} }))
+            (figure("Used", &size(used), share))
             (figure("Free", &size(available), free))
             (figure("Erasure code", &cluster.profile, code))
+            @if let Some(forecast) = growth.and_then(forecast) { (hint(&forecast)) }
         }
     }
 }
 
-/// Describes when the cluster will be full. Returns `None` if the used space is not growing.
+/// Describes when the cluster will be full. Returns `None` if the used space is not growing, or a disk is missing.
 fn forecast(Growth { measured_seconds, bytes_per_day, days_until_full }: Growth) -> Option<String> {
     let days = match days_until_full? {
         0 => "less than 1".to_owned(),

@@ -22,8 +22,7 @@ use crate::view::{Page, card, form, hint, url};
 /// The largest numbers of data and parity shards that are offered. The form accepts any erasure code.
 const DATA_MAX: u64 = 8;
 const PARITY_MAX: u64 = 4;
-const COLUMNS: [Column; 3] =
-    [Column::Text("Code"), Column::Text("Tolerates the loss of"), Column::Number("Usable space")];
+const COLUMNS: [Column; 3] = [Column::Text("Code"), Column::Text("Tolerance at best"), Column::Number("Usable space")];
 
 /// Returns the URL of a storage class's page. Its form proposes `erasure`, unless that is empty.
 pub(crate) fn link(class: &str, erasure: &str) -> String {
@@ -37,15 +36,24 @@ fn name(request: &PageRequest) -> Result<&'static str> {
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let (name, api) = (name(request)?, request.api());
     let (seen, cluster): (Classes, Overview) = (api.status("classes").await?, api.status("cluster").await?);
-    let present = seen.classes.iter().find(|class| class.name == name).map(|class| &class.pool.medium);
+    let present = seen.classes.iter().find(|class| class.name == name).map(|class| &class.pool);
     let is_standard = name == "STANDARD";
     let tools = html! { @if present.is_some() && !is_standard { (form::action(request, "delete", "Remove", &[])) } };
-    let medium = present.cloned().unwrap_or_default();
+    let medium = present.map(|pool| pool.medium.clone()).unwrap_or_default();
     Ok(Page::new(request, name).tools(tools).render(html! {
         p {
             @if present.is_some() { "This class is stored as " (short(&medium.to_string(), 300)) ". " }
             @else { "This class is not defined. " }
+            @if let Some(losses) = present.and_then(|pool| pool.tolerance) {
+                "It now tolerates the loss of " (losses) ". "
+            }
             "A change applies to new objects at once, and existing data is rewritten in the background."
+        }
+        @if let Some(obstacle) = &cluster.heal_obstacle {
+            p.notice.fair {
+                "Redundancy is reduced: " (obstacle) ". A new erasure code must fit the available disks, so "
+                a href="/console/nodes" { "check the disks" } " first."
+            }
         }
         @if request.may_submit("disks") {
             .columns {
@@ -69,7 +77,7 @@ fn choices(class: &str, cluster: &Overview, medium: &Medium) -> Markup {
                 @if medium.erasure.as_ref() == Some(&code) { (code) " (current)" }
                 @else { a href=(link(class, &code)) { "Choose " (code) } }
             }
-            td { "up to " (count(parity, "disk")) }
+            td { (count(parity, "disk")) }
             td.number { (100 * data / (data + parity)) "%" }
         }
     };
@@ -77,7 +85,8 @@ fn choices(class: &str, cluster: &Overview, medium: &Medium) -> Markup {
     let content = html! {
         (table(&COLUMNS, &rows, "Redundancy requires at least 2 disks."))
         p.hint {
-            "The preview shows the exact tolerance, which depends on the nodes and file systems. For more choices, "
+            "Disks on one node or file system can fail together. The preview shows the exact tolerance. "
+            "For more choices, "
             a href="/console/nodes" { "add disks" } "."
         }
     };

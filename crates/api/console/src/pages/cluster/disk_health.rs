@@ -58,7 +58,9 @@ pub(super) fn details(disk: &Disk) -> Markup {
 
 pub(super) fn events(disk: &Disk) -> Markup {
     html! {
-        @if disk.events.is_empty() { (hint("No events have been recorded.")) }
+        @if disk.errors.is_none() {
+            (hint("The disk's node has not recorded errors or events yet. An unfinished upgrade delays the recording."))
+        } @else if disk.events.is_empty() { (hint("No events have been recorded.")) }
         @else {
             ol.timeline {
                 @for event in &disk.events { li { (short(&event.message, 300)) small { (time_tag(event.time)) } } }

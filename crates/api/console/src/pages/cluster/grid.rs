@@ -75,9 +75,7 @@ pub(super) fn work(request: &PageRequest, cluster: &Overview) -> Markup {
             None => {}
         }
         (progress)
-        @if let Some(suggestion) = cluster.suggestion.as_ref().filter(|_| cluster.heal_obstacle.is_none()) {
-            (classes::suggestion(request, suggestion))
-        }
+        @if let Some(suggestion) = &cluster.suggestion { (classes::suggestion(request, suggestion)) }
     }
 }
 

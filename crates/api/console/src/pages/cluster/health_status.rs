@@ -26,7 +26,7 @@ pub(crate) fn banner(request: &PageRequest, cluster: &Overview) -> Markup {
             div {
                 h2 { (word.to_lowercase()) }
                 @for clause in rest.split("; ").flat_map(|finding| finding.split_inclusive(". ")) {
-                    p { (short(clause.trim_end(), 1000)) }
+                    p { (short(clause.trim_end().trim_end_matches('.'), 1000)) "." }
                 }
                 // Skip the first warning, which the health status sentence already includes.
                 @for warning in verdict.warnings.iter().skip(1) { p { (short(warning, 1000)) } }

@@ -15,6 +15,8 @@ use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{name, short};
 use crate::view::{Page, Tone, card, form, hint, snippet};
 
+/// The number of unresponsive nodes whose errors are shown.
+const REASONS_MAX: usize = 3;
 const COLUMNS: [Column; 5] = [
     Column::Text("Directory"),
     Column::Text("State"),
@@ -52,10 +54,10 @@ pub(crate) fn coverage(included: usize, silent: &[SilentNode]) -> String {
 pub(crate) fn omitted(silent: &[SilentNode]) -> Markup {
     let numbers = silent.iter().map(|silent| silent.node.to_string()).collect::<Vec<_>>().join(", ");
     html! {
-        @if let [first, others @ ..] = silent {
+        @if !silent.is_empty() {
             p.notice.fair {
-                "The requests of " @if others.is_empty() { "node " } @else { "nodes " } (numbers) " are not included"
-                @if others.is_empty() { ": " (short(&first.error, 200)) } "."
+                "The requests of " @if silent.len() == 1 { "node " } @else { "nodes " } (numbers) " are not included."
+                @for node in silent.iter().take(REASONS_MAX) { small { (short(&node.error, 200)) } }
             }
         }
     }
@@ -134,9 +136,12 @@ fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Markup {
             @if let Some(offset) = node.clock_offset_seconds { dt { "Clock offset" } dd { (offset) " s" } }
             @if let Some(metadata) = node.metadata {
                 dt { "Metadata" }
-                dd { (size(metadata.bytes)) @if let Some(free) = metadata.free_bytes { ", " (size(free)) " free" } }
+                dd {
+                    (size(metadata.bytes)) " plus its log"
+                    @if let Some(free) = metadata.free_bytes { ", " (size(free)) " free" }
+                }
             }
-            dt { "Safe to stop" } dd { (short(&safety, 2000)) }
+            @if node.state != NodeState::Down { dt { "Safe to stop" } dd { (short(&safety, 2000)) } }
         }
     }
 }
