@@ -102,17 +102,22 @@ def test_answers_have_the_members_that_the_document_says(own):
             assert required <= set(answer) <= names, path
 
 
+def without_free_space(value):
+    """Blanks the figures that change whenever another process writes to the file system."""
+    if isinstance(value, dict):
+        return {key: None if key in ("capacity", "free", "free_bytes") else without_free_space(item) for key, item in value.items()}
+    return [without_free_space(item) for item in value] if isinstance(value, (list, tuple)) else value
+
+
 def test_routes_of_release_0_1_answer_the_same(own):
-    def ask_both(path, old):
-        """Both responses, or False if the state changed meanwhile, as it does during the first census and scrub."""
-        answers = [ask(own, "GET", route) for route in (f"/admin/v2/{path}", f"/admin/v1/{old}", f"/admin/v2/{path}")]
-        # Others write to the file system meanwhile.
-        [answer.pop("capacity", None) for _, answer in answers]
-        return answers[0] == answers[2] and answers[:2]
+    def equal_answer(path, old):
+        """The response of both routes, or False if they differ, as they can during the first census and scrub."""
+        answers = without_free_space([ask(own, "GET", route) for route in (f"/admin/v2/{path}", f"/admin/v1/{old}")])
+        return answers[0] == answers[1] and answers[0]
 
     for path, old in QUESTIONS.items():
-        answers = wait_until(lambda path=path, old=old: ask_both(path, old), what=f"a steady state of {path}")
-        assert answers[0] == answers[1] and answers[0][0] == 200, path
+        status, _ = wait_until(lambda path=path, old=old: equal_answer(path, old), what=f"equal responses for {path}")
+        assert status == 200, path
     directory = os.fsencode(own.root / "by-path").hex()
     status, added = ask(own, "POST", f"/admin/v1/node/1/add-disk/{directory}")
     assert status == 200 and list(added) == ["disk"]
