@@ -33,6 +33,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         duration: Duration::from_secs(seconds.into()),
         ends_by: Some(certificate.expires),
         ends_with_key: false,
+        origin_key: None,
         policy: parameters.owned("Policy"),
         policy_arns: Vec::new(),
         tags: BTreeMap::new(),

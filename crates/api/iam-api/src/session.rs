@@ -99,6 +99,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         duration: Duration::from_secs(seconds.into()),
         ends_by: None,
         ends_with_key: false,
+        origin_key: known.origin_key().map(str::to_owned),
         policy: parameters.owned("Policy"),
         policy_arns: parameters.session_policy_arns()?,
         tags: attributes.tags,

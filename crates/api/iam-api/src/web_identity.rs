@@ -52,6 +52,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         duration: Duration::from_secs(seconds.into()),
         ends_by: None,
         ends_with_key: false,
+        origin_key: None,
         policy: parameters.owned("Policy"),
         policy_arns: parameters.session_policy_arns()?,
         tags: attributes.tags,

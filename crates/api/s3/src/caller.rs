@@ -80,6 +80,12 @@ impl Caller {
         if self.is_operator() { Ok(()) } else { Err(Error::with_message(ErrorCode::AccessDenied, message)) }
     }
 
+    /// Returns the name under which the caller is limited and queued: its long-term access key, or else its ARN.
+    pub(crate) fn tenant(&self) -> &str {
+        let key = self.known.as_ref().and_then(|known| known.origin_key());
+        key.or_else(|| self.principal.caller_arn()).unwrap_or("(anonymous)")
+    }
+
     /// Returns the caller's identity-based policies.
     pub(crate) fn policies(&self) -> IdentityPolicies<'_> {
         self.known.as_ref().map(|known| known.policies.as_identity()).unwrap_or_default()

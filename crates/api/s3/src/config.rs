@@ -23,6 +23,8 @@ pub struct Config {
     pub version_2_signatures: Version2,
     /// Whether identity providers may use private addresses and plain HTTP.
     pub private_issuers: bool,
+    /// Whether an overloaded node queues the requests of its busiest keys.
+    pub fair_queuing: bool,
     /// CA certificates (PEM) that are trusted for identity providers, in addition to the system's.
     pub authorities: Vec<u8>,
     /// The length of a day for lifecycle rules. It is 24 hours except in tests.
@@ -49,6 +51,7 @@ impl Default for Config {
             cors_origins: Vec::new(),
             version_2_signatures: Version2::Refused,
             private_issuers: false,
+            fair_queuing: true,
             authorities: Vec::new(),
             lifecycle_day: Duration::from_secs(24 * 3600),
             bucket_log_delivery: Duration::from_secs(300),

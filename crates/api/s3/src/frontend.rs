@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use admission::Gate;
 use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -24,6 +25,7 @@ use tracing::Instrument;
 
 use crate::access::Authorization;
 use crate::access_log::AccessLog;
+use crate::admit;
 use crate::auth::{self, Authenticated, Authenticator, Payload, Service};
 use crate::body::{BodyFraming, BufferedBodies, Received, RequestBody};
 use crate::bucket_logs::BucketLogs;
@@ -56,6 +58,8 @@ const HEADER_SECTION_SIZE_MAX: usize = 16 * 1024;
 
 /// The S3 API over one [`Store`].
 pub struct Frontend {
+    /// Rate limits and fair queuing. The owner of the frontend runs the gate.
+    pub gate: Arc<Gate>,
     pub(crate) store: Store,
     pub(crate) config: Config,
     pub(crate) env: Env,
@@ -102,6 +106,7 @@ impl Frontend {
         let iam_api = IamApi::new(env.clone(), directory.clone(), issuers, config.region.clone());
         let tag_changes = tokio::sync::Mutex::default();
         Self {
+            gate: Gate::new(env.clock.clone()),
             store,
             config,
             env,
@@ -204,6 +209,7 @@ impl Frontend {
             });
         }
         if let Some(listening) = response.extensions_mut().remove::<Listening>() {
+            context.ticket().inspect(|ticket| ticket.end_turn());
             *response.body_mut() = listening.into_body(self.clone());
         }
         if let Some(bucket) = bucket
@@ -307,8 +313,10 @@ impl Frontend {
     /// Authorizes `request` and runs its operation. `log` supplies the request details for event notifications.
     pub(crate) async fn perform(&self, mut request: Request, log: Option<&AccessLog>) -> Result<Response> {
         let operation = request.operation;
+        admit::caller(self, &mut request, log.map_or(&Method::GET, AccessLog::method)).await?;
         request.context.operation(operation);
         let Authorization { may_list, charged } = version_id::authorize(self, &mut request).await?;
+        admit::shared(&mut request).await?;
         request.may_list = may_list;
         if let Some(access) = request.access.as_mut().filter(|access| access.bucket.has_consumers) {
             access.bucket.cause = log.map(|log| Arc::new(log.cause(operation)));

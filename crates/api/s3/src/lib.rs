@@ -24,6 +24,7 @@
 mod access;
 mod access_log;
 mod admin_context;
+mod admit;
 mod archive;
 mod auth;
 mod body;

@@ -63,6 +63,8 @@ pub struct Remote {
     pub(crate) address: Option<IpAddr>,
     /// The client's port, for a direct connection.
     port: Option<u16>,
+    /// The peer's port, which distinguishes the connections of a client or proxy.
+    pub(crate) connection: u16,
     /// Whether the client uses TLS.
     pub is_secure: bool,
     /// The TLS parameters, for a direct connection.
@@ -75,7 +77,8 @@ impl Remote {
         let tls = peer.and_then(|peer| peer.tls);
         // Convert the IPv4-mapped addresses of a dual-stack socket.
         let address = peer.map(|peer| peer.address.ip().to_canonical());
-        Self { address, port: peer.map(|peer| peer.address.port()), is_secure: tls.is_some(), tls }
+        let port = peer.map(|peer| peer.address.port());
+        Self { address, port, connection: port.unwrap_or_default(), is_secure: tls.is_some(), tls }
     }
 
     /// Determines the client behind `peer`. Proxy headers apply only if the peer is in `proxies`. In that case, the
@@ -102,7 +105,7 @@ impl Remote {
             Some(Client::At(address)) => Some(address),
             Some(Client::Hidden) => None,
         };
-        Ok(Self { address, port: None, is_secure: forwarded.is_secure == Some(true), tls: None })
+        Ok(Self { address, port: None, is_secure: forwarded.is_secure == Some(true), tls: None, ..direct })
     }
 
     /// Returns the URL scheme that the client uses.

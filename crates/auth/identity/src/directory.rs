@@ -257,8 +257,18 @@ fn load_session(
     let principal = record.claims.iter().fold(principal, |it, (name, values)| it.with_claim(name, values.clone()));
     let expires = Some(UnixMillis(*expires));
     let (external, transitive_tags) = (matches!(record.subject, Subject::External { .. }), record.transitive_tags());
-    let root_binding = record.root_binding;
-    Ok(Known { credential, principal, policies, expires, temporary: true, external, transitive_tags, root_binding })
+    let (root_binding, origin_key) = (record.root_binding, record.origin_key);
+    Ok(Known {
+        credential,
+        principal,
+        policies,
+        expires,
+        temporary: true,
+        external,
+        transitive_tags,
+        root_binding,
+        origin_key,
+    })
 }
 
 /// Returns the principal and policies of an OIDC or LDAP user. Deleting any of the policies invalidates the session,

@@ -167,6 +167,7 @@ fn golden_sessions() {
         provider: limit.map(text),
         root_binding: None,
         parent_key: None,
+        origin_key: None,
         minio_policy: false,
         claims: BTreeMap::new(),
     };

@@ -26,6 +26,8 @@ pub struct Known {
     /// For a session started with the root secret: the value that identifies that secret, so that a rotation ends the
     /// session.
     pub(crate) root_binding: Option<String>,
+    /// For a session: the long-term access key that has started it or its role chain.
+    pub(crate) origin_key: Option<String>,
 }
 
 impl Known {
@@ -50,6 +52,7 @@ impl Known {
             external: false,
             transitive_tags: BTreeMap::new(),
             root_binding: None,
+            origin_key: None,
         }
     }
 
@@ -61,6 +64,11 @@ impl Known {
     /// Returns whether the caller's policies were selected by an OIDC provider or an LDAP directory.
     pub fn is_external(&self) -> bool {
         self.external
+    }
+
+    /// Returns the long-term access key behind the credentials. The session of a federated user has none.
+    pub fn origin_key(&self) -> Option<&str> {
+        if self.temporary { self.origin_key.as_deref() } else { Some(self.credential.access_key.as_str()) }
     }
 
     /// Returns the expiry time of the access key, if any.

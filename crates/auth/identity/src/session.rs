@@ -61,6 +61,9 @@ pub(crate) struct SessionRecord {
     /// The stored access key whose deactivation or deletion ends the session.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) parent_key: Option<String>,
+    /// The long-term access key whose rate limits apply to the session.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) origin_key: Option<String>,
     /// Whether `policy` is in MinIO's dialect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) minio_policy: bool,
@@ -158,6 +161,8 @@ pub struct SessionRequest {
     pub ends_by: Option<UnixMillis>,
     /// Whether a session of the caller itself is valid only while the caller's access key is.
     pub ends_with_key: bool,
+    /// The caller's [`Known::origin_key`], whose rate limits apply to the session.
+    pub origin_key: Option<String>,
     /// An inline session policy, which restricts the session's permissions.
     pub policy: Option<String>,
     /// The ARNs of managed session policies, which restrict the session's permissions.
@@ -184,7 +189,8 @@ impl SessionRequest {
         let subject = SessionSubject::Own { account, user, credential, has_key_policy };
         // On MinIO, the holder of a revoked service account has no access left.
         let ends_with_key = known.has_minio_policy();
-        Self { ends_by: known.expires, ends_with_key, ..Self::new(subject, duration) }
+        let origin_key = known.origin_key().map(str::to_owned);
+        Self { ends_by: known.expires, ends_with_key, origin_key, ..Self::new(subject, duration) }
     }
 
     /// Creates a request for a session without tags or session policies.
@@ -194,6 +200,7 @@ impl SessionRequest {
             duration,
             ends_by: None,
             ends_with_key: false,
+            origin_key: None,
             policy: None,
             policy_arns: Vec::new(),
             tags: BTreeMap::new(),
@@ -312,6 +319,7 @@ impl Directory {
             provider: request.provider,
             root_binding,
             parent_key,
+            origin_key: request.origin_key,
             minio_policy: false,
             claims,
         };

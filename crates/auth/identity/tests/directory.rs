@@ -165,6 +165,7 @@ async fn sessions_end_with_the_role_and_with_the_user() {
         duration: Duration::from_secs(900),
         ends_by: None,
         ends_with_key: false,
+        origin_key: None,
         policy: Some(allow("s3:GetObject")),
         policy_arns: Vec::new(),
         tags: BTreeMap::new(),

@@ -51,6 +51,11 @@ pub(super) struct ClientSettings {
     /// and related headers. Repeat the flag, or separate several values with commas.
     #[arg(long, value_name = "IP[/BITS]", env = "STONECROP_TRUSTED_PROXIES", value_delimiter = ',')]
     trusted_proxies: Option<Vec<String>>,
+
+    /// Share an overloaded node fairly between access keys; `=false` favors total throughput [default: true].
+    #[arg(long, value_name = "BOOL", env = "STONECROP_FAIR_QUEUING", num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", value_parser = FalseyValueParser::new())]
+    fair_queuing: Option<bool>,
 }
 
 impl ClientSettings {
@@ -70,6 +75,7 @@ impl ClientSettings {
             Some(false) => Version2::Refused,
         };
         s3.cors_origins = origins(&self.cors_allow_origin.unwrap_or_default());
+        s3.fair_queuing = self.fair_queuing.unwrap_or(true);
         s3.private_issuers = self.private_issuers;
         s3.trusted_proxies = check_proxies(self.trusted_proxies.unwrap_or_default())?;
         Ok(())

@@ -79,6 +79,7 @@ fn release_of(method: Method) -> FeatureLevel {
         Method::RootSecret
         | Method::Layouts
         | Method::Activity
+        | Method::Demands
         | Method::AddDiskOfKind
         | Method::Metadata
         | Method::ShardAppendXxh3

@@ -37,6 +37,8 @@ pub enum Topic {
     Layouts,
     /// The statistics and the trace of client requests.
     Activity,
+    /// The division of rate limits between the nodes. The topic is used from feature level 7 on.
+    Demands,
 }
 
 /// Sends and handles the queries between nodes for one topic.
@@ -53,6 +55,7 @@ pub(crate) struct NodeQueries {
     root_secret: Arc<Responder>,
     layouts: Arc<Responder>,
     activity: Arc<Responder>,
+    demands: Arc<Responder>,
 }
 
 /// Responds to other nodes' queries once it has a handler. The arguments and the result of the RPC are opaque bytes.
@@ -66,6 +69,7 @@ impl NodeQueries {
         server.register(&[Method::RootSecret], self.root_secret.clone());
         server.register(&[Method::Layouts], self.layouts.clone());
         server.register(&[Method::Activity], self.activity.clone());
+        server.register(&[Method::Demands], self.demands.clone());
     }
 }
 
@@ -86,6 +90,7 @@ impl Cluster {
             Topic::RootSecret => (Method::RootSecret, &self.node_queries.root_secret),
             Topic::Layouts => (Method::Layouts, &self.node_queries.layouts),
             Topic::Activity => (Method::Activity, &self.node_queries.activity),
+            Topic::Demands => (Method::Demands, &self.node_queries.demands),
         };
         Queries { cluster: self, method, responder }
     }
@@ -95,6 +100,11 @@ impl Queries<'_> {
     /// Registers `handler` for the queries of other nodes.
     pub fn respond(self, handler: QueryHandler) {
         *self.responder.0.write() = Some(handler);
+    }
+
+    /// Returns the number of nodes other than this one.
+    pub fn other_count(self) -> usize {
+        self.cluster.links.peers.nodes().into_iter().filter(|node| *node != self.cluster.node()).count()
     }
 
     /// Sends `request` to all other nodes, and returns each node's response or error.

@@ -356,6 +356,9 @@ impl Frontend {
         if granted_by == Ok(GrantedBy::AclAlone) {
             request.context.acl();
         }
+        if let (Ok(_), Some(ticket)) = (&granted_by, request.context.ticket()) {
+            ticket.charge_shared();
+        }
         granted_by.map(|_| ()).map_err(|reason| {
             let principal = &request.caller.principal;
             tracing::debug!(action = action.name(), caller = principal.caller_arn(), reason, "denied");

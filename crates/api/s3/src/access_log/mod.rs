@@ -3,20 +3,18 @@
 
 mod counters;
 mod line;
+mod logged_body;
 mod request_context;
 
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::body::Body;
-use bytes::Bytes;
 use env::{Clock, UnixMillis};
 use http::header::{AUTHORIZATION, CONTENT_LENGTH, CONTENT_RANGE, HOST, REFERER, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use http_body::{Body as _, Frame, SizeHint};
+use http_body::Body as _;
 use iam::AccessKey;
 use s3_wire::uri::Query;
 use store::events::{Cause, Requester};
@@ -24,7 +22,7 @@ use store::events::{Cause, Requester};
 use crate::body::Received;
 use crate::bucket_logs::BucketLogs;
 use crate::caller::Caller;
-use crate::error::{Error, ErrorCode};
+use crate::error::Error;
 use crate::frontend::Frontend;
 use crate::observer::{ObservedRequest, Observer, RedactedHead};
 use crate::operation::Operation;
@@ -34,6 +32,7 @@ use crate::target::Target;
 use crate::trace::{RequestTrace, TracedRequest};
 use counters::Measured;
 use line::LogEntry;
+use logged_body::LoggedBody;
 use request_context::RequestDetails;
 
 pub(crate) use request_context::{LoggedBucket, RequestContext};
@@ -181,6 +180,11 @@ impl AccessLog {
         Cause { requester: Requester { principal, address, request_id: self.head.id.clone() }, transfer }
     }
 
+    /// Returns the HTTP method.
+    pub(crate) fn method(&self) -> &http::Method {
+        &self.head.method
+    }
+
     /// Returns the request ID.
     pub(crate) fn request_id(&self) -> &str {
         &self.head.id
@@ -217,7 +221,7 @@ impl AccessLog {
         self.turn_around = Some(self.clock.monotonic().saturating_sub(ready));
         self.complete = body.is_end_stream();
         let promised = head.headers.get(CONTENT_LENGTH).and_then(|size| size.to_str().ok()?.parse().ok());
-        http::Response::from_parts(head, Body::new(LoggedBody { body, promised, log: self }))
+        http::Response::from_parts(head, Body::new(LoggedBody::new(body, promised, self)))
     }
 
     /// Returns the size of the object that a successful read returns, taken from the response headers.
@@ -338,48 +342,6 @@ impl Drop for AccessLog {
         self.write();
         self.notify_observers();
         self.write_lines();
-    }
-}
-
-/// A response body that owns the log record, which is written when the body is dropped.
-struct LoggedBody {
-    body: Body,
-    /// The `Content-Length`. After this many bytes, hyper drops the body without polling for its end.
-    promised: Option<u64>,
-    log: AccessLog,
-}
-
-impl http_body::Body for LoggedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let this = &mut *self;
-        let frame = Pin::new(&mut this.body).poll_frame(context);
-        match &frame {
-            Poll::Ready(Some(Ok(frame))) => this.log.sent += frame.data_ref().map_or(0, Bytes::len) as u64,
-            Poll::Ready(Some(Err(error))) => {
-                // The response headers are already sent, so the client sees an error in the body only as a closed
-                // connection.
-                tracing::warn!(request_id = this.log.head.id, %error, "response aborted after the headers were sent");
-                this.log.error_code = Some(ErrorCode::InternalError.as_str());
-            }
-            Poll::Ready(None) | Poll::Pending => {}
-        }
-        this.log.complete |=
-            matches!(frame, Poll::Ready(None)) || this.body.is_end_stream() || this.promised == Some(this.log.sent);
-        frame
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
     }
 }
 

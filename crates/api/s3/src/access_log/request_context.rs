@@ -1,8 +1,9 @@
 //! [`RequestContext`]: details that handlers record while processing a request, for logging and for finishing the
 //! response.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use admission::Ticket;
 use bucket_config::Logging;
 use parking_lot::Mutex;
 use store::bucket::BucketId;
@@ -54,47 +55,61 @@ pub(super) struct RequestDetails {
 }
 
 /// The shared record in which request handlers store details for the logs.
-#[derive(Debug, Default)]
-pub(crate) struct RequestContext(Mutex<RequestDetails>);
+#[derive(Default)]
+pub(crate) struct RequestContext {
+    details: Mutex<RequestDetails>,
+    ticket: OnceLock<Arc<Ticket>>,
+}
 
 impl RequestContext {
     /// Creates the context of a request that is reported to observers.
     pub(super) fn observed() -> Self {
-        Self(Mutex::new(RequestDetails { is_observed: true, ..RequestDetails::default() }))
+        let details = Mutex::new(RequestDetails { is_observed: true, ..RequestDetails::default() });
+        Self { details, ticket: OnceLock::new() }
+    }
+
+    /// Keeps the request's admission until its response ends.
+    pub(crate) fn set_ticket(&self, ticket: Arc<Ticket>) {
+        self.ticket.get_or_init(|| ticket);
+    }
+
+    /// Returns the request's admission, once it has one.
+    pub(crate) fn ticket(&self) -> Option<&Arc<Ticket>> {
+        self.ticket.get()
     }
 
     /// Returns the recorded entries of a DeleteObjects request.
     pub(super) fn deletions(&self) -> Vec<LoggedObject> {
-        self.0.lock().deletions.clone()
+        self.details.lock().deletions.clone()
     }
 
     /// Records the operation.
     pub(crate) fn operation(&self, operation: Operation) {
-        self.0.lock().operation = Some(operation);
+        self.details.lock().operation = Some(operation);
     }
 
     /// Records the addressed bucket.
     pub(crate) fn bucket(&self, access: &BucketAccess) {
         let bucket = LoggedBucket::of(access);
-        let mut details = self.0.lock();
+        let mut details = self.details.lock();
         details.settings = Some(access.settings.clone());
         details.bucket = bucket;
     }
 
     /// Returns the settings of the addressed bucket, if it was found.
     pub(crate) fn settings(&self) -> Option<Arc<Settings>> {
-        self.0.lock().settings.clone()
+        self.details.lock().settings.clone()
     }
 
     /// Records the source of a copy.
     pub(crate) fn source(&self, access: &BucketAccess, key: &str, version: Option<String>) {
         let Some(bucket) = LoggedBucket::of(access) else { return };
-        self.0.lock().source = Some((bucket, LoggedObject { key: key.to_owned(), version, failure: None }));
+        self.details.lock().source = Some((bucket, LoggedObject { key: key.to_owned(), version, failure: None }));
     }
 
     /// Records the result for one object of a DeleteObjects request.
     pub(crate) fn deletion(&self, key: &str, version: Option<&str>, failure: Option<&Error>) {
-        let mut details = self.0.lock();
+        let mut details = self.details.lock();
         if details.bucket.is_some() || details.is_observed {
             let failure = failure.map(|error| (error.code().status().as_u16(), error.code().as_str()));
             details.deletions.push(LoggedObject { key: key.to_owned(), version: version.map(str::to_owned), failure });
@@ -103,27 +118,27 @@ impl RequestContext {
 
     /// Records that an ACL was required to authorize the request.
     pub(crate) fn acl(&self) {
-        self.0.lock().is_granted_by_acl = true;
+        self.details.lock().is_granted_by_acl = true;
     }
 
     /// Records an error that occurred after the response headers were sent.
     pub(crate) fn failure(&self, error: &Error) {
-        self.0.lock().failure = Some(error.code().as_str());
+        self.details.lock().failure = Some(error.code().as_str());
     }
 
     /// Returns the code of an error that occurred after the response headers were sent.
     pub(super) fn late_failure(&self) -> Option<&'static str> {
-        self.0.lock().failure
+        self.details.lock().failure
     }
 
     /// Returns whether the request was rejected before its bucket was looked up.
     pub(crate) fn lack_bucket(&self) -> bool {
-        let details = self.0.lock();
+        let details = self.details.lock();
         details.operation.is_none() && details.settings.is_none()
     }
 
     /// Takes all details that handlers have recorded about the request.
     pub(super) fn take(&self) -> RequestDetails {
-        std::mem::take(&mut self.0.lock())
+        std::mem::take(&mut self.details.lock())
     }
 }

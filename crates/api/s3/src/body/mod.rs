@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use admission::{Pacer, Ticket};
 use bytes::Bytes;
 use env::Clock;
 use futures_util::stream::{self, Stream};
@@ -35,6 +36,8 @@ const INLINE_SHA256_SIZE_MAX: u64 = 32 * 1024;
 /// error, nothing may be stored.
 pub(crate) struct RequestBody {
     source: ProgressBody,
+    /// Present once a write has been admitted.
+    pacer: Option<Pacer>,
     decoding: Decoding,
     /// Received bytes that are not yet decoded.
     pending: Bytes,
@@ -113,7 +116,23 @@ impl RequestBody {
         };
         let source = ProgressBody::new(body, clock.clone(), timeout);
         let (pending, trailers) = (Bytes::new(), Vec::new());
-        Self { source, decoding, pending, remaining_size, checksum_trailer, trailers, clock, received, ended: false }
+        Self {
+            source,
+            pacer: None,
+            decoding,
+            pending,
+            remaining_size,
+            checksum_trailer,
+            trailers,
+            clock,
+            received,
+            ended: false,
+        }
+    }
+
+    /// Applies the bandwidth limits of `ticket` to the rest of the body.
+    pub(crate) fn pace(&mut self, ticket: Arc<Ticket>) {
+        self.pacer = Some(Pacer::new(ticket));
     }
 
     /// Converts the body into a stream of decoded bytes.
@@ -209,7 +228,11 @@ impl Body for RequestBody {
                     return Poll::Ready(Some(Err(error)));
                 }
             }
-            match this.source.poll_bytes(context) {
+            let polled = match &mut this.pacer {
+                Some(pacer) => pacer.poll_next(context, |context| this.source.poll_bytes(context)),
+                None => this.source.poll_bytes(context),
+            };
+            match polled {
                 Poll::Pending => return Poll::Pending,
                 Poll::Ready(Some(Ok(bytes))) => {
                     this.received.add(bytes.len(), this.clock.monotonic());

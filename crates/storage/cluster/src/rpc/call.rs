@@ -83,11 +83,13 @@ pub(crate) enum Method {
     ShardReadXxh3,
     /// Requests the statistics or the trace of the node's client requests. Not supported by releases up to 0.6.1.
     Activity,
+    /// Reports the node's demand for each rate limit. Used from feature level 7 on.
+    Demands,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 29] = [
+    pub(crate) const ALL: [Self; 30] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -117,6 +119,7 @@ impl Method {
         Self::ShardAppendXxh3,
         Self::ShardReadXxh3,
         Self::Activity,
+        Self::Demands,
     ];
 
     /// Returns the method's name in the request path.
@@ -151,6 +154,7 @@ impl Method {
             Self::ShardAppendXxh3 => "shard/append-xxh3",
             Self::ShardReadXxh3 => "shard/read-xxh3",
             Self::Activity => "node/activity",
+            Self::Demands => "node/demands",
         }
     }
 
@@ -180,7 +184,7 @@ impl Method {
             Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata => Class::Control,
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
-            Self::Work | Self::RootSecret | Self::Layouts | Self::Activity => Class::Metadata,
+            Self::Work | Self::RootSecret | Self::Layouts | Self::Activity | Self::Demands => Class::Metadata,
             Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk

@@ -1,0 +1,70 @@
+//! Connects the node's admission gate to the stored rate limits and to the other nodes.
+
+use std::sync::Arc;
+
+use admission::{EXCHANGE_PERIOD, Gate, stored};
+use cluster::{Cluster, Topic};
+use env::{Clock, Env};
+use futures_util::FutureExt;
+
+use crate::tasks::Tasks;
+
+/// Applies the stored limits, and starts the tasks of the gate.
+pub(crate) fn start(env: &Env, tasks: &mut Tasks, cluster: &Arc<Cluster>, gate: &Arc<Gate>, is_fair: bool) {
+    let receiver = Arc::downgrade(gate);
+    cluster.queries(Topic::Demands).respond(Arc::new(move |message| {
+        let received = serde_json::from_slice(&message).ok().zip(receiver.upgrade()).map(|((node, demands), gate)| {
+            gate.limiter().receive(node, demands);
+            Vec::new()
+        });
+        std::future::ready(received).boxed()
+    }));
+    let mut follower = Follower { cluster: cluster.clone(), gate: gate.clone(), version: Some(0) };
+    follower.refresh();
+    tasks.start("rate limits", follower.run(env.clock.clone()));
+    let gate = gate.clone();
+    tasks.start("fair queuing", async move { gate.run(is_fair).await });
+}
+
+struct Follower {
+    cluster: Arc<Cluster>,
+    gate: Arc<Gate>,
+    /// The version of the enforced limits, or `None` after a failure to read them.
+    version: Option<u64>,
+}
+
+impl Follower {
+    async fn run(mut self, clock: Arc<dyn Clock>) {
+        loop {
+            self.refresh();
+            let mut period = clock.sleep(EXCHANGE_PERIOD);
+            if let Some(demands) = self.gate.limiter().divide(self.nodes()) {
+                let message = serde_json::to_vec(&(self.cluster.node().0, demands)).expect("demands are plain values");
+                // A node that hangs must not delay the next message to the others.
+                tokio::select! {
+                    _ = self.cluster.queries(Topic::Demands).query_others(&message) => {}
+                    () = &mut period => continue,
+                }
+            }
+            period.await;
+        }
+    }
+
+    fn nodes(&self) -> usize {
+        1 + self.cluster.queries(Topic::Demands).other_count()
+    }
+
+    fn refresh(&mut self) {
+        let view = self.cluster.consensus().newest().view;
+        let enforced = stored::version(view.as_ref()).and_then(|version| {
+            if self.version != Some(version) {
+                self.gate.limiter().enforce(&stored::read(view.as_ref())?, self.nodes());
+            }
+            Ok(version)
+        });
+        if let (Err(error), Some(_)) = (&enforced, self.version) {
+            tracing::error!(%error, "cannot read the rate limits: the previous ones stay in force");
+        }
+        self.version = enforced.ok();
+    }
+}

@@ -1,0 +1,204 @@
+//! [`Lane`]: the queue of one key for one kind of request.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::task::{Poll, Waker};
+use std::time::Duration;
+
+use env::Clock;
+use parking_lot::Mutex;
+
+use super::window::{Phase, SIZE_INITIAL, Window};
+
+/// A lane with at most this many concurrent requests gets no window.
+const DEMAND_FREE: usize = 8;
+
+/// A request starts after this wait regardless of the window. The time is well below the timeouts of clients.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The shortest time without an ended turn that counts as a stall.
+const STALL_MIN: Duration = Duration::from_millis(100);
+
+/// A window is unnecessary once it exceeds the demand by this factor.
+const HEADROOM: f64 = 1.25;
+
+/// A lane then runs without a window for this many cycles, so that measuring costs it little throughput.
+const REST_CYCLES: u32 = 10;
+const REST_MAX: Duration = Duration::from_secs(60);
+
+pub(crate) struct Lane {
+    clock: Arc<dyn Clock>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    running: usize,
+    /// The waiting turns by their numbers, each with its time of arrival.
+    waiting: BTreeMap<u64, (Duration, Waker)>,
+    arrivals: u64,
+    /// One bit for each recent connection. Requests that never block do not overlap, however many connections wait.
+    connections: u64,
+    window: Option<Window>,
+    last_size: f64,
+    rests_until: Duration,
+    cycle_started: Duration,
+    /// The highest number of running and waiting turns in this cycle.
+    demand: usize,
+    progressed_at: Duration,
+    /// A moving average of the durations of turns.
+    turn_duration: Duration,
+}
+
+/// A place in a lane, waiting or running. It ends on drop.
+pub(crate) struct Turn {
+    lane: Arc<Lane>,
+    number: u64,
+    /// The phase and the time of the start, if the lane had a window.
+    started: Option<(Phase, Duration)>,
+    pub(crate) has_waited: bool,
+}
+
+impl State {
+    fn has_room(&self) -> bool {
+        self.window.as_ref().is_none_or(|window| self.running < window.limit())
+    }
+
+    fn start_next(&mut self) -> bool {
+        let Some((_, (_, waker))) = self.waiting.pop_first() else { return false };
+        self.running += 1;
+        waker.wake();
+        true
+    }
+
+    fn dispatch(&mut self) {
+        while self.has_room() && self.start_next() {}
+    }
+
+    fn is_stalled(&self, now: Duration) -> bool {
+        self.progressed_at + STALL_MIN.max(2 * self.turn_duration) < now
+    }
+
+    fn start_cycle(&mut self, now: Duration) {
+        (self.cycle_started, self.demand) = (now, self.running + self.waiting.len());
+    }
+
+    fn release(&mut self) {
+        self.last_size = self.window.take().map_or(0.0, |window| window.size);
+        self.dispatch();
+    }
+}
+
+impl Lane {
+    pub(crate) fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
+        Arc::new(Self { clock, state: Mutex::default() })
+    }
+
+    /// Waits for a turn. `connection` distinguishes the connections of the key. Cancel safe.
+    pub(crate) async fn enter(self: &Arc<Self>, connection: u16) -> Turn {
+        let mut turn = {
+            let mut state = self.state.lock();
+            state.arrivals += 1;
+            state.connections |= 1 << (connection % 61);
+            let turn =
+                Turn { lane: self.clone(), number: state.arrivals, started: None, has_waited: !state.has_room() };
+            if turn.has_waited {
+                state.waiting.insert(turn.number, (self.clock.monotonic(), Waker::noop().clone()));
+            } else {
+                state.running += 1;
+            }
+            state.demand = state.demand.max(state.running + state.waiting.len());
+            if state.window.is_none() {
+                return turn;
+            }
+            turn
+        };
+        let number = turn.number;
+        let phase = std::future::poll_fn(|context| {
+            let mut state = self.state.lock();
+            let Some((_, waker)) = state.waiting.get_mut(&number) else {
+                return Poll::Ready(state.window.as_ref().map(|window| window.phase));
+            };
+            waker.clone_from(context.waker());
+            Poll::Pending
+        });
+        turn.started = phase.await.map(|phase| (phase, self.clock.monotonic()));
+        // The runtime polls the sockets of other keys before it resumes this task. The turn also includes the wait for
+        // a CPU this way.
+        tokio::task::yield_now().await;
+        turn
+    }
+
+    /// Creates a window if the lane has many connections and does not rest. Returns whether it did.
+    pub(super) fn regulate(&self, phase: Phase, now: Duration) -> bool {
+        let mut state = self.state.lock();
+        let connections = std::mem::take(&mut state.connections).count_ones() as usize;
+        if state.window.is_some() || now < state.rests_until || connections.max(state.running) <= DEMAND_FREE {
+            return false;
+        }
+        state.window = Some(Window::new(state.last_size.max(SIZE_INITIAL), phase));
+        state.progressed_at = now;
+        state.start_cycle(now);
+        true
+    }
+
+    pub(super) fn release(&self) {
+        self.state.lock().release();
+    }
+
+    /// Starts overdue turns. Doubles the window if no turn ends, because the running ones may wait for their clients.
+    pub(super) fn unblock(&self, now: Duration) {
+        let mut state = self.state.lock();
+        while state.waiting.first_key_value().is_some_and(|(_, (arrived, _))| *arrived + WAIT_MAX <= now) {
+            state.start_next();
+        }
+        if !state.waiting.is_empty() && state.is_stalled(now) {
+            state.progressed_at = now;
+            state.window.iter_mut().for_each(|window| window.size *= 2.0);
+            state.dispatch();
+        }
+    }
+
+    /// Returns whether the present phase should continue for this lane.
+    pub(super) fn needs_samples(&self, now: Duration) -> bool {
+        let state = self.state.lock();
+        let is_busy = DEMAND_FREE < state.demand && !state.is_stalled(now);
+        is_busy && state.window.as_ref().is_some_and(|window| window.needs_samples(state.demand))
+    }
+
+    /// Starts `phase`, and returns whether the lane keeps its window.
+    pub(super) fn start_phase(&self, phase: Phase, now: Duration) -> bool {
+        let state = &mut *self.state.lock();
+        let Some(window) = &mut state.window else { return false };
+        window.phase = phase;
+        if phase == Phase::Full {
+            window.adjust(state.demand);
+            if state.demand <= DEMAND_FREE || HEADROOM * state.demand as f64 <= window.size {
+                state.rests_until = now + REST_MAX.min(REST_CYCLES * now.saturating_sub(state.cycle_started));
+                state.release();
+                return false;
+            }
+            state.start_cycle(now);
+        }
+        state.dispatch();
+        true
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let state = &mut *self.lane.state.lock();
+        if state.waiting.remove(&self.number).is_some() {
+            return;
+        }
+        state.running -= 1;
+        let Some(window) = &mut state.window else { return };
+        state.progressed_at = self.lane.clock.monotonic();
+        if let Some((phase, started)) = self.started {
+            let duration = state.progressed_at.saturating_sub(started);
+            window.record(phase, duration);
+            state.turn_duration = (7 * state.turn_duration + duration.min(WAIT_MAX)) / 8;
+        }
+        state.dispatch();
+    }
+}

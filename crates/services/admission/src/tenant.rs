@@ -1,0 +1,134 @@
+//! [`Tenant`]: the queues and the recent usage of one access key on this node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use env::Clock;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+
+use crate::fair::lane::Lane;
+use crate::limit::Direction;
+
+/// Usage is the mean of the present and the previous period of this length.
+const USAGE_PERIOD: Duration = Duration::from_secs(10);
+
+/// A key's rejections are at least this far apart, after a burst. A client that retries at once would otherwise use as
+/// much CPU time as it did without a limit.
+const REJECTION_INTERVAL: Duration = Duration::from_millis(10);
+const REJECTION_BURST: u32 = 50;
+const REJECTION_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// The activity of a key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Usage {
+    /// All reads, including rejected ones.
+    pub read_requests: f64,
+    /// All writes, including rejected ones.
+    pub write_requests: f64,
+    /// The bytes in the response bodies of reads.
+    pub read_bytes: f64,
+    /// The bytes in the request bodies of writes.
+    pub write_bytes: f64,
+    /// The requests that a rate limit has rejected.
+    pub rejected: f64,
+    /// The bytes that have waited for a bandwidth limit.
+    pub paced_bytes: f64,
+    /// The requests that have waited in the key's fair queue.
+    pub queued: f64,
+}
+
+impl Usage {
+    /// Applies `combine` to each pair of figures.
+    #[must_use]
+    pub fn zip(self, other: Self, combine: impl Fn(f64, f64) -> f64) -> Self {
+        Self {
+            read_requests: combine(self.read_requests, other.read_requests),
+            write_requests: combine(self.write_requests, other.write_requests),
+            read_bytes: combine(self.read_bytes, other.read_bytes),
+            write_bytes: combine(self.write_bytes, other.write_bytes),
+            rejected: combine(self.rejected, other.rejected),
+            paced_bytes: combine(self.paced_bytes, other.paced_bytes),
+            queued: combine(self.queued, other.queued),
+        }
+    }
+}
+
+/// The recent activity of one key on one node.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct KeyUsage {
+    /// As [`Arrival::key`](crate::Arrival::key).
+    pub key: String,
+    /// The name of the account of the key's first request.
+    pub account: String,
+    /// The mean of the last 10 to 20 seconds, or of the time since the key became active.
+    pub per_second: Usage,
+}
+
+pub(crate) struct Tenant {
+    pub(crate) key: String,
+    account: String,
+    pub(crate) lanes: [Arc<Lane>; 4],
+    history: Mutex<History>,
+}
+
+struct History {
+    /// The start and the totals of the previous and the present period.
+    periods: [(Duration, Usage); 2],
+    has_changed: bool,
+    active_at: Duration,
+    /// The theoretical arrival time of the next rejection, as in the generic cell rate algorithm.
+    rejection_due: Duration,
+}
+
+impl Tenant {
+    pub(crate) fn new(key: &str, account: &str, clock: &Arc<dyn Clock>) -> Arc<Self> {
+        let now = clock.monotonic();
+        let periods = [(now, Usage::default()); 2];
+        let history = Mutex::new(History { periods, has_changed: false, active_at: now, rejection_due: now });
+        let lanes = std::array::from_fn(|_| Lane::new(clock.clone()));
+        Arc::new(Self { key: key.to_owned(), account: account.to_owned(), lanes, history })
+    }
+
+    pub(crate) fn lane(&self, direction: Direction, is_large: bool) -> &Arc<Lane> {
+        &self.lanes[2 * direction as usize + usize::from(is_large)]
+    }
+
+    pub(crate) fn count(&self, add: impl FnOnce(&mut Usage)) {
+        let mut history = self.history.lock();
+        history.has_changed = true;
+        add(&mut history.periods[1].1);
+    }
+
+    /// Counts a rejection, and returns how long its response must wait.
+    pub(crate) fn reject(&self, now: Duration) -> Duration {
+        self.count(|usage| usage.rejected += 1.0);
+        let (mut history, free_until) = (self.history.lock(), now + REJECTION_BURST * REJECTION_INTERVAL);
+        let due = history.rejection_due.max(now) + REJECTION_INTERVAL;
+        history.rejection_due = due.min(free_until + REJECTION_DELAY_MAX);
+        history.rejection_due.saturating_sub(free_until)
+    }
+
+    /// Advances the usage periods, and returns how long the key has been idle.
+    pub(crate) fn age(&self, now: Duration) -> Duration {
+        let mut history = self.history.lock();
+        if std::mem::take(&mut history.has_changed) {
+            history.active_at = now;
+        }
+        if history.periods[1].0 + USAGE_PERIOD <= now {
+            history.periods = [history.periods[1], (now, Usage::default())];
+        }
+        now.saturating_sub(history.active_at)
+    }
+
+    pub(crate) fn usage(&self, now: Duration) -> Option<KeyUsage> {
+        let [(since, previous), (_, present)] = self.history.lock().periods;
+        let seconds = now.saturating_sub(since).as_secs_f64().max(1.0);
+        let per_second = previous.zip(present, |previous, present| (previous + present) / seconds);
+        (per_second != Usage::default()).then(|| KeyUsage {
+            key: self.key.clone(),
+            account: self.account.clone(),
+            per_second,
+        })
+    }
+}

@@ -1,0 +1,113 @@
+//! Keys that compete for a resource with a first-in, first-out queue.
+
+use std::rc::Rc;
+
+use tokio::sync::Semaphore;
+
+use super::*;
+use crate::Gate;
+
+const SERVICE_TIME: Duration = Duration::from_millis(10);
+
+type Latencies = Rc<RefCell<Vec<Duration>>>;
+
+struct Node {
+    simulation: Simulation,
+    gate: Arc<Gate>,
+}
+
+fn disks(count: usize) -> Rc<Semaphore> {
+    Rc::new(Semaphore::new(count))
+}
+
+impl Node {
+    fn new(is_fair: bool) -> Self {
+        let simulation = Simulation::default();
+        let gate = Gate::new(simulation.clock.clone());
+        let running = gate.clone();
+        simulation.spawn(async move { running.run(is_fair).await });
+        Self { simulation, gate }
+    }
+
+    /// Starts clients whose requests each occupy one of `disks` for 0.5 to 1.5 times [`SERVICE_TIME`].
+    fn load(&self, key: &'static str, connections: u16, disks: &Rc<Semaphore>) -> Latencies {
+        let all = Latencies::default();
+        for connection in 0..connections {
+            let (gate, disks, latencies) = (self.gate.clone(), disks.clone(), all.clone());
+            self.simulation.spawn(async move {
+                let mut random = u32::from(connection);
+                loop {
+                    random = random.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+                    let started = gate.clock.monotonic();
+                    let _ticket = gate.enter(read_by(key, connection)).await.unwrap();
+                    let _disk = disks.acquire().await.unwrap();
+                    gate.clock.sleep(SERVICE_TIME * (128 + (random >> 24)) / 256).await;
+                    latencies.borrow_mut().push(gate.clock.monotonic() - started);
+                }
+            });
+        }
+        all
+    }
+
+    /// Returns the requests per second and the 99th percentile of each load, after a warm-up.
+    fn measure<const N: usize>(&self, seconds: u32, loads: [Latencies; N]) -> [(f64, Duration); N] {
+        self.simulation.run(seconds * SECOND);
+        loads.iter().for_each(|load| load.borrow_mut().clear());
+        self.simulation.run(seconds * SECOND);
+        loads.map(|load| {
+            let mut latencies = load.take();
+            latencies.sort();
+            (latencies.len() as f64 / f64::from(seconds), latencies[latencies.len() * 99 / 100])
+        })
+    }
+}
+
+#[test]
+fn one_connection_keeps_its_latency_beside_256() {
+    for count in [4, 32] {
+        let [[_, unprotected], [heavy, light]] = [false, true].map(|is_fair| {
+            let (node, disks) = (Node::new(is_fair), disks(count));
+            node.measure(8, [node.load("heavy", 256, &disks), node.load("light", 1, &disks)])
+        });
+        assert!(8 * SERVICE_TIME < unprotected.1 && light.1 < 3 * SERVICE_TIME, "{unprotected:?} {light:?}");
+        assert_near(heavy.0 + light.0, 100.0 * count as f64, 0.2);
+    }
+}
+
+#[test]
+fn busy_keys_get_equal_shares_whatever_their_connections() {
+    let (node, disks) = (Node::new(true), disks(16));
+    let first = node.load("first", 256, &disks);
+    node.load("light", 1, &disks);
+    node.simulation.run(5 * SECOND);
+    let shares = node.measure(15, [first, node.load("second", 64, &disks), node.load("third", 16, &disks)]);
+    shares.iter().for_each(|share| assert_near(share.0, shares[0].0, 0.25));
+}
+
+#[test]
+fn a_key_that_overloads_nothing_keeps_its_throughput() {
+    let node = Node::new(true);
+    node.load("heavy", 256, &disks(4));
+    assert_near(node.measure(8, [node.load("distant", 64, &disks(1000))])[0].0, 6400.0, 0.05);
+}
+
+#[test]
+fn the_only_key_is_never_queued() {
+    let node = Node::new(true);
+    assert_near(node.measure(3, [node.load("only", 256, &disks(4))])[0].0, 400.0, 0.02);
+    assert_eq!(node.gate.usage()[0].per_second.queued, 0.0);
+}
+
+#[test]
+fn stalled_and_cancelled_requests_do_not_block_their_key() {
+    let (node, shared) = (Node::new(true), disks(4));
+    let heavy = node.load("heavy", 32, &shared);
+    node.load("light", 1, &shared);
+    node.simulation.run(5 * SECOND);
+    node.load("heavy", 100, &disks(0));
+    for connection in 0..1000 {
+        drop(futures_util::FutureExt::now_or_never(node.gate.enter(read_by("heavy", connection))));
+    }
+    let [(rate, slowest)] = node.measure(5, [heavy]);
+    assert!(250.0 < rate && slowest < SECOND / 2, "{rate} {slowest:?}");
+}

@@ -1,0 +1,119 @@
+//! [`Ticket`]: the admission of one request.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+
+use crate::fair::lane::Turn;
+use crate::gate::{Arrival, Gate};
+use crate::limit::allowance::Allowance;
+use crate::limit::{Direction, Scope, Throttled};
+use crate::tenant::Tenant;
+
+/// Requests with a larger body use a separate lane, so that they do not delay the small requests of their key.
+const SMALL_SIZE_MAX: u64 = 256 * 1024;
+
+/// A request that its key's limits have admitted. Its turn ends when the last reference is dropped.
+pub struct Ticket {
+    pub(crate) gate: Arc<Gate>,
+    pub(crate) tenant: Arc<Tenant>,
+    account: String,
+    /// Set once the shared limits have admitted the request. Empty if it addresses no bucket.
+    bucket: OnceLock<String>,
+    is_authorized: AtomicBool,
+    direction: Direction,
+    connection: u16,
+    turn: Mutex<Option<Turn>>,
+}
+
+impl Ticket {
+    pub(crate) async fn issue(
+        gate: Arc<Gate>,
+        tenant: Arc<Tenant>,
+        arrival: Arrival<'_>,
+    ) -> Result<Arc<Self>, Throttled> {
+        let Arrival { key, account, direction, body_size, connection } = arrival;
+        tenant.count(|usage| match direction {
+            Direction::Read => usage.read_requests += 1.0,
+            Direction::Write => usage.write_requests += 1.0,
+        });
+        let (account, (bucket, is_authorized, turn)) = (account.to_owned(), Default::default());
+        let ticket = Arc::new(Self { gate, tenant, account, bucket, is_authorized, direction, connection, turn });
+        if let Err(throttled) = ticket.gate.limiter().check((Scope::Key, key), direction) {
+            return Err(ticket.reject(throttled).await);
+        }
+        ticket.gate.limiter().charge((Scope::Key, key), direction, 1.0);
+        ticket.take_turn(body_size.is_none_or(|size| SMALL_SIZE_MAX < size)).await;
+        Ok(ticket)
+    }
+
+    /// Returns whether the request reads or writes.
+    pub fn direction(&self) -> Direction {
+        self.direction
+    }
+
+    /// Checks the limits that the key shares with others: those of its account and of `bucket`. It charges nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`Throttled`]. The key's charge is then returned.
+    pub async fn check_shared(&self, bucket: Option<&str>) -> Result<(), Throttled> {
+        if self.bucket.get().is_some() {
+            return Ok(());
+        }
+        let (limiter, bucket) = (self.gate.limiter(), bucket.unwrap_or_default());
+        let checked = self.shared(bucket).into_iter().try_for_each(|subject| limiter.check(subject, self.direction));
+        if let Err(throttled) = checked {
+            limiter.charge((Scope::Key, &self.tenant.key), self.direction, -1.0);
+            return Err(self.reject(throttled).await);
+        }
+        self.bucket.get_or_init(|| bucket.to_owned());
+        Ok(())
+    }
+
+    /// Charges an authorized request to its account and bucket, once. Has no effect before [`Ticket::check_shared`].
+    pub fn charge_shared(&self) {
+        if let Some(bucket) = self.bucket.get()
+            && !self.is_authorized.swap(true, Ordering::Relaxed)
+        {
+            self.shared(bucket)
+                .into_iter()
+                .for_each(|subject| self.gate.limiter().charge(subject, self.direction, 1.0));
+        }
+    }
+
+    /// Ends the request's turn, because it is about to wait for something other than the node's resources.
+    pub fn end_turn(&self) {
+        drop(self.turn.lock().take());
+    }
+
+    pub(crate) async fn take_turn(&self, is_large: bool) {
+        let turn = self.tenant.lane(self.direction, is_large).enter(self.connection).await;
+        if turn.has_waited {
+            self.tenant.count(|usage| usage.queued += 1.0);
+        }
+        *self.turn.lock() = Some(turn);
+    }
+
+    /// Returns the bandwidth limits that apply now.
+    pub(crate) fn bandwidths(&self) -> Vec<Arc<Allowance>> {
+        let bucket = self.bucket.get().filter(|_| self.is_authorized.load(Ordering::Relaxed));
+        let shared = bucket.into_iter().flat_map(|bucket| self.shared(bucket));
+        let subjects = std::iter::once((Scope::Key, self.tenant.key.as_str())).chain(shared);
+        subjects.filter_map(|subject| self.gate.limiter().find(subject, self.direction.bytes())).collect()
+    }
+
+    fn shared<'a>(&'a self, bucket: &'a str) -> [(Scope, &'a str); 2] {
+        [(Scope::Account, &self.account), (Scope::Bucket, bucket)]
+    }
+
+    async fn reject(&self, throttled: Throttled) -> Throttled {
+        self.end_turn();
+        let delay = self.tenant.reject(self.gate.clock.monotonic());
+        if !delay.is_zero() {
+            self.gate.clock.sleep(delay).await;
+        }
+        throttled
+    }
+}
