@@ -21,6 +21,7 @@ mod config;
 mod cors;
 mod credentials;
 mod descriptors;
+mod ephemeral;
 mod first_classes;
 mod fsck;
 mod fsck_keys;
@@ -32,6 +33,7 @@ mod memory;
 mod notifications;
 mod observers;
 mod operators;
+mod rate_limits;
 mod recover;
 mod secret_file;
 mod serve;
@@ -83,6 +85,7 @@ fn main() -> ExitCode {
 
 fn run(cli: Cli) -> anyhow::Result<ExitCode> {
     match cli.command {
+        Command::Server(arguments) if arguments.is_ephemeral => ephemeral::run(&arguments),
         Command::Server(arguments) => serve::run(&arguments),
         Command::Fsck(arguments) => fsck::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),

@@ -51,8 +51,13 @@ const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
 /// Runs a server until a signal ends it.
 pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
-    let mut env = Env::real();
+    let env = Env::real();
     let config = Config::load(arguments, env.files.as_ref())?;
+    run_configured(env, &config)
+}
+
+/// Runs a server with validated settings.
+pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<ExitCode> {
     logging::start(config.log.log_format, config.log.filter())?;
     config.minio.log();
     for UnknownVariable { name, similar } in &config.unknown_variables {
@@ -75,6 +80,8 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
         // This handler also catches the first signal, which would be lost if `signals` did not exist yet.
         exit::end_on_second_interrupt()?;
         while serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await? == End::Again {
+            // A restart would choose other ports.
+            anyhow::ensure!(!config.is_ephemeral, "writes to the temporary directory failed: check its free space");
             tracing::warn!("the disks accept metadata writes again: restarting from the stored state");
         }
         anyhow::Ok(())
@@ -251,6 +258,7 @@ async fn run_node(
 
     announce(
         &config,
+        &url,
         &Banner {
             address,
             public_url: config.addresses.public_url.as_deref(),
@@ -269,11 +277,12 @@ async fn run_node(
                 .zip(token.as_deref())
                 .map(|(node, token)| (node.address.as_str(), token)),
         },
-    );
+    )?;
 
     tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resource limits");
     note_uses(flushing, directory);
     deliver_logs(flushing, frontend.clone());
+    crate::rate_limits::start(&env, tasks, &stack.cluster, &frontend.gate, config.s3.fair_queuing);
     let listeners = tasks.group();
     startup.end(&env, listeners, router);
     if let Some(startup) = admin_startup {
@@ -291,12 +300,14 @@ async fn run_node(
     if let Some(certificates) = certificates {
         tasks.start("certificates", certificates.follow(env, directories));
     }
-    supervisor::ready(&url);
-    wait_for_end(stack, signals).await
+    if !config.is_ephemeral {
+        supervisor::ready(&url);
+    }
+    wait_for_end(&config, stack, signals).await
 }
 
 /// Waits until the node must stop, and announces the shutdown unless the node restarts.
-async fn wait_for_end(stack: &Stack, signals: &mut Signals) -> anyhow::Result<End> {
+async fn wait_for_end(config: &Config, stack: &Stack, signals: &mut Signals) -> anyhow::Result<End> {
     let end = tokio::select! {
         () = signals.wait_for_end(&stack.maintenance) => Ok(End::Asked),
         failure = stack.cluster.failed() => Err(failure),
@@ -304,7 +315,7 @@ async fn wait_for_end(stack: &Stack, signals: &mut Signals) -> anyhow::Result<En
     };
     tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process immediately");
     stack.store.events().end_listeners();
-    if !matches!(end, Ok(End::Again)) {
+    if !matches!(end, Ok(End::Again)) && !config.is_ephemeral {
         supervisor::stopping();
         stack.cluster.announce_stop();
     }
@@ -460,10 +471,13 @@ fn deliver_logs(group: &mut Group, frontend: Arc<Frontend>) {
 }
 
 /// Prints the banner to standard output, for the user or script that started the server, and logs readiness.
-fn announce(config: &Config, banner: &Banner<'_>) {
+fn announce(config: &Config, url: &str, banner: &Banner<'_>) -> anyhow::Result<()> {
     let generated = banner.origin == Origin::Generated;
-    if !config.log.quiet || generated || banner.join.is_some() {
+    if config.is_ephemeral {
+        crate::ephemeral::announce(config, banner, url)?;
+    } else if !config.log.quiet || generated || banner.join.is_some() {
         println!("{}", banner.text());
     }
     tracing::info!(address = %banner.address, redundancy = banner.redundancy, generated_credentials = generated, "ready");
+    Ok(())
 }

@@ -14,6 +14,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
             "server /mnt/disk{1...6}",
             "server --address :9000 --create-bucket photos /mnt/disk1 /mnt/disk2",
             "server --init --node-address 10.0.0.1:9002 /mnt/disk{1...6}",
+            "server --ephemeral --create-bucket photos",
             "server --config /etc/stonecrop/server.toml",
         ],
     ),

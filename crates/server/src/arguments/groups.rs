@@ -7,7 +7,7 @@ type Groups = &'static [(&'static str, &'static [&'static str])];
 
 const TOP: Groups = &[
     ("Buckets and objects", &["ls", "cp", "sync", "rm", "mv", "mb", "rb", "cat", "put", "mirror"]),
-    ("Servers and connections", &["server", "admin", "alias", "login"]),
+    ("Servers and connections", &["server", "admin", "alias", "login", "mcp"]),
     ("Sharing", &["share", "public", "bucket-policy", "cors"]),
     ("Search and inspection", &["stat", "find", "du", "diff", "head", "watch", "changes", "locate"]),
     ("Bucket settings", &["lifecycle", "versioning", "tag", "encryption", "notification", "retention", "legal-hold"]),
@@ -18,11 +18,11 @@ const TOP: Groups = &[
 
 const ADMIN: Groups = &[
     ("Status", &["info", "activity", "trace"]),
-    ("Users and access", &["user", "key", "policy", "group", "account", "rotate-root-secret"]),
+    ("Users and access", &["user", "key", "policy", "group", "account", "limit", "rotate-root-secret"]),
     ("Disks, nodes and redundancy", &["disk", "node", "class", "token", "safe-to-stop", "upgrade"]),
     ("Buckets", &["bucket", "notify", "held"]),
     ("Background work", &["heal", "rebalance", "scrub", "reclaim", "bundle"]),
-    ("Diagnostics", &["speedtest", "metrics-token", "certificates", "table"]),
+    ("Diagnostics", &["speedtest", "probe", "metrics-token", "certificates", "table"]),
 ];
 
 /// Replaces the two long command lists of `program` with groups.

@@ -35,7 +35,12 @@ impl Cli {
 
     /// Parses a command line whose first word is the program. Exits the process on a usage error or a request for help.
     pub(crate) fn read(words: &[OsString]) -> Self {
-        let parsed = Self::described().try_get_matches_from(words).and_then(|matches| Self::from_arg_matches(&matches));
+        let mut program = Self::described();
+        if has_flag(words, "--ephemeral") {
+            // The variables may describe a real store, so an ephemeral server does not even parse them.
+            program = program.mut_subcommand("server", |server| server.mut_args(|argument| argument.env(None)));
+        }
+        let parsed = program.try_get_matches_from(words).and_then(|matches| Self::from_arg_matches(&matches));
         parsed.unwrap_or_else(|error| {
             if error.use_stderr() && wants_json(words) {
                 let text = error.to_string();
@@ -49,7 +54,11 @@ impl Cli {
 
 /// Returns whether a command line has `--json`, even if it cannot be parsed.
 pub(crate) fn wants_json(words: &[OsString]) -> bool {
-    words.iter().take_while(|word| *word != "--").any(|word| word == "--json")
+    has_flag(words, "--json")
+}
+
+fn has_flag(words: &[OsString], flag: &str) -> bool {
+    words.iter().take_while(|word| *word != "--").any(|word| word == flag)
 }
 
 #[derive(Debug, Subcommand)]

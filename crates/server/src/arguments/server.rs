@@ -9,6 +9,8 @@ use crate::config::{Settings, minio_flags};
 /// The server arguments from flags and environment variables.
 #[derive(Debug)]
 pub(crate) struct ServerArguments {
+    /// Whether `--ephemeral` was given. It is not a setting, so that no variable or file can enable it.
+    pub(crate) is_ephemeral: bool,
     /// The configuration file.
     pub(crate) config: Option<PathBuf>,
     /// The settings from flags and environment variables, which take precedence over the configuration file.
@@ -23,6 +25,10 @@ impl Args for ServerArguments {
                     take precedence over environment variables, which take precedence over the file";
         let config = Arg::new("config").long("config").value_name("FILE").env("STONECROP_CONFIG").help(help);
         let ignored = Arg::new(minio_flags::IGNORED).long(minio_flags::IGNORED).action(ArgAction::Append).hide(true);
+        let help = "Run a server for tests, in a temporary directory and on free ports. It prints its endpoint and \
+                    keys as JSON, exits with its parent process, and deletes its data. It ignores settings in \
+                    environment variables. See docs/use/testing.md";
+        let command = command.arg(Arg::new("ephemeral").long("ephemeral").action(ArgAction::SetTrue).help(help));
         Settings::augment_args(command.arg(config.value_parser(value_parser!(PathBuf))).arg(ignored))
     }
 
@@ -43,7 +49,7 @@ impl FromArgMatches for ServerArguments {
             }
         }
         let ignored_flags = given.remove_many(minio_flags::IGNORED).into_iter().flatten().collect();
-        Ok(Self { config: given.remove_one("config"), given, ignored_flags })
+        Ok(Self { is_ephemeral: given.get_flag("ephemeral"), config: given.remove_one("config"), given, ignored_flags })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

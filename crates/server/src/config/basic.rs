@@ -75,6 +75,14 @@ pub(crate) struct Addresses {
 }
 
 impl BasicSettings {
+    /// Makes `disk` the only storage directory, and free loopback ports the default addresses.
+    pub(super) fn make_ephemeral(&mut self, disk: PathBuf) {
+        self.disks = Some(vec![disk]);
+        for address in [&mut self.address, &mut self.admin_address] {
+            address.get_or_insert_with(|| "127.0.0.1:0".to_owned());
+        }
+    }
+
     /// If the disks are given as URLs of all machines in a cluster, keeps only the local directories and returns the
     /// machines.
     pub(super) fn take_own_disks(&mut self) -> Result<Option<Machines>, Error> {

@@ -25,6 +25,8 @@ pub(crate) enum Error {
     /// An unknown environment variable looks like a misspelling of one for credentials, keys or TLS.
     #[error("unknown variable {name}: did you mean {similar}? Correct the name, or unset the variable")]
     MisspeltVariable { name: String, similar: String },
+    #[error("--ephemeral cannot be used with {argument}: it runs a single node in a temporary directory of its own")]
+    NotEphemeral { argument: String },
     /// Settings conflict, or one lacks another that it requires.
     #[error("{0}")]
     Together(&'static str),

@@ -17,7 +17,7 @@ pub(crate) struct LogSettings {
     ///
     /// In text format, the default also includes `disk=warn,cluster=warn`.
     #[arg(long, value_name = "FILTER", env = "STONECROP_LOG")]
-    log: Option<String>,
+    pub(super) log: Option<String>,
 
     /// Print no banner on standard output, unless it has generated credentials or a join token.
     #[arg(long, env = "STONECROP_QUIET")]

@@ -10,6 +10,7 @@ mod background;
 mod basic;
 mod clients;
 mod encryption;
+mod ephemeral;
 mod error;
 mod file;
 mod first_start;
@@ -103,6 +104,8 @@ pub(crate) struct Settings {
 /// The validated configuration of `stonecrop server`.
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
+    /// Whether the server was started with `--ephemeral`.
+    pub(crate) is_ephemeral: bool,
     pub(crate) addresses: Addresses,
     /// The file to which the S3 URL is written.
     pub(crate) url_file: Option<PathBuf>,
@@ -199,6 +202,7 @@ impl Settings {
         let targets = self.targets.check(&mut s3)?;
         let plan = self.first_start.check(files, s3.lifecycle_day)?;
         Ok(Config {
+            is_ephemeral: false,
             addresses,
             url_file,
             cluster,

@@ -1,0 +1,113 @@
+//! [`VolatileFiles`]: the file system of a store that does not outlive its process.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use env::{DirectoryId, File, FileLock, Files, OpenMode, Space};
+use parking_lot::RwLock;
+
+/// Delegates to another file system without syncs and direct I/O, so that no request waits for the device.
+pub(super) struct VolatileFiles(RwLock<Arc<dyn Files>>);
+
+struct VolatileFile(Arc<dyn File>);
+
+impl VolatileFiles {
+    pub(super) fn new(files: Arc<dyn Files>) -> Self {
+        Self(RwLock::new(files))
+    }
+
+    /// Waits for the operations on paths that are in progress, and blocks all later ones forever. The running server
+    /// then neither notices the deletion of its directory nor recreates it.
+    pub(super) fn freeze(&self) {
+        std::mem::forget(self.0.write());
+    }
+}
+
+impl Files for VolatileFiles {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
+        let mode = match mode {
+            OpenMode::ReadDirect => OpenMode::Read,
+            OpenMode::CreateNewDirect => OpenMode::CreateNew,
+            buffered => buffered,
+        };
+        Ok(Arc::new(VolatileFile(self.0.read().open(path, mode)?)))
+    }
+
+    fn sync_directory(&self, _: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn create_directories(&self, path: &Path) -> io::Result<()> {
+        self.0.read().create_directories(path)
+    }
+
+    fn list(&self, path: &Path) -> io::Result<Vec<String>> {
+        self.0.read().list(path)
+    }
+
+    fn rename(&self, source: &Path, target: &Path) -> io::Result<()> {
+        self.0.read().rename(source, target)
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        self.0.read().remove(path)
+    }
+
+    fn exists(&self, path: &Path) -> io::Result<bool> {
+        self.0.read().exists(path)
+    }
+
+    fn space(&self, path: &Path) -> io::Result<Space> {
+        self.0.read().space(path)
+    }
+
+    fn directory_id(&self, path: &Path) -> io::Result<DirectoryId> {
+        self.0.read().directory_id(path)
+    }
+
+    fn is_rotational(&self, path: &Path) -> Option<bool> {
+        self.0.read().is_rotational(path)
+    }
+
+    fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
+        self.0.read().canonical(path)
+    }
+
+    fn try_lock(&self, path: &Path) -> io::Result<Option<Box<dyn FileLock>>> {
+        self.0.read().try_lock(path)
+    }
+}
+
+impl File for VolatileFile {
+    fn sync_data(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn drop_cache(&self) {}
+
+    fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        self.0.read_exact_at(buffer, offset)
+    }
+
+    fn read_at(&self, offset: u64, size: usize) -> io::Result<Bytes> {
+        self.0.read_at(offset, size)
+    }
+
+    fn write_all_at(&self, buffers: &[&[u8]], offset: u64) -> io::Result<()> {
+        self.0.write_all_at(buffers, offset)
+    }
+
+    fn size(&self) -> io::Result<u64> {
+        self.0.size()
+    }
+
+    fn set_size(&self, size: u64) -> io::Result<()> {
+        self.0.set_size(size)
+    }
+
+    fn allocate(&self, size: u64) -> io::Result<()> {
+        self.0.allocate(size)
+    }
+}
