@@ -135,6 +135,12 @@ impl Endpoint {
         self.current_credentials().map(|credentials| credentials.access_key_id().to_owned())
     }
 
+    /// Returns the current secret key and session token, so that a caller can remove them from its output.
+    pub fn secrets(&self) -> Vec<String> {
+        let Some(keys) = self.current_credentials() else { return Vec::new() };
+        [keys.secret_access_key()].into_iter().chain(keys.session_token()).map(str::to_owned).collect()
+    }
+
     /// Obtains new credentials if there is a provider and a refresh is due.
     pub(crate) async fn refresh_credentials(&self, env: &Env) -> Result<()> {
         let Some(cache) = &self.provided else { return Ok(()) };

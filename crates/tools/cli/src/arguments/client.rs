@@ -3,6 +3,7 @@
 use clap::{ArgMatches, FromArgMatches, Subcommand};
 
 use super::admin::ReclaimArguments;
+use super::mcp::McpArguments;
 use super::settings::SettingsCommand;
 use super::{BackupCommand, BenchArguments, DigestArguments, ReplicateArguments, ShellCommand, SiteCommand, With};
 
@@ -36,6 +37,11 @@ pub(crate) enum Command {
     /// The command waits up to 20 seconds for the work, which then continues in the background. The exit code is 1 if a
     /// bundle of small objects cannot be rewritten.
     Reclaim(Box<ReclaimArguments>),
+    /// Serve buckets to an AI agent by the Model Context Protocol, on standard input and output.
+    ///
+    /// The agent can list, search, read, query and compare objects with your credentials. It can write only with
+    /// --sandbox, and only to a fork that you review and merge.
+    Mcp(Box<With<McpArguments>>),
 }
 
 impl Subcommand for ClientCommand {

@@ -9,7 +9,10 @@ mod connection;
 mod disks;
 mod examples;
 mod identities;
+mod limits;
 mod login;
+mod mcp;
+mod probe;
 pub(crate) mod settings;
 mod shadow;
 mod shell;
@@ -35,6 +38,9 @@ pub(crate) use client::Command;
 pub(crate) use connection::AdminConnection;
 pub(crate) use disks::{DiskAction, NodeAction};
 pub(crate) use identities::{GroupAction, Holder, IdentityCommand, PolicyAction, PolicyDialect, UserAction};
+pub(crate) use mcp::McpArguments;
+pub(crate) use limits::{LimitAction, LimitRates, LimitSubject};
+pub(crate) use probe::ProbeArguments;
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
     AgeArguments, CatArguments, CustomerKeyArguments, HeadArguments, MakeBucketArguments, PutArguments,

@@ -1,5 +1,7 @@
 //! [`Filter`]: selects names by include and exclude patterns.
 
+pub(crate) use s3_client::search::{is_match, matches_whole};
+
 use crate::bulk::age::Age;
 
 /// Selects the names that match an include pattern, or all names if there is none, except those that match an exclude
@@ -61,33 +63,6 @@ impl Filter {
         let is_included = self.include.is_empty() || self.include.iter().any(|pattern| is_match(pattern, name));
         is_included && !self.exclude.iter().any(excludes)
     }
-}
-
-/// Returns whether `name` matches `pattern`. A pattern without a slash is matched against the last path component.
-pub(crate) fn is_match(pattern: &str, name: &str) -> bool {
-    let name = if pattern.contains('/') { name } else { name.trim_end_matches('/').rsplit('/').next().unwrap_or(name) };
-    matches_whole(pattern, name)
-}
-
-pub(crate) fn matches_whole(pattern: &str, name: &str) -> bool {
-    let (pattern, name): (Vec<char>, Vec<char>) = (pattern.chars().collect(), name.chars().collect());
-    let (mut at, mut seen) = (0, 0);
-    // The backtracking point, at which the last `*` consumes one more character.
-    let mut star = None;
-    while seen < name.len() {
-        if pattern.get(at) == Some(&'*') {
-            star = Some((at + 1, seen));
-            at += 1;
-        } else if pattern.get(at).is_some_and(|letter| *letter == '?' || *letter == name[seen]) {
-            (at, seen) = (at + 1, seen + 1);
-        } else if let Some((after, taken)) = star {
-            star = Some((after, taken + 1));
-            (at, seen) = (after, taken + 1);
-        } else {
-            return false;
-        }
-    }
-    pattern[at..].iter().all(|letter| *letter == '*')
 }
 
 #[cfg(test)]

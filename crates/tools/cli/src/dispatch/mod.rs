@@ -1,6 +1,7 @@
 //! Runs parsed commands: converts their flags and the environment into options, and their results into exit codes.
 
 mod backup;
+mod mcp;
 mod replicate;
 mod settings;
 pub(crate) mod shell;
@@ -30,6 +31,7 @@ pub fn client(hooks: &'static ServerHooks, command: ClientCommand) -> anyhow::Re
         Command::Replicate(arguments) => replicate::run(hooks, *arguments),
         Command::Digest(arguments) => replicate::digest(hooks, *arguments),
         Command::Backup(command) => backup::run(hooks, *command),
+        Command::Mcp(arguments) => mcp::run(hooks, *arguments),
         Command::Reclaim(arguments) => admin(hooks, (*arguments).into()),
     }
 }

@@ -1,0 +1,62 @@
+//! The tools that change the sandbox: `write_object`, `copy_object` and `delete_object`.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::header::{CONTENT_TYPE, IF_MATCH, IF_NONE_MATCH};
+use http::{HeaderMap, HeaderValue};
+use s3_client::{Checksum, ChecksumKind, ObjectName};
+use serde_json::{Value, json};
+
+use super::{Workspace, expected_etag};
+use crate::schema::Arguments;
+use crate::{Error, Result};
+
+pub(crate) async fn write_object(workspace: &Workspace, arguments: &Arguments) -> Result<Value> {
+    let content = arguments.text("content");
+    let body = match arguments.text("encoding") {
+        "base64" => STANDARD.decode(content).map_err(|_| Error::argument("content", "the value is not base64"))?,
+        _ => content.as_bytes().to_vec(),
+    };
+    let mut headers = HeaderMap::new();
+    let guessed = mime_guess::from_path(arguments.text("key")).first_raw();
+    if let Some(content_type) = arguments.optional_text("content_type").or(guessed) {
+        headers.insert(CONTENT_TYPE, header("content_type", content_type)?);
+    }
+    match (expected_etag(arguments), arguments.flag("overwrite")) {
+        (Some(_), Some(false)) => return Err(Error::argument("if_match", "it contradicts overwrite=false")),
+        (Some(etag), _) => headers.insert(IF_MATCH, header("if_match", &format!("\"{etag}\""))?),
+        (None, Some(false)) => headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*")),
+        (None, _) => None,
+    };
+    let target = target(workspace, arguments).await?;
+    let (size, checksum) = (body.len(), Checksum::of(ChecksumKind::Crc64Nvme, &body));
+    let etag = workspace.service.put(target, body.into(), headers, checksum).await?;
+    Ok(json!({ "fork": target.bucket, "key": target.key, "size": size, "etag": etag }))
+}
+
+pub(crate) async fn copy_object(workspace: &Workspace, arguments: &Arguments) -> Result<Value> {
+    let target = target(workspace, arguments).await?;
+    let bucket = workspace.resolve(arguments.text("source_bucket"));
+    let source = ObjectName { bucket, key: arguments.text("source_key"), version: None };
+    // The copy of an encrypted object stays encrypted.
+    let encryption = workspace.service.head_explained(source).await?.encryption();
+    workspace.service.copy(source, target, encryption).await?;
+    Ok(json!({ "fork": target.bucket, "key": target.key }))
+}
+
+pub(crate) async fn delete_object(workspace: &Workspace, arguments: &Arguments) -> Result<Value> {
+    let target = target(workspace, arguments).await?;
+    // S3 reports success for a missing key, which would hide a misspelled key or a folder name.
+    workspace.service.head_explained(target).await?;
+    workspace.service.delete_same(target, expected_etag(arguments)).await?;
+    Ok(json!({ "fork": target.bucket, "key": target.key }))
+}
+
+async fn target<'a>(workspace: &'a Workspace, arguments: &'a Arguments) -> Result<ObjectName<'a>> {
+    let sandbox = workspace.sandbox.as_ref().expect("tools that write exist only in a sandbox");
+    sandbox.target(&workspace.service, arguments.text("bucket"), arguments.text("key")).await
+}
+
+fn header(argument: &str, value: &str) -> Result<HeaderValue> {
+    HeaderValue::from_str(value).map_err(|_| Error::argument(argument, "the value cannot have control characters"))
+}
