@@ -111,3 +111,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} drops audit events: the queue is full, or cannot be written"
+      - alert: StonecropRequestsThrottled
+        expr: stonecrop_rejected_requests_per_second > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Rate limits have rejected requests on {{ $labels.instance }} for 15 minutes"
+          description: "Find the key with `stonecrop admin limit status`, then slow down its client or raise the limit."

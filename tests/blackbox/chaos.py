@@ -13,6 +13,7 @@ from cluster import SDK_RETRIES, Cluster
 from load import Load
 from scenarios import FEW_CLIENTS, KEEP_LEADER, MAY_STOP, NEED_NAMESPACES, NONE_MAY_FAIL, SCENARIOS, Chaos
 from stonecrop import wait_until
+from support.probe import Probe
 
 NODES, DISKS = 4, 4
 GAP_SECONDS_MAX = 10
@@ -67,7 +68,29 @@ def run(name, seconds, directory, loopback=False, repeats=False):
         cluster.environment.pop("STONECROP_CLUSTER_PORT", None)
     cluster.up(NODES, DISKS)
     wait_until(lambda: len(cluster.voters()) == 3, 60, "three voters")
-    return play(name, SCENARIOS[name], Chaos(cluster, seconds), repeats=repeats)
+    with Probe(cluster.directory.with_name(f"{cluster.directory.name}-probe.log"), cluster.endpoints.values(), "100ms", "2s") as probe:
+        try:
+            # A scenario may remove a node for good, so the probe must have checked each one by then.
+            probe.advance(2)
+        except AssertionError:
+            cluster.run("down")
+            raise
+        outcome = play(name, SCENARIOS[name], Chaos(cluster, seconds), lambda _: probe_findings(probe), repeats)
+    for summary in probe.events("summary"):
+        failures = sum(node["failures"] for node in summary["nodes"])
+        outcome.summary += f"; probe {summary['result']}: {summary['rounds']} rounds, {failures} failed requests"
+    return outcome
+
+
+def probe_findings(probe):
+    """Lets the probe check the healed cluster, stops it, and returns its violations and what it could not check."""
+    try:
+        probe.advance(1)
+        found = [f"not checked: {what}" for what in probe.stop()["unchecked"]]
+    except AssertionError as error:
+        found = [str(error)]
+    found += [f"{event['kind']}: {event['history'][-1]}" for event in probe.events("violation")]
+    return [f"probe: {finding} (see {probe.log})" for finding in found]
 
 
 def play(name, scenario, chaos, examine=lambda _: [], repeats=False):

@@ -112,6 +112,41 @@ impl Connection {
         self.exchange(request, Keep::Body).await
     }
 
+    /// Sends a request with extra headers exactly once, and reads a response body of at most `size_max` bytes.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Connection::send`], and [`Error::InvalidResponse`] for a larger body.
+    pub async fn send_bounded(
+        &mut self,
+        method: Method,
+        path: &str,
+        headers: HeaderMap,
+        body: Bytes,
+        size_max: usize,
+    ) -> Result<http::Response<Bytes>> {
+        self.endpoint.refresh_credentials(&self.env).await?;
+        let call = Call { headers, ..Call::new(method, path).with_body(body) };
+        let request = self.signed(&call, Cover::Head)?;
+        let (parts, mut incoming) = self.transport.send(request).await?.into_parts();
+        let mut kept = Vec::new();
+        while let Some(frame) = incoming.frame().await {
+            kept.extend_from_slice(&frame?.into_data().unwrap_or_default());
+            if size_max < kept.len() {
+                return Err(Error::InvalidResponse { operation: "the request", what: "a smaller body" });
+            }
+        }
+        if !parts.status.is_success() {
+            return Err(Error::refused(call.method, call.path, parts.status, &kept));
+        }
+        Ok(http::Response::from_parts(parts, kept.into()))
+    }
+
+    /// Returns whether the connection is known to be closed.
+    pub fn is_closed(&self) -> bool {
+        self.transport.sender.is_closed()
+    }
+
     /// Calls the IAM API with the URL-encoded parameters in `form`, and waits for the complete response.
     ///
     /// # Errors

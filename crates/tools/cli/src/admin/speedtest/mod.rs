@@ -4,6 +4,8 @@
 mod objects;
 mod report;
 
+pub(super) use objects::s3_url;
+
 use std::process::ExitCode;
 
 use admin_wire::cluster::{DiskState, Node, Overview};

@@ -64,7 +64,7 @@ pub(super) async fn measure(
 
 /// Returns the node's S3 URL. It uses the host of the admin address, unless plain S3 listens on a specific other
 /// address.
-async fn s3_url(session: &Session) -> anyhow::Result<String> {
+pub(in crate::admin) async fn s3_url(session: &Session) -> anyhow::Result<String> {
     let own: OwnNode = read(&session.request(Request::get("node")).await?)?;
     let (address, admin): (SocketAddr, Uri) = (own.s3_address.parse()?, session.url.parse()?);
     let (host, port) = (admin.host().unwrap_or_default(), address.port());

@@ -1,0 +1,226 @@
+"""`stonecrop admin probe` against a correct server, and against proxies that break its guarantees."""
+
+import contextlib
+import itertools
+import re
+import signal
+import threading
+
+import boto3
+import pytest
+import yaml
+
+from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, Server, free_port, wait_until
+from support.commands import Commands
+from support.gateway import Gateway, refusal
+from support.probe import Probe
+
+BUCKET = "stonecrop-probe"
+MANUAL = (ROOT / "docs/operate/probe.md").read_text()
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory):
+    started = Server(tmp_path_factory.mktemp("probed"), disks=3, flags=["--snapshots", "every:1s:1m"]).start()
+    yield started
+    started.kill()
+
+
+@pytest.fixture
+def run(store, tmp_path):
+    return Commands(tmp_path, store.endpoint)
+
+
+@pytest.fixture
+def proxy(store):
+    with Gateway(store) as gateway:
+        yield gateway
+
+
+@pytest.fixture
+def start(tmp_path):
+    logs = (tmp_path / f"probe{number}.log" for number in itertools.count())
+    with contextlib.ExitStack() as probes:
+        yield lambda *nodes, **options: probes.enter_context(Probe(next(logs), [node.endpoint for node in nodes], **options))
+
+
+def keys(store, bucket=BUCKET):
+    return {entry["Key"] for entry in store.client().list_objects_v2(Bucket=bucket).get("Contents", [])}
+
+
+def test_a_correct_store_passes_with_the_policy_and_the_metrics_of_the_manual(store, proxy, start, run, tmp_path):
+    (tmp_path / "policy.json").write_text(re.search("```json(.*?)```", MANUAL, re.DOTALL)[1])
+    iam = boto3.client("iam", "us-east-1", endpoint_url=store.endpoint, aws_access_key_id=ACCESS_KEY, aws_secret_access_key=SECRET_KEY)
+    iam.create_user(UserName="prober")
+    user = iam.create_access_key(UserName="prober")["AccessKey"]
+    run("admin", "policy", "create", "prober", "policy.json")
+    run("admin", "policy", "attach", "prober", "--user", "prober")
+    probe = start(store, proxy, keys=(user["AccessKeyId"], user["SecretAccessKey"]))
+    probe.advance()
+    page = probe.page()
+    assert set(re.findall(r"# TYPE (\w+)", page)) == set(re.findall(r"stonecrop_probe_\w+", MANUAL))
+    for rule in yaml.safe_load((ROOT / "monitoring/probe-alerts.yaml").read_text())["groups"][0]["rules"]:
+        assert all(f"\n{name}{{" in page for name in re.findall(r"stonecrop_\w+", rule["expr"])), rule
+    summary = probe.stop()
+    assert summary["result"] == "passed" and not probe.events("failing")
+    assert summary["nodes"][1]["requests"] == len(proxy.seen)
+    assert not keys(store) & {seen.path.split("/")[-1] for seen in proxy.seen if "/run-" in seen.path}
+
+
+def cached(request, cache):
+    """Repeats the first response that has shown an object."""
+    status, headers, content = cache.get(request.path) or request.forward()
+    if status == 200 and b"<KeyCount>0<" not in content:
+        cache[request.path] = status, headers, content
+    return status, headers, content
+
+
+def flipped(request, _):
+    status, headers, content = request.forward()
+    return status, headers, content[:-1] + bytes([content[-1] ^ (status == 200)])
+
+
+def wrong_etag(request, _):
+    status, headers, content = request.forward()
+    return status, headers, content.replace(b"<ETag>", b"<ETag>0")
+
+
+def unconditional(request, _):
+    """Writes with another client, because the condition is signed."""
+    written = request.server.client.put_object(Bucket=BUCKET, Key=request.path.split("/")[-1], Body=request.body)
+    return 200, {"etag": written["ETag"]}, b""
+
+
+FAULTS = {
+    "stale GET": ("GET .*/run-", cached, {"stale"}),
+    "stale HEAD": ("HEAD .*/run-", cached, {"stale"}),
+    "stale listing": ("GET .*prefix=run-.", cached, {"stale"}),
+    "corrupt body": ("GET .*/run-.*erasure-coded", flipped, {"corrupt"}),
+    "corrupt listing": ("GET .*prefix=run-.", wrong_etag, {"corrupt"}),
+    "lost object": ("GET .*/run-", lambda *_: refusal(404, "NoSuchKey"), {"missing"}),
+    "lost write": ("PUT .*inline", lambda *_: (200, {"etag": '"0"'}, b""), {"missing", "stale"}),
+    "lost deletion": ("DELETE ", lambda *_: (204, {}, b""), {"stale"}),
+    "ignored If-Match": ("PUT .*/run-.*\n(?s:.*)if-match:", unconditional, {"condition_ignored"}),
+    "ignored If-None-Match": ("PUT .*create-and-delete", unconditional, {"condition_ignored"}),
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_faulty_proxy_is_reported(store, proxy, start, fault):
+    (pattern, rule, kinds), cache = FAULTS[fault], {}
+    proxy.client = store.client()
+    proxy.rule = lambda request: re.match(pattern, f"{request.command} {request.path}\n{request.headers}") and rule(request, cache)
+    # The stale GET must be found within a minute at the default rate.
+    probe = start(store, proxy, interval="1s" if fault == "stale GET" else "10ms")
+    violation = wait_until(lambda: probe.events("violation"), 60, "a violation")[0]
+    assert violation["kind"] in kinds and violation["node"] in violation["history"][-1]
+    assert violation["node"] == proxy.endpoint or pattern.startswith(("PUT", "DELETE"))
+    assert sum(probe.values("violations_total", violation["node"], violation["kind"])) >= 1
+    assert probe.stop()["result"] == "failed"
+
+
+def test_a_race_without_a_winner_is_reported(proxy, start):
+    proxy.rule = lambda request: "/run-" in request.path and "if-match" in request.headers and refusal(412, "PreconditionFailed")
+    probe = start(proxy)
+    assert wait_until(lambda: probe.events("violation"))[0]["kind"] == "false_conflict"
+
+
+def test_failed_writes_that_take_effect_late_are_no_violation(store, proxy, start):
+    held, turns = [], itertools.count()
+
+    def delay(request):
+        if request.command in ("PUT", "DELETE") and "/run-" in request.path:
+            request.close_connection = True
+            held.append(request)
+            return refusal(503, "SlowDown")
+        if next(turns) % 11 == 0 and held:
+            held.pop().forward()
+        return None
+
+    proxy.rule = delay
+    probe = start(store, proxy)
+    probe.advance(10)
+    summary = probe.stop()
+    assert summary["result"] == "passed" and summary["nodes"][1]["failures"] > 5
+    puts = [(seen.path, seen.headers["content-length"]) for seen in proxy.requests("PUT")]
+    assert len(puts) == len(set(puts)), "no write is retried"
+
+
+def test_rounds_continue_without_a_hung_node(store, proxy, start):
+    probe, released = start(proxy, store, timeout="2s"), threading.Event()
+    probe.advance()
+    proxy.rule = lambda _: released.wait(300) and None
+    wait_until(lambda: probe.values("node_up") == [0, 1])
+    seen = len(proxy.seen)
+    probe.advance()
+    assert all(request.path.endswith("?tagging") for request in proxy.seen[seen:])
+    released.set()
+    wait_until(lambda: probe.events("recovered") and probe.values("node_up") == [1, 1])
+    assert probe.stop()["result"] == "passed"
+
+
+def test_restarts_and_a_paused_probe_cause_no_violation_and_no_growth(store, start):
+    paused = start(store)
+    paused.advance()
+    paused.process.send_signal(signal.SIGSTOP)
+    earlier = keys(store)
+    for _ in range(9):
+        with start(store) as killed:
+            killed.advance(1)
+        assert not killed.events("violation")
+    assert len(keys(store)) <= 8 * 4 + 1 and keys(store) & earlier == {"runs"}
+    paused.process.send_signal(signal.SIGCONT)
+    second = start(store)
+    second.advance()
+    paused.advance()
+    assert paused.stop()["result"] == second.stop()["result"] == "passed"
+    assert not store.client().list_buckets(Prefix=f"{BUCKET}--at-")["Buckets"]
+
+
+@pytest.mark.nightly
+def test_keys_are_replaced_and_the_default_schedule_takes_no_snapshot(store, proxy, start):
+    probe, s3 = start(proxy), store.client()
+    probe.advance(1)
+    s3.create_bucket(Bucket="scheduled")
+    s3.put_object(Bucket="scheduled", Key="key", Body=b"")
+    first = next(seen.path.split("/")[-1] for seen in proxy.requests("PUT") if "compare-and-swap" in seen.path)
+    wait_until(lambda: first not in keys(store) and s3.list_buckets(Prefix="scheduled--at-")["Buckets"])
+    probe.advance(1)
+    assert not s3.list_buckets(Prefix=f"{BUCKET}--at-")["Buckets"]
+    assert probe.stop()["result"] == "passed"
+
+
+def test_other_buckets_are_never_changed(store, proxy, run):
+    s3, words = store.client(), ["admin", "probe", "--duration", "1s", "--s3", proxy.endpoint, "--bucket"]
+    s3.create_bucket(Bucket="photos")
+    run(*words, "photos", code=1, said="not the probe's own")
+    for name in ("photos/key", "photos--at-now"):
+        run(*words, name, code=2, said="expected a bucket name")
+    assert {seen.method for seen in proxy.seen} == {"GET", "HEAD"}
+    # The bucket appears between the probe's lookup and its CreateBucket.
+    proxy.rule = lambda request: request.command == "HEAD" and refusal(404, "NoSuchBucket")
+    run(*words, "photos", code=1, said="not the probe's own")
+    assert not keys(store, "photos")
+
+
+def test_a_bucket_that_loses_its_tag_or_keeps_versions_ends_the_probe(make_server, start):
+    own = make_server().start()
+    probe, s3 = start(own), own.client()
+    probe.advance(1)
+    tags = s3.get_bucket_tagging(Bucket=BUCKET)["TagSet"]
+    s3.delete_bucket_tagging(Bucket=BUCKET)
+    assert probe.process.wait(60) == 1 and len(keys(own)) >= 4
+    s3.put_bucket_tagging(Bucket=BUCKET, Tagging={"TagSet": tags})
+    s3.put_bucket_versioning(Bucket=BUCKET, VersioningConfiguration={"Status": "Enabled"})
+    probe = start(own)
+    assert probe.process.wait(60) == 1 and "versioning is enabled" in probe.log.read_text()
+
+
+def test_a_run_that_has_not_checked_everything_does_not_pass(store, proxy, start, run):
+    output = run("admin", "probe", "--duration", "0s", code=1)
+    assert f"probing {store.endpoint} " in output and "inconclusive" in output
+    run("admin", "probe", "--s3", f"http://127.0.0.1:{free_port()}", code=1, said="cannot connect")
+    proxy.rule = lambda _: refusal(503, "ServiceUnavailable")
+    probe = start(proxy, store)
+    probe.advance()
+    assert probe.stop()["unchecked"] == [f"reads through {proxy.endpoint}"]
