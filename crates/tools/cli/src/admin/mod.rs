@@ -14,9 +14,11 @@ mod connection;
 mod iam;
 mod identities;
 mod inventory;
+mod limits;
 mod lost;
 mod overview;
 mod parity;
+mod probe;
 mod request;
 mod root_secret;
 mod session;
@@ -41,7 +43,8 @@ use anyhow::Context;
 use serde_json::Value;
 
 use crate::arguments::{
-    AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, RebalanceAction, ScrubAction, Watch,
+    AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, LimitAction, RebalanceAction, ScrubAction,
+    Watch,
 };
 use crate::dispatch::shell::consent_on_terminal;
 use crate::hooks::ServerHooks;
@@ -61,6 +64,7 @@ const CLEAR_BELOW: &str = "\x1b[J";
 /// Fails if credentials are missing, the node is unreachable, or it rejects the request.
 pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow::Result<ExitCode> {
     connection::extract_alias(&mut arguments)?;
+    probe::default_endpoint(&mut arguments);
     let arguments = &arguments;
     syntax::check(hooks, &arguments.command)?;
     let runtime =
@@ -70,6 +74,9 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
         confirmation::ask(&session, arguments).await?;
         if let AdminCommand::Trace(wanted) = &arguments.command {
             return trace::run(session, arguments, wanted).await.map(|()| ExitCode::SUCCESS);
+        }
+        if let AdminCommand::Probe(wanted) = &arguments.command {
+            return probe::run(&session, arguments, wanted).await;
         }
         if let AdminCommand::Speedtest(wanted) = &arguments.command {
             return speedtest::run(&session, arguments, wanted).await;
@@ -185,6 +192,7 @@ fn watch(command: &AdminCommand) -> Option<Watch> {
         AdminCommand::Info(watch)
         | AdminCommand::Bucket(BucketAction::List(watch))
         | AdminCommand::Heal(HealAction::Status(watch))
+        | AdminCommand::Limit(LimitAction::Status(watch))
         | AdminCommand::Rebalance(RebalanceAction::Status(watch))
         | AdminCommand::Scrub(ScrubAction::Status(watch)) => Some(*watch),
         _ => None,

@@ -10,6 +10,7 @@ use http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
+use super::limits;
 use crate::arguments::{
     AccountAction, AdminCommand, BucketAction, DiskAction, HealAction, NodeAction, RebalanceAction, ReclaimScope,
     ScrubAction, TableAction, UpgradeAction,
@@ -58,6 +59,7 @@ impl Request {
             AdminCommand::Certificates => Self::get("certificates"),
             AdminCommand::MetricsToken => Self::post("metrics-tokens"),
             AdminCommand::Account(action) => account(action),
+            AdminCommand::Limit(action) => limits::request(action),
             AdminCommand::Class(_) => Self::get("classes"),
             AdminCommand::Disk(action) => disk(action),
             AdminCommand::Node(action) => node(action),
@@ -78,6 +80,7 @@ impl Request {
             AdminCommand::Upgrade(UpgradeAction::Finish) => Self::post("upgrade/finish"),
             AdminCommand::Trace(_) => Self::get("trace"),
             AdminCommand::Speedtest(_)
+            | AdminCommand::Probe(_)
             | AdminCommand::Notify(_)
             | AdminCommand::Identity(_)
             | AdminCommand::RotateRootSecret { .. } => {

@@ -9,7 +9,7 @@ use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{activity, buckets, bundles, class_text, inventory, overview, table, upgrade, work};
+use super::{activity, buckets, bundles, class_text, inventory, limits, overview, table, upgrade, work};
 use crate::arguments::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
 use crate::terminal::{Column, Table, Tone};
 
@@ -24,6 +24,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         AdminCommand::Trace(_)
         | AdminCommand::Bundle
         | AdminCommand::Speedtest(_)
+        | AdminCommand::Probe(_)
         | AdminCommand::Notify(_)
         | AdminCommand::Identity(_)
         | AdminCommand::RotateRootSecret { .. }
@@ -31,6 +32,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
             unreachable!("these commands print their own output")
         }
         AdminCommand::Account(action) => account(action, response)?,
+        AdminCommand::Limit(action) => limits::text(action, response)?,
         AdminCommand::Class(action) => class_text::of(action, response)?,
         AdminCommand::Disk(DiskAction::List) => inventory::disks(&read(response)?),
         AdminCommand::Node(NodeAction::List) => inventory::nodes(&read(response)?),

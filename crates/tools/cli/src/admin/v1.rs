@@ -23,12 +23,14 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::Token => (Method::POST, "token".to_owned()),
         // Release 0.1 lacks the routes of the following commands, and responds to them with an error.
         AdminCommand::Class(_) => (Method::GET, "classes".to_owned()),
+        AdminCommand::Limit(_) => return Request::of(command),
         AdminCommand::Activity => (Method::GET, "activity".to_owned()),
         AdminCommand::Certificates => (Method::GET, "certificates".to_owned()),
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),
         AdminCommand::Trace(_) => (Method::GET, "trace".to_owned()),
         AdminCommand::SafeToStop { node: None } => (Method::GET, "node".to_owned()),
         AdminCommand::Speedtest(_)
+        | AdminCommand::Probe(_)
         | AdminCommand::Notify(_)
         | AdminCommand::Identity(_)
         | AdminCommand::RotateRootSecret { .. } => {

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{AdminConnection, ClassAction, DiskAction, IdentityCommand, NodeAction, NotifyAction, ShadowArguments};
+use super::{
+    AdminConnection, ClassAction, DiskAction, IdentityCommand, LimitAction, NodeAction, NotifyAction, ProbeArguments,
+    ShadowArguments,
+};
 
 /// Flags of `stonecrop admin`.
 #[derive(Debug, Args)]
@@ -154,6 +157,9 @@ pub(crate) enum AdminCommand {
     /// Manage accounts. Each account has its own buckets, root user and users.
     #[command(subcommand)]
     Account(AccountAction),
+    /// Manage rate limits, and show the busiest and the throttled access keys.
+    #[command(subcommand)]
+    Limit(LimitAction),
     /// Replace the root user's secret key on all nodes, without a restart.
     ///
     /// All nodes must be running. Metrics tokens and the root user's sessions become invalid. If a node's configuration
@@ -211,6 +217,11 @@ pub(crate) enum AdminCommand {
     /// The command reports the slowest disk and the slowest network link. The test slows down clients while it runs.
     /// The exit code is 1 if a measurement failed.
     Speedtest(SpeedtestArguments),
+    /// Check continuously that all nodes respond consistently, and measure their availability and latency.
+    ///
+    /// The probe writes through one node, reads and lists through all nodes, and races conditional writes, in a bucket
+    /// of its own. The exit code is 1 if it found a violation, or could not check every node and every workload.
+    Probe(ProbeArguments),
     /// Show bucket usage, and manage quotas and shadows (lazy migrations from another S3 store).
     #[command(subcommand)]
     Bucket(BucketAction),
@@ -341,7 +352,7 @@ pub(crate) enum BucketAction {
 }
 
 /// Parses a duration with the unit `ms`, `s` or `min`.
-fn read_time(text: &str) -> Result<Duration, String> {
+pub(super) fn read_time(text: &str) -> Result<Duration, String> {
     const UNITS: [(&str, u64); 3] = [("ms", 1), ("min", 60_000), ("s", 1000)];
     let unit = UNITS.iter().find_map(|(name, millis)| Some((text.strip_suffix(name)?, millis)));
     let millis = unit.and_then(|(number, millis)| number.trim().parse::<u64>().ok()?.checked_mul(*millis));
