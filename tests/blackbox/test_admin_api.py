@@ -41,7 +41,7 @@ def document(server):
 
 
 def fill(path):
-    path = path.replace("{node}", "1").replace("{target}", "2").replace("{class}", "STANDARD")
+    path = path.replace("{node}", "1").replace("{target}", "2").replace("{class}", "STANDARD").replace("{scope}", "key")
     return path.replace("{disk}", "none").replace("{bucket}", "kept").replace("{name}", "nobody")
 
 

@@ -60,6 +60,7 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         directory: directory.clone(),
         backup_age_max: config.store.backup_age_max,
     };
+    let gate = frontend.gate.clone();
     let is_public = Arc::new(move |bucket: String| {
         let frontend = frontend.clone();
         async move { frontend.is_public(&bucket).await }.boxed()
@@ -71,6 +72,7 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         notifier,
         maintenance,
         directory,
+        gate,
         trace,
         history: Arc::new(admin::History::new(metrics)),
         certificates: certificates::reader(certificates),

@@ -16,6 +16,7 @@ mod api;
 mod class_report;
 mod disk_report;
 mod health;
+mod key_ranking;
 mod local;
 mod metrics;
 mod peers;

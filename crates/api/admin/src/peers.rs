@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::AdminState;
 use crate::api::trace::{TraceQuery, TraceWait};
+use crate::key_ranking::{SHARED_MAX, notable};
 
 /// A query to the other nodes.
 #[derive(Serialize, Deserialize)]
@@ -18,6 +19,8 @@ use crate::api::trace::{TraceQuery, TraceWait};
 pub(crate) enum PeerQuery {
     /// Requests the node's statistics.
     Statistics,
+    /// Requests the usage of the node's busiest and throttled access keys.
+    Keys,
     /// Requests the node's trace from its entry in `positions` on.
     Trace { positions: BTreeMap<u64, u64>, filter: TraceQuery },
 }
@@ -41,11 +44,13 @@ impl PeerQuery {
 pub fn share_activity(state: &AdminState) {
     // The cluster owns the handler, so the handler must not hold the whole state.
     let (node, history, trace) = (state.cluster.node().0, state.history.clone(), state.trace.clone());
+    let gate = state.gate.clone();
     state.cluster.queries(Topic::Activity).respond(Arc::new(move |query| {
-        let (history, trace) = (history.clone(), trace.clone());
+        let (history, trace, gate) = (history.clone(), trace.clone(), gate.clone());
         async move {
             match serde_json::from_slice(&query).ok()? {
                 PeerQuery::Statistics => serde_json::to_vec(&history.statistics()).ok(),
+                PeerQuery::Keys => serde_json::to_vec(&notable(&gate.usage(), SHARED_MAX)).ok(),
                 PeerQuery::Trace { positions, filter } => {
                     let query = TraceQuery { after: positions.get(&node).copied(), ..filter };
                     serde_json::to_vec(&trace(query, TraceWait::Never).await).ok()

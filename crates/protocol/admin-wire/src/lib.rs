@@ -18,6 +18,7 @@ pub mod classes;
 pub mod cluster;
 pub mod disks;
 pub mod imports;
+pub mod limits;
 pub mod notify;
 pub mod permissions;
 pub mod refusal;

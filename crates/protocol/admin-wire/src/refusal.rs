@@ -36,6 +36,8 @@ words! {
         NoSuchTarget = "NoSuchTarget",
         /// No account has the requested name.
         NoSuchAccount = "NoSuchAccount",
+        /// No long-term access key has the requested ID.
+        NoSuchAccessKey = "NoSuchAccessKey",
         /// The change would lose data, or conflicts with the current state. The message describes the step to take
         /// first.
         Conflict = "Conflict",

@@ -11,6 +11,7 @@ mod classes;
 pub(crate) mod cluster;
 pub(crate) mod disks;
 mod imports;
+mod limits;
 pub(crate) mod nodes;
 mod permissions;
 pub(crate) mod root;
@@ -60,6 +61,8 @@ pub struct AdminState {
     pub maintenance: Maintenance,
     /// Accounts.
     pub directory: Arc<Directory>,
+    /// The admission gate of this node, which measures the usage of access keys.
+    pub gate: Arc<admission::Gate>,
     /// The reader of the live trace of client requests.
     pub trace: trace::TraceReader,
     /// The request statistics of the last hour, and the growth of the used space.
@@ -142,6 +145,10 @@ fn documented() -> OpenApiRouter<AdminState> {
         (routes!(buckets::list_buckets), AnyOf(&[Action::AdminDataUsageInfo])),
         (routes!(buckets::bucket_quota), AnyOf(&[Action::AdminGetBucketQuota])),
         (routes!(buckets::set_bucket_quota), AnyOf(&[Action::AdminSetBucketQuota])),
+        (routes!(limits::list_limits), AnyOf(&[Action::AdminServerTrace, Action::AdminConfigUpdate])),
+        (routes!(limits::set_limit), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(limits::delete_limit), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(limits::usage::active_keys), AnyOf(&[Action::AdminServerTrace, Action::AdminConfigUpdate])),
         (routes!(services::list_replications), AnyOf(&[Action::AdminServerInfo])),
         (routes!(services::list_backups), AnyOf(&[Action::AdminServerInfo])),
         (routes!(services::list_shadows), AnyOf(&[Action::AdminDescribeBatchJob])),
@@ -192,7 +199,7 @@ pub(crate) fn open_routes<S: Clone + Send + Sync + 'static>() -> OpenApiRouter<S
 async fn document() -> Json<utoipa::openapi::OpenApi> {
     let mut document = documented().merge(open_routes()).into_openapi();
     for item in document.paths.paths.values_mut() {
-        let operations = [&mut item.get, &mut item.put, &mut item.post, &mut item.delete];
+        let operations = [&mut item.get, &mut item.put, &mut item.post, &mut item.patch, &mut item.delete];
         for operation in operations.into_iter().flatten() {
             let responses = &mut operation.responses.responses;
             for response in responses.values_mut() {

@@ -19,7 +19,9 @@ pub(super) fn guard((schemas, mut paths, route): Route, needed: Permission) -> R
         Permission::Root => json!(["root"]),
     };
     for item in paths.paths.values_mut() {
-        for operation in [&mut item.get, &mut item.put, &mut item.post, &mut item.delete].into_iter().flatten() {
+        for operation in
+            [&mut item.get, &mut item.put, &mut item.post, &mut item.patch, &mut item.delete].into_iter().flatten()
+        {
             let details = operation.description.take().unwrap_or_default();
             operation.description = Some(format!("Requires {needed}.\n\n{details}").trim_end().to_owned());
             operation.extensions.get_or_insert_default().insert("x-permissions".to_owned(), listed.clone());

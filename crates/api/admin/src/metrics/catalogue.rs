@@ -4,6 +4,7 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder};
 
 use super::classes::CLASSES;
 use super::deliveries::DELIVERIES;
+use super::keys::KEYS;
 
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +38,7 @@ pub(super) const GROUPS: &[(&str, &[Metric])] = &[
     ("Capacity", CAPACITY),
     ("Requests", REQUESTS),
     ("Buckets", BUCKETS),
+    ("Access keys and rate limits", KEYS),
     ("Repair and scrubbing", REPAIR),
     ("Garbage collection and lifecycle", GARBAGE),
     ("Storage classes and tiers", CLASSES),

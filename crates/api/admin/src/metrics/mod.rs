@@ -3,7 +3,7 @@
 //! All crates record metrics through the `metrics` facade, and [`Metrics`] holds the values (`recorder`). `catalogue`
 //! describes each metric. The current state is sampled at scrape time (`observation`) and exported under Stonecrop's
 //! names (`gauges`) or MinIO's names (`minio`). `routes` serves the endpoints, and `reader` controls access to bucket
-//! names.
+//! names and access key IDs.
 
 mod catalogue;
 mod classes;
@@ -11,6 +11,7 @@ mod deliveries;
 mod exposition;
 mod gauges;
 mod history;
+mod keys;
 mod minio;
 mod observation;
 mod reader;

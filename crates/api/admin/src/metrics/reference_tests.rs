@@ -26,7 +26,8 @@ fn row(&(kind, name, labels, help): &Metric) -> [String; 6] {
         Kind::Histogram => "histogram",
         Kind::Summary => "summary",
     };
-    let endpoint = if labels.contains(&recorder::NAME) { "`/metrics/buckets`" } else { "`/metrics`" };
+    let has_names = labels.contains(&recorder::NAME) || labels.contains(&"key");
+    let endpoint = if has_names { "`/metrics/buckets`" } else { "`/metrics`" };
     let labels: Vec<String> = labels.iter().map(|label| format!("`{label}`")).collect();
     let unit = unit(name, help).to_owned();
     [format!("`{name}`"), kind.to_owned(), labels.join(", "), unit, endpoint.to_owned(), markdown(help)]
@@ -34,6 +35,9 @@ fn row(&(kind, name, labels, help): &Metric) -> [String; 6] {
 
 /// Returns the unit of a metric. By the Prometheus convention, the unit is a word of the name.
 fn unit(name: &str, help: &str) -> &'static str {
+    if name.ends_with("_bytes_per_second") {
+        return "bytes per second";
+    }
     match name.split('_').find(|word| ["bytes", "seconds"].contains(word)) {
         Some("bytes") => "bytes",
         Some(_) if help.contains("Unix time") => "Unix time",

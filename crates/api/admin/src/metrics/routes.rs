@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use admission::Gate;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
@@ -14,7 +15,7 @@ use http::header::CONTENT_TYPE;
 use super::observation::{Observation, Observer};
 use super::reader::Readers;
 use super::recorder::text_of;
-use super::{Metrics, catalogue, gauges, minio};
+use super::{Metrics, catalogue, gauges, keys, minio};
 use crate::api::{AdminState, open_routes};
 use crate::health_routes;
 use crate::local::{Local, local_routes};
@@ -41,6 +42,7 @@ impl MetricsAccess {
 #[derive(Clone)]
 struct Pages {
     metrics: Metrics,
+    gate: Arc<Gate>,
     observer: Observer,
     readers: Readers,
 }
@@ -48,12 +50,12 @@ struct Pages {
 impl Pages {
     fn new(env: Env, metrics: Metrics, state: AdminState, local: Option<Local>) -> Arc<Self> {
         let readers = Readers { directory: state.directory.clone(), local };
-        Arc::new(Self { metrics, observer: Observer::new(env, state), readers })
+        Arc::new(Self { metrics, gate: state.gate.clone(), observer: Observer::new(env, state), readers })
     }
 }
 
 /// Returns the routes of the admin address that need no signature: `/metrics`, health checks and the OpenAPI document.
-/// Bucket names are served only to local clients and to clients with a token.
+/// Bucket names and access key IDs are served only to local clients and to clients with a token.
 pub fn admin_routes(env: Env, metrics: Metrics, state: AdminState, local: Local, access: MetricsAccess) -> Router {
     let health = health_routes(&state.store);
     let pages = Pages::new(env, metrics, state, Some(local.clone()));
@@ -97,7 +99,10 @@ async fn node(State(pages): State<Arc<Pages>>) -> Response {
     // The recorder of the process exports every counter, so these must not be set in the recorder of this page.
     metrics::counter!("stonecrop_metadata_slow_reads_total").absolute(seen.prefetch.slow_reads);
     metrics::counter!("stonecrop_metadata_prefetches_total").absolute(seen.prefetch.jobs);
-    let now = text_of(catalogue::describe, || gauges::set_all(&seen));
+    let now = text_of(catalogue::describe, || {
+        gauges::set_all(&seen);
+        keys::set_totals(&pages.gate.usage());
+    });
     // Counters in the recorder are integers, so this fractional counter is recorded as a gauge.
     let now = now.replace("# TYPE process_cpu_seconds_total gauge", "# TYPE process_cpu_seconds_total counter");
     page(now + &pages.metrics.render())
@@ -109,6 +114,7 @@ async fn buckets(State(pages): State<Arc<Pages>>) -> Response {
         if let Some(holdings) = &seen.holdings {
             gauges::set_buckets(holdings);
         }
+        keys::set_named(&pages.gate.usage());
     });
     page(now + &pages.metrics.render_buckets())
 }
