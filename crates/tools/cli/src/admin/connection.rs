@@ -10,8 +10,8 @@ use s3_client::Keys;
 
 use super::session::{S3Address, failure};
 use crate::arguments::{
-    AdminArguments, AdminCommand, AdminConnection, BucketAction, IdentityCommand, ServiceArguments, ShadowArguments,
-    TraceArguments, UserAction, variable,
+    AdminArguments, AdminCommand, AdminConnection, BucketAction, IdentityCommand, LimitAction, LimitSubject,
+    ServiceArguments, ShadowArguments, TraceArguments, UserAction, variable,
 };
 use crate::discovery::{Discovery, Listener};
 use crate::dispatch::shell::client_config;
@@ -31,6 +31,8 @@ pub(super) fn extract_alias(AdminArguments { connection, command, .. }: &mut Adm
     aliases.extend(connection.endpoint.take_if(|name| is_alias(name)));
     if let AdminCommand::Bucket(BucketAction::Quota { name, .. } | BucketAction::Shadow(ShadowArguments { name, .. }))
     | AdminCommand::Identity(IdentityCommand::User(UserAction::Create { bucket: Some(name), .. }))
+    | AdminCommand::Limit(LimitAction::Set { subject: LimitSubject { bucket: Some(name), .. }, .. })
+    | AdminCommand::Limit(LimitAction::Delete(LimitSubject { bucket: Some(name), .. }))
     | AdminCommand::Trace(TraceArguments { bucket: Some(name), .. }) = command
     {
         let (alias, bucket) = split_bucket(name).map_err(UsageError)?;
