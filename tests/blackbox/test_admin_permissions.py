@@ -185,4 +185,4 @@ def test_the_console_offers_what_the_permissions_allow(root, open_tab):
     tab.submit("Pause rebalancing")
     assert root.admin("rebalance status")["paused"]
     root.grant(user, allow("admin:*"))
-    assert len(menu()) == 6 and buttons("nodes") == [] and buttons("node", node=1) == ["Add a disk", "Drain", "Remove"]
+    assert len(menu()) == 7 and buttons("nodes") == [] and buttons("node", node=1) == ["Add a disk", "Drain", "Remove"]

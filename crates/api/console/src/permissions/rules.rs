@@ -73,7 +73,8 @@ pub(super) fn of_page(page: &str) -> Needs {
         "class" => All(&[A::AdminServerInfo, A::AdminConfigUpdate]),
         "work" => Any(&[A::AdminServerInfo, A::AdminHeal, A::AdminRebalance]),
         "trace" => All(&[A::AdminServerTrace]),
-        "accounts" => All(&[A::AdminConfigUpdate]),
+        "accounts" | "limit" => All(&[A::AdminConfigUpdate]),
+        "limits" => Any(&[A::AdminServerTrace, A::AdminConfigUpdate]),
         _ => NOTHING,
     }
 }
@@ -188,7 +189,9 @@ fn of_cluster(page: &str, form: &str) -> Option<Needs> {
         ("nodes", "upgrade") => All(&[A::AdminServerUpdate]),
         ("disk", "replace") => All(&[A::AdminConfigUpdate, A::AdminDecommission]),
         ("class", "tier") => All(&[A::AdminConfigUpdate, A::AdminSetTier]),
-        ("node", "add") | ("disk", "label") | ("classes" | "class" | "accounts", _) => All(&[A::AdminConfigUpdate]),
+        ("node", "add") | ("disk", "label") | ("classes" | "class" | "accounts" | "limits" | "limit", _) => {
+            All(&[A::AdminConfigUpdate])
+        }
         ("node" | "disk", _) => All(&[A::AdminDecommission]),
         _ => return None,
     })

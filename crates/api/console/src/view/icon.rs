@@ -31,6 +31,7 @@ impl Icon {
     pub(crate) const LAYERS: Self = Self("M12 4l9 4-9 4-9-4zM3 12l9 4 9-4M3 16l9 4 9-4");
     pub(crate) const CYCLE: Self = Self("M20 13a8 8 0 1 1-2-6l2 2M20 4v5h-5");
     pub(crate) const PULSE: Self = Self("M3 12h4l3-7 4 14 3-7h4");
+    pub(crate) const GAUGE: Self = Self("M5 19a9 9 0 1 1 14 0zM12 14l4-5");
     pub(crate) const LOCK: Self = Self("M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3");
     pub(crate) const WARNING: Self = Self("M12 3l10 17H2zM12 10v4M12 17v.1");
     pub(crate) const ROLE: Self = Self("M3 5h18v14H3zM7 10h3v4H7zM14 10h3M14 14h3");

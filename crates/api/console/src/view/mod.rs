@@ -1,5 +1,6 @@
 //! The HTML components of the pages. `maud` escapes every value and checks the templates at compile time.
 
+pub(crate) mod amount;
 pub(crate) mod form;
 mod icon;
 mod page;

@@ -31,11 +31,12 @@ const IDENTITIES: [Entry; 5] = [
     ("Policies", Icon::SHIELD, &["policies", "policy"]),
     ("My keys", Icon::KEY, &["keys"]),
 ];
-const OPERATIONS: [Entry; 6] = [
+const OPERATIONS: [Entry; 7] = [
     ("Nodes and disks", Icon::DISKS, &["nodes", "node", "disk"]),
     ("Storage classes", Icon::LAYERS, &["classes", "class"]),
     ("Background work", Icon::CYCLE, &["work"]),
     ("Live trace", Icon::PULSE, &["trace"]),
+    ("Rate limits", Icon::GAUGE, &["limits", "limit"]),
     ("Certificates", Icon::LOCK, &["certificates"]),
     ("Accounts", Icon::HOUSE, &["accounts"]),
 ];

@@ -1,6 +1,6 @@
 //! The routes of the pages for the cluster.
 
-use super::{accounts, certificates, class, classes, disk, nodes, trace, work};
+use super::{accounts, certificates, class, classes, disk, limits, nodes, trace, work};
 use crate::pages::bucket::list;
 use crate::pages::{overview, pages};
 
@@ -16,6 +16,8 @@ pages! {
     "class" => class::show { "disks" => class::set_disks, "tier" => class::set_tier, "delete" => class::remove }
     "work" => work::show { "order" => work::order }
     "trace" => trace::show {}
+    "limits" => limits::list { "add" => limits::save }
+    "limit" => limits::show { "save" => limits::save, "delete" => limits::delete }
     "certificates" => certificates::show {}
     "accounts" => accounts::list { "create" => accounts::create, "delete" => accounts::delete }
 }

@@ -1,6 +1,5 @@
 //! The pages for replication, notifications, backups and shadows.
 
-mod amount;
 mod backups;
 mod event_rule;
 mod events;

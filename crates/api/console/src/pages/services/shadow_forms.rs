@@ -7,11 +7,11 @@ use iam::Action;
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::amount::Unit;
 use super::link_forms::check_bucket_name;
 use crate::api::Call;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
+use crate::view::amount::Unit;
 use crate::view::{form, hint, url};
 
 /// Starts a request for the shadow of the page's bucket.

@@ -7,12 +7,12 @@ use maud::{Markup, html};
 use s3_wire::sites::{Limit, NewSite, SiteEntry, SiteOptions};
 use serde_json::json;
 
-use super::amount::Unit;
 use super::link_forms;
 use crate::api::Call;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
+use crate::view::amount::Unit;
 use crate::view::text::short;
 use crate::view::{Page, Tone, card, form, hint, url};
 

@@ -6,20 +6,20 @@ use crate::failure::{Failure, Result};
 
 /// The unit of a field, in bytes or seconds.
 #[derive(Clone, Copy)]
-pub(super) struct Unit(f64);
+pub(crate) struct Unit(f64);
 
 impl Unit {
-    pub(super) const MIB: Self = Self(1_048_576.0);
-    pub(super) const HOUR: Self = Self(3600.0);
+    pub(crate) const MIB: Self = Self(1_048_576.0);
+    pub(crate) const HOUR: Self = Self(3600.0);
 
-    pub(super) fn field(self, label: &str, name: &str, amount: Option<u64>) -> Markup {
+    pub(crate) fn field(self, label: &str, name: &str, amount: Option<u64>) -> Markup {
         let value = amount.map(|amount| amount as f64 / self.0);
         html! { label { (label) input type="number" min="0" step="any" name=(name) value=[value]; } }
     }
 
     /// Converts a field to bytes or seconds. An empty field is 0, and a positive one is at least 1.
     #[expect(clippy::cast_possible_truncation, reason = "the range is checked")]
-    pub(super) fn read(self, text: &str) -> Result<u64> {
+    pub(crate) fn read(self, text: &str) -> Result<u64> {
         let number = if text.is_empty() { Some(0.0) } else { text.parse::<f64>().ok() };
         let amount = number.map(|number| number * self.0).filter(|amount| (0.0..1e18).contains(amount));
         let amount = amount.ok_or_else(|| Failure::invalid(format!("“{text}” is not a number in the valid range.")))?;
