@@ -1,26 +1,22 @@
 //! Applies a [`Plan`] to a store, one bucket and one setting at a time.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bucket_config::{BucketPolicy, Document};
 use env::Env;
 use iam::{Account, PublicAccessBlock};
 use identity::{Begun, Directory, ProvisionState};
-use meta::command::{DocumentState, SetDocument, SetDocuments};
 use meta::record::{Record, StateRecord};
-use meta::{Command, Consensus, level, query};
+use meta::{Consensus, level, query};
 use store::Store;
 use store::bucket::{Bucket, NewBucket};
 
 use crate::error::Result;
+use crate::limits::Limits;
+use crate::notes::Notes;
 use crate::once::{Attempt, Found, Place, give};
 use crate::plan::Plan;
 use crate::settings::{Setting, kind};
-
-/// How long to wait for another node that has started to provision the same entry. A live node needs a few milliseconds
-/// for each step.
-const TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Plan {
     /// Applies the entries of the provisioning plan that were never applied to this store. Returns a warning for each
@@ -37,7 +33,8 @@ impl Plan {
         directory: &Directory,
     ) -> Result<Vec<String>> {
         let mut left = directory.provision(self.identities.clone()).await?;
-        let (me, place) = (format!("{:032x}", env.random_u128()), Buckets { env, store, consensus });
+        let notes = Notes { env, consensus: consensus.as_ref() };
+        let (me, place) = (format!("{:032x}", env.random_u128()), Buckets { notes, store });
         for bucket in &self.buckets {
             let settings = bucket.settings.iter().map(Some);
             for setting in std::iter::once(None).chain(settings) {
@@ -58,6 +55,9 @@ impl Plan {
                      access"
                 ));
             }
+        }
+        for limit in &self.limits {
+            left.extend(Limits { notes, store, directory }.apply(&me, limit).await?);
         }
         Ok(left)
     }
@@ -91,9 +91,8 @@ impl Entry<'_> {
 const THERE: &str = "there";
 
 struct Buckets<'a> {
-    env: &'a Env,
+    notes: Notes<'a>,
     store: &'a Store,
-    consensus: Arc<dyn Consensus>,
 }
 
 impl Buckets<'_> {
@@ -108,7 +107,7 @@ impl Buckets<'_> {
     /// Returns the next bucket ID, and whether all buckets with an ID of at least `begun` still exist. If they do, no
     /// bucket has been created and deleted again since then.
     async fn count_buckets(&self, begun: Option<u64>) -> Result<(u64, bool)> {
-        let reading = self.consensus.read().await?;
+        let reading = self.notes.consensus.read().await?;
         let count = move || {
             let (tree, key) = level::PLACE;
             let state = reading.view.get(tree, key)?.map(|state| StateRecord::decode(&state)).transpose();
@@ -118,7 +117,7 @@ impl Buckets<'_> {
             let since = page.buckets.iter().filter(|bucket| begun <= bucket.id.0).count();
             Ok((made, begun + since as u64 == made))
         };
-        self.env.blocking(count).await
+        self.notes.env.blocking(count).await
     }
 
     async fn find_bucket(&self, name: &str, begun: Option<&Begun>) -> Result<Found> {
@@ -227,21 +226,11 @@ impl<'a> Place for Buckets<'a> {
     type Entry = Entry<'a>;
 
     async fn recall(&self, entry: &Entry<'a>) -> Result<(u64, ProvisionState)> {
-        let (name, reading) = (entry.note_name(), self.consensus.read().await?);
-        let found = {
-            let name = name.clone();
-            self.env.blocking(move || query::document(reading.view.as_ref(), &name)).await?
-        };
-        let note = found.as_ref().map(|found| ProvisionState::decode(&name, &found.value)).transpose()?;
-        Ok((found.map_or(0, |found| found.version), note.unwrap_or_default()))
+        self.notes.recall(entry.note_name()).await
     }
 
     async fn note(&self, entry: &Entry<'a>, version: u64, note: &ProvisionState) -> Result<bool> {
-        let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
-        let document = SetDocument { name: entry.note_name(), expected, value: Some(note.encode()) };
-        // The compare-and-swap fails if another node has updated the provisioning record first.
-        let command = Command::SetDocuments(SetDocuments { documents: vec![document] });
-        Ok(self.consensus.propose(command).await?.is_ok())
+        self.notes.note(entry.note_name(), version, note).await
     }
 
     async fn find(&self, entry: &Entry<'a>, begun: Option<&Begun>) -> Result<Found> {
@@ -263,6 +252,6 @@ impl<'a> Place for Buckets<'a> {
     }
 
     async fn wait_for_other_node(&self) {
-        self.env.clock.sleep(TIMEOUT).await;
+        self.notes.wait_for_other_node().await;
     }
 }

@@ -12,6 +12,9 @@ pub enum Error {
     /// Buckets cannot be read or changed.
     #[error("cannot provision the buckets of the plan")]
     Buckets(#[from] store::Error),
+    /// Rate limits cannot be read or changed.
+    #[error("cannot provision the rate limits of the plan")]
+    Limits(#[from] admission::stored::Error),
     /// A provisioning record cannot be read or written.
     #[error("cannot read or write the provisioning records")]
     Notes(#[from] meta::Error),

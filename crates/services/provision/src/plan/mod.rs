@@ -1,4 +1,6 @@
-//! [`Plan`]: the buckets and identities that a provisioning file and the bucket flags declare.
+//! [`Plan`]: the buckets, identities and rate limits that a provisioning file and the bucket flags declare.
+
+mod limits;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,6 +11,7 @@ use s3_wire::{is_valid_bucket_name, read_text};
 use store::bucket::Versioning;
 
 use crate::faults::Faults;
+use crate::limits::PlannedLimit;
 use crate::settings::{self, Setting, text};
 use crate::short;
 use crate::tree::{Node, Value};
@@ -33,11 +36,12 @@ pub struct Conventions {
     pub lifecycle_day: Duration,
 }
 
-/// The validated buckets and identities to provision.
+/// The validated buckets, identities and rate limits to provision.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
     pub(crate) identities: Vec<NewIdentity>,
     pub(crate) buckets: Vec<PlannedBucket>,
+    pub(crate) limits: Vec<PlannedLimit>,
 }
 
 #[derive(Clone, Debug)]
@@ -132,12 +136,17 @@ impl Reader<'_> {
         if matches!(tree.value, Value::Empty) {
             return;
         }
-        let Some(file) = self.table(tree, "the file", &["policies", "groups", "users", "buckets"]) else { return };
+        let Some(file) = self.table(tree, "the file", &["policies", "groups", "users", "buckets", "limits"]) else {
+            return;
+        };
         // The sections of the provisioning file are read in dependency order.
         let policies = self.each(&file, "policies", Self::policy);
         let groups = self.each(&file, "groups", |reader, node| reader.group(node, &policies));
         self.each(&file, "users", |reader, node| reader.user(node, &policies, &groups));
         self.each(&file, "buckets", Self::bucket);
+        for limit in self.items(&file, "limits") {
+            self.limit(limit);
+        }
     }
 
     /// Reads each item of a list and returns the names of the items, which must be unique.
