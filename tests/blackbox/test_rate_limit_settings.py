@@ -1,0 +1,248 @@
+"""Management of rate limits: the admin API, the command line, the console, provisioning files and metrics."""
+
+import json
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from browser import HOSTILE
+from cluster import join_token
+from forgery import HTTP
+from kept_store import RELEASES, KeptStore
+from operators import Signer, allow, outcome
+from stonecrop import ACCESS_KEY, Server, admin, binary, free_port, s3_client, wait_until
+
+RATES = ("read_requests", "write_requests", "read_bytes", "write_bytes")
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory):
+    server = Server(tmp_path_factory.mktemp("limits")).start()
+    server.client().create_bucket(Bucket="photos")
+    yield server
+    server.stop()
+
+
+@pytest.fixture
+def root(running):
+    signer = Signer(running)
+    yield signer
+    for subject in limits(signer):
+        assert signer.send("DELETE", f"/admin/v2/limits/{subject}").status == 200
+
+
+def limits(root):
+    listed = root.send("GET", "/admin/v2/limits").json()["limits"]
+    return {f"{one['scope']}/{one['name']}": tuple(one[rate] for rate in RATES) for one in listed}
+
+
+def patch(root, subject, **rates):
+    return root.send("PATCH", f"/admin/v2/limits/{subject}", json.dumps(rates).encode())
+
+
+def read(user, count):
+    """Returns the outcomes of `count` listings."""
+    s3 = s3_client(user.server.endpoint, *user.keys)
+    return {outcome(s3.list_objects_v2, Bucket="photos") for _ in range(count)}
+
+
+def throttle(user):
+    wait_until(lambda: "SlowDown" in read(user, 8), what="a rejection")
+
+
+def scrape(server, path="/metrics/buckets", **headers):
+    return HTTP.request("GET", f"http://127.0.0.1:{server.admin_port}{path}", headers=headers).data.decode()
+
+
+@pytest.mark.parametrize("scope", ["key", "account", "bucket"])
+def test_commands_change_only_the_named_rates_and_take_effect(root, scope):
+    name = {"key": ACCESS_KEY, "account": "root", "bucket": "photos"}[scope]
+    root.admin(f"limit set --{scope} {name} --read-requests 1 --write-requests 7 --read-bytes 10MiB")
+    throttle(root)
+    changed = root.admin(f"limit set --{scope} {name} --write-requests off --write-bytes 1MB/s")
+    assert limits(root) == {f"{scope}/{name}": (1, None, 10 << 20, 10**6)}
+    assert root.admin("limit list") == {"limits": [changed]}
+    assert re.search(rf"{scope} +{name} .* 1 +off +10.0 MiB", admin(root.server.admin_port, "limit", "list").stdout.decode())
+    for _ in range(2):
+        root.admin(f"limit delete --{scope} {name}")
+    assert limits(root) == {}
+    wait_until(lambda: read(root, 8) == {"served"}, what="the end of the limit")
+
+
+def test_concurrent_changes_are_all_kept(root):
+    with ThreadPoolExecutor(4) as pool:
+        assert set(pool.map(lambda rate: patch(root, "bucket/photos", **{rate: 50_000}).status, RATES)) == {200}
+    assert limits(root) == {"bucket/photos": (50_000,) * 4}
+
+
+def test_invalid_changes_are_refused(root):
+    for flags, status, message in [
+        ("--read-requests 1", 2, "--key"),
+        ("--bucket photos", 2, "--read-requests"),
+        ("--bucket photos --account root --read-requests 1", 2, "cannot be used with"),
+        ("--bucket photos --read-requests 0", 2, "`off` removes"),
+        ("--bucket photos --read-bytes fast", 2, "MiB"),
+        ("--bucket photos --read-bytes 10", 1, "between 16384"),
+        ("--account nobody --read-requests 1", 1, "no account `nobody`"),
+    ]:
+        done = root.run(f"limit set {flags}")
+        assert done.returncode == status and message in done.stderr, done
+    for subject, code in [
+        (f"key/{root.session().keys[0]}", "NoSuchAccessKey"),
+        ("key/a%20b", "NoSuchAccessKey"),
+        ("account/ROOT", "NoSuchAccount"),
+        ("bucket/missing", "NoSuchBucket"),
+        ("user/ann", "InvalidRequest"),
+    ]:
+        assert patch(root, subject, read_requests=1).json()["code"] == code
+        assert root.send("DELETE", f"/admin/v2/limits/{subject}").json()["code"] == code
+    for rates in [{"reads": 1}, {"read_requests": 0}, {"read_requests": 1.5}, {"read_requests": 1, "write_bytes": 1 << 60}]:
+        assert patch(root, "bucket/photos", **rates).status == 400
+    assert limits(root) == {}
+
+
+def test_limits_of_deleted_subjects_are_marked_and_can_be_deleted(root):
+    account, s3 = root.admin("account create lab"), root.client("s3")
+    s3.create_bucket(Bucket="brief")
+    subjects = [f"--key {account['access_key']}", "--account lab", "--bucket brief"]
+    created = [root.admin(f"limit set {subject} --read-requests 100") for subject in subjects]
+    assert [(one["exists"], one["account"]) for one in created] == [(True, "lab"), (True, None), (True, None)]
+    root.admin("account delete lab")
+    s3.delete_bucket(Bucket="brief")
+    assert admin(root.server.admin_port, "limit", "list").stdout.decode().count("(deleted)") == 3
+    assert [root.admin(f"limit delete {subject}")["exists"] for subject in subjects] == [False] * 3
+    assert limits(root) == {}
+
+
+def test_the_console_edits_limits_and_shows_throttled_keys(root, open_tab):
+    user, tab = root.new_user(allow("s3:*", "admin:ServerTrace")), open_tab(root.server).log_in()
+    key, viewer = user.keys[0], open_tab(root.server).log_in(*user.keys)
+    patch(root, "bucket/photos", write_bytes=1_000_001)
+    tab.go("limits")
+    tab.dialog("New limit", "Save", {"Applies to": "Bucket", "ID or name": "photos", "Read MiB/s": "2.5", "Write requests/s": "9"})
+    assert limits(root) == {"bucket/photos": (None, 9, 5 << 19, 1_000_001)}
+    tab.follow("photos")
+    tab.audit("limit")
+    assert "between 1 and" in tab.attempt("Save", {"Write requests/s": "0"})
+    read(user, 1)
+    tab.submit("Save", {"Write requests/s": ""})
+    tab.follow(key)
+    tab.submit("Save", {"Read requests/s": "1"})
+    assert limits(root) == {"bucket/photos": (None, None, 5 << 19, 1_000_001), f"key/{key}": (1, None, None, None)}
+    throttle(user)
+    tab.go("limits")
+    assert all(user.user in tab.card(title).inner_text() for title in ("Limits", "Busiest keys", "Throttled keys"))
+    tab.audit("limits")
+    viewer.go("limits")
+    viewer.sees("photos")
+    assert viewer.main.locator("a, button").count() == 0
+    root.client("iam").delete_access_key(UserName=user.user, AccessKeyId=key)
+    tab.go("limits")
+    tab.sees(f"{key} deleted")
+    tab.follow(key)
+    tab.submit("Remove", confirm=True)
+    assert list(limits(root)) == ["bucket/photos"]
+    tab.go("limit", scope="key", name=HOSTILE)
+    assert "without a slash" in tab.attempt("Save", {"Read requests/s": "1"})
+    tab.check_hostile()
+
+
+def test_reports_are_bounded_and_key_ids_are_protected(make_server):
+    root = Signer(make_server().start())
+    root.server.client().create_bucket(Bucket="photos")
+    user, iam = root.new_user(allow("s3:*", "admin:ServerInfo")), root.client("iam")
+    patch(root, f"key/{user.keys[0]}", read_requests=1)
+    for key in [iam.create_access_key(UserName=user.user)["AccessKey"] for _ in range(15)]:
+        outcome(s3_client(root.server.endpoint, key["AccessKeyId"], key["SecretAccessKey"]).head_bucket, Bucket="photos")
+    throttle(user)
+    status, named, public = root.admin("limit status"), scrape(root.server), scrape(root.server, "/metrics")
+    assert len(status["busiest"]) in (10, 11) and len(set(re.findall('key="(.*?)"', named))) in (10, 11)
+    assert [(one["key"], one["user"]) for one in status["throttled"]] == [(user.keys[0], user.user)]
+    assert float(re.search(rf'key_rejected_requests_per_second{{key="{user.keys[0]}",account="root"}} (.*)', named)[1]) > 0
+    assert float(re.search("\nstonecrop_rejected_requests_per_second (.*)", public)[1]) > 0
+    for page in (public, scrape(root.server, Via="proxy"), scrape(root.server, "/minio/v2/metrics/bucket")):
+        assert user.keys[0] not in page
+    assert all("admin:ServerTrace" in user.refusal(f"limit {command}") for command in ("list", "status"))
+
+
+@pytest.mark.nightly
+def test_the_series_of_an_idle_key_end(root):
+    user = root.new_user(allow("s3:*"))
+    read(user, 20)
+    assert user.keys[0] in scrape(root.server)
+    wait_until(lambda: user.keys[0] not in scrape(root.server), what="the end of the series")
+
+
+def test_the_status_covers_all_nodes_and_names_silent_ones(make_server):
+    addresses = [f"127.0.0.1:{free_port()}" for _ in range(2)]
+    first = make_server(flags=["--node-address", addresses[0], "--init"]).start()
+    second = make_server(flags=["--node-address", addresses[1], "--join", addresses[0], "--token", join_token(first.output_path)]).start()
+    first.client().create_bucket(Bucket="photos")
+    root = Signer(first)
+    root.admin("limit set --bucket photos --read-requests 1")
+    throttle(Signer(second))
+    first.client().delete_object(Bucket="photos", Key="none")
+    status = root.admin("limit status")
+    [key] = status["throttled"]
+    assert (status["nodes"], status["silent"]) == ([1, 2], []) and key["read_requests"] > 0 < key["write_requests"]
+    second.kill()
+    assert "node 2 is not included" in admin(first.admin_port, "limit", "status").stdout.decode()
+
+
+def test_a_plan_sets_each_limit_once(make_server, tmp_path):
+    plan = tmp_path / "plan.yaml"
+    text = """
+users: [{name: ann, keys: [{access_key: ANNSKEY, secret_key: anns-secret-key}], policies: [AmazonS3FullAccess]}]
+buckets: [photos, logs]
+limits:
+  - {key: ANNSKEY, read_requests: RATE, write_bytes: 1MiB, read_bytes: off}
+  - {bucket: photos, write_requests: RATE}
+  - {bucket: logs, write_requests: RATE}
+  - {account: lab, write_requests: 5}
+"""
+    plan.write_text(text.replace("RATE", "1"))
+    root = Signer(make_server(flags=["--provision", str(plan)]).start())
+    assert list(limits(root)) == ["key/ANNSKEY", "bucket/logs", "bucket/photos"]
+    assert "line 8 of the plan was not set: the account does not exist" in root.server.log()
+    throttle(Signer(root.server, "ANNSKEY", "anns-secret-key"))
+    for command in ["limit delete --bucket logs", "limit set --bucket photos --write-requests 9", "account create lab"]:
+        root.admin(command)
+    others = {"account/lab": (None, 5, None, None), "bucket/photos": (None, 9, None, None)}
+    for planned, expected in [("1", 1), ("2", 2), ("1", 2)]:
+        plan.write_text(text.replace("RATE", planned))
+        root.server.restart()
+        assert limits(root) == others | {"key/ANNSKEY": (expected, None, None, 1 << 20)}
+
+
+def test_a_plan_reports_each_invalid_limit(tmp_path):
+    cases = {
+        "read_requests: 1": "exactly one of",
+        "key: ANNSKEY, bucket: logs, read_requests: 1": "exactly one of",
+        "bucket: logs, read_bytes: off": "needs a rate",
+        "bucket: logs, read_requests: 1": "already has a limit on line 4",
+        "account: a, read_requests: 1.000": "whole number",
+        "account: b, write_bytes: 5": "between 16384",
+        "account: c, reads: 5": "unknown key",
+        "key: a/secret, read_requests: 1": "not a valid access key",
+    }
+    plan = tmp_path / "plan.yaml"
+    plan.write_text("limits:\n" + "".join(f"- {{{case}}}\n" for case in cases))
+    done = subprocess.run([binary(), "server", "--provision", plan, tmp_path / "disk"], capture_output=True, text=True, timeout=60)
+    assert done.returncode == 2 and "a/secret" not in done.stderr
+    for line, message in enumerate(cases.values(), 2):
+        assert re.search(f"line {line}: .*{message}", done.stderr), done.stderr
+
+
+def test_limits_need_a_finished_upgrade(tmp_path, request):
+    plan = tmp_path / "plan.toml"
+    plan.write_text('[[limits]]\naccount = "root"\nread_requests = 1_000\n')
+    store = KeptStore(tmp_path, "one", ["--provision", str(plan)]).unpack(RELEASES / "level-5/one-killed.tar.xz")
+    request.addfinalizer(store.kill)
+    root = Signer(store.start().nodes[0])
+    assert "stonecrop admin upgrade finish" in root.refusal("limit set --account root --read-requests 5")
+    assert "was not set: finish the upgrade" in root.server.log() and limits(root) == {}
+    root.admin("upgrade finish")
+    root.server.restart()
+    assert limits(root) == {"account/root": (1000, None, None, None)}
