@@ -8,6 +8,7 @@ import random
 import re
 import shlex
 import threading
+import time
 
 import boto3
 import pytest
@@ -173,6 +174,7 @@ def test_a_restart_resumes_its_fork_and_adopts_no_other_bucket(server, run, s3, 
         tags = s3.get_bucket_tagging(Bucket=fork)["TagSet"]
         run("rb", "--with-objects", "--yes", f"s3://{fork}")
         assert "has been deleted" in agent.error("write_object", bucket=bucket, key="a", content="2")
+        assert all("has been deleted" in agent.error(tool, bucket=bucket) for tool in ("list_objects", "diff"))
         s3.create_bucket(Bucket=fork)
         s3.put_bucket_tagging(Bucket=fork, Tagging={"TagSet": tags})
         assert "not a sandbox" in agent.error("write_object", bucket=bucket, key="a", content="2")
@@ -216,6 +218,23 @@ def test_conditional_writes_with_the_policy_of_the_manual(server, run, s3, bucke
     run("merge", f"{bucket}-sandbox", bucket, code=1, **user)
 
 
+def test_replaced_objects_stay_encrypted_and_the_review_covers_a_second_merge(run, s3, bucket):
+    write(s3, bucket, {"written": b"1", "copied": b"1"}, ServerSideEncryption="AES256")
+    write(s3, bucket, {"customer": b"1"}, SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
+    with Agent(run, "--sandbox", bucket) as agent:
+        for key in "written", "plain":
+            agent("write_object", bucket=bucket, key=key, content="2")
+        agent("copy_object", source_bucket=bucket, source_key="plain", bucket=bucket, key="copied")
+        agent.error("write_object", bucket=bucket, key="customer", content="2")
+        agent("delete_object", bucket=bucket, key="customer")
+        run("merge", f"{bucket}-sandbox", bucket)
+        agent("delete_object", bucket=bucket, key="plain")
+    names = ["written", "copied", "plain"]
+    assert contents(s3, bucket) == dict.fromkeys(names, b"2")
+    assert [s3.head_object(Bucket=bucket, Key=key).get("ServerSideEncryption") for key in names] == ["AES256", "AES256", None]
+    assert run(*shlex.split(re.search("Review.*: +stonecrop (.*)", agent.log)[1])).split()[:2] == ["deleted", "plain"]
+
+
 def test_truncated_listings_continue_without_gaps(run, agent, s3, bucket):
     run("snapshot", "create", bucket, "--name", "empty")
     objects = {f"{number:02}{chr(1) * 900}/{number}.txt": bytes(number) for number in range(24)} | {"z/1": b"", "z/2": b"", "zz": b""}
@@ -254,6 +273,8 @@ def test_reads_continue_to_the_exact_content(agent, s3, bucket):
         assert b"".join(decode[page["encoding"]](page["content"]) for page in pages) == content
         assert {page["encoding"] for page in pages} == {"base64" if key in ("binary", "cut") else "utf-8"}
     assert "not valid UTF-8" in agent.error("read_object", bucket=bucket, key="binary", encoding="utf-8")
+    tail = agent("read_object", bucket=bucket, key="text", offset=4, length=8, encoding="utf-8")
+    assert (tail["offset"], tail["content"], tail["next"]["offset"]) == (7, '\n"€', 12)
     assert "only 3 bytes" in agent.error("read_object", bucket=bucket, key="cut", offset=4)
 
 
@@ -271,8 +292,12 @@ def test_select_continues_and_never_reports_a_broken_result_as_complete(server, 
         assert "require the format csv" in agent.error(**tsv | {"format": "json"})
         assert "skip=1" in agent.error(**tsv)
         assert agent(**tsv, skip=1)["records"] == ['{"_1":"#a","_2":"b"}']
+        changing = query | {"key": "bad", "format": "json", "limit": 1}
+        continuation = agent(**changing)["next"]
+        write(s3, bucket, {"bad": lines})
+        assert "has changed" in agent.error(**changing, **continuation)
         for damage in (lambda stream: stream[:-1], lambda stream: stream.replace(b"#a", b"#b")):
-            gateway.rule = lambda seen, damage=damage: (200, {}, damage(seen.forward()[2]))
+            gateway.rule = lambda seen, damage=damage: seen.command == "POST" and (200, {}, damage(seen.forward()[2]))
             assert "event stream" in agent.error(**tsv, skip=1)
 
 
@@ -329,6 +354,36 @@ def test_calls_are_bounded_and_cancellation_frees_them(server, run):
         assert agent.ask(request(2, "ping"))["result"] == {} and len(gateway.seen) == 8
         for number in reversed(range(100, 164)):
             agent.send(cancellation(number))
+        assert agent("health")["ready"]
+        release.set()
+
+
+@pytest.mark.nightly
+def test_a_stalled_server_causes_partial_results_and_timeouts(server, run, s3, bucket):
+    write(s3, bucket, {"a": b"1"})
+    release = threading.Event()
+    stuck = request(2, "tools/call", name="list_buckets", arguments={"prefix": "stuck"}, _meta=META)
+
+    def stall(seen):
+        if "=stuck" in seen.path:
+            release.wait(240)
+            return refusal(503, "SlowDown")
+        status, headers, page = seen.forward()
+        return (
+            status,
+            headers,
+            page.replace(b"false</IsTruncated>", b"true</IsTruncated><NextContinuationToken>stuck</NextContinuationToken>"),
+        )
+
+    with Gateway(server) as gateway, Agent(run, "--endpoint", gateway.endpoint) as agent:
+        gateway.rule = stall
+        start = time.monotonic()
+        agent.send(stuck)
+        usage = agent("usage", bucket=bucket)
+        assert (usage["objects"], usage["next"]) == (1, {"after": "a"}) and time.monotonic() - start >= 10
+        assert "the call timed out" in run("mcp", "--endpoint", gateway.endpoint, standard_input=json.dumps(stuck).encode())
+        assert 15 <= time.monotonic() - start < 50
+        assert b"the call timed out" in agent.process.stdout.readline() and time.monotonic() - start >= 50
         assert agent("health")["ready"]
         release.set()
 

@@ -36,10 +36,15 @@ impl Sandbox {
         }
         let review = [
             format!("Writes to {origin} go to its fork {fork}."),
-            format!("Review:  stonecrop diff --changes {start}{fork}--at-forked {start}{fork}{flags}"),
-            format!("Preview: stonecrop merge --dry-run {start}{fork} {start}{origin}{flags}"),
-            format!("Merge:   stonecrop merge {start}{fork} {start}{origin}{flags}"),
-            format!("Discard: stonecrop rb --with-objects {start}{fork}{flags}"),
+            format!(
+                "Changes since the fork was created: stonecrop diff --changes {start}{fork}--at-forked {start}{fork}{flags}"
+            ),
+            // After a merge, the diff omits a key that returns to its first state. The next merge changes that key.
+            format!(
+                "Review what a merge would change:   stonecrop merge --dry-run {start}{fork} {start}{origin}{flags}"
+            ),
+            format!("Merge:                              stonecrop merge {start}{fork} {start}{origin}{flags}"),
+            format!("Discard:                            stonecrop rb --with-objects {start}{fork}{flags}"),
         ];
         Ok(Self { origin: origin.to_owned(), fork: fork.to_owned(), review: review.join("\n") })
     }
@@ -96,7 +101,8 @@ impl Sandbox {
         Ok(ObjectName { bucket: &self.fork, key, version: None })
     }
 
-    async fn verify(&self, service: &Service) -> Result<()> {
+    /// Checks that the fork exists and is the sandbox of the origin.
+    pub(crate) async fn verify(&self, service: &Service) -> Result<()> {
         let unrelated = || Error::Unrelated { fork: self.fork.clone(), origin: self.origin.clone() };
         let tags = match service.bucket_document(&self.fork, "tagging").await {
             Err(error) if error.is_not_found() => return Err(Error::ForkDeleted { fork: self.fork.clone() }),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{AbortHandle, LocalBoxFuture, abortable, join_all, ready};
 use serde_json::{Map, Value, json};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::Error;
 use crate::catalogue::{Effect, TOOLS, Tool};
@@ -46,6 +46,7 @@ pub(crate) struct Session {
     /// The calls in progress, by their request id in JSON.
     calls: RefCell<BTreeMap<String, AbortHandle>>,
     running: Semaphore,
+    expiry: Notify,
 }
 
 impl Session {
@@ -55,7 +56,13 @@ impl Session {
             negotiated: Cell::new(None),
             calls: RefCell::default(),
             running: Semaphore::new(RUNNING_CALLS_MAX),
+            expiry: Notify::new(),
         }
+    }
+
+    /// Makes the calls in progress time out now.
+    pub(crate) fn expire_calls(&self) {
+        self.expiry.notify_waiters();
     }
 
     /// Handles one line. Negotiation and cancellation take effect before this function returns.
@@ -175,14 +182,16 @@ impl Session {
         };
         let (call, handle) = abortable(async move {
             let _permit = self.running.acquire().await;
-            (tool.run)(&self.workspace, &arguments).await
+            self.workspace.run(tool, &arguments).await
         });
         self.calls.borrow_mut().insert(id.to_string(), handle);
+        let expiry = self.expiry.notified();
         Ok(Box::pin(async move {
             let outcome = tokio::select! {
                 biased;
                 outcome = call => outcome.ok(),
                 () = self.workspace.env.clock.sleep(CALL_TIMEOUT) => Some(Err(Error::Timeout)),
+                () = expiry => Some(Err(Error::Timeout)),
             };
             self.calls.borrow_mut().remove(&id.to_string());
             let result = outcome?.and_then(|value| tool_result(revision, value));

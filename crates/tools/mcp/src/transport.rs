@@ -53,7 +53,10 @@ pub fn serve(env: Env, service: Service, sandbox: Option<Sandbox>) -> LocalBoxFu
                     Some(line) => replies.push(session.receive(line?)),
                     None => (is_open, deadline) = (false, env.clock.sleep(GRACE_PERIOD)),
                 },
-                () = &mut deadline => break,
+                () = &mut deadline => {
+                    session.expire_calls();
+                    deadline = Box::pin(pending());
+                }
             }
         }
         Ok(())

@@ -50,7 +50,7 @@ pub(crate) async fn diff(workspace: &Workspace, arguments: &Arguments) -> Result
     parameters.extend(["prefix", "after"].map(|name| (name, arguments.text(name).to_owned())));
     parameters.retain(|(_, value)| !value.is_empty());
     let body = match workspace.service.extension(Method::GET, bucket, "diff", &parameters).await {
-        Err(error) if error.is_not_found() && given.is_none() => {
+        Err(error) if error.is_not_found() && given.is_none() && workspace.sandbox_of(bucket).is_none() => {
             return Err(Error::argument("from", "a value is required unless the bucket is an existing fork"));
         }
         body => body?,
@@ -63,7 +63,7 @@ pub(crate) async fn diff(workspace: &Workspace, arguments: &Arguments) -> Result
     }
     page.continue_after(found.next);
     let mut result = page.finish("changes", "after");
-    if let Some(sandbox) = workspace.sandbox.as_ref().filter(|sandbox| sandbox.contains(bucket)) {
+    if let Some(sandbox) = workspace.sandbox_of(bucket) {
         result["review"] = sandbox.review().into();
     }
     Ok(result)

@@ -90,10 +90,15 @@ async fn scan(
 ) -> Result<Option<String>> {
     let (bucket, clock) = (workspace.resolve(arguments.text("bucket")), &workspace.env.clock);
     let scope = Scope { prefix: arguments.text("prefix"), is_folded: false };
-    let (deadline, mut remaining) = (clock.monotonic() + SCAN_TIME_MAX, arguments.integer("scan_limit"));
+    let (mut deadline, mut remaining) = (clock.sleep(SCAN_TIME_MAX), arguments.integer("scan_limit"));
     let (mut next, mut last) = (start(arguments), arguments.text("after").to_owned());
     loop {
-        let listed = workspace.service.list(bucket, scope, next.as_ref()).await?;
+        let listed = tokio::select! {
+            biased;
+            // A result without progress would make the agent repeat the same call.
+            () = &mut deadline, if last != arguments.text("after") => return Ok(Some(last)),
+            listed = workspace.service.list(bucket, scope, next.as_ref()) => listed?,
+        };
         for object in listed.objects {
             if remaining == 0 || !visit(&object) {
                 return Ok(Some(last));
@@ -101,7 +106,7 @@ async fn scan(
             (last, remaining) = (object.key, remaining - 1);
         }
         next = listed.next;
-        if next.is_none() || remaining == 0 || deadline <= clock.monotonic() {
+        if next.is_none() || remaining == 0 {
             return Ok(next.map(|_| last));
         }
     }

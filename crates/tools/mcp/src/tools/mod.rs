@@ -7,9 +7,11 @@ pub(crate) mod writes;
 
 use env::Env;
 use s3_client::{ObjectName, Service};
+use serde_json::Value;
 
-use crate::Sandbox;
+use crate::catalogue::Tool;
 use crate::schema::Arguments;
+use crate::{Error, Result, Sandbox};
 pub(crate) use buckets::snapshots_of;
 
 /// The maximum number of characters of an error message.
@@ -23,6 +25,17 @@ pub(crate) struct Workspace {
 }
 
 impl Workspace {
+    /// Runs a tool. A deleted fork is reported as such, because the bucket that the agent has named still exists.
+    pub(crate) async fn run(&self, tool: &Tool, arguments: &Arguments) -> Result<Value> {
+        let result = (tool.run)(self, arguments).await;
+        if matches!(&result, Err(Error::Request(error)) if error.has_code(&["NoSuchBucket"]))
+            && let Some(sandbox) = self.sandbox_of(arguments.text("bucket"))
+        {
+            sandbox.verify(&self.service).await?;
+        }
+        result
+    }
+
     /// Returns the guidance that a client passes to its model.
     pub(crate) fn instructions(&self) -> String {
         let access = self.sandbox.as_ref().map_or("Access is read-only.".to_owned(), |sandbox| {
@@ -58,6 +71,11 @@ impl Workspace {
                 }
             }
         }
+    }
+
+    /// Returns the sandbox if `bucket` is its origin or its fork.
+    fn sandbox_of(&self, bucket: &str) -> Option<&Sandbox> {
+        self.sandbox.as_ref().filter(|sandbox| sandbox.contains(bucket))
     }
 
     /// Returns the bucket that serves the reads of `bucket`.

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use s3_client::ObjectName;
 use s3_client::select::Format;
+use s3_client::{Description, ObjectName};
 use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
 
@@ -25,10 +25,7 @@ pub(crate) async fn stat_object(workspace: &Workspace, arguments: &Arguments) ->
 
 pub(crate) async fn read_object(workspace: &Workspace, arguments: &Arguments) -> Result<Value> {
     let (name, offset) = (workspace.object(arguments), arguments.integer("offset"));
-    let found = workspace.service.head_explained(name).await?;
-    if expected_etag(arguments).is_some_and(|etag| etag != found.etag) {
-        return Err(Error::argument("if_match", "the object has changed; read it again from the start"));
-    }
+    let found = head_unchanged(workspace, name, expected_etag(arguments)).await?;
     if found.size < offset {
         return Err(Error::argument("offset", &format!("the object has only {} bytes", found.size)));
     }
@@ -40,6 +37,9 @@ pub(crate) async fn read_object(workspace: &Workspace, arguments: &Arguments) ->
     let mut shown = stored.clone();
     workspace.redact(&mut shown);
     let [first, last] = [offset, end].map(|position| usize::try_from(position - start).expect("reads are bounded"));
+    let is_within_text = 0 < offset && arguments.text("encoding") == "utf-8";
+    let skipped = if is_within_text { partial_character_size(&shown[first..last]) } else { 0 };
+    let (first, offset) = (first + skipped, offset + skipped as u64);
     let bytes = &shown[first..last];
     let text = leading_text(bytes).filter(|text| end < found.size || text.len() == bytes.len()).map(fit);
     let (encoding, content, length) = match (arguments.text("encoding"), text) {
@@ -58,6 +58,7 @@ pub(crate) async fn read_object(workspace: &Workspace, arguments: &Arguments) ->
 pub(crate) async fn select_object(workspace: &Workspace, arguments: &Arguments) -> Result<Value> {
     let compression = arguments.optional_text("compression").unwrap_or("none").to_uppercase();
     let (name, format) = (workspace.object(arguments), input_format(arguments)?);
+    let etag = head_unchanged(workspace, name, expected_etag(arguments)).await?.etag;
     let mut records = workspace.service.select(name, arguments.text("sql"), format, &compression).await?;
     let (skip, mut page, mut count) = (arguments.integer("skip"), Page::new(arguments.integer("limit")), 0_u64);
     while let Some(record) = records.next().await? {
@@ -71,7 +72,24 @@ pub(crate) async fn select_object(workspace: &Workspace, arguments: &Arguments) 
             break;
         }
     }
-    Ok(page.finish("records", "skip"))
+    drop(records);
+    if let Some(expected) = expected_etag(arguments) {
+        // Select has no precondition, so the object may have changed between the first check and the query.
+        head_unchanged(workspace, name, Some(expected)).await?;
+    }
+    let mut result = page.finish("records", "skip");
+    if let Some(next) = result.get_mut("next") {
+        next["if_match"] = etag.into();
+    }
+    Ok(result)
+}
+
+async fn head_unchanged(workspace: &Workspace, name: ObjectName<'_>, etag: Option<&str>) -> Result<Description> {
+    let found = workspace.service.head_explained(name).await?;
+    if etag.is_some_and(|etag| etag != found.etag) {
+        return Err(Error::argument("if_match", "the object has changed; read it again from the start"));
+    }
+    Ok(found)
 }
 
 fn input_format(arguments: &Arguments) -> Result<Format<'_>> {
@@ -98,6 +116,11 @@ async fn fetch(workspace: &Workspace, name: ObjectName<'_>, range: Range<u64>, e
         }
     }
     if bytes.len() as u64 == size { Ok(bytes) } else { Err(Error::response("GetObject", "the requested range")) }
+}
+
+/// Counts the leading bytes that continue an earlier character in UTF-8.
+fn partial_character_size(bytes: &[u8]) -> usize {
+    bytes.iter().take(3).take_while(|byte| matches!(byte, 0x80..=0xbf)).count()
 }
 
 /// Returns `bytes` as text, without an incomplete last character.

@@ -29,6 +29,7 @@ pub(crate) async fn write_object(workspace: &Workspace, arguments: &Arguments) -
         (None, _) => None,
     };
     let target = target(workspace, arguments).await?;
+    headers.extend(encryption_of_replaced(workspace, target).await?);
     let (size, checksum) = (body.len(), Checksum::of(ChecksumKind::Crc64Nvme, &body));
     let etag = workspace.service.put(target, body.into(), headers, checksum).await?;
     Ok(json!({ "fork": target.bucket, "key": target.key, "size": size, "etag": etag }))
@@ -39,7 +40,10 @@ pub(crate) async fn copy_object(workspace: &Workspace, arguments: &Arguments) ->
     let bucket = workspace.resolve(arguments.text("source_bucket"));
     let source = ObjectName { bucket, key: arguments.text("source_key"), version: None };
     // The copy of an encrypted object stays encrypted.
-    let encryption = workspace.service.head_explained(source).await?.encryption();
+    let mut encryption = workspace.service.head_explained(source).await?.encryption();
+    if encryption.is_empty() {
+        encryption = encryption_of_replaced(workspace, target).await?;
+    }
     workspace.service.copy(source, target, encryption).await?;
     Ok(json!({ "fork": target.bucket, "key": target.key }))
 }
@@ -47,7 +51,12 @@ pub(crate) async fn copy_object(workspace: &Workspace, arguments: &Arguments) ->
 pub(crate) async fn delete_object(workspace: &Workspace, arguments: &Arguments) -> Result<Value> {
     let target = target(workspace, arguments).await?;
     // S3 reports success for a missing key, which would hide a misspelled key or a folder name.
-    workspace.service.head_explained(target).await?;
+    // Other errors, such as a missing customer key, do not prevent a deletion.
+    if let Err(error) = workspace.service.head_explained(target).await
+        && error.is_not_found()
+    {
+        return Err(error.into());
+    }
     workspace.service.delete_same(target, expected_etag(arguments)).await?;
     Ok(json!({ "fork": target.bucket, "key": target.key }))
 }
@@ -55,6 +64,14 @@ pub(crate) async fn delete_object(workspace: &Workspace, arguments: &Arguments) 
 async fn target<'a>(workspace: &'a Workspace, arguments: &'a Arguments) -> Result<ObjectName<'a>> {
     let sandbox = workspace.sandbox.as_ref().expect("tools that write exist only in a sandbox");
     sandbox.target(&workspace.service, arguments.text("bucket"), arguments.text("key")).await
+}
+
+/// Returns the headers that keep `target` encrypted. Without them, a merge would bring plaintext to the origin.
+async fn encryption_of_replaced(workspace: &Workspace, target: ObjectName<'_>) -> Result<HeaderMap> {
+    match workspace.service.head_explained(target).await {
+        Err(error) if error.is_not_found() => Ok(HeaderMap::new()),
+        found => Ok(found?.encryption()),
+    }
 }
 
 fn header(argument: &str, value: &str) -> Result<HeaderValue> {
