@@ -72,6 +72,7 @@ def run(name, seconds, directory, loopback=False, repeats=False):
         try:
             # A scenario may remove a node for good, so the probe must have checked each one by then.
             probe.advance(2)
+            wait_until(lambda: all(probe.values("requests_total", "PutObject", "ok")), what="a write of the probe through each node")
         except AssertionError:
             cluster.run("down")
             raise

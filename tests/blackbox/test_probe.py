@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import json
 import re
 import signal
 import threading
@@ -14,6 +15,7 @@ from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, Server, free_port, wait_unti
 from support.commands import Commands
 from support.gateway import Gateway, refusal
 from support.probe import Probe
+from test_tls import SecureServer, issue
 
 BUCKET = "stonecrop-probe"
 MANUAL = (ROOT / "docs/operate/probe.md").read_text()
@@ -46,6 +48,11 @@ def start(tmp_path):
 
 def keys(store, bucket=BUCKET):
     return {entry["Key"] for entry in store.client().list_objects_v2(Bucket=bucket).get("Contents", [])}
+
+
+def keys_in_snapshots(store):
+    """The schedule may take a snapshot of the empty bucket before the probe turns it off."""
+    return [key for bucket in store.client().list_buckets(Prefix=f"{BUCKET}--at-")["Buckets"] for key in keys(store, bucket["Name"])]
 
 
 def test_a_correct_store_passes_with_the_policy_and_the_metrics_of_the_manual(store, proxy, start, run, tmp_path):
@@ -98,6 +105,8 @@ FAULTS = {
     "corrupt body": ("GET .*/run-.*erasure-coded", flipped, {"corrupt"}),
     "corrupt listing": ("GET .*prefix=run-.", wrong_etag, {"corrupt"}),
     "lost object": ("GET .*/run-", lambda *_: refusal(404, "NoSuchKey"), {"missing"}),
+    "lost object in HEAD": ("HEAD .*/run-", lambda *_: (404, {"x-amz-request-id": "1"}, b""), {"missing"}),
+    "lost bucket in a listing": ("GET .*prefix=run-.", lambda *_: refusal(404, "NoSuchBucket"), {"missing"}),
     "lost write": ("PUT .*inline", lambda *_: (200, {"etag": '"0"'}, b""), {"missing", "stale"}),
     "lost deletion": ("DELETE ", lambda *_: (204, {}, b""), {"stale"}),
     "ignored If-Match": ("PUT .*/run-.*\n(?s:.*)if-match:", unconditional, {"condition_ignored"}),
@@ -141,7 +150,7 @@ def test_failed_writes_that_take_effect_late_are_no_violation(store, proxy, star
     probe = start(store, proxy)
     probe.advance(10)
     summary = probe.stop()
-    assert summary["result"] == "passed" and summary["nodes"][1]["failures"] > 5
+    assert not summary["violations"] and summary["unchecked"] == [f"writes through {proxy.endpoint}"]
     puts = [(seen.path, seen.headers["content-length"]) for seen in proxy.requests("PUT")]
     assert len(puts) == len(set(puts)), "no write is retried"
 
@@ -163,18 +172,19 @@ def test_restarts_and_a_paused_probe_cause_no_violation_and_no_growth(store, sta
     paused = start(store)
     paused.advance()
     paused.process.send_signal(signal.SIGSTOP)
+    store.client().put_object(Bucket=BUCKET, Key="run-1-results.csv", Body=b"a user's object")
     earlier = keys(store)
     for _ in range(9):
         with start(store) as killed:
             killed.advance(1)
         assert not killed.events("violation")
-    assert len(keys(store)) <= 8 * 4 + 1 and keys(store) & earlier == {"runs"}
+    assert len(keys(store)) <= 8 * 4 + 2 and keys(store) & earlier == {"runs", "run-1-results.csv"}
     paused.process.send_signal(signal.SIGCONT)
     second = start(store)
     second.advance()
     paused.advance()
     assert paused.stop()["result"] == second.stop()["result"] == "passed"
-    assert not store.client().list_buckets(Prefix=f"{BUCKET}--at-")["Buckets"]
+    assert not keys_in_snapshots(store)
 
 
 @pytest.mark.nightly
@@ -186,7 +196,7 @@ def test_keys_are_replaced_and_the_default_schedule_takes_no_snapshot(store, pro
     first = next(seen.path.split("/")[-1] for seen in proxy.requests("PUT") if "compare-and-swap" in seen.path)
     wait_until(lambda: first not in keys(store) and s3.list_buckets(Prefix="scheduled--at-")["Buckets"])
     probe.advance(1)
-    assert not s3.list_buckets(Prefix=f"{BUCKET}--at-")["Buckets"]
+    assert not keys_in_snapshots(store)
     assert probe.stop()["result"] == "passed"
 
 
@@ -194,11 +204,13 @@ def test_other_buckets_are_never_changed(store, proxy, run):
     s3, words = store.client(), ["admin", "probe", "--duration", "1s", "--s3", proxy.endpoint, "--bucket"]
     s3.create_bucket(Bucket="photos")
     run(*words, "photos", code=1, said="not the probe's own")
+    s3.put_bucket_tagging(Bucket="photos", Tagging={"TagSet": [{"Key": "stonecrop-probe", "Value": "no"}]})
+    run(*words, "photos", code=1, said="not the probe's own")
     for name in ("photos/key", "photos--at-now"):
         run(*words, name, code=2, said="expected a bucket name")
     assert {seen.method for seen in proxy.seen} == {"GET", "HEAD"}
     # The bucket appears between the probe's lookup and its CreateBucket.
-    proxy.rule = lambda request: request.command == "HEAD" and refusal(404, "NoSuchBucket")
+    proxy.rule = lambda request: request.command == "HEAD" and (404, {"x-amz-request-id": "1"}, b"")
     run(*words, "photos", code=1, said="not the probe's own")
     assert not keys(store, "photos")
 
@@ -224,3 +236,44 @@ def test_a_run_that_has_not_checked_everything_does_not_pass(store, proxy, start
     probe = start(proxy, store)
     probe.advance()
     assert probe.stop()["unchecked"] == [f"reads through {proxy.endpoint}"]
+
+
+def test_an_object_that_stays_unreadable_does_not_pass(proxy, start):
+    probe = start(proxy)
+    probe.advance(2)
+    proxy.rule = lambda request: request.command == "GET" and "erasure-coded" in request.path and refusal(500, "InternalError")
+    (unchecked,) = probe.stop()["unchecked"]
+    assert re.match("the final state of .*erasure-coded", unchecked)
+
+
+def test_the_404_of_a_proxy_without_a_route_is_a_failure_and_no_violation(store, proxy, start):
+    proxy.rule = lambda request: "/run-" in request.path and (404, {}, b"no route")
+    probe = start(store, proxy)
+    probe.advance(2)
+    wait_until(lambda: sum(probe.values("requests_total", "HeadObject", "failed")))
+    assert not probe.stop()["violations"]
+
+
+def test_discovery_through_a_load_balancer_finds_each_node(store, proxy, run):
+    def two_nodes(request):
+        status, headers, content = request.forward()
+        if "/cluster" in request.path:
+            overview = json.loads(content)
+            overview["nodes"] = [overview["nodes"][0] | {"address": f"{host}:1"} for host in ("localhost", "127.0.0.1")]
+            content = json.dumps(overview).encode()
+        return status, headers, content
+
+    proxy.rule, proxy.behind = two_nodes, ("127.0.0.1", store.admin_port)
+    started = run.json("admin", "probe", "--endpoint", proxy.endpoint, "--duration", "0s", code=1)[0]
+    assert started["nodes"] == [f"http://localhost:{store.port}", store.endpoint]
+
+
+def test_tls_certificates_are_verified(tmp_path, request):
+    certificate = issue(tmp_path / "certificates", "s3.example.com")
+    secure = SecureServer(tmp_path / "server", flags=["--certs-dir", str(certificate.parent)]).start()
+    request.addfinalizer(secure.kill)
+    run, words = Commands(tmp_path, secure.endpoint), ["admin", "probe", "--duration", "0s", "--timeout", "60s"]
+    run(*words, "--s3", secure.endpoint, code=1, said="certificate")
+    for trust in (["--ca-bundle", str(certificate)], ["--insecure", "--s3", secure.endpoint]):
+        (node,) = run.json(*words, *trust, code=1)[-1]["nodes"]
+        assert node["node"] == secure.endpoint and node["requests"] and not node["failures"]

@@ -116,7 +116,8 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// Same as [`Connection::send`], and [`Error::InvalidResponse`] for a larger body.
+    /// Same as [`Connection::send`], and [`Error::InvalidResponse`] for a larger body. A 404 without a body or a
+    /// request ID is invalid too: a proxy without a route sends it, and it says nothing about the object.
     pub async fn send_bounded(
         &mut self,
         method: Method,
@@ -135,6 +136,12 @@ impl Connection {
             if size_max < kept.len() {
                 return Err(Error::InvalidResponse { operation: "the request", what: "a smaller body" });
             }
+        }
+        if parts.status == http::StatusCode::NOT_FOUND
+            && kept.is_empty()
+            && !parts.headers.contains_key("x-amz-request-id")
+        {
+            return Err(Error::InvalidResponse { operation: "the request", what: "an S3 response, not a plain 404" });
         }
         if !parts.status.is_success() {
             return Err(Error::refused(call.method, call.path, parts.status, &kept));

@@ -97,9 +97,9 @@ impl Bucket {
         let listing = result.map_err(|error| failed("list old objects", node, &error))?;
         for entry in listing.elements("Contents") {
             let key = field(entry, "Key");
-            let number = key.strip_prefix(KEY_PREFIX).and_then(|rest| rest.split_once('-')?.0.parse().ok());
+            let Some(number) = run_of(key) else { continue };
             let is_retired = key.starts_with(&run.prefix) && !kept.contains(&key);
-            if is_retired || number.is_some_and(|number| is_expired(number, run.number)) {
+            if is_retired || is_expired(number, run.number) {
                 self.delete(node, key).await?;
             }
         }
@@ -140,7 +140,8 @@ impl Bucket {
                 node.has_bucket.set(true);
                 let tags = reply.elements("TagSet").pop();
                 let tag = tags.and_then(|tags| tags.children("Tag").find(|tag| field(tag, "Key") == TAG));
-                tag.map(|tag| field(tag, "Value").to_owned()).ok_or_else(|| self.foreign(node))
+                let id = tag.map(|tag| field(tag, "Value")).filter(|id| is_hex(id, 32));
+                id.map(str::to_owned).ok_or_else(|| self.foreign(node))
             }
             Err(error) if error.has_code(&["NoSuchTagSet"]) => Err(self.foreign(node)),
             Err(error) => {
@@ -160,7 +161,10 @@ impl Bucket {
             Ok(reply) => {
                 let copies = str::from_utf8(&reply.body).ok().and_then(|text| text.split_once(' '));
                 let number = copies.filter(|(one, other)| one == other).and_then(|(one, _)| one.parse().ok());
-                let invalid = s3_client::Error::InvalidResponse { operation, what: "two equal numbers" };
+                let invalid = s3_client::Error::InvalidResponse {
+                    operation,
+                    what: "two equal numbers; stop all probes and delete the object `runs`",
+                };
                 number.map(|number| (number, reply.headers.get(header::ETAG).cloned())).ok_or(invalid)
             }
             Err(error) if error.has_code(&["NoSuchKey"]) => Ok((0, None)),
@@ -172,6 +176,17 @@ impl Bucket {
     fn foreign(&self, node: &Node<'_>) -> Error {
         Error::ForeignBucket { bucket: self.name.clone(), node: node.url.clone() }
     }
+}
+
+/// Returns the number of the run that has written `key`, or `None` if no probe generates such a name.
+fn run_of(key: &str) -> Option<u64> {
+    let mut parts = key.strip_prefix(KEY_PREFIX)?.split('-');
+    let number = parts.next()?.parse().ok()?;
+    (is_hex(parts.next()?, 16) && is_hex(parts.next_back()?, 16)).then_some(number)
+}
+
+fn is_hex(text: &str, length: usize) -> bool {
+    text.len() == length && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 fn is_expired(number: u64, counter: u64) -> bool {

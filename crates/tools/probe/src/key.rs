@@ -95,7 +95,7 @@ impl<'a> Key<'a> {
         let result = node.send(request).await;
         let decoded = match &result {
             Ok(reply) => self.decode(read, reply),
-            Err(error) if read != Read::List && error.has_code(&["NoSuchKey", "NoSuchBucket"]) => Ok(Value::Absent),
+            Err(error) if error.has_code(&["NoSuchKey", "NoSuchBucket"]) => Ok(Value::Absent),
             Err(error) if read == Read::Head && error.is_not_found() => Ok(Value::Absent),
             Err(_) => return false,
         };

@@ -25,6 +25,10 @@ pub(crate) struct OperationMetrics {
 }
 
 impl OperationMetrics {
+    pub(crate) fn has_only_failed(&self) -> bool {
+        0 < self.failures && self.successes == 0
+    }
+
     pub(crate) fn record_success(&mut self, latency: Duration) {
         self.successes += 1;
         self.latency_sum += latency;

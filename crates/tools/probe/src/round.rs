@@ -1,5 +1,6 @@
 //! [`Round`]: changes one key, and reads it through all nodes before, during and after the change.
 
+use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, join_all};
 
 use crate::key::{Key, Read};
@@ -94,6 +95,15 @@ impl Round<'_> {
         }
         reads
     }
+}
+
+/// Reads `key` after its last round, and returns whether there was a response to check.
+pub(crate) async fn read_last(key: &Key<'_>, nodes: &[Node<'_>]) -> bool {
+    let read = |is_wanted: fn(&Node<'_>) -> bool| {
+        any(nodes.iter().filter(|node| is_wanted(node)).map(|node| key.read(node, Read::Get).boxed_local()).collect())
+    };
+    // The second attempt includes nodes that have just timed out.
+    read(|node| node.is_up.get()).await || read(|node| node.has_bucket.get()).await
 }
 
 /// Runs all requests concurrently, and returns whether any has succeeded.

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use env::Env;
 use futures_util::FutureExt;
-use futures_util::future::{LocalBoxFuture, select_all};
+use futures_util::future::{LocalBoxFuture, join_all, select_all};
 use s3_client::Endpoint;
 
 use crate::bucket::{Bucket, Run};
 use crate::key::Key;
 use crate::node::Node;
 use crate::register::Value;
-use crate::round::{Round, Workload};
+use crate::round::{Round, Workload, read_last};
 use crate::{Anomaly, Error, Event, Result, Summary, exporter, metrics};
 
 /// How often a pause checks whether the probe should stop.
@@ -136,13 +136,14 @@ impl<'a> Probe<'a> {
                 clock.sleep(next.saturating_sub(clock.monotonic()).min(STOP_POLL_PERIOD)).await;
             }
         }
+        let unreadable = self.find_unreadable().boxed_local().await;
         for node in self.nodes.iter().filter(|node| node.is_up.get()) {
             match self.finish(node).boxed_local().await {
                 Ok(()) => break,
                 failed => tolerate(failed)?,
             }
         }
-        Ok(self.summary())
+        Ok(self.summary(unreadable))
     }
 
     async fn step(&mut self, workload: Workload) -> Result<()> {
@@ -189,6 +190,15 @@ impl<'a> Probe<'a> {
         Ok(())
     }
 
+    /// Describes the keys that no node returns. The loss of an object's shards causes errors, not wrong responses.
+    async fn find_unreadable(&self) -> Vec<String> {
+        // A retired key may have been deleted without its register.
+        let keys = Vec::from_iter(self.keys.iter().filter(|key| !key.is_retired.get()));
+        let results = join_all(keys.iter().map(|key| read_last(key, self.nodes).boxed_local())).await;
+        let unreadable = keys.iter().zip(results).filter(|(_, is_read)| !is_read);
+        unreadable.map(|(key, _)| format!("the final state of {}, which no node could read", key.name)).collect()
+    }
+
     async fn finish(&mut self, node: &Node<'_>) -> Result<()> {
         self.bucket.verify(node).await?;
         self.confirm(node).await?;
@@ -208,8 +218,7 @@ impl<'a> Probe<'a> {
         Some(nodes.swap_remove(usize::try_from(index).ok()?))
     }
 
-    fn summary(&self) -> Summary {
-        let mut unchecked = Vec::new();
+    fn summary(&self, mut unchecked: Vec<String>) -> Summary {
         for (workload, key) in Workload::ALL.into_iter().zip(&self.keys) {
             if !self.is_covered[workload as usize] {
                 unchecked.push(format!("the {} workload", workload.name()));
@@ -218,8 +227,15 @@ impl<'a> Probe<'a> {
                 unchecked.push(format!("a possible violation ({}) for {}", violation.anomaly.name(), violation.key));
             }
         }
-        let unread = self.nodes.iter().filter(|node| node.metrics.borrow().has_read.contains(&false));
-        unchecked.extend(unread.map(|node| format!("reads through {}", node.url)));
+        for node in self.nodes {
+            let mut metrics = node.metrics.borrow_mut();
+            if metrics.has_read.contains(&false) {
+                unchecked.push(format!("reads through {}", node.url));
+            }
+            if metrics.operation("PutObject").has_only_failed() {
+                unchecked.push(format!("writes through {}", node.url));
+            }
+        }
         let nodes = Vec::from_iter(self.nodes.iter().map(|node| node.metrics.borrow().summary(&node.url)));
         let violations = nodes.iter().map(|node| node.violations).sum();
         Summary { rounds: self.rounds.iter().map(Cell::get).sum(), violations, unchecked, nodes }

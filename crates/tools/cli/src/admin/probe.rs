@@ -4,7 +4,6 @@ use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 
 use admin_wire::cluster::Overview;
-use admin_wire::speed::OwnNode;
 use anyhow::{Context, ensure};
 use http::Uri;
 use probe::{Config, Event, NodeSummary, Summary, Violation};
@@ -76,7 +75,6 @@ pub(super) async fn run(
 
 /// Derives the S3 URLs from the node addresses, because nodes do not know each other's S3 addresses.
 async fn discover(session: &Session, arguments: &AdminArguments) -> anyhow::Result<Vec<String>> {
-    let own: OwnNode = read(&session.request(Request::get("node")).await?)?;
     let overview: Overview = read(&session.request(Request::get("cluster")).await?)?;
     let mut urls = vec![s3_url(session).await?];
     let first: Uri = urls[0].parse()?;
@@ -86,9 +84,10 @@ async fn discover(session: &Session, arguments: &AdminArguments) -> anyhow::Resu
         let host = node.address.rsplit_once(':').map_or("", |(host, _)| host);
         ensure!(!hosts.contains(&host), UsageError("several nodes share a host"));
         hosts.push(host);
-        if node.id != own.node {
-            urls.push(format!("{scheme}://{host}:{port}"));
-        }
+    }
+    // The queried address may be a load balancer, which would hide the node that has responded.
+    if 1 < hosts.len() {
+        urls = hosts.iter().map(|host| format!("{scheme}://{host}:{port}")).collect();
     }
     // See the invariant of `connection`.
     let flags = &arguments.connection;
