@@ -78,12 +78,13 @@ groups:
           summary: "Bucket {{ $labels.bucket }} uses more than 90% of its quota"
       - alert: StonecropRequestsFail
         expr: >-
-          sum by (job) (rate(stonecrop_s3_requests_total{status=~"5.."}[5m]))
+          (sum by (job) (rate(stonecrop_s3_requests_total{status=~"5.."}[5m]))
+          - sum by (job) (rate(stonecrop_s3_throttled_requests_total[5m])))
           / sum by (job) (rate(stonecrop_s3_requests_total[5m])) > 0.01
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: More than 1% of S3 requests fail
+          summary: More than 1% of S3 requests fail, apart from those over a rate limit
       - alert: StonecropCertificateExpires
         expr: stonecrop_certificate_expires_seconds - time() < 7 * 86400
         labels: {severity: warning}

@@ -2,8 +2,10 @@
 
 import contextlib
 import http.client
+import io
 import json
 import socket
+import tarfile
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -58,19 +60,33 @@ def store(make_server):
     return server
 
 
+@contextlib.contextmanager
+def begun(server, url, size):
+    """Sends the head of a PUT, and yields the connection as a file."""
+    with socket.create_connection(server.address, timeout=60) as connection, connection.makefile("rwb", buffering=0) as file:
+        target = url.removeprefix(server.endpoint)
+        file.write(f"PUT {target} HTTP/1.1\r\nhost: {server.host}\r\ncontent-length: {size}\r\nexpect: 100-continue\r\n\r\n".encode())
+        yield file
+
+
+def next_status(file):
+    line = file.readline()
+    http.client.parse_headers(file)
+    return int(line.split()[1])
+
+
 def test_a_write_over_the_limit_is_refused_before_its_body_also_after_a_restart(store):
     key = new_key(store)
     limit(store, "set", "--key", key["AccessKeyId"], "--write-requests", "1")
     s3 = connect(store.restart(), key)
-    target = s3.generate_presigned_url("put_object", {"Bucket": "data", "Key": "a"}).removeprefix(store.endpoint)
+    url = s3.generate_presigned_url("put_object", {"Bucket": "data", "Key": "a"})
 
     def refusal():
-        with socket.create_connection(store.address) as connection, connection.makefile("rb") as reader:
-            connection.sendall(f"PUT {target} HTTP/1.1\r\nhost: {store.host}\r\ncontent-length: 9\r\nexpect: 100-continue\r\n\r\n".encode())
+        with begun(store, url, 9) as reader:
             return b"503" in reader.readline() and (http.client.parse_headers(reader), reader.read())
 
     headers, content = wait_until(refusal)
-    assert headers["retry-after"] == "1"
+    assert headers["retry-after"] == "1" and store.metrics()["stonecrop_s3_throttled_requests_total"] == 1
     assert b"<Code>SlowDown</Code>" in content and b"access key has reached its limit of write requests" in content
     assert {status(s3.head_object, Bucket="data", Key="a") for _ in range(10)} == {404}
     assert {status(store.client().put_object, Bucket="data", Key="b") for _ in range(10)} == {200}
@@ -114,6 +130,76 @@ def test_transfers_are_paced_and_arrive_whole(store):
         list(pool.map(lambda name: s3.put_object(Bucket="data", Key=name, Body=bodies[name]), bodies))
     with lasting_a_second(), ThreadPoolExecutor(4) as pool:
         assert list(pool.map(lambda name: s3.get_object(Bucket="data", Key=name)["Body"].read(), bodies)) == list(bodies.values())
+
+
+def test_only_the_key_with_many_connections_queues(store):
+    key, other = new_key(store), store.client()
+    url = connect(store, key).generate_presigned_url("put_object", {"Bucket": "data", "Key": "a"})
+
+    def has_queued():
+        with contextlib.ExitStack() as stack:
+            uploads = [stack.enter_context(begun(store, url, 1)) for _ in range(80)]
+            other.put_object(Bucket="data", Key="b")
+            # No upload ends, and the queued ones must start nevertheless.
+            assert {next_status(upload) for upload in uploads} == {100}
+        return store.metrics()["stonecrop_queued_requests_per_second"] > 0
+
+    wait_until(has_queued, what="a queued request")
+    throttled = json.loads(admin(store.admin_port, "limit", "status", "--json").stdout)["throttled"]
+    assert [(one["key"], one["rejected_requests"]) for one in throttled] == [(key["AccessKeyId"], 0)]
+
+
+def test_requests_that_are_authorized_after_their_body_do_not_share_one_token(store):
+    store.client().put_object(Bucket="data", Key="a")
+    limit(store, "set", "--bucket", "data", "--write-requests", "1")
+    s3, tags = connect(store.restart(), new_key(store)), b"<Tagging><TagSet/></Tagging>"
+    url = s3.generate_presigned_url("get_object_tagging", {"Bucket": "data", "Key": "a"}, HttpMethod="PUT")
+    with contextlib.ExitStack() as stack:
+        uploads = [stack.enter_context(begun(store, url, len(tags))) for _ in range(30)]
+        assert {next_status(upload) for upload in uploads} == {100}
+        assert {upload.write(tags) and next_status(upload) for upload in uploads} == {200, 503}
+
+
+def test_paced_queries_leave_room_for_others_and_paced_downloads_finish_at_shutdown(store):
+    key, rows = new_key(store), (b"x" * 999 + b"\n") * 2000
+    store.client().put_object(Bucket="data", Key="rows", Body=rows)
+    limit(store, "set", "--key", key["AccessKeyId"], "--read-bytes", "32KiB")
+    s3 = connect(store.restart(), key)
+
+    def select(s3):
+        formats = {"InputSerialization": {"CSV": {}}, "OutputSerialization": {"CSV": {}}, "ExpressionType": "SQL"}
+        events = s3.select_object_content(Bucket="data", Key="rows", Expression="select * from s3object", **formats)["Payload"]
+        return b"".join(event["Records"]["Payload"] for event in events if "Records" in event)
+
+    with ThreadPoolExecutor(9) as pool:
+        paced = [pool.submit(select, s3) for _ in range(8)] + [pool.submit(s3.get_object(Bucket="data", Key="rows")["Body"].read)]
+        try:
+            wait_until(lambda: store.metrics()["stonecrop_s3_requests_in_progress"] >= 9)
+            assert select(store.client()) == rows and not any(one.done() for one in paced)
+        finally:
+            store.stop()
+        assert all(one.result() == rows for one in paced)
+
+
+@pytest.mark.nightly
+def test_paced_archives_yield_their_memory(store):
+    def upload(s3, size):
+        archive, entry = io.BytesIO(), tarfile.TarInfo("entry")
+        entry.size = size
+        with tarfile.open(fileobj=archive, mode="w") as writer:
+            writer.addfile(entry, io.BytesIO(bytes(size)))
+        s3.put_object(Bucket="data", Key="a.tar", Body=archive.getvalue(), Metadata={"snowball-auto-extract": "true"})
+
+    key = new_key(store)
+    limit(store, "set", "--key", key["AccessKeyId"], "--write-bytes", "4MiB")
+    s3 = connect(store.restart(), key)
+    with ThreadPoolExecutor(4) as pool:
+        paced = [pool.submit(upload, s3, 60 << 20) for _ in range(4)]
+        wait_until(lambda: store.metrics()["stonecrop_paced_bytes_per_second"] > 0)
+        while not any(one.done() for one in paced):
+            upload(store.client(), 8 << 20)
+        assert any(one.done() and one.exception() for one in paced)
+        store.kill()
 
 
 def test_the_nodes_divide_a_limit(cluster):

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use admission::{EXCHANGE_PERIOD, Gate, stored};
+use admission::{EXCHANGE_PERIOD, Gate, RateLimits, stored};
 use cluster::{Cluster, Topic};
 use env::{Clock, Env};
 use futures_util::FutureExt;
@@ -24,6 +24,14 @@ pub(crate) fn start(env: &Env, tasks: &mut Tasks, cluster: &Arc<Cluster>, gate: 
     tasks.start("rate limits", follower.run(env.clock.clone()));
     let gate = gate.clone();
     tasks.start("fair queuing", async move { gate.run(is_fair).await });
+}
+
+/// Lifts the limits before the older `tasks` stop, so that paced transfers can finish within the shutdown timeout.
+pub(crate) fn lift_at_shutdown(tasks: &mut Tasks, gate: Arc<Gate>) {
+    tasks.group().start("end of rate limits", |stop| async move {
+        stop.cancelled().await;
+        gate.limiter().enforce(&RateLimits::new(), 1);
+    });
 }
 
 struct Follower {

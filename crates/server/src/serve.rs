@@ -288,6 +288,7 @@ async fn run_node(
     if let Some(startup) = admin_startup {
         startup.end(&env, listeners, admin);
     }
+    crate::rate_limits::lift_at_shutdown(tasks, frontend.gate.clone());
     operators::keep_history(&env, tasks, &state);
     tasks.start("sites", sites.run());
     tasks.start("inventories", async move { frontend.deliver_inventories().await });

@@ -53,6 +53,7 @@ pub(crate) async fn shared(request: &mut Request) -> Result<()> {
 
 impl From<Throttled> for Error {
     fn from(throttled: Throttled) -> Self {
+        metrics::counter!("stonecrop_s3_throttled_requests_total").increment(1);
         Self::with_message(ErrorCode::SlowDown, format!("Please reduce your request rate. {throttled}"))
     }
 }

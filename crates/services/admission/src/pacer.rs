@@ -20,12 +20,23 @@ pub struct Pacer {
     /// The wait for the next piece, which resolves to its size.
     wait: Option<BoxFuture<'static, usize>>,
     sent_in_turn: usize,
+    has_paced: bool,
 }
 
 impl Pacer {
     /// Creates a pacer for the request body of a write, or for the response body of a read.
     pub fn new(ticket: Arc<Ticket>) -> Self {
-        Self { ticket, held: Bytes::new(), wait: None, sent_in_turn: 0 }
+        Self { ticket, held: Bytes::new(), wait: None, sent_in_turn: 0, has_paced: false }
+    }
+
+    /// Returns the admission of the body's request.
+    pub fn ticket(&self) -> &Ticket {
+        &self.ticket
+    }
+
+    /// Returns whether the body has had to wait for a bandwidth limit.
+    pub fn has_paced(&self) -> bool {
+        self.has_paced
     }
 
     /// Returns the number of bytes that were taken from the source and are not yet released.
@@ -62,6 +73,7 @@ impl Pacer {
                 let (limits, now) = (self.ticket.bandwidths(), || self.ticket.gate.clock.monotonic());
                 let size = limits.iter().map(|limit| limit.piece_size()).fold(self.held.len(), usize::min);
                 if !limits.iter().all(|limit| limit.is_available(now())) {
+                    self.has_paced = true;
                     self.wait.insert(Box::pin(pace(self.ticket.clone(), limits, size)))
                 } else {
                     limits.iter().for_each(|limit| limit.charge(size as f64, now()));

@@ -19,7 +19,7 @@ pub struct Ticket {
     pub(crate) gate: Arc<Gate>,
     pub(crate) tenant: Arc<Tenant>,
     account: String,
-    /// Set once the shared limits have admitted the request. Empty if it addresses no bucket.
+    /// Set when the shared limits are checked. Empty if the request addresses no bucket.
     bucket: OnceLock<String>,
     is_authorized: AtomicBool,
     direction: Direction,
@@ -59,16 +59,26 @@ impl Ticket {
     ///
     /// [`Throttled`]. The key's charge is then returned.
     pub async fn check_shared(&self, bucket: Option<&str>) -> Result<(), Throttled> {
-        if self.bucket.get().is_some() {
+        self.bucket.get_or_init(|| bucket.unwrap_or_default().to_owned());
+        self.check_uncharged().await
+    }
+
+    /// Repeats [`Ticket::check_shared`] unless the request has been charged. All requests that wait between their check
+    /// and their charge could otherwise pass on one token, and their debt would block the other keys.
+    ///
+    /// # Errors
+    ///
+    /// [`Throttled`]. The key's charge is then returned.
+    pub async fn check_uncharged(&self) -> Result<(), Throttled> {
+        let Some(bucket) = self.bucket.get().filter(|_| !self.is_authorized.load(Ordering::Relaxed)) else {
             return Ok(());
-        }
-        let (limiter, bucket) = (self.gate.limiter(), bucket.unwrap_or_default());
+        };
+        let limiter = self.gate.limiter();
         let checked = self.shared(bucket).into_iter().try_for_each(|subject| limiter.check(subject, self.direction));
         if let Err(throttled) = checked {
             limiter.charge((Scope::Key, &self.tenant.key), self.direction, -1.0);
             return Err(self.reject(throttled).await);
         }
-        self.bucket.get_or_init(|| bucket.to_owned());
         Ok(())
     }
 
@@ -81,6 +91,11 @@ impl Ticket {
                 .into_iter()
                 .for_each(|subject| self.gate.limiter().charge(subject, self.direction, 1.0));
         }
+    }
+
+    /// Returns whether a bandwidth limit applies to the request.
+    pub fn has_bandwidth_limit(&self) -> bool {
+        !self.bandwidths().is_empty()
     }
 
     /// Ends the request's turn, because it is about to wait for something other than the node's resources.

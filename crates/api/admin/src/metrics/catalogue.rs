@@ -207,6 +207,7 @@ const REQUESTS: &[Metric] = &[
     ),
     (Counter, "stonecrop_s3_received_bytes_total", &[], "Request body bytes received from clients."),
     (Counter, "stonecrop_s3_sent_bytes_total", &[], "Response body bytes sent to clients."),
+    (Counter, "stonecrop_s3_throttled_requests_total", &[], "Requests that a rate limit has rejected."),
     (
         Gauge,
         "stonecrop_body_memory_used_bytes",

@@ -29,6 +29,8 @@ pub(crate) struct BufferedBodies {
     /// A single permit that lets one request at a time exceed the memory budget for buffered bodies.
     beyond: Arc<Semaphore>,
     waiting: AtomicUsize,
+    /// The number of waiting bodies that no bandwidth limit has delayed.
+    waiting_unpaced: AtomicUsize,
     timeout: Duration,
     clock: Arc<dyn Clock>,
 }
@@ -38,6 +40,8 @@ pub(crate) struct BufferedBody<'a> {
     bytes: Vec<u8>,
     home: &'a BufferedBodies,
     begun: Duration,
+    /// Whether a bandwidth limit has delayed the body. It then yields its memory to bodies that are not paced.
+    pub(super) is_paced: bool,
     memory: Option<OwnedSemaphorePermit>,
     beyond: Option<OwnedSemaphorePermit>,
 }
@@ -46,12 +50,14 @@ impl BufferedBodies {
     /// Creates a memory budget of `size_max` bytes for buffered bodies. `timeout` applies to each reservation.
     pub(crate) fn new(size_max: usize, timeout: Duration, clock: Arc<dyn Clock>) -> Self {
         let free = Arc::new(Semaphore::new(size_max.min(Semaphore::MAX_PERMITS)));
-        Self { free, beyond: Arc::new(Semaphore::new(1)), waiting: AtomicUsize::new(0), timeout, clock }
+        let (waiting, waiting_unpaced) = Default::default();
+        Self { free, beyond: Arc::new(Semaphore::new(1)), waiting, waiting_unpaced, timeout, clock }
     }
 
     /// Creates an empty buffer for one request body.
     pub(super) fn begin(&self) -> BufferedBody<'_> {
-        BufferedBody { bytes: Vec::new(), home: self, begun: self.clock.monotonic(), memory: None, beyond: None }
+        let begun = self.clock.monotonic();
+        BufferedBody { bytes: Vec::new(), home: self, begun, is_paced: false, memory: None, beyond: None }
     }
 
     /// Waits for `size` bytes of the memory budget, or for the permit to exceed it.
@@ -96,7 +102,7 @@ impl BufferedBody<'_> {
     ///
     /// # Errors
     ///
-    /// `SlowDown` if the reservation times out, or if the client is slow while other requests wait for memory.
+    /// `SlowDown` if the reservation times out, or if the body is slow or paced while others wait for memory.
     pub(super) async fn push(&mut self, chunk: &[u8]) -> Result<()> {
         let needed = self.bytes.len() + chunk.len();
         if self.bytes.capacity() < needed {
@@ -109,7 +115,9 @@ impl BufferedBody<'_> {
         }
         self.bytes.extend_from_slice(chunk);
         let holds = self.memory.is_some() || self.beyond.is_some();
-        if holds && 0 < self.home.waiting.load(Ordering::Relaxed) && self.is_slow() {
+        let must_yield = 0 < self.home.waiting.load(Ordering::Relaxed)
+            && (self.is_slow() || self.is_paced && 0 < self.home.waiting_unpaced.load(Ordering::Relaxed));
+        if holds && must_yield {
             return Err(ErrorCode::SlowDown.into());
         }
         Ok(())
@@ -130,6 +138,7 @@ impl BufferedBody<'_> {
     }
 
     async fn grow(&mut self, size: usize) -> Result<()> {
+        let _waiting = (!self.is_paced).then(|| Waiting::new(&self.home.waiting_unpaced));
         match self.home.reserve(size).await? {
             Reserved::Beyond(beyond) => self.beyond = Some(beyond),
             Reserved::Memory(more) => match &mut self.memory {

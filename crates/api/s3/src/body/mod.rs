@@ -149,8 +149,8 @@ impl RequestBody {
     ///
     /// # Errors
     ///
-    /// `MaxMessageLengthExceeded` beyond `size_max`, `SlowDown` if no memory is available, or an error for an invalid
-    /// body.
+    /// `MaxMessageLengthExceeded` beyond `size_max`, `SlowDown` if no memory is available or a rate limit is reached,
+    /// or an error for an invalid body.
     pub(crate) async fn read_whole<'a>(
         &mut self,
         memory: &'a BufferedBodies,
@@ -166,8 +166,11 @@ impl RequestBody {
             if size_max < whole.len() + chunk.len() {
                 return Err(too_large());
             }
+            whole.is_paced = self.pacer.as_ref().is_some_and(Pacer::has_paced);
             whole.push(&chunk).await?;
         }
+        let Some(ticket) = self.pacer.as_ref().map(Pacer::ticket) else { return Ok(whole) };
+        ticket.check_uncharged().await?;
         Ok(whole)
     }
 

@@ -26,7 +26,13 @@ const QUERY_TIME_MAX: Duration = Duration::from_secs(3600);
 /// SelectObjectContent. A failure before the first message is an HTTP error. A later failure becomes the last message.
 pub(super) async fn select_object_content(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let (query, wanted) = decode(frontend, &mut request).await?;
-    let turn = frontend.queries.turn(&*frontend.env.clock).await?;
+    let turn = match request.context.ticket().filter(|ticket| ticket.has_bandwidth_limit()) {
+        Some(ticket) => {
+            ticket.end_turn();
+            frontend.queries.limited_turn(&*frontend.env.clock).await?
+        }
+        None => frontend.queries.turn(&*frontend.env.clock).await?,
+    };
     // Authorize again. The client controls how long its body takes, and the object may meanwhile have been replaced by
     // one that the client may not read.
     let action = request.operation.action(&request.query);

@@ -35,7 +35,10 @@ pub(crate) type Messages = mpsc::Receiver<Result<Vec<u8>>>;
 pub(crate) struct Queries {
     memory: Arc<Memory>,
     running: Arc<Semaphore>,
+    /// Queries under a bandwidth limit can last long, so they get only half of the permits.
+    limited: Arc<Semaphore>,
     waiting: Semaphore,
+    limited_waiting: Semaphore,
     timeout: Duration,
 }
 
@@ -44,6 +47,7 @@ pub(crate) struct Turn {
     memory: Arc<Memory>,
     timeout: Duration,
     _permit: OwnedSemaphorePermit,
+    _limited: Option<OwnedSemaphorePermit>,
 }
 
 /// Lets the blocking thread of a query wait for the asynchronous store and client.
@@ -62,7 +66,9 @@ impl Queries {
         Self {
             memory: Arc::new(Memory::new(limits.query_bytes_max)),
             running: Arc::new(Semaphore::new(count)),
+            limited: Arc::new(Semaphore::new(count.div_ceil(2))),
             waiting: Semaphore::new(count * WAITING_FACTOR),
+            limited_waiting: Semaphore::new(count.div_ceil(2) * WAITING_FACTOR),
             timeout: limits.body_timeout,
         }
     }
@@ -76,8 +82,21 @@ impl Queries {
         let _waiting = self.waiting.try_acquire().map_err(|_| ErrorCode::SlowDown)?;
         tokio::select! {
             Ok(_permit) = self.running.clone().acquire_owned() => {
-                Ok(Turn { memory: self.memory.clone(), timeout: self.timeout, _permit })
+                Ok(Turn { memory: self.memory.clone(), timeout: self.timeout, _permit, _limited: None })
             }
+            () = clock.sleep(self.timeout) => Err(ErrorCode::SlowDown.into()),
+        }
+    }
+
+    /// Like [`Queries::turn`], for a query under a bandwidth limit.
+    pub(crate) async fn limited_turn(&self, clock: &dyn Clock) -> Result<Turn> {
+        let _waiting = self.limited_waiting.try_acquire().map_err(|_| ErrorCode::SlowDown)?;
+        let turn = async {
+            let _limited = self.limited.clone().acquire_owned().await.ok();
+            self.turn(clock).await.map(|turn| Turn { _limited, ..turn })
+        };
+        tokio::select! {
+            turn = turn => turn,
             () = clock.sleep(self.timeout) => Err(ErrorCode::SlowDown.into()),
         }
     }
