@@ -60,7 +60,7 @@ def test_workers_get_fresh_forks_and_never_reach_the_developers_store(suite, mak
     (tmp_path / ".aws/credentials").write_text(f"[default]\n{profile}[work]\n{profile}")
     source = (ROOT / "tests/blackbox/support/wheel_suite.py").read_text()
     variables = {"AWS_PROFILE": "work", "AWS_ENDPOINT_URL_S3": decoy.endpoint, "http_proxy": decoy.endpoint}
-    assert "16 passed" in suite(source, "-n2", "--dist=each", **variables)
+    assert "18 passed" in suite(source, "-n2", "--dist=each", **variables)
     assert decoy.log().count('"ListBuckets"') <= 2 and "leaked" not in decoy.log()
 
 
@@ -72,6 +72,24 @@ def test_the_example_of_the_manual_passes(suite, server):
 def test_the_plugin_is_idle_without_its_fixtures(suite):
     source = "import os, sys\ndef test(): assert 'botocore' not in sys.modules and not os.listdir('tmp') and os.environ['AWS_PROFILE']"
     suite(source, "-o", "stonecrop_seed=missing", AWS_PROFILE="work")
+
+
+def test_a_failed_replacement_fails_only_its_test(suite, tmp_path):
+    (tmp_path / "secret").write_text(SECRET_KEY)
+    source = """
+import os, pytest, pytest_stonecrop
+
+def test_fails(stonecrop_server):
+    os.rename("secret", "hidden")
+    with pytest.raises(pytest_stonecrop.StonecropError):
+        stonecrop_server.replace()
+    os.rename("hidden", "secret")
+    os.chdir("tests")
+
+def test_next(stonecrop):
+    stonecrop.s3.head_object(Bucket="photos", Key="cat.jpg")
+"""
+    assert "2 passed" in suite(source, "-o", "stonecrop_flags=--access-key tester --secret-key-file secret")
 
 
 def test_a_killed_pytest_leaves_nothing(suite):

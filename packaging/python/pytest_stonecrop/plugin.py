@@ -4,12 +4,14 @@ from collections.abc import Generator, Iterator
 
 import pytest
 
+from .clock import RealClock
 from .errors import StonecropError
 from .isolation import replace_variables, restrict_boto3
 from .server import Server, Store
 
 # A failed start is kept, so that it is not repeated for each test.
 SERVER = pytest.StashKey[Server | StonecropError]()
+CLOCK = pytest.StashKey[RealClock]()
 ISOLATION = pytest.StashKey[pytest.MonkeyPatch]()
 
 
@@ -46,9 +48,8 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 
 def running_server(config: pytest.Config) -> Server:
     if SERVER not in config.stash:
-        seed = config.getini("stonecrop_seed")
         try:
-            config.stash[SERVER] = Server(config.rootpath / seed if seed else None, config.getini("stonecrop_flags"))
+            config.stash[SERVER] = Server(config.rootpath, config.getini("stonecrop_seed"), config.getini("stonecrop_flags"))
         except StonecropError as error:
             config.stash[SERVER] = error
     server = config.stash[SERVER]
@@ -59,12 +60,17 @@ def running_server(config: pytest.Config) -> Server:
 
 def isolate(config: pytest.Config) -> Server:
     """Directs AWS clients to the server until the current test has been torn down."""
-    server = running_server(config)
+    if CLOCK not in config.stash:
+        config.stash[CLOCK] = RealClock()
+        config.add_cleanup(config.stash[CLOCK].close)
     if ISOLATION not in config.stash:
         patch = config.stash[ISOLATION] = pytest.MonkeyPatch()
+        config.stash[CLOCK].apply_to_signatures(patch)
+        server = running_server(config)
         replace_variables(patch, server.variables)
         restrict_boto3(patch, server.endpoint, config.getini("stonecrop_allowed_hosts"))
-    return server
+        server.ensure_running()
+    return running_server(config)
 
 
 def end_isolation(config: pytest.Config) -> None:

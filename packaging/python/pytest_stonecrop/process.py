@@ -29,12 +29,14 @@ def packaged_binary() -> Path:
 class Process:
     """A server that is ready for requests."""
 
-    def __init__(self, flags: Sequence[str]) -> None:
+    def __init__(self, flags: Sequence[str], root: Path) -> None:
         self._binary = packaged_binary()
         self._log = tempfile.TemporaryFile()
         # In its own session, the server survives Ctrl-C in a debugger, and cleans up if pytest's process group is killed.
         command = [str(self._binary), "server", "--ephemeral", *flags]
-        self._child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self._log, start_new_session=True)
+        self._child = subprocess.Popen(
+            command, cwd=root, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self._log, start_new_session=True
+        )
         try:
             self.details = self._read_details()
         except BaseException:
@@ -69,7 +71,13 @@ class Process:
             "BOTO_CONFIG": os.devnull,
         }
 
+    @property
+    def has_ended(self) -> bool:
+        return self._child.poll() is not None
+
     def log_tail(self) -> str:
+        if self._log.closed:
+            return "the server was stopped"
         start = max(0, os.fstat(self._log.fileno()).st_size - LOG_TAIL_BYTES)
         return os.pread(self._log.fileno(), LOG_TAIL_BYTES, start).decode(errors="replace")
 
@@ -102,8 +110,8 @@ class Process:
             raise StonecropError(f"cannot upload {folder}:\n{done.stderr[-LOG_TAIL_BYTES:]}")
 
     def stop(self) -> None:
-        """Ends the server, which deletes its directory."""
-        with self._log:
+        """Ends the server, which deletes its directory. A second call has no effect."""
+        with contextlib.closing(self._log):
             self._child.terminate()
             try:
                 self._child.wait(TIMEOUT_SECONDS)

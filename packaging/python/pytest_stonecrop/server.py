@@ -40,10 +40,11 @@ class Store:
 class Server:
     """The server of a pytest session. Its endpoint and keys never change."""
 
-    def __init__(self, seed: Path | None, flags: Sequence[str]) -> None:
+    def __init__(self, root: Path, seed: str, flags: Sequence[str]) -> None:
         import boto3
 
-        self._folders = buckets.seed_folders(seed) if seed else []
+        self._root = root
+        self._folders = buckets.seed_folders(root / seed) if seed else []
         self._start(flags)
         self.endpoint: str = self._process.details["endpoint"]
         self.region: str = self._process.details["region"]
@@ -59,7 +60,7 @@ class Server:
         self._s3: S3Client = self.client("s3")
 
     def _start(self, flags: Sequence[str]) -> None:
-        self._process = Process(flags)
+        self._process = Process(flags, self._root)
         try:
             self._seeds = buckets.create_seeds(self._process, self._folders)
         except BaseException:
@@ -101,6 +102,12 @@ class Server:
         self._start(self._restart_flags)
         if self._process.details["endpoint"] != self.endpoint:
             raise StonecropError("the new server has another port: remove --address from stonecrop_flags")
+
+    def ensure_running(self) -> None:
+        """Replaces a server that has ended, so that one failed test does not fail all later ones."""
+        if self._process.has_ended:
+            logging.getLogger(__package__).warning("replacing the server, which has ended: %s", self._process.log_tail())
+            self.replace()
 
     def stop(self) -> None:
         """Ends the server and deletes its data."""

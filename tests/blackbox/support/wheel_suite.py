@@ -8,6 +8,7 @@ import urllib.request
 from pathlib import Path
 
 import boto3
+import botocore.compat
 import pytest
 from pytest_stonecrop import ForeignEndpointError
 
@@ -47,7 +48,7 @@ def test_clients_reach_only_the_test_server(application, stonecrop):
 
 @pytest.mark.parametrize("mode", ["COMPLIANCE", "GOVERNANCE"])
 def test_protected_buckets_are_removed(checked_cleanup, stonecrop, mode):
-    s3, until = stonecrop.s3, datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+    s3, until = stonecrop.s3, datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1)
     s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
     s3.put_object(Bucket="locked", Key="ü +/?%", ObjectLockMode=mode, ObjectLockRetainUntilDate=until, ObjectLockLegalHoldStatus="ON")
     s3.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
@@ -70,6 +71,14 @@ def test_each_fork_is_fresh(application, stonecrop, repetition):
     assert "Uploads" not in application.list_multipart_uploads(Bucket="photos")
     application.delete_object(Bucket="photos", Key="cat.jpg")
     application.put_object(Bucket="photos", Key="new")
+
+
+def test_a_frozen_clock_affects_only_presigned_urls(monkeypatch, stonecrop):
+    monkeypatch.setattr("botocore.auth.get_current_datetime", lambda: datetime.datetime(2001, 1, 1))
+    monkeypatch.setattr(stonecrop.server, "replace", lambda: pytest.fail("the cleanup was refused"))
+    if not botocore.compat.HAS_CRT:
+        assert "X-Amz-Date=2001" in stonecrop.s3.generate_presigned_url("list_buckets")
+        assert names(stonecrop.s3) == ["empty", "photos"]
 
 
 def test_a_dynamic_request_is_isolated(request):
