@@ -6,7 +6,11 @@ use std::time::Duration;
 const RESERVE: f64 = 0.05;
 
 /// The smallest burst of a node, as a fraction of the limit. It serves new clients until the next exchange.
-const BURST_MIN: f64 = 0.25;
+const BURST_MIN: f64 = 1.0 / 3.0;
+
+/// The weight of the last measurement in the demand. With less, a node keeps its share too long after its clients have
+/// moved to another node.
+const DEMAND_WEIGHT: f64 = 0.75;
 
 /// The factor by which a node that had to refuse or delay overstates its use, so that its share grows.
 const SHORTAGE_FACTOR: f64 = 2.0;
@@ -64,7 +68,7 @@ impl TokenBucket {
     pub(super) fn measure(&mut self, span: Duration) -> f64 {
         let used = std::mem::take(&mut self.used).max(0.0) / span.as_secs_f64().max(0.001);
         let wanted = if std::mem::take(&mut self.was_short) { SHORTAGE_FACTOR * used.max(self.rate()) } else { used };
-        self.demand = f64::midpoint(self.demand, wanted);
+        self.demand += DEMAND_WEIGHT * (wanted - self.demand);
         if wanted == 0.0 && self.demand < self.limit / 1000.0 {
             self.demand = 0.0;
         }

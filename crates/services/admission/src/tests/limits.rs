@@ -109,6 +109,19 @@ fn the_limit_follows_a_load_that_moves_between_nodes() {
 }
 
 #[test]
+fn a_client_that_keeps_changing_its_node_gets_its_limit() {
+    for seconds in 1..4 {
+        let cluster = Cluster::new(4);
+        cluster.limit(&[(Scope::Key, "job", Measure::ReadRequests, 100)]);
+        let rates = (0..18).map(|step| {
+            cluster.offer(step % 3, "job", 300, seconds);
+            cluster.rate(seconds)
+        });
+        assert_near(rates.sum::<f64>() / 18.0, 100.0, 0.2);
+    }
+}
+
+#[test]
 fn rejected_requests_leave_shared_limits_to_others() {
     for (scope, name) in [(Scope::Account, "team"), (Scope::Bucket, "data")] {
         let cluster = Cluster::new(1);
