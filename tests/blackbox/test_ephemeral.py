@@ -1,5 +1,6 @@
 """`stonecrop server --ephemeral` cleans up after itself, and touches nothing else (decision 0064)."""
 
+import fcntl
 import json
 import os
 import shutil
@@ -49,6 +50,12 @@ def client(details):
     return s3_client(details["endpoint"], details["access_key"], details["secret_key"])
 
 
+def refusal(*words, home):
+    done = subprocess.run([binary().resolve(), *words], cwd=home, env={"HOME": home}, capture_output=True, text=True, timeout=60)
+    assert done.returncode, done.stdout
+    return done.stderr
+
+
 def contents(folder):
     return {path: (path.stat().st_size, path.stat().st_mtime_ns) for path in folder.rglob("*")}
 
@@ -65,7 +72,9 @@ def test_it_serves_until_a_signal_even_with_a_stalled_upload(spawn, temporary, e
     with socket.create_connection(("127.0.0.1", urlsplit(details["endpoint"]).port)) as upload:
         upload.sendall(b"PUT /photos/b HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n")
         assert b" 100 " in upload.recv(100)
-        process.send_signal(end)
+        # A repeated signal must not cut the deletion short.
+        for _ in range(10_000):
+            process.send_signal(end)
         assert (process.wait(20), process.stdout.read(), contents(temporary)) == (0, "", {})
 
 
@@ -109,7 +118,7 @@ def test_a_failed_or_interrupted_start_leaves_nothing(spawn, temporary):
     assert (process.wait(60), contents(temporary)) == (0, {})
 
 
-def test_no_flag_variable_or_file_leads_to_another_store(spawn, make_server, tmp_path):
+def test_no_flag_variable_file_or_request_leads_to_another_store(spawn, make_server, tmp_path):
     real = make_server().start()
     real.stop()
     disk, node = real.disks[0], f"127.0.0.1:{free_port()}"
@@ -117,6 +126,7 @@ def test_no_flag_variable_or_file_leads_to_another_store(spawn, make_server, tmp
     (tmp_path / ".minio/certs").mkdir(parents=True)
     for name in ("public.crt", "private.key"):
         (tmp_path / ".minio/certs" / name).write_text("invalid")
+    (tmp_path / "empty").mkdir()
     before = contents(disk), set(contents(tmp_path))
     for flags in ([disk], ["--config", "server.toml"], ["--join", node], ["--init"], ["--url-file", "url"]):
         process = spawn(*flags)
@@ -124,12 +134,18 @@ def test_no_flag_variable_or_file_leads_to_another_store(spawn, make_server, tmp
     settings = {"DISKS": disk, "CONFIG": "server.toml", "JOIN": node, "URL_FILE": "url", "LOG_FORMAT": "invalid", "ACCES_KEY": "a"}
     minio = {"MINIO_VOLUMES": disk, "MINIO_DEFAULT_BUCKETS": "photos"}
     process = spawn(**minio, **{f"STONECROP_{name}": value for name, value in settings.items()})
-    assert client(ready(process)).list_buckets()["Buckets"] == []
+    details = ready(process)
+    connection = [f"--{name.replace('_', '-')}={details[name]}" for name in ("endpoint", "access_key", "secret_key")]
+    for path in (tmp_path / "new", tmp_path / "empty"):
+        assert "ephemeral server" in refusal("admin", "disk", "add", "1", path, *connection, home=tmp_path)
+    for path in (disk, f"{details['directory']}/data/../second"):
+        refusal("admin", "disk", "add", "1", path, *connection, home=tmp_path)
+    assert client(details).list_buckets()["Buckets"] == []
     process.terminate()
     assert process.wait(60) == 0 and (contents(disk), set(contents(tmp_path))) == before
 
 
-def test_only_abandoned_directories_of_killed_servers_are_deleted(spawn, make_server, temporary, tmp_path):
+def test_only_abandoned_directories_of_killed_servers_are_deleted(spawn, temporary, tmp_path):
     processes = [spawn() for _ in range(6)]
     stale, annotated, renamed, linked, copied, reused = [Path(ready(process)["directory"]) for process in processes]
     for process in processes:
@@ -141,11 +157,12 @@ def test_only_abandoned_directories_of_killed_servers_are_deleted(spawn, make_se
     (stale / "data/link").symlink_to(renamed)
     (annotated / "notes").touch()
     (unmarked := temporary / "stonecrop-ephemeral-mine").joinpath("data").mkdir(parents=True)
-    ordinary = make_server(environment={"STONECROP_ACCESS_KEY": None, "STONECROP_SECRET_KEY": None})
     (tmp_path / "reused").symlink_to(reused)
-    ordinary.disks = [tmp_path / "reused/data"]
-    ordinary.start()
+    for disk in ("reused/data", "reused/data/new/disk"):
+        assert "rename it" in refusal("server", "--address=127.0.0.1:0", "--admin-address=127.0.0.1:0", disk, home=tmp_path)
     before = {folder: contents(folder) for folder in (renamed, linked, copied, unmarked)}
-    ready(spawn())
+    with open(reused / "data/lock") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        ready(spawn())
     assert not stale.exists() and os.listdir(annotated) == ["notes"]
     assert {folder: contents(folder) for folder in before} == before and (reused / "data/credentials.toml").exists()

@@ -78,7 +78,10 @@ pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<Ex
         // The handlers outlive a restart, so that a signal during it is not lost.
         let mut signals = Signals::install()?;
         // This handler also catches the first signal, which would be lost if `signals` did not exist yet.
-        exit::end_on_second_interrupt()?;
+        // It would keep an ephemeral server from deleting its directory.
+        if !config.is_ephemeral {
+            exit::end_on_second_interrupt()?;
+        }
         while serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await? == End::Again {
             // A restart would choose other ports.
             anyhow::ensure!(!config.is_ephemeral, "writes to the temporary directory failed: check its free space");

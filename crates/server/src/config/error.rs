@@ -27,6 +27,8 @@ pub(crate) enum Error {
     MisspeltVariable { name: String, similar: String },
     #[error("--ephemeral cannot be used with {argument}: it runs a single node in a temporary directory of its own")]
     NotEphemeral { argument: String },
+    #[error("{directory:?} belongs to an ephemeral server and will be deleted: rename it to keep a store in it")]
+    EphemeralDisk { directory: PathBuf },
     /// Settings conflict, or one lacks another that it requires.
     #[error("{0}")]
     Together(&'static str),

@@ -140,6 +140,11 @@ impl Config {
         let checked =
             Settings::load(arguments, files).and_then(|(settings, minio)| Ok((settings.check(files)?, minio)));
         let (mut config, minio) = checked.inspect_err(|_| unknown_variables.iter().for_each(UnknownVariable::print))?;
+        if let Some(directory) =
+            config.cluster.disks.iter().find_map(|disk| crate::ephemeral::enclosing_directory(disk))
+        {
+            return Err(Error::EphemeralDisk { directory });
+        }
         config.cluster.parity = minio.classes.standard_parity.filter(|_| config.cluster.profile.is_none());
         Ok(Self { minio, unknown_variables, ..config })
     }

@@ -60,7 +60,7 @@ impl TemporaryDirectory {
             return;
         };
         for entry in entries.map_while(Result::ok) {
-            if entry.file_name().as_encoded_bytes().starts_with(PREFIX.as_bytes()) && entry.path() != self.path {
+            if has_prefix(&entry.path()) && entry.path() != self.path {
                 // A directory that is in use or cannot be examined stays.
                 let _ = remove_if_stale(entry.path(), own.uid());
             }
@@ -68,12 +68,22 @@ impl TemporaryDirectory {
     }
 }
 
+/// Returns the directory of a running or killed ephemeral server that contains `path`, which need not exist.
+pub(crate) fn enclosing_directory(path: &Path) -> Option<PathBuf> {
+    let existing = std::path::absolute(path).ok()?.ancestors().find_map(|path| fs::canonicalize(path).ok())?;
+    existing.ancestors().find(|path| has_prefix(path) && is_marked(path).unwrap_or(false)).map(Path::to_owned)
+}
+
+fn has_prefix(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(PREFIX.as_bytes()))
+}
+
 fn remove_if_stale(path: PathBuf, user: u32) -> io::Result<()> {
     if fs::symlink_metadata(&path)?.uid() != user || !is_marked(&path)? {
         return Ok(());
     }
     let stale = TemporaryDirectory { marker: lock(&path.join(MARKER))?, path };
-    // The user may be examining the store with an ordinary server or with fsck.
+    // The user may be examining the store with fsck.
     match lock(&stale.disk().join(DISK_LOCK)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _held => stale.remove(),

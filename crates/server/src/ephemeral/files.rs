@@ -1,7 +1,7 @@
 //! [`VolatileFiles`]: the file system of a store that does not outlive its process.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,19 +9,31 @@ use env::{DirectoryId, File, FileLock, Files, OpenMode, Space};
 use parking_lot::RwLock;
 
 /// Delegates to another file system without syncs and direct I/O, so that no request waits for the device.
-pub(super) struct VolatileFiles(RwLock<Arc<dyn Files>>);
+///
+/// It refuses changes outside the temporary disk, because they would outlive the process without being durable.
+pub(super) struct VolatileFiles {
+    files: RwLock<Arc<dyn Files>>,
+    disk: PathBuf,
+}
 
 struct VolatileFile(Arc<dyn File>);
 
 impl VolatileFiles {
-    pub(super) fn new(files: Arc<dyn Files>) -> Self {
-        Self(RwLock::new(files))
+    pub(super) fn new(files: Arc<dyn Files>, disk: PathBuf) -> Self {
+        Self { files: RwLock::new(files), disk }
     }
 
     /// Waits for the operations on paths that are in progress, and blocks all later ones forever. The running server
     /// then neither notices the deletion of its directory nor recreates it.
     pub(super) fn freeze(&self) {
-        std::mem::forget(self.0.write());
+        std::mem::forget(self.files.write());
+    }
+
+    fn writable<'a>(&self, path: &'a Path) -> io::Result<&'a Path> {
+        if path.starts_with(&self.disk) && path.components().all(|part| part != Component::ParentDir) {
+            return Ok(path);
+        }
+        Err(io::Error::other("an ephemeral server writes only to its own temporary disk"))
     }
 }
 
@@ -32,7 +44,8 @@ impl Files for VolatileFiles {
             OpenMode::CreateNewDirect => OpenMode::CreateNew,
             buffered => buffered,
         };
-        Ok(Arc::new(VolatileFile(self.0.read().open(path, mode)?)))
+        let path = if matches!(mode, OpenMode::Read) { path } else { self.writable(path)? };
+        Ok(Arc::new(VolatileFile(self.files.read().open(path, mode)?)))
     }
 
     fn sync_directory(&self, _: &Path) -> io::Result<()> {
@@ -40,43 +53,43 @@ impl Files for VolatileFiles {
     }
 
     fn create_directories(&self, path: &Path) -> io::Result<()> {
-        self.0.read().create_directories(path)
+        self.files.read().create_directories(self.writable(path)?)
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
-        self.0.read().list(path)
+        self.files.read().list(path)
     }
 
     fn rename(&self, source: &Path, target: &Path) -> io::Result<()> {
-        self.0.read().rename(source, target)
+        self.files.read().rename(self.writable(source)?, self.writable(target)?)
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        self.0.read().remove(path)
+        self.files.read().remove(self.writable(path)?)
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        self.0.read().exists(path)
+        self.files.read().exists(path)
     }
 
     fn space(&self, path: &Path) -> io::Result<Space> {
-        self.0.read().space(path)
+        self.files.read().space(path)
     }
 
     fn directory_id(&self, path: &Path) -> io::Result<DirectoryId> {
-        self.0.read().directory_id(path)
+        self.files.read().directory_id(path)
     }
 
     fn is_rotational(&self, path: &Path) -> Option<bool> {
-        self.0.read().is_rotational(path)
+        self.files.read().is_rotational(path)
     }
 
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
-        self.0.read().canonical(path)
+        self.files.read().canonical(path)
     }
 
     fn try_lock(&self, path: &Path) -> io::Result<Option<Box<dyn FileLock>>> {
-        self.0.read().try_lock(path)
+        self.files.read().try_lock(self.writable(path)?)
     }
 }
 

@@ -24,6 +24,7 @@ use crate::banner::Banner;
 use crate::config::Config;
 use crate::serve;
 use directory::TemporaryDirectory;
+pub(crate) use directory::enclosing_directory;
 use files::VolatileFiles;
 
 /// Interval at which the watchdog checks for a signal and for the end of the parent process.
@@ -55,7 +56,8 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     let base = Some(std::env::temp_dir()).filter(|base| !base.as_os_str().is_empty()).unwrap_or_else(|| "/tmp".into());
     let directory = TemporaryDirectory::create(&base, env.random_u128())
         .with_context(|| format!("cannot create a directory in {base:?}, choose another place with TMPDIR"))?;
-    let storage = Arc::new(Storage { directory, files: Arc::new(VolatileFiles::new(env.files.clone())) });
+    let files = Arc::new(VolatileFiles::new(env.files.clone(), directory.disk()));
+    let storage = Arc::new(Storage { directory, files });
     let served = start_watchdog(storage.clone(), parent, signalled).and_then(|()| {
         let config = Config::ephemeral(arguments, env.files.as_ref(), storage.directory.disk())?;
         storage.directory.remove_stale_siblings();
