@@ -38,8 +38,8 @@ pub(crate) use client::Command;
 pub(crate) use connection::AdminConnection;
 pub(crate) use disks::{DiskAction, NodeAction};
 pub(crate) use identities::{GroupAction, Holder, IdentityCommand, PolicyAction, PolicyDialect, UserAction};
-pub(crate) use mcp::McpArguments;
 pub(crate) use limits::{LimitAction, LimitRates, LimitSubject};
+pub(crate) use mcp::McpArguments;
 pub(crate) use probe::ProbeArguments;
 pub(crate) use shadow::{ShadowAction, ShadowArguments};
 pub(crate) use shell::{
