@@ -85,7 +85,7 @@ impl Gate {
                 survey_due = now + SURVEY_PERIOD;
                 let active = self.survey(now);
                 if is_fair && 1 < active.len() {
-                    active.iter().flat_map(|tenant| &tenant.lanes).for_each(|lane| regulator.consider(lane, now));
+                    active.iter().for_each(|tenant| regulator.consider(&tenant.lanes, now));
                 } else {
                     regulator.release();
                 }

@@ -79,13 +79,16 @@ struct History {
     active_at: Duration,
     /// The theoretical arrival time of the next rejection, as in the generic cell rate algorithm.
     rejection_due: Duration,
+    /// A Weyl sequence that advances with each rejection.
+    jitter: u8,
 }
 
 impl Tenant {
     pub(crate) fn new(key: &str, account: &str, clock: &Arc<dyn Clock>) -> Arc<Self> {
         let now = clock.monotonic();
         let periods = [(now, Usage::default()); 2];
-        let history = Mutex::new(History { periods, has_changed: false, active_at: now, rejection_due: now });
+        let history =
+            Mutex::new(History { periods, has_changed: false, active_at: now, rejection_due: now, jitter: 0 });
         let lanes = std::array::from_fn(|_| Lane::new(clock.clone()));
         Arc::new(Self { key: key.to_owned(), account: account.to_owned(), lanes, history })
     }
@@ -106,7 +109,10 @@ impl Tenant {
         let (mut history, free_until) = (self.history.lock(), now + REJECTION_BURST * REJECTION_INTERVAL);
         let due = history.rejection_due.max(now) + REJECTION_INTERVAL;
         history.rejection_due = due.min(free_until + REJECTION_DELAY_MAX);
-        history.rejection_due.saturating_sub(free_until)
+        // Clients that all waited for the maximum would keep returning in one burst.
+        history.jitter = history.jitter.wrapping_add(159);
+        let delay_max = REJECTION_DELAY_MAX - Duration::from_millis(history.jitter.into());
+        history.rejection_due.saturating_sub(free_until).min(delay_max)
     }
 
     /// Advances the usage periods, and returns how long the key has been idle.

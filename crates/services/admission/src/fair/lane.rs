@@ -8,7 +8,8 @@ use std::time::Duration;
 use env::Clock;
 use parking_lot::Mutex;
 
-use super::window::{Phase, SIZE_INITIAL, Window};
+use super::timings::{Phase, Timings};
+use super::window::{Interference, SIZE_INITIAL, Window};
 
 /// A lane with at most this many concurrent requests gets no window.
 const DEMAND_FREE: usize = 8;
@@ -39,6 +40,9 @@ struct State {
     arrivals: u64,
     /// One bit for each recent connection. Requests that never block do not overlap, however many connections wait.
     connections: u64,
+    /// The present phase, while the lane has a window or is a bystander.
+    phase: Option<Phase>,
+    timings: Timings,
     window: Option<Window>,
     last_size: f64,
     rests_until: Duration,
@@ -54,14 +58,14 @@ struct State {
 pub(crate) struct Turn {
     lane: Arc<Lane>,
     number: u64,
-    /// The phase and the time of the start, if the lane had a window.
+    /// The phase and the time of the start, if the lane was being timed.
     started: Option<(Phase, Duration)>,
     pub(crate) has_waited: bool,
 }
 
 impl State {
     fn has_room(&self) -> bool {
-        self.window.as_ref().is_none_or(|window| self.running < window.limit())
+        self.window.as_ref().zip(self.phase).is_none_or(|(window, phase)| self.running < window.limit(phase))
     }
 
     fn start_next(&mut self) -> bool {
@@ -81,10 +85,12 @@ impl State {
 
     fn start_cycle(&mut self, now: Duration) {
         (self.cycle_started, self.demand) = (now, self.running + self.waiting.len());
+        self.timings = Timings::default();
     }
 
     fn release(&mut self) {
-        self.last_size = self.window.take().map_or(0.0, |window| window.size);
+        self.phase = None;
+        self.last_size = self.window.take().map_or(self.last_size, |window| window.size);
         self.dispatch();
     }
 }
@@ -100,7 +106,7 @@ impl Lane {
             let mut state = self.state.lock();
             state.arrivals += 1;
             state.connections |= 1 << (connection % 61);
-            let turn =
+            let mut turn =
                 Turn { lane: self.clone(), number: state.arrivals, started: None, has_waited: !state.has_room() };
             if turn.has_waited {
                 state.waiting.insert(turn.number, (self.clock.monotonic(), Waker::noop().clone()));
@@ -109,6 +115,7 @@ impl Lane {
             }
             state.demand = state.demand.max(state.running + state.waiting.len());
             if state.window.is_none() {
+                turn.started = state.phase.map(|phase| (phase, self.clock.monotonic()));
                 return turn;
             }
             turn
@@ -117,7 +124,7 @@ impl Lane {
         let phase = std::future::poll_fn(|context| {
             let mut state = self.state.lock();
             let Some((_, waker)) = state.waiting.get_mut(&number) else {
-                return Poll::Ready(state.window.as_ref().map(|window| window.phase));
+                return Poll::Ready(state.phase);
             };
             waker.clone_from(context.waker());
             Poll::Pending
@@ -129,17 +136,45 @@ impl Lane {
         turn
     }
 
-    /// Creates a window if the lane has many connections and does not rest. Returns whether it did.
+    /// Creates a window if the lane has many connections and does not rest. Returns whether that starts its timing.
     pub(super) fn regulate(&self, phase: Phase, now: Duration) -> bool {
         let mut state = self.state.lock();
         let connections = std::mem::take(&mut state.connections).count_ones() as usize;
         if state.window.is_some() || now < state.rests_until || connections.max(state.running) <= DEMAND_FREE {
             return false;
         }
-        state.window = Some(Window::new(state.last_size.max(SIZE_INITIAL), phase));
+        state.window = Some(Window { size: state.last_size.max(SIZE_INITIAL) });
         state.progressed_at = now;
         state.start_cycle(now);
+        state.phase.replace(phase).is_none()
+    }
+
+    /// Makes a busy lane a bystander. Returns whether that starts its timing.
+    pub(super) fn observe(&self, phase: Phase, now: Duration) -> bool {
+        let mut state = self.state.lock();
+        if state.phase.is_some() || state.running == 0 {
+            return false;
+        }
+        state.phase = Some(phase);
+        state.start_cycle(now);
         true
+    }
+
+    pub(super) fn is_timed(&self) -> bool {
+        self.state.lock().phase.is_some()
+    }
+
+    pub(super) fn has_window(&self) -> bool {
+        self.state.lock().window.is_some()
+    }
+
+    /// Returns how much a bystander was slowed down, if it was busy for at least half of the cycle. Occasional requests
+    /// do not justify the throughput that smaller windows cost.
+    pub(super) fn interference(&self, now: Duration) -> Option<Interference> {
+        let state = self.state.lock();
+        let is_busy = now.saturating_sub(state.cycle_started) <= 2 * state.timings.total;
+        (state.window.is_none() && is_busy)
+            .then(|| Interference { slowdown: state.timings.slowdown(), demand: state.demand })
     }
 
     pub(super) fn release(&self) {
@@ -160,21 +195,26 @@ impl Lane {
     }
 
     /// Returns whether the present phase should continue for this lane.
-    pub(super) fn needs_samples(&self, now: Duration) -> bool {
+    pub(super) fn needs_samples(&self, phase: Phase, now: Duration) -> bool {
         let state = self.state.lock();
         let is_busy = DEMAND_FREE < state.demand && !state.is_stalled(now);
-        is_busy && state.window.as_ref().is_some_and(|window| window.needs_samples(state.demand))
+        is_busy && state.window.as_ref().is_some_and(|window| window.needs_samples(phase, &state.timings, state.demand))
     }
 
-    /// Starts `phase`, and returns whether the lane keeps its window.
-    pub(super) fn start_phase(&self, phase: Phase, now: Duration) -> bool {
+    /// Starts `phase`, and returns whether the lane is still timed.
+    pub(super) fn start_phase(&self, phase: Phase, interference: Option<Interference>, now: Duration) -> bool {
         let state = &mut *self.state.lock();
-        let Some(window) = &mut state.window else { return false };
-        window.phase = phase;
+        state.phase = Some(phase);
         if phase == Phase::Full {
-            window.adjust(state.demand);
-            if state.demand <= DEMAND_FREE || HEADROOM * state.demand as f64 <= window.size {
-                state.rests_until = now + REST_MAX.min(REST_CYCLES * now.saturating_sub(state.cycle_started));
+            let mut is_done = state.demand == 0;
+            if let Some(window) = &mut state.window {
+                window.adjust(state.timings.slowdown(), state.demand, interference);
+                if state.demand <= DEMAND_FREE || HEADROOM * state.demand as f64 <= window.size {
+                    state.rests_until = now + REST_MAX.min(REST_CYCLES * now.saturating_sub(state.cycle_started));
+                    is_done = true;
+                }
+            }
+            if is_done {
                 state.release();
                 return false;
             }
@@ -192,11 +232,13 @@ impl Drop for Turn {
             return;
         }
         state.running -= 1;
-        let Some(window) = &mut state.window else { return };
+        if state.phase.is_none() {
+            return;
+        }
         state.progressed_at = self.lane.clock.monotonic();
         if let Some((phase, started)) = self.started {
             let duration = state.progressed_at.saturating_sub(started);
-            window.record(phase, duration);
+            state.timings.record(phase, duration);
             state.turn_duration = (7 * state.turn_duration + duration.min(WAIT_MAX)) / 8;
         }
         state.dispatch();

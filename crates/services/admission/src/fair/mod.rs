@@ -2,22 +2,24 @@
 //!
 //! Each key has four lanes, for small and large reads and writes. While several keys are active, a lane with many
 //! connections runs only a window of requests at once. The window is the concurrency beyond which requests become
-//! slower instead of more numerous. The node finds it by halving all windows in every second phase.
+//! slower instead of more numerous. The node finds it by halving all windows in every second phase. A window
+//! is smaller still while it delays a bystander: a key that is continuously busy on few connections.
 
 pub(crate) mod lane;
+mod timings;
 mod window;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use lane::Lane;
-use window::Phase;
+use timings::Phase;
 
 /// A phase ends after this time even if a lane has too few samples.
 const PHASE_MAX: Duration = Duration::from_secs(4);
 
-/// The lanes that have a window. They change phases together: a lane that varied its window alone would see only its
-/// own part of a shared queue, and all windows would grow.
+/// The lanes that have a window, and the bystanders. They change phases together: a lane that varied its window alone
+/// would see only its own part of a shared queue, and all windows would grow.
 #[derive(Default)]
 pub(crate) struct Regulator {
     lanes: Vec<Arc<Lane>>,
@@ -30,13 +32,16 @@ impl Regulator {
         self.lanes.is_empty()
     }
 
-    /// Gives `lane` a window if it needs one.
-    pub(crate) fn consider(&mut self, lane: &Arc<Lane>, now: Duration) {
+    /// Gives a window to each lane of one key that needs it. The busy lanes of a key without windows are bystanders.
+    pub(crate) fn consider(&mut self, lanes: &[Arc<Lane>], now: Duration) {
         if self.is_idle() {
             (self.phase, self.phase_started) = (Phase::Full, now);
         }
-        if lane.regulate(self.phase, now) {
-            self.lanes.push(lane.clone());
+        self.lanes.extend(lanes.iter().filter(|lane| lane.regulate(self.phase, now)).cloned());
+        if lanes.iter().any(|lane| lane.has_window()) {
+            lanes.iter().filter(|lane| !lane.has_window()).for_each(|lane| lane.release());
+        } else if !self.is_idle() {
+            self.lanes.extend(lanes.iter().filter(|lane| lane.observe(self.phase, now)).cloned());
         }
     }
 
@@ -47,14 +52,20 @@ impl Regulator {
 
     /// Resolves stalls, and starts the next phase when all lanes have enough samples.
     pub(crate) fn tick(&mut self, now: Duration) {
+        self.lanes.retain(|lane| lane.is_timed());
+        if !self.lanes.iter().any(|lane| lane.has_window()) {
+            return self.release();
+        }
         self.lanes.iter().for_each(|lane| lane.unblock(now));
-        if self.phase_started + PHASE_MAX <= now || !self.lanes.iter().any(|lane| lane.needs_samples(now)) {
+        if self.phase_started + PHASE_MAX <= now || !self.lanes.iter().any(|lane| lane.needs_samples(self.phase, now)) {
             (self.phase, self.phase_started) = (self.phase.next(), now);
-            if self.phase == Phase::Full && !self.is_idle() {
+            if self.phase == Phase::Full {
                 // The first lane finds the shared queues shortest. Its window would otherwise stay the largest.
                 self.lanes.rotate_left(1);
             }
-            self.lanes.retain(|lane| lane.start_phase(self.phase, now));
+            let bystanders = self.lanes.iter().filter_map(|lane| lane.interference(now));
+            let worst = bystanders.max_by(|left, right| left.slowdown.total_cmp(&right.slowdown));
+            self.lanes.retain(|lane| lane.start_phase(self.phase, worst, now));
         }
     }
 }

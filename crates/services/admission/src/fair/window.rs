@@ -1,7 +1,8 @@
 //! [`Window`]: the number of turns that a lane may run at once.
 
 use std::f64::consts::LN_2;
-use std::time::Duration;
+
+use super::timings::{Phase, Timings};
 
 const SIZE_MIN: f64 = 2.0;
 
@@ -17,67 +18,48 @@ const INCREASE: f64 = 0.5;
 
 const SAMPLES_MIN: usize = 16;
 
-/// One half of a measurement cycle.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Phase {
-    #[default]
-    Full,
-    Half,
-}
+/// The counterpart of [`SLOWDOWN_TARGET`] for the turns of a bystander: a factor of about 1.05.
+const INTERFERENCE_TARGET: f64 = 0.05;
 
-impl Phase {
-    pub(super) fn next(self) -> Self {
-        if self == Self::Full { Self::Half } else { Self::Full }
-    }
-}
+/// Strengthens the response to interference, so that it outweighs [`INCREASE`] in small windows.
+const INTERFERENCE_GAIN: f64 = 2.0;
 
-/// Durations of turns. Their geometric mean is insensitive to a few slow clients.
-#[derive(Clone, Copy, Default)]
-struct Samples {
-    count: usize,
-    logarithms: f64,
-}
-
-impl Samples {
-    fn mean(self) -> Option<f64> {
-        (0 < self.count).then(|| self.logarithms / self.count as f64)
-    }
+/// The effect of the windows on a bystander: a continuously busy lane of a key that has no window.
+#[derive(Clone, Copy)]
+pub(super) struct Interference {
+    /// As [`Timings::slowdown`].
+    pub(super) slowdown: f64,
+    /// The bystander's highest number of concurrent requests.
+    pub(super) demand: usize,
 }
 
 pub(super) struct Window {
     pub(super) size: f64,
-    pub(super) phase: Phase,
-    /// The samples of this cycle, by the phase in which their turn started.
-    samples: [Samples; 2],
 }
 
 impl Window {
-    pub(super) fn new(size: f64, phase: Phase) -> Self {
-        Self { size, phase, samples: Default::default() }
-    }
-
-    /// Returns the number of turns that may run in the present phase.
+    /// Returns the number of turns that may run in `phase`.
     #[expect(clippy::cast_possible_truncation, reason = "the size is bounded by the number of requests")]
-    pub(super) fn limit(&self) -> usize {
-        let half = (self.size / 2.0).round() as usize;
-        if self.phase == Phase::Full { 2 * half } else { half }
+    pub(super) fn limit(&self, phase: Phase) -> usize {
+        let half = (self.size / 2.0) as usize;
+        if phase == Phase::Full { 2 * half } else { half }
     }
 
-    pub(super) fn record(&mut self, phase: Phase, duration: Duration) {
-        let samples = &mut self.samples[phase as usize];
-        samples.count += 1;
-        samples.logarithms += duration.as_secs_f64().max(1e-6).ln();
+    /// Returns whether `phase` has too few samples. `demand` is the highest number of concurrent requests.
+    pub(super) fn needs_samples(&self, phase: Phase, timings: &Timings, demand: usize) -> bool {
+        timings.count(phase) < SAMPLES_MIN.max(3 * self.limit(phase).min(demand))
     }
 
-    /// Returns whether the present phase has too few samples. `demand` is the highest number of concurrent requests.
-    pub(super) fn needs_samples(&self, demand: usize) -> bool {
-        self.samples[self.phase as usize].count < SAMPLES_MIN.max(3 * self.limit().min(demand))
-    }
-
-    /// Ends a cycle, and adjusts the size by a factor between 0.7 and 1.4. Without evidence of overload, it grows.
-    pub(super) fn adjust(&mut self, demand: usize) {
-        let [full, half] = std::mem::take(&mut self.samples).map(Samples::mean);
-        let slowdown = full.zip(half).map_or(0.0, |(full, half)| (full - half).clamp(0.0, LN_2));
-        self.size = (self.size.min(demand as f64) * (SLOWDOWN_TARGET - slowdown).exp() + INCREASE).max(SIZE_MIN);
+    /// Adjusts the size at the end of a cycle. Without evidence of overload, it grows.
+    pub(super) fn adjust(&mut self, slowdown: f64, demand: usize, interference: Option<Interference>) {
+        let used = self.size.min(demand as f64);
+        let efficient = used * (SLOWDOWN_TARGET - slowdown).exp();
+        let considerate = interference.map_or(efficient, |bystander| {
+            // A lane whose own turns keep their speed does not use the resource that the bystander waits for.
+            let excess = bystander.slowdown.min(slowdown) - INTERFERENCE_TARGET;
+            // On average, three quarters of a window run. The lane keeps at least the bystander's concurrency.
+            (used * (-INTERFERENCE_GAIN * excess).exp()).max(bystander.demand as f64 / 0.75)
+        });
+        self.size = (efficient.min(considerate) + INCREASE).max(SIZE_MIN);
     }
 }

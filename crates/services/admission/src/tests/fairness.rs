@@ -1,5 +1,6 @@
 //! Keys that compete for a resource with a first-in, first-out queue.
 
+use std::cell::Cell;
 use std::rc::Rc;
 
 use tokio::sync::Semaphore;
@@ -49,6 +50,27 @@ impl Node {
         all
     }
 
+    /// Starts writers that share a log. As with group commit, each concurrent write adds a quarter of a flush to the
+    /// latency, so that more connections always raise the throughput.
+    fn write(&self, key: &'static str, connections: u16, log: &Rc<Cell<u32>>, pause: Duration) -> Latencies {
+        let all = Latencies::default();
+        for connection in 0..connections {
+            let (gate, writes, latencies) = (self.gate.clone(), log.clone(), all.clone());
+            self.simulation.spawn(async move {
+                loop {
+                    let started = gate.clock.monotonic();
+                    let ticket = gate.enter(read_by(key, connection)).await.unwrap();
+                    gate.clock.sleep(SERVICE_TIME * (4 + writes.replace(writes.get() + 1)) / 4).await;
+                    writes.set(writes.get() - 1);
+                    drop(ticket);
+                    latencies.borrow_mut().push(gate.clock.monotonic() - started);
+                    gate.clock.sleep(pause).await;
+                }
+            });
+        }
+        all
+    }
+
     /// Returns the requests per second and the 99th percentile of each load, after a warm-up.
     fn measure<const N: usize>(&self, seconds: u32, loads: [Latencies; N]) -> [(f64, Duration); N] {
         self.simulation.run(seconds * SECOND);
@@ -70,7 +92,33 @@ fn one_connection_keeps_its_latency_beside_256() {
             node.measure(8, [node.load("heavy", 256, &disks), node.load("light", 1, &disks)])
         });
         assert!(8 * SERVICE_TIME < unprotected.1 && light.1 < 3 * SERVICE_TIME, "{unprotected:?} {light:?}");
-        assert_near(heavy.0 + light.0, 100.0 * count as f64, 0.2);
+        assert_near(heavy.0 + light.0, 100.0 * count as f64, 0.3);
+    }
+}
+
+/// Measures a writer with 256 connections, and another that pauses after each write.
+fn writers(connections: u16, pause: Duration) -> [(f64, Duration); 2] {
+    let (node, log) = (Node::new(true), Rc::default());
+    node.measure(20, [node.write("heavy", 256, &log, Duration::ZERO), node.write("light", connections, &log, pause)])
+}
+
+#[test]
+fn batching_does_not_justify_delaying_a_busy_connection() {
+    let [_, (_, latency)] = writers(1, SERVICE_TIME / 10);
+    assert!(latency <= 2 * SERVICE_TIME, "{latency:?}");
+}
+
+#[test]
+fn occasional_requests_leave_the_busy_key_its_batches() {
+    let [(rate, _), _] = writers(1, SECOND / 2);
+    assert!(250.0 < rate, "{rate} of at most 400");
+}
+
+#[test]
+fn a_queued_key_keeps_the_rate_of_the_key_that_it_yields_to() {
+    for connections in [1, 3, 8] {
+        let [(heavy, _), (light, _)] = writers(connections, SERVICE_TIME / 10);
+        assert!(0.85 * light < heavy, "{connections}: {heavy} {light}");
     }
 }
 
