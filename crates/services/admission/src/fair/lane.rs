@@ -9,6 +9,7 @@ use env::Clock;
 use parking_lot::Mutex;
 
 use super::timings::{Phase, Timings};
+use super::trend::Trend;
 use super::window::{Interference, SIZE_INITIAL, Window};
 
 /// A lane with at most this many concurrent requests gets no window.
@@ -43,6 +44,7 @@ struct State {
     /// The present phase, while the lane has a window or is a bystander.
     phase: Option<Phase>,
     timings: Timings,
+    trend: Trend,
     window: Option<Window>,
     last_size: f64,
     rests_until: Duration,
@@ -169,11 +171,11 @@ impl Lane {
     }
 
     /// Returns how much a bystander was slowed down, if it was busy for at least half of the cycle. Occasional requests
-    /// do not justify the throughput that smaller windows cost.
+    /// do not justify the throughput that smaller windows cost, and neither does noise.
     pub(super) fn interference(&self, now: Duration) -> Option<Interference> {
         let state = self.state.lock();
         let is_busy = now.saturating_sub(state.cycle_started) <= 2 * state.timings.total;
-        (state.window.is_none() && is_busy)
+        (state.window.is_none() && is_busy && state.trend.with(&state.timings).is_significant())
             .then(|| Interference { slowdown: state.timings.slowdown(), demand: state.demand })
     }
 
@@ -206,6 +208,8 @@ impl Lane {
         let state = &mut *self.state.lock();
         state.phase = Some(phase);
         if phase == Phase::Full {
+            state.trend = state.trend.with(&state.timings);
+            let interference = interference.filter(|_| state.trend.is_significant());
             let mut is_done = state.demand == 0;
             if let Some(window) = &mut state.window {
                 window.adjust(state.timings.slowdown(), state.demand, interference);

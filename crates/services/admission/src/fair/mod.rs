@@ -7,6 +7,7 @@
 
 pub(crate) mod lane;
 mod timings;
+mod trend;
 mod window;
 
 use std::sync::Arc;

@@ -39,7 +39,12 @@ impl Timings {
     /// Returns the natural logarithm of the factor by which turns take longer with full windows, or 0 without samples.
     /// It compares geometric means, which are insensitive to a few slow clients.
     pub(super) fn slowdown(&self) -> f64 {
+        self.difference().max(0.0)
+    }
+
+    /// As [`Timings::slowdown`], but negative if turns are faster with full windows, so that noise cancels in a sum.
+    pub(super) fn difference(&self) -> f64 {
         let mean = |phase| self.logarithms[phase as usize] / self.count(phase) as f64;
-        if self.counts.contains(&0) { 0.0 } else { (mean(Phase::Full) - mean(Phase::Half)).clamp(0.0, LN_2) }
+        if self.counts.contains(&0) { 0.0 } else { (mean(Phase::Full) - mean(Phase::Half)).clamp(-LN_2, LN_2) }
     }
 }

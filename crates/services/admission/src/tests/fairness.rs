@@ -71,6 +71,25 @@ impl Node {
         all
     }
 
+    /// Starts clients that share no resource. Their latencies are exponentially distributed around `mean`.
+    fn noise(&self, key: &'static str, connections: u16, mean: Duration) -> Latencies {
+        let all = Latencies::default();
+        for connection in 0..connections {
+            let (gate, latencies) = (self.gate.clone(), all.clone());
+            self.simulation.spawn(async move {
+                let mut random = 7919 * u32::from(connection) + 1;
+                loop {
+                    random = random.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+                    let started = gate.clock.monotonic();
+                    let _ticket = gate.enter(read_by(key, connection)).await.unwrap();
+                    gate.clock.sleep(mean.mul_f64((f64::from(u32::MAX) / f64::from(random.max(1))).ln())).await;
+                    latencies.borrow_mut().push(gate.clock.monotonic() - started);
+                }
+            });
+        }
+        all
+    }
+
     /// Returns the requests per second and the 99th percentile of each load, after a warm-up.
     fn measure<const N: usize>(&self, seconds: u32, loads: [Latencies; N]) -> [(f64, Duration); N] {
         self.simulation.run(seconds * SECOND);
@@ -120,6 +139,30 @@ fn a_queued_key_keeps_the_rate_of_the_key_that_it_yields_to() {
         let [(heavy, _), (light, _)] = writers(connections, SERVICE_TIME / 10);
         assert!(0.85 * light < heavy, "{connections}: {heavy} {light}");
     }
+}
+
+#[test]
+fn an_unaffected_bystander_does_not_keep_a_window_in_place() {
+    let node = Node::new(true);
+    let [(rate, _), _] = node.measure(6, [node.load("heavy", 64, &disks(1000)), node.load("light", 1, &disks(1))]);
+    assert_near(rate, 6400.0, 0.05);
+}
+
+#[test]
+fn a_noisy_bystander_on_another_resource_leaves_the_busy_key_its_batches() {
+    let node = Node::new(true);
+    let heavy = node.write("heavy", 256, &Rc::default(), Duration::ZERO);
+    let [(rate, _), _] = node.measure(30, [heavy, node.noise("light", 1, 5 * SERVICE_TIME)]);
+    assert!(220.0 < rate, "{rate} of about 260");
+}
+
+#[test]
+fn a_noisy_key_does_not_yield_for_the_delay_that_another_key_causes() {
+    let (node, log) = (Node::new(true), Rc::default());
+    node.write("heavy", 256, &log, Duration::ZERO);
+    let light = node.write("light", 1, &log, SERVICE_TIME / 10);
+    let [(_, latency), (rate, _)] = node.measure(20, [light, node.noise("noisy", 64, 5 * SERVICE_TIME)]);
+    assert!(latency <= 2 * SERVICE_TIME && 900.0 < rate, "{latency:?}, {rate} of at most 1280");
 }
 
 #[test]
