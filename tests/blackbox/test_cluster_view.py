@@ -42,8 +42,8 @@ def test_errors_and_a_replacement_are_shown_after_a_restart(make_server, open_ta
     fill(server)
     rotten, swapped, _ = server.disks
     wait_until(lambda: STORED <= disk_at(server, rotten)["space"]["used"] < 1.1 * STORED)
-    space = os.statvfs(rotten)
-    assert 0 < disk_at(server, rotten)["space"]["free"] < space.f_bavail * space.f_frsize / 2, "three directories share it"
+    wait_until(lambda: 0 < disk_at(server, rotten)["space"]["free"] < shutil.disk_usage(rotten).free / 2, what="a share of the free space")
+    wait_until(server.repair_queue_is_empty, what="the last shards")
     old = disk_at(server, swapped)["id"]
     said(server, "heal", "stop")
     server.stop()
@@ -97,7 +97,7 @@ def test_a_failed_disk_is_replaced_and_the_redundancy_raised_in_the_console(make
     tab.sees("No data is assigned to this disk")
     wait_until(lambda: "draining" in events(server, server.disks[0]))
     tab.submit("Remove", confirm=True)
-    assert events(server, new)[-1] == "added"
+    assert wait_until(lambda: events(server, new))[-1] == "added"
     tab.follow("Node 1")
     tab.check_hostile()
     tab.go("")
@@ -107,6 +107,7 @@ def test_a_failed_disk_is_replaced_and_the_redundancy_raised_in_the_console(make
     tab.submit("Preview the change", confirm=True)
     wait_for_rewrite(server)
     assert pools(server)["STANDARD"]["erasure"] == "1+2"
+    wait_until(server.repair_queue_is_empty, what="the last shards")
     server.stop()
     server.lose_disk(1)
     shutil.rmtree(new)
@@ -120,10 +121,14 @@ def test_charts_and_traces_cover_all_nodes_and_name_a_missing_one(make_server, o
     second.start().client().create_bucket(Bucket="watched")
     for server in [first, second, second]:
         server.client().head_bucket(Bucket="watched")
-    counted = [server.metrics()["stonecrop_s3_requests_total"] for server in [first, second]]
-    activity = asked(first, "activity")
-    assert (activity["hour"]["count"], activity["cluster"]["hour"]["count"]) == (counted[0], sum(counted))
-    assert sum(minute["count"] for minute in activity["cluster"]["minutes"]) == sum(counted)
+
+    def counts_agree():
+        counted = [server.metrics()["stonecrop_s3_requests_total"] for server in [first, second]]
+        activity = asked(first, "activity")
+        charted = sum(minute["count"] for minute in activity["cluster"]["minutes"])
+        return activity["hour"]["count"] == counted[0] and activity["cluster"]["hour"]["count"] == charted == sum(counted)
+
+    wait_until(counts_agree, 10, "equal counts in the metrics and the activity report")
 
     keys = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
     words = [binary(), "admin", "trace", "--json", "--endpoint", f"http://127.0.0.1:{first.admin_port}"]

@@ -32,6 +32,8 @@ def settle(run):
 def cancel(tab, question):
     expect(tab.page.locator("#confirm[open]")).to_contain_text(question)
     tab.press("Cancel", tab.page.locator("#confirm"))
+    # A busy form ignores the next submission.
+    expect(tab.page.locator("[aria-busy]")).to_have_count(0)
 
 
 def test_a_bucket_is_replicated_paused_and_promoted(sites, open_tab):

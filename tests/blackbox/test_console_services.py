@@ -93,8 +93,9 @@ def test_backups_are_told_from_replication_and_a_reader_gets_no_buttons(own, ope
     tab.audit("backups")
     own.flags += ["--backup-max-age", "1s"]
     own.restart()
-    tab.log_in().go("backups")
-    tab.sees("savedOverdue")
+    tab.log_in()
+    # This page does not refresh itself.
+    wait_until(lambda: tab.go("backups") and "savedOverdue" in tab.main.text_content(), what="an overdue backup")
 
 
 def test_a_shadow_is_finished_and_another_abandoned(make_server, open_tab):

@@ -9,6 +9,7 @@ import select
 import shutil
 import subprocess
 import threading
+import time
 import tomllib
 import urllib.request
 
@@ -130,6 +131,8 @@ class AcceptsAndFails(http.server.BaseHTTPRequestHandler):
     do_GET = do_PUT = do_POST
 
 
+# The port is fixed, so no other test may bind it or connect to it meanwhile.
+@pytest.mark.exclusive
 def test_the_default_admin_address_precedes_the_s3_endpoint(cli):
     del cli.environment["STONECROP_ADMIN_URL"]
     with http.server.HTTPServer(("127.0.0.1", 9001), AcceptsAndFails, bind_and_activate=False) as mock:
@@ -316,6 +319,8 @@ def test_a_folder_is_shared(cli, store):
 def test_snapshots_and_replication_of_all_buckets(cli, store, far):
     s3 = store.client()
     cli("site", "create", "tokyo", "far", "--every", "1s")
+    # After midnight UTC, "yesterday" would include the snapshots.
+    wait_until(lambda: time.time() % 86_400 < 86_400 - 60, what="the next day")
     for bucket in ("one", "two"):
         fill(s3, bucket, "a")
         cli("snapshot", "create", bucket, "--name", "first")

@@ -11,13 +11,15 @@ import boto3
 import pytest
 import yaml
 
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, Server, free_port, wait_until
+from stonecrop import ACCESS_KEY, PATIENCE, ROOT, SECRET_KEY, Server, free_port, wait_until
 from support.commands import Commands
 from support.gateway import Gateway, refusal
 from support.probe import Probe
 from test_tls import SecureServer, issue
 
 BUCKET = "stonecrop-probe"
+# On a busy disk, a write can exceed the default timeout.
+COMMAND = ["admin", "probe", "--timeout", "60s"]
 MANUAL = (ROOT / "docs/operate/probe.md").read_text()
 
 
@@ -156,7 +158,7 @@ def test_failed_writes_that_take_effect_late_are_no_violation(store, proxy, star
 
 
 def test_rounds_continue_without_a_hung_node(store, proxy, start):
-    probe, released = start(proxy, store, timeout="2s"), threading.Event()
+    probe, released = start(proxy, store, timeout=f"{2 * PATIENCE}s"), threading.Event()
     probe.advance()
     proxy.rule = lambda _: released.wait(300) and None
     wait_until(lambda: probe.values("node_up") == [0, 1])
@@ -201,7 +203,7 @@ def test_keys_are_replaced_and_the_default_schedule_takes_no_snapshot(store, pro
 
 
 def test_other_buckets_are_never_changed(store, proxy, run):
-    s3, words = store.client(), ["admin", "probe", "--duration", "1s", "--s3", proxy.endpoint, "--bucket"]
+    s3, words = store.client(), [*COMMAND, "--duration", "1s", "--s3", proxy.endpoint, "--bucket"]
     s3.create_bucket(Bucket="photos")
     run(*words, "photos", code=1, said="not the probe's own")
     s3.put_bucket_tagging(Bucket="photos", Tagging={"TagSet": [{"Key": "stonecrop-probe", "Value": "no"}]})
@@ -229,7 +231,7 @@ def test_a_bucket_that_loses_its_tag_or_keeps_versions_ends_the_probe(make_serve
 
 
 def test_a_run_that_has_not_checked_everything_does_not_pass(store, proxy, start, run):
-    output = run("admin", "probe", "--duration", "0s", code=1)
+    output = run(*COMMAND, "--duration", "0s", code=1)
     assert f"probing {store.endpoint} " in output and "inconclusive" in output
     run("admin", "probe", "--s3", f"http://127.0.0.1:{free_port()}", code=1, said="cannot connect")
     proxy.rule = lambda _: refusal(503, "ServiceUnavailable")
@@ -264,7 +266,7 @@ def test_discovery_through_a_load_balancer_finds_each_node(store, proxy, run):
         return status, headers, content
 
     proxy.rule, proxy.behind = two_nodes, ("127.0.0.1", store.admin_port)
-    started = run.json("admin", "probe", "--endpoint", proxy.endpoint, "--duration", "0s", code=1)[0]
+    started = run.json(*COMMAND, "--endpoint", proxy.endpoint, "--duration", "0s", code=1)[0]
     assert started["nodes"] == [f"http://localhost:{store.port}", store.endpoint]
 
 
@@ -272,7 +274,7 @@ def test_tls_certificates_are_verified(tmp_path, request):
     certificate = issue(tmp_path / "certificates", "s3.example.com")
     secure = SecureServer(tmp_path / "server", flags=["--certs-dir", str(certificate.parent)]).start()
     request.addfinalizer(secure.kill)
-    run, words = Commands(tmp_path, secure.endpoint), ["admin", "probe", "--duration", "0s", "--timeout", "60s"]
+    run, words = Commands(tmp_path, secure.endpoint), [*COMMAND, "--duration", "0s"]
     run(*words, "--s3", secure.endpoint, code=1, said="certificate")
     for trust in (["--ca-bundle", str(certificate)], ["--insecure", "--s3", secure.endpoint]):
         (node,) = run.json(*words, *trust, code=1)[-1]["nodes"]

@@ -1,11 +1,14 @@
 """Management of rate limits: the admin API, the command line, the console, provisioning files and metrics."""
 
+import contextlib
 import json
 import re
 import subprocess
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from playwright.sync_api import expect
 
 from browser import HOSTILE
 from cluster import join_token
@@ -50,6 +53,24 @@ def read(user, count):
 
 def throttle(user):
     wait_until(lambda: "SlowDown" in read(user, 8), what="a rejection")
+
+
+@contextlib.contextmanager
+def reading(user):
+    """Keeps the user's key in the usage reports, which cover only the last 10 to 20 seconds."""
+    s3, ended = s3_client(user.server.endpoint, *user.keys), threading.Event()
+
+    def repeat():
+        while not ended.wait(0.1):
+            outcome(s3.list_objects_v2, Bucket="photos")
+
+    with ThreadPoolExecutor(1) as pool:
+        reader = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            ended.set()
+        reader.result()
 
 
 def scrape(server, path="/metrics/buckets", **headers):
@@ -126,15 +147,18 @@ def test_the_console_edits_limits_and_shows_throttled_keys(root, open_tab):
     tab.follow("photos")
     tab.audit("limit")
     assert "between 1 and" in tab.attempt("Save", {"Write requests/s": "0"})
-    read(user, 1)
-    tab.submit("Save", {"Write requests/s": ""})
-    tab.follow(key)
+    with reading(user):
+        read(user, 1)
+        tab.submit("Save", {"Write requests/s": ""})
+        tab.follow(key)
     tab.submit("Save", {"Read requests/s": "1"})
     assert limits(root) == {"bucket/photos": (None, None, 5 << 19, 1_000_001), f"key/{key}": (1, None, None, None)}
-    throttle(user)
-    tab.go("limits")
-    assert all(user.user in tab.card(title).inner_text() for title in ("Limits", "Busiest keys", "Throttled keys"))
-    tab.audit("limits")
+    with reading(user):
+        throttle(user)
+        tab.go("limits")
+        for title in ("Limits", "Busiest keys", "Throttled keys"):
+            expect(tab.card(title)).to_contain_text(user.user)
+        tab.audit("limits")
     viewer.go("limits")
     viewer.sees("photos")
     assert viewer.main.locator("a, button").count() == 0
@@ -154,8 +178,10 @@ def test_reports_are_bounded_and_key_ids_are_protected(make_server):
     root.server.client().create_bucket(Bucket="photos")
     user, iam = root.new_user(allow("s3:*", "admin:ServerInfo")), root.client("iam")
     patch(root, f"key/{user.keys[0]}", read_requests=1)
-    for key in [iam.create_access_key(UserName=user.user)["AccessKey"] for _ in range(15)]:
-        outcome(s3_client(root.server.endpoint, key["AccessKeyId"], key["SecretAccessKey"]).head_bucket, Bucket="photos")
+    keys = [iam.create_access_key(UserName=user.user)["AccessKey"] for _ in range(15)]
+    # Creating a client is slow, and an idle key leaves the reports after 20 seconds.
+    for s3 in [s3_client(root.server.endpoint, key["AccessKeyId"], key["SecretAccessKey"]) for key in keys]:
+        outcome(s3.head_bucket, Bucket="photos")
     throttle(user)
     status, named, public = root.admin("limit status"), scrape(root.server), scrape(root.server, "/metrics")
     assert len(status["busiest"]) in (10, 11) and len(set(re.findall('key="(.*?)"', named))) in (10, 11)
