@@ -18,7 +18,7 @@ mod credential_cache;
 mod endpoint;
 mod error;
 mod fallback;
-mod fork;
+pub mod fork;
 mod histories;
 mod keys;
 mod learned;

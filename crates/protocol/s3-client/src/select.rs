@@ -44,26 +44,24 @@ pub struct Records {
     has_ended: bool,
 }
 
-impl Service {
+impl Records {
     /// Starts a query whose records are JSON. `compression` is `NONE`, `GZIP` or `BZIP2`.
     ///
     /// # Errors
     ///
     /// Same as [`Service::buckets`].
-    pub async fn select(
-        &self,
+    pub async fn query(
+        service: &Service,
         name: ObjectName<'_>,
         sql: &str,
         format: Format<'_>,
         compression: &str,
-    ) -> Result<Records> {
+    ) -> Result<Self> {
         let call = Call::new(Method::POST, detail_path(name, "select&select-type=2"));
-        let download = self.pool.download(&call.with_document(request(sql, format, compression))?).await?;
-        Ok(Records { download, events: BytesMut::new(), lines: BytesMut::new(), has_ended: false })
+        let download = service.pool.download(&call.with_document(request(sql, format, compression))?).await?;
+        Ok(Self { download, events: BytesMut::new(), lines: BytesMut::new(), has_ended: false })
     }
-}
 
-impl Records {
     /// Returns the next record, or `None` once the server has confirmed that the result is complete.
     ///
     /// # Errors

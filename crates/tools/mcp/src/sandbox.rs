@@ -62,11 +62,12 @@ impl Sandbox {
                 Err(Error::ForkDeleted { .. }) => {}
                 verified => return verified.map(|()| false),
             }
-            let is_created = match service.create_fork(&self.origin, &self.fork, &[(MARK, &self.origin)]).await {
-                // Another process has created it since the check.
-                Err(error) if error.has_code(&["BucketAlreadyExists"]) => false,
-                created => created.map(|()| true)?,
-            };
+            let is_created =
+                match s3_client::fork::create(service, &self.origin, &self.fork, &[(MARK, &self.origin)]).await {
+                    // Another process has created it since the check.
+                    Err(error) if error.has_code(&["BucketAlreadyExists"]) => false,
+                    created => created.map(|()| true)?,
+                };
             self.verify(service).await.map(|()| is_created)
         })
     }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use s3_client::select::Format;
+use s3_client::select::{Format, Records};
 use s3_client::{Description, ObjectName};
 use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ pub(crate) async fn select_object(workspace: &Workspace, arguments: &Arguments) 
     let compression = arguments.optional_text("compression").unwrap_or("none").to_uppercase();
     let (name, format) = (workspace.object(arguments), input_format(arguments)?);
     let etag = head_unchanged(workspace, name, expected_etag(arguments)).await?.etag;
-    let mut records = workspace.service.select(name, arguments.text("sql"), format, &compression).await?;
+    let mut records = Records::query(&workspace.service, name, arguments.text("sql"), format, &compression).await?;
     let (skip, mut page, mut count) = (arguments.integer("skip"), Page::new(arguments.integer("limit")), 0_u64);
     while let Some(record) = records.next().await? {
         count += 1;
