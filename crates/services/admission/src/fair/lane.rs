@@ -21,6 +21,9 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The shortest time without an ended turn that counts as a stall.
 const STALL_MIN: Duration = Duration::from_millis(100);
 
+/// A new window ignores stalls for this long. The backlog that started before it ends late, and all at once.
+const BACKLOG_TIME: Duration = Duration::from_millis(1500);
+
 /// A window is unnecessary once it exceeds the demand by this factor.
 const HEADROOM: f64 = 1.25;
 
@@ -146,7 +149,7 @@ impl Lane {
             return false;
         }
         state.window = Some(Window { size: state.last_size.max(SIZE_INITIAL) });
-        state.progressed_at = now;
+        state.progressed_at = now + BACKLOG_TIME;
         state.start_cycle(now);
         state.phase.replace(phase).is_none()
     }
@@ -239,9 +242,10 @@ impl Drop for Turn {
         if state.phase.is_none() {
             return;
         }
-        state.progressed_at = self.lane.clock.monotonic();
+        let now = self.lane.clock.monotonic();
+        state.progressed_at = state.progressed_at.max(now);
         if let Some((phase, started)) = self.started {
-            let duration = state.progressed_at.saturating_sub(started);
+            let duration = now.saturating_sub(started);
             state.timings.record(phase, duration);
             state.turn_duration = (7 * state.turn_duration + duration.min(WAIT_MAX)) / 8;
         }

@@ -18,11 +18,11 @@ const INCREASE: f64 = 0.5;
 
 const SAMPLES_MIN: usize = 16;
 
-/// The counterpart of [`SLOWDOWN_TARGET`] for the turns of a bystander: a factor of about 1.05.
-const INTERFERENCE_TARGET: f64 = 0.05;
+/// The counterpart of [`SLOWDOWN_TARGET`] for the turns of a bystander: a factor of about 1.03.
+const INTERFERENCE_TARGET: f64 = 0.03;
 
 /// Strengthens the response to interference, so that it outweighs [`INCREASE`] in small windows.
-const INTERFERENCE_GAIN: f64 = 2.0;
+const INTERFERENCE_GAIN: f64 = 3.0;
 
 /// The effect of the windows on a bystander: a continuously busy lane of a key that has no window.
 #[derive(Clone, Copy)]

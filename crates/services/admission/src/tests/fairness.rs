@@ -202,3 +202,16 @@ fn stalled_and_cancelled_requests_do_not_block_their_key() {
     let [(rate, slowest)] = node.measure(5, [heavy]);
     assert!(250.0 < rate && slowest < SECOND / 2, "{rate} {slowest:?}");
 }
+
+#[test]
+fn the_backlog_at_the_start_of_an_overload_is_not_a_stall() {
+    let (node, shared) = (Node::new(true), disks(0));
+    node.load("heavy", 255, &shared);
+    node.load("heavy", 1, &disks(1));
+    let light = node.load("light", 1, &shared);
+    // Uploads that start together share the CPU, so none of them ends for a while.
+    node.simulation.run(SECOND);
+    shared.add_permits(4);
+    let [(_, slowest)] = node.measure(3, [light]);
+    assert!(slowest < 10 * SERVICE_TIME, "{slowest:?}");
+}
