@@ -24,7 +24,7 @@ pub const EXAMPLES: &[(&str, &[&str])] = &[
     (
         "admin limit set",
         &[
-            "admin limit set --key AKIA... --read-requests 500 --write-requests 100",
+            "admin limit set --key AKIA... --read-requests 500",
             "admin limit set --account lab --write-bytes 50MiB",
             "admin limit set --bucket photos --read-bytes off",
         ],

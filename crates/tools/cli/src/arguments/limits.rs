@@ -12,6 +12,10 @@ pub(crate) enum LimitAction {
     /// Set rate limits of an access key, an account or a bucket.
     ///
     /// The limits apply to the whole cluster. An omitted limit stays as it is, and `off` removes one.
+    #[command(override_usage = "stonecrop admin limit set [OPTIONS]
+           <--key <ID>|--account <NAME>|--bucket <NAME>>
+           <--read-requests <N>|--write-requests <N>|
+            --read-bytes <SIZE>|--write-bytes <SIZE>>...")]
     Set {
         #[command(flatten)]
         subject: LimitSubject,
@@ -20,6 +24,8 @@ pub(crate) enum LimitAction {
     },
     /// Delete all rate limits of an access key, an account or a bucket.
     #[command(alias = "remove")]
+    #[command(override_usage = "stonecrop admin limit delete [OPTIONS]
+           <--key <ID>|--account <NAME>|--bucket <NAME>>")]
     Delete(LimitSubject),
     /// Show the busiest and the throttled access keys of the last 10 to 20 seconds.
     Status(Watch),
