@@ -24,7 +24,7 @@ use tokio::sync::Semaphore;
 use tracing::Instrument;
 
 use crate::access::Authorization;
-use crate::access_log::AccessLog;
+use crate::access_log::{AccessLog, RequestMetrics};
 use crate::admit;
 use crate::auth::{self, Authenticated, Authenticator, Payload, Service};
 use crate::body::{BodyFraming, BufferedBodies, Received, RequestBody};
@@ -73,6 +73,7 @@ pub struct Frontend {
     /// The buffer of server access log lines.
     pub(crate) logs: Arc<BucketLogs>,
     trace: Arc<RequestTrace>,
+    pub(crate) metrics: Arc<RequestMetrics>,
     pub(crate) observers: Vec<Arc<dyn Observer>>,
     /// The memory budget for buffered bodies.
     pub(crate) buffered_bodies: BufferedBodies,
@@ -118,6 +119,7 @@ impl Frontend {
             authenticator,
             logs,
             trace,
+            metrics: Arc::default(),
             observers: Vec::new(),
             buffered_bodies,
             queries,

@@ -35,6 +35,7 @@ use line::LogEntry;
 use logged_body::LoggedBody;
 use request_context::RequestDetails;
 
+pub(crate) use counters::RequestMetrics;
 pub(crate) use request_context::{LoggedBucket, RequestContext};
 
 /// The log record of a request in progress. It is written on drop, which happens after the last byte of the response or
@@ -43,6 +44,7 @@ pub(crate) struct AccessLog {
     clock: Arc<dyn Clock>,
     logs: Arc<BucketLogs>,
     trace: Arc<RequestTrace>,
+    metrics: Arc<RequestMetrics>,
     /// The observers and the redacted request head. `None` if there are no observers.
     observed: Option<(Vec<Arc<dyn Observer>>, RedactedHead)>,
     started: Duration,
@@ -117,7 +119,7 @@ fn signature(head: &Parts) -> Option<(&'static str, &'static str)> {
 impl AccessLog {
     /// Starts the log record of a request.
     pub(crate) fn new(frontend: &Frontend, request_id: &str, head: &Parts, remote: Remote) -> Self {
-        counters::begin();
+        RequestMetrics::begin();
         let clock = frontend.env.clock.clone();
         let is_observed = !frontend.observers.is_empty();
         Self {
@@ -126,6 +128,7 @@ impl AccessLog {
             clock,
             logs: frontend.logs.clone(),
             trace: frontend.trace(),
+            metrics: frontend.metrics.clone(),
             observed: is_observed.then(|| (frontend.observers.clone(), RedactedHead::of(head))),
             target: None,
             access_key: None,
@@ -242,7 +245,7 @@ impl AccessLog {
         let received = self.received.bytes();
         let status = self.status.map(|status| status.as_u16());
         let bucket = self.target.as_ref().and_then(Target::bucket);
-        counters::end(&Measured {
+        let measured = Measured {
             operation: self.operation,
             status: self.status,
             bucket: bucket.filter(|_| self.context.settings().is_some()),
@@ -250,7 +253,8 @@ impl AccessLog {
             sent: self.sent,
             elapsed,
             turn_around: self.turn_around,
-        });
+        };
+        self.metrics.end(&measured, self.started + elapsed);
         self.trace.add(|| self.summary());
         let user_agent = self.head.header("user-agent").and_then(|value| value.to_str().ok());
         tracing::info!(
