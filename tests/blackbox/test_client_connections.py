@@ -61,6 +61,7 @@ def test_https_is_tunnelled_and_verified(tmp_path, request, scheme):
         run("ls", code=1, said="HTTPS_PROXY must be", HTTPS_PROXY=f"socks5://{proxy.host}")
 
 
+@pytest.mark.one_process  # NAME reaches only a server on loopback.
 def test_http_is_forwarded_unless_the_host_is_exempt(run, server, bucket):
     with Gateway(server) as proxy:
         proxy.rule, url = require_login, f"http://{NAME}:{server.port}"
@@ -72,6 +73,7 @@ def test_http_is_forwarded_unless_the_host_is_exempt(run, server, bucket):
         assert proxy.seen[-1].path == f"{url}/{bucket}/key"
 
 
+@pytest.mark.one_process  # NAME reaches only a server on loopback.
 def test_a_server_gives_the_proxy_the_address_that_it_has_checked(make_server, server, bucket, tmp_path):
     with Gateway(server) as proxy:
         here = make_server(environment={"http_proxy": proxy.endpoint, "no_proxy": "other.test"}).start()
