@@ -31,6 +31,9 @@ const HEADROOM: f64 = 1.25;
 const REST_CYCLES: u32 = 10;
 const REST_MAX: Duration = Duration::from_secs(60);
 
+/// A rest ends early if the running turns exceed the last window by this factor.
+const REST_GROWTH_MAX: f64 = 2.0;
+
 pub(crate) struct Lane {
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
@@ -145,7 +148,8 @@ impl Lane {
     pub(super) fn regulate(&self, phase: Phase, now: Duration) -> bool {
         let mut state = self.state.lock();
         let connections = std::mem::take(&mut state.connections).count_ones() as usize;
-        if state.window.is_some() || now < state.rests_until || connections.max(state.running) <= DEMAND_FREE {
+        let rests = now < state.rests_until && state.running as f64 <= REST_GROWTH_MAX * state.last_size;
+        if state.window.is_some() || rests || connections.max(state.running) <= DEMAND_FREE {
             return false;
         }
         state.window = Some(Window { size: state.last_size.max(SIZE_INITIAL) });

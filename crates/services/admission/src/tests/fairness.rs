@@ -215,3 +215,14 @@ fn the_backlog_at_the_start_of_an_overload_is_not_a_stall() {
     let [(_, slowest)] = node.measure(3, [light]);
     assert!(slowest < 10 * SERVICE_TIME, "{slowest:?}");
 }
+
+#[test]
+fn a_lane_that_needed_no_window_gets_one_when_its_load_rises() {
+    let (node, shared) = (Node::new(true), disks(16));
+    node.load("heavy", 10, &disks(0));
+    let light = node.load("light", 1, &shared);
+    node.simulation.run(3 * SECOND);
+    node.load("heavy", 256, &shared);
+    let [(_, slowest)] = node.measure(3, [light]);
+    assert!(slowest < 5 * SERVICE_TIME, "{slowest:?}");
+}
