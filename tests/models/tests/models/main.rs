@@ -2,7 +2,7 @@
 //!
 //! [`commit`] covers PUT, overwrite and garbage collection by intent epochs. [`slot_move`] covers a slot that changes
 //! disks during writes, with fences and a shard audit (census). [`multipart`] covers completing and aborting an upload.
-//! [`packs`] covers the garbage collection of metadata packs.
+//! [`packs`] covers the garbage collection of metadata packs. [`table_catalog`] covers commits and sweeps of tables.
 //!
 //! Each step names the function that it models. Each model has mutations that disable one rule. The checker must find a
 //! violation for each, which shows that the model can detect errors.
@@ -13,6 +13,7 @@ mod commit;
 mod multipart;
 mod packs;
 mod slot_move;
+mod table_catalog;
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -46,7 +47,7 @@ where
     M::State: Clone + Debug + Hash + PartialEq + Send + Sync,
     M::Action: Clone + Debug + PartialEq,
 {
-    let checker = model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
+    let checker = model.checker().threads(2).finish_when(HasDiscoveries::AllOf([violated].into())).spawn_bfs().join();
     let path = checker.discovery(violated).unwrap_or_else(|| panic!("{name}: nobody noticed that {violated:?} fails"));
     println!("{name}: {violated:?} fails after {} steps", path.into_actions().len());
 }
