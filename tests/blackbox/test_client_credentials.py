@@ -88,6 +88,7 @@ def test_a_session_that_the_store_calls_expired_is_replaced(run, store, reader, 
     assert len(store.requests("POST")) == 2
 
 
+@pytest.mark.first_answer
 def test_a_web_identity_is_sent_unsigned_to_the_configured_sts(run, server, key, tmp_path):
     def rule(request):
         assert b"&WebIdentityToken=a.b.c" in request.body and "authorization" not in request.headers

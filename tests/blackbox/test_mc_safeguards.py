@@ -12,6 +12,8 @@ from support.mc import Mc
 from test_client import read, write
 from test_mc_objects import put
 
+pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
+
 
 @pytest.fixture
 def mc(server, tmp_path):

@@ -16,6 +16,8 @@ from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.signed import send
 from test_identities import Identity, allow, code, deny, policy
 
+pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
+
 SECRET = "secret-of-a-user"
 EVERYWHERE = "arn:aws:s3:::*"
 READING = json.loads(policy(allow("s3:GetObject", EVERYWHERE)))

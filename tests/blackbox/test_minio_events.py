@@ -15,6 +15,8 @@ from support.receiver import Receiver
 from support.signed import OrderOfMinio, send
 from test_identities import Identity, allow, deny
 
+pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
+
 CREATED, REMOVED, ACCESSED = "s3:ObjectCreated:*", "s3:ObjectRemoved:*", "s3:ObjectAccessed:*"
 
 

@@ -9,6 +9,8 @@ from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.signed import OrderOfMinio, send
 from test_identities import Identity, allow, deny
 
+pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
+
 RULE = "<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status>{}</Rule></LifecycleConfiguration>"
 NINE_DAYS = "<Expiration><Days>9</Days></Expiration>"
 VERSIONING = "<VersioningConfiguration><Status>Enabled</Status>{}</VersioningConfiguration>"

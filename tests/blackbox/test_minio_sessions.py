@@ -16,6 +16,8 @@ from test_identities import Identity, allow, code, policy, trust
 from test_single_sign_on import sts
 from test_web_identity import Issuer, assume
 
+pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
+
 PLACEHOLDER = {"RoleArn": "arn:xxx:xxx:xxx:xxxx", "RoleSessionName": "browser"}
 
 

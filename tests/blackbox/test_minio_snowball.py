@@ -15,6 +15,8 @@ from stonecrop import ACCESS_KEY, SECRET_KEY, body
 from support.signed import send
 from test_identities import Identity, allow, code, deny
 
+pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
+
 EXTRACT = {"snowball-auto-extract": "true"}
 HEADER = {"x-amz-meta-snowball-auto-extract": "true"}
 

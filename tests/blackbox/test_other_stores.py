@@ -11,6 +11,8 @@ from support.gateway import Gateway, refusal
 from test_sites import Side
 from two_sites import add_site
 
+pytestmark = pytest.mark.first_answer  # The gateway forwards to one node, and the tests count attempts.
+
 LARGE = body(33 << 20)
 REGION = "eu-central-1"
 WRONG_REGION = {
