@@ -24,6 +24,9 @@ const INTERFERENCE_TARGET: f64 = 0.03;
 /// Strengthens the response to interference, so that it outweighs [`INCREASE`] in small windows.
 const INTERFERENCE_GAIN: f64 = 3.0;
 
+/// A second turn is wasteful if it slows the first turn and a bystander down by more than this: a factor of about 1.2.
+const SECOND_TURN_SLOWDOWN_MAX: f64 = 0.18;
+
 /// The effect of the windows on a bystander: a continuously busy lane of a key that has no window.
 #[derive(Clone, Copy)]
 pub(super) struct Interference {
@@ -48,6 +51,13 @@ impl Window {
     /// Returns whether `phase` has too few samples. `demand` is the highest number of concurrent requests.
     pub(super) fn needs_samples(&self, phase: Phase, timings: &Timings, demand: usize) -> bool {
         timings.count(phase) < SAMPLES_MIN.max(3 * self.limit(phase).min(demand))
+    }
+
+    /// Returns whether the lane should run a single turn. A window cannot be that small, because it must be halved.
+    pub(super) fn prefers_one_turn(&self, slowdown: f64, bystander: Interference) -> bool {
+        self.limit(Phase::Half) == 1
+            && bystander.demand == 1
+            && SECOND_TURN_SLOWDOWN_MAX < bystander.slowdown.min(slowdown)
     }
 
     /// Adjusts the size at the end of a cycle. Without evidence of overload, it grows.
