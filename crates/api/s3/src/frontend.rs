@@ -325,7 +325,8 @@ impl Frontend {
         }
         let visibility = SnapshotVisibility::of(&request);
         let public_ids = PublicIds::of(self, &request);
-        let mut outcome = operation.run(self, request).await;
+        let priority = request.context.ticket().map(|ticket| ticket.priority()).unwrap_or_default();
+        let mut outcome = priority.scope(std::pin::pin!(operation.run(self, request))).await;
         if let Some(public_ids) = public_ids {
             public_ids.translate(&mut outcome).await;
         }

@@ -37,7 +37,9 @@ pub use probe::{Bug, CoveragePoint, Mishap};
 pub use process::ProcessUsage;
 pub use read_ahead::{ReadAhead, ReadAheadPool};
 pub use size::size_text;
-pub use task::{DeferredWork, DeferringSpawn, Pace, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker};
+pub use task::{
+    DeferredWork, DeferringSpawn, Pace, Priority, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker,
+};
 pub use throttle::Throttle;
 pub use user_files::{FileKind, FileStat, UserFiles};
 

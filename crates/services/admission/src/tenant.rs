@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Clock;
+use env::{Clock, Priority};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -113,6 +113,12 @@ impl Tenant {
         history.jitter = history.jitter.wrapping_add(159);
         let delay_max = REJECTION_DELAY_MAX - Duration::from_millis(history.jitter.into());
         history.rejection_due.saturating_sub(free_until).min(delay_max)
+    }
+
+    /// Returns `Low` while the key's rejections are being delayed. Its limit then bounds its rate, not its latency.
+    pub(crate) fn priority(&self, now: Duration) -> Priority {
+        let is_flooding = now + REJECTION_BURST * REJECTION_INTERVAL < self.history.lock().rejection_due;
+        if is_flooding { Priority::Low } else { Priority::Normal }
     }
 
     /// Advances the usage periods, and returns how long the key has been idle.

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use env::Priority;
 use parking_lot::Mutex;
 
 use crate::fair::lane::Turn;
@@ -51,6 +52,14 @@ impl Ticket {
     /// Returns whether the request reads or writes.
     pub fn direction(&self) -> Direction {
         self.direction
+    }
+
+    /// Returns the priority of the request's commit. It is low for a key that keeps exceeding a limit.
+    pub fn priority(&self) -> Priority {
+        match self.direction {
+            Direction::Read => Priority::Normal,
+            Direction::Write => self.tenant.priority(self.gate.clock.monotonic()),
+        }
     }
 
     /// Checks the limits that the key shares with others: those of its account and of `bucket`. It charges nothing.

@@ -2,10 +2,12 @@
 
 mod deferring;
 pub(crate) mod executor;
+mod priority;
 mod simulated;
 mod worker;
 
 pub use deferring::{DeferredWork, DeferringSpawn};
+pub use priority::Priority;
 pub use simulated::{Pace, SimSpawn};
 pub use worker::{Work, Worker};
 

@@ -158,6 +158,7 @@ fn only_a_flood_of_rejections_is_delayed() {
     let clock: Arc<dyn Clock> = Arc::new(VirtualClock::default());
     let tenant = crate::tenant::Tenant::new("job", "team", &clock);
     let delays: Vec<_> = (0..500).map(|_| tenant.reject(SECOND)).collect();
+    assert_eq!([tenant.priority(SECOND), tenant.priority(2 * SECOND)], [env::Priority::Low, env::Priority::Normal]);
     assert_eq!([delays[49], tenant.reject(3 * SECOND)], [Duration::ZERO; 2]);
     let longest: std::collections::BTreeSet<_> = delays[300..].iter().collect();
     assert!(longest.len() == 200 && longest.iter().all(|delay| (SECOND / 2..=SECOND).contains(*delay)), "{longest:?}");

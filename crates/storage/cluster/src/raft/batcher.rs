@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Bug, Clock, CoveragePoint};
+use env::{Bug, Clock, CoveragePoint, Priority};
 use meta::{Command, Outcome};
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot};
@@ -28,12 +28,17 @@ pub(crate) const COMMAND_BYTES_MAX: usize = 32 << 20;
 /// Maximum timeout for a batch of commands that is forwarded to the leader. After it, the batch's outcome is unknown.
 const FORWARD_DEADLINE: Duration = Duration::from_secs(10);
 
+/// After a command of normal priority, commands of low priority wait this long to share the flush of the next one. A
+/// flush of their own would make a client with one connection wait for two flushes.
+const ANTICIPATION: Duration = Duration::from_millis(2);
+
 /// A command that waits to be committed.
 pub(crate) struct Proposal {
     pub(crate) command: Command,
     pub(crate) encoded: Vec<u8>,
     /// The proposer's deadline, on the monotonic clock.
     pub(crate) expires: Duration,
+    pub(crate) priority: Priority,
     /// Whether an earlier attempt to commit the command had an unknown outcome, and may take effect.
     pub(crate) attempted: bool,
     /// The channel for the command's result. The proposer may have dropped the receiver.
@@ -62,16 +67,20 @@ pub(crate) struct Batcher {
 impl Batcher {
     /// Proposes the commands from `queue` until all senders are gone. On return, every command has its result.
     pub(crate) async fn run(mut self, mut queue: mpsc::Receiver<Proposal>) {
-        let mut held_over = None;
+        let (mut held_over, mut anticipated_until) = (None, Duration::ZERO);
         loop {
             let first = match held_over.take() {
                 Some(proposal) => Some(proposal),
                 None => queue.recv().await,
             };
             let Some(first) = first else { return };
-            let (proposals, rest) = gather(first, &mut queue);
+            let (proposals, rest) = gather(&*self.clock, first, &mut queue, anticipated_until).await;
             held_over = rest;
+            let has_normal = proposals.iter().any(|proposal| proposal.priority == Priority::Normal);
             self.propose(proposals).await;
+            if has_normal {
+                anticipated_until = self.clock.monotonic() + ANTICIPATION;
+            }
         }
     }
 
@@ -192,11 +201,27 @@ impl Batcher {
 }
 
 /// Takes queued proposals up to the limits of one log entry. Also returns the first proposal that did not fit.
-fn gather(first: Proposal, queue: &mut mpsc::Receiver<Proposal>) -> (Vec<Proposal>, Option<Proposal>) {
-    let mut bytes = first.encoded.len();
+/// While all of them have low priority, it waits for more until `anticipated_until`.
+async fn gather(
+    clock: &dyn Clock,
+    first: Proposal,
+    queue: &mut mpsc::Receiver<Proposal>,
+    anticipated_until: Duration,
+) -> (Vec<Proposal>, Option<Proposal>) {
+    let (mut bytes, mut may_wait) = (first.encoded.len(), first.priority == Priority::Low);
     let mut proposals = vec![first];
     while proposals.len() < COMMANDS_MAX {
-        let Ok(next) = queue.try_recv() else { break };
+        let next = if may_wait && clock.monotonic() < anticipated_until {
+            tokio::select! {
+                biased;
+                next = queue.recv() => next,
+                () = async { clock.sleep(anticipated_until.saturating_sub(clock.monotonic())).await } => None,
+            }
+        } else {
+            queue.try_recv().ok()
+        };
+        let Some(next) = next else { break };
+        may_wait &= next.priority == Priority::Low;
         bytes += next.encoded.len();
         if BYTES_MAX < bytes {
             return (proposals, Some(next));
@@ -204,4 +229,33 @@ fn gather(first: Proposal, queue: &mut mpsc::Receiver<Proposal>) -> (Vec<Proposa
         proposals.push(next);
     }
     (proposals, None)
+}
+
+#[cfg(test)]
+mod tests {
+    use env::Priority::{Low, Normal};
+    use env::{ManualClock, UnixMillis};
+    use meta::command::RaiseLevel;
+
+    use super::*;
+
+    fn proposal(priority: Priority) -> Proposal {
+        let (command, responder) = (Command::RaiseLevel(RaiseLevel { to: 2 }), oneshot::channel().0);
+        Proposal { command, encoded: Vec::new(), expires: Duration::MAX, priority, attempted: false, responder }
+    }
+
+    #[tokio::test]
+    async fn only_a_batch_of_low_priority_waits_for_an_anticipated_command() {
+        for (first, second, anticipated_until, waits) in [
+            (Low, Low, ANTICIPATION, true),
+            (Low, Low, Duration::ZERO, false),
+            (Low, Normal, ANTICIPATION, false),
+            (Normal, Low, ANTICIPATION, false),
+        ] {
+            let (clock, (sender, mut queue)) = (ManualClock::new(UnixMillis(0)), mpsc::channel(1));
+            assert!(sender.try_send(proposal(second)).is_ok());
+            let (batch, _) = gather(&clock, proposal(first), &mut queue, anticipated_until).await;
+            assert_eq!((batch.len(), clock.monotonic()), (2, ANTICIPATION * u32::from(waits)), "{first:?} {second:?}");
+        }
+    }
 }

@@ -56,7 +56,8 @@ impl RaftConsensus {
         let (responder, pending) = oneshot::channel();
         let mut expired = self.env.clock.sleep(self.deadline);
         let expires = self.env.clock.monotonic() + self.deadline;
-        let proposal = Proposal { command, encoded, expires, attempted: false, responder };
+        let proposal =
+            Proposal { command, encoded, expires, priority: env::Priority::current(), attempted: false, responder };
         tokio::select! {
             biased;
             sent = queue.send(proposal) => sent.map_err(|_| meta::Error::Unavailable)?,
