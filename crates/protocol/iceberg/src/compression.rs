@@ -1,0 +1,147 @@
+//! Decompression of metadata files and Avro blocks, within limits on size and memory.
+
+use std::borrow::Cow;
+use std::io::Read;
+
+use ruzstd::decoding::StreamingDecoder;
+use ruzstd::decoding::errors::FrameDecoderError;
+
+use crate::error::{Error, Result, ensure, invalid};
+
+const METADATA_SIZE_MAX: usize = 64 << 20;
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+/// The state of each decoder. That of Zstandard also has a window.
+const DEFLATE_MEMORY: usize = 64 << 10;
+const BZIP2_MEMORY: usize = 4 << 20;
+const ZSTANDARD_MEMORY: usize = 2 << 20;
+
+/// Decompresses a metadata file if it is in gzip format.
+///
+/// # Errors
+///
+/// [`Error::Invalid`] if the file is corrupt or expands to more than 64 MiB, and [`Error::MemoryExceeded`] if it
+/// expands to more than `memory_max` bytes.
+pub fn decompress_metadata(file: &[u8], memory_max: usize) -> Result<Cow<'_, [u8]>> {
+    if !file.starts_with(&GZIP_MAGIC) {
+        return Ok(file.into());
+    }
+    let mut output = Vec::new();
+    let limits = Limits { size: METADATA_SIZE_MAX, memory: memory_max };
+    limits.read(&mut flate2::bufread::MultiGzDecoder::new(file), &mut output)?;
+    Ok(output.into())
+}
+
+/// The bytes that remain of the limits of one file.
+#[derive(Clone, Copy)]
+pub(crate) struct Limits {
+    pub(crate) size: usize,
+    pub(crate) memory: usize,
+}
+
+impl Limits {
+    pub(crate) fn take_memory(&mut self, size: usize) -> Result<()> {
+        self.memory = self.memory.checked_sub(size).ok_or(Error::MemoryExceeded)?;
+        Ok(())
+    }
+
+    pub(crate) fn take_size(&mut self, size: usize) -> Result<()> {
+        self.size = self.size.checked_sub(size).ok_or_else(|| invalid!("the decompressed file is too large"))?;
+        Ok(())
+    }
+
+    fn check(mut self, size: usize) -> Result<()> {
+        self.take_size(size)?;
+        self.take_memory(size)
+    }
+
+    fn read(self, decoder: &mut dyn Read, output: &mut Vec<u8>) -> Result<()> {
+        let mut buffer = [0; 8192];
+        loop {
+            let count = decoder.read(&mut buffer).map_err(|error| corrupt(&error))?;
+            if count == 0 {
+                return Ok(());
+            }
+            let size = output.len() + count;
+            self.check(size)?;
+            if output.capacity() < size {
+                output.reserve_exact((size * 2).min(self.memory).min(self.size) - output.len());
+            }
+            output.extend_from_slice(&buffer[..count]);
+        }
+    }
+}
+
+/// The compression of an Avro file's blocks.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Codec {
+    Null,
+    Deflate,
+    Snappy,
+    Zstandard,
+    Bzip2,
+}
+
+impl Codec {
+    pub(crate) fn parse(name: &[u8]) -> Result<Self> {
+        Ok(match name {
+            b"null" => Self::Null,
+            b"deflate" => Self::Deflate,
+            b"snappy" => Self::Snappy,
+            b"zstandard" => Self::Zstandard,
+            b"bzip2" => Self::Bzip2,
+            _ => return Err(invalid!("unsupported Avro codec: {}", name[..name.len().min(64)].escape_ascii())),
+        })
+    }
+
+    /// Returns the size that a block counts at least, which limits how often a decoder is initialized.
+    pub(crate) fn block_size_min(self) -> usize {
+        if self == Self::Bzip2 { 4096 } else { 256 }
+    }
+
+    pub(crate) fn decompress(self, block: &[u8], mut limits: Limits) -> Result<Cow<'_, [u8]>> {
+        let mut output = Vec::new();
+        match self {
+            Self::Null => return Ok(block.into()),
+            Self::Deflate => {
+                limits.take_memory(DEFLATE_MEMORY)?;
+                limits.read(&mut flate2::bufread::DeflateDecoder::new(block), &mut output)?;
+            }
+            Self::Bzip2 => {
+                limits.take_memory(BZIP2_MEMORY)?;
+                limits.read(&mut bzip2::bufread::BzDecoder::new(block), &mut output)?;
+            }
+            Self::Snappy => output = snappy(block, limits)?,
+            Self::Zstandard => output = zstandard(block, limits)?,
+        }
+        output.shrink_to_fit();
+        Ok(output.into())
+    }
+}
+
+fn snappy(block: &[u8], limits: Limits) -> Result<Vec<u8>> {
+    let (block, checksum) = block.split_last_chunk().ok_or_else(|| invalid!("a Snappy block has no checksum"))?;
+    limits.check(snap::raw::decompress_len(block).map_err(|error| corrupt(&error))?)?;
+    let output = snap::raw::Decoder::new().decompress_vec(block).map_err(|error| corrupt(&error))?;
+    ensure!(crc32fast::hash(&output) == u32::from_be_bytes(*checksum), "a Snappy block has a wrong checksum");
+    Ok(output)
+}
+
+fn zstandard(mut block: &[u8], mut limits: Limits) -> Result<Vec<u8>> {
+    limits.take_memory(ZSTANDARD_MEMORY)?;
+    // While the decoder's buffer grows, the old and the new one take up to three times the window.
+    let window = limits.memory / 4;
+    limits.take_memory(3 * window)?;
+    let mut output = Vec::new();
+    while !block.is_empty() {
+        match StreamingDecoder::new_with_max_window_size(&mut block, window as u64) {
+            Ok(mut frame) => limits.read(&mut frame, &mut output)?,
+            Err(FrameDecoderError::WindowSizeTooBig { .. }) => return Err(Error::MemoryExceeded),
+            Err(error) => return Err(corrupt(&error)),
+        }
+    }
+    Ok(output)
+}
+
+fn corrupt(error: &dyn std::error::Error) -> Error {
+    invalid!("decompression failed: {error}")
+}
