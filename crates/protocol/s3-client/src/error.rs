@@ -95,14 +95,17 @@ impl Error {
         // IAM and STS wrap the error in another element.
         let root = ["Error", "ErrorResponse"].iter().find_map(|root| Element::parse(body.as_bytes(), root).ok());
         let document = root.as_ref().map(|root| root.children("Error").next().unwrap_or(root));
-        // MinIO's admin protocol has the same fields in JSON.
+        // MinIO's admin protocol has the same fields in JSON. The Iceberg catalog has other names for them.
         let json: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
         let in_xml = |name| document?.child_text(name).ok()?;
-        let text = |name| in_xml(name).or(json[name].as_str()).map(str::to_owned);
+        let text = |name, in_catalog: &str| {
+            in_xml(name).or(json[name].as_str()).or(json["error"][in_catalog].as_str()).map(str::to_owned)
+        };
         Some(Refusal {
             // Responses to HEAD have no body.
-            code: text("Code").unwrap_or_else(|| status.canonical_reason().unwrap_or_default().replace(' ', "")),
-            message: text("Message").unwrap_or_else(|| status.to_string()),
+            code: text("Code", "type")
+                .unwrap_or_else(|| status.canonical_reason().unwrap_or_default().replace(' ', "")),
+            message: text("Message", "message").unwrap_or_else(|| status.to_string()),
         })
     }
 

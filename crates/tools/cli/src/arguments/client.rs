@@ -5,6 +5,7 @@ use clap::{ArgMatches, FromArgMatches, Subcommand};
 use super::admin::ReclaimArguments;
 use super::mcp::McpArguments;
 use super::settings::SettingsCommand;
+use super::tables::TableCommand;
 use super::{BackupCommand, BenchArguments, DigestArguments, ReplicateArguments, ShellCommand, SiteCommand, With};
 
 /// A client command, which the binary flattens into its top-level command. The wrapper keeps the flags private.
@@ -22,6 +23,9 @@ pub(crate) enum Command {
     Shell(Box<ShellCommand>),
     #[command(flatten)]
     Settings(Box<SettingsCommand>),
+    /// List and inspect the Apache Iceberg tables of a bucket.
+    #[command(subcommand)]
+    Table(Box<TableCommand>),
     /// Manage sites: the other Stonecrop clusters or S3 services to which buckets are replicated.
     #[command(subcommand)]
     Site(Box<SiteCommand>),

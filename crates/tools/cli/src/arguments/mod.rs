@@ -17,6 +17,7 @@ pub(crate) mod settings;
 mod shadow;
 mod shell;
 mod signing;
+mod tables;
 mod targets;
 mod text_file;
 
@@ -52,6 +53,7 @@ pub(crate) use shell::{
     ReplicateArguments, ReplicateCommand, Repository, ShellCommand, SiteCommand, SnapshotCommand, SyncArguments, With,
 };
 pub(crate) use signing::{Signing, variable};
+pub(crate) use tables::TableCommand;
 pub(crate) use targets::NotifyAction;
 
 /// The help heading for the endpoint and credential flags.

@@ -152,6 +152,9 @@ async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> 
             error => error,
         },
     )?;
+    if mode == Mode::Act {
+        remove_catalog(shell, bucket, &options).await?;
+    }
     let failures = shell.failures();
     let deleted = count(shell.remove_all(bucket, &options).await?, "version");
     if shell.failures() == failures {
@@ -159,6 +162,20 @@ async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> 
     }
     let message = format!("{deleted} deleted, but the bucket remains because its other versions cannot be deleted");
     Err(Error::Refused { place: bucket.shown(), message })
+}
+
+/// Deletes the current records of an Iceberg catalog, which cannot be deleted by version ID. They go first, so that a
+/// refusal or an interruption leaves no table without its files.
+async fn remove_catalog(shell: &Shell, bucket: &Remote, options: &RemoveOptions) -> Result<()> {
+    let Some(folder) = super::tables::catalog_folder(bucket).await else { return Ok(()) };
+    let failures = shell.failures();
+    shell.remove_all(&folder, &RemoveOptions { removal: Removal::Current, ..options.clone() }).await?;
+    if shell.failures() == failures {
+        return Ok(());
+    }
+    let message = "the table catalog cannot be deleted, so all other objects were kept: drop the tables and \
+                   namespaces first, or use a key with the permission stonecrop:PutCatalog";
+    Err(Error::Refused { place: bucket.shown(), message: message.to_owned() })
 }
 
 /// Fails if a retention period or a legal hold protects a version. The bucket could then be emptied only in part.

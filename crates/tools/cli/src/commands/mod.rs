@@ -1,8 +1,8 @@
 //! The client commands, with one file or folder for each command or family of commands.
 //!
 //! Most are methods of [`Shell`](crate::Shell), and work with any S3 service. Snapshots, restores and forks
-//! (`snapshots`), replication (`sites`) and `backups` need Stonecrop. `import` migrates a whole store, and uses
-//! `minio_export`.
+//! (`snapshots`), replication (`sites`), `tables` and `backups` need Stonecrop. `import` migrates a whole store, and
+//! uses `minio_export`.
 
 pub(crate) mod alias;
 pub(crate) mod backups;
@@ -29,6 +29,7 @@ pub(crate) mod snapshots;
 pub(crate) mod stat;
 pub(crate) mod sync;
 pub(crate) mod sync_buckets;
+pub(crate) mod tables;
 pub(crate) mod undo;
 pub(crate) mod uploads;
 pub(crate) mod usage;

@@ -9,8 +9,8 @@ mod writes;
 
 use std::process::ExitCode;
 
-use crate::arguments::{ClientCommand, Command, ServiceArguments};
-use crate::commands::bench;
+use crate::arguments::{ClientCommand, Command, ServiceArguments, TableCommand, With};
+use crate::commands::{bench, tables};
 use crate::hooks::ServerHooks;
 
 pub use crate::admin::run as admin;
@@ -27,6 +27,7 @@ pub fn client(hooks: &'static ServerHooks, command: ClientCommand) -> anyhow::Re
         Command::Bench(arguments) => bench::run(&arguments),
         Command::Shell(command) => shell::run(hooks, *command),
         Command::Settings(command) => settings::run(hooks, *command),
+        Command::Table(command) => table(hooks, &command),
         Command::Site(command) => replicate::site(hooks, *command),
         Command::Replicate(arguments) => replicate::run(hooks, *arguments),
         Command::Digest(arguments) => replicate::digest(hooks, *arguments),
@@ -43,4 +44,14 @@ pub fn client(hooks: &'static ServerHooks, command: ClientCommand) -> anyhow::Re
 /// Fails only if the runtime cannot start. Errors of the command are printed and reflected in the exit code.
 pub fn key_usage(hooks: &ServerHooks, service: &ServiceArguments, name: Option<&str>) -> anyhow::Result<ExitCode> {
     shell::just(hooks, service, async |shell| shell.snapshots().key_usage(name).await)
+}
+
+fn table(hooks: &ServerHooks, command: &TableCommand) -> anyhow::Result<ExitCode> {
+    let (TableCommand::List(With { service, .. }) | TableCommand::Show(With { service, .. })) = command;
+    shell::just(hooks, service, async |shell| match command {
+        TableCommand::List(With { own, .. }) => {
+            tables::list(shell, &own.bucket, own.namespace.clone().unwrap_or_default()).await
+        }
+        TableCommand::Show(With { own, .. }) => tables::show(shell, &own.bucket, &own.table).await,
+    })
 }
