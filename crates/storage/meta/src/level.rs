@@ -13,7 +13,7 @@
 //! | 4 | 0.6 | stable page addresses; snapshots of deleted buckets; parts that share a write; replicas and shadows |
 //! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
-//! | 7 | unreleased | classes; forwards; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3 |
+//! | 7 | unreleased | classes; forwards; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3; tables |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
@@ -88,6 +88,9 @@ pub const IMPORTED_IDS: FeatureLevel = 7;
 
 /// The feature level from which new shards have XXH3 block checksums.
 pub const XXH3_BLOCKS: FeatureLevel = 7;
+
+/// The feature level that introduces table catalogs, and atomic changes of several objects.
+pub const TABLES: FeatureLevel = 7;
 
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);

@@ -30,6 +30,7 @@ pub mod record;
 mod summary;
 pub mod testing;
 mod view;
+pub mod warehouse;
 
 pub use apply::{apply, early};
 pub use command::{Command, LogStamp};

@@ -276,6 +276,15 @@ pub enum Refusal {
     /// The command needs bundles, and bundling has not begun.
     #[error("bundling has not begun")]
     NotBundling,
+    /// A bucket with a table catalog cannot be paired.
+    #[error("the bucket has a table catalog")]
+    HasCatalog,
+    /// Deleting the version would make an older version of a catalog record current.
+    #[error("an older version of a catalog record would become current")]
+    UncoversRecord,
+    /// The key belongs to a table, and cannot be restored or merged on its own.
+    #[error("the key belongs to a table")]
+    TableKey,
 }
 
 impl Refusal {
@@ -317,6 +326,9 @@ impl Refusal {
             | Self::NotArchived
             | Self::BundleChanged
             | Self::NotBundling
+            | Self::HasCatalog
+            | Self::UncoversRecord
+            | Self::TableKey
             | Self::QuotaExceeded => true,
             Self::NoSuchBucket
             | Self::InvalidName

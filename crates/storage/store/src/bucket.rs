@@ -14,7 +14,7 @@ pub use meta::command::{SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_M
 use meta::record::BucketRecord;
 pub use meta::record::{BucketLock, ConfigurationKind, DefaultRetention, Hlc, Quota, RetentionPeriod, Versioning};
 pub use meta::{BucketId, deleted};
-use meta::{Command, Reading, query};
+use meta::{Command, Reading, query, warehouse};
 
 use crate::error::{Error, Result};
 use crate::events::Cause;
@@ -57,6 +57,8 @@ pub struct Bucket {
     /// The bucket from which this bucket descends through snapshots and forks, which can be itself. The encryption keys
     /// of its objects are bound to that id.
     pub origin: BucketId,
+    /// The bucket's epoch. A [`Change`](crate::change::Change) takes effect only while it is unchanged.
+    pub epoch: u64,
     /// The log index of the view in which the bucket was looked up. Reads in the bucket use a view at least as new.
     pub found_at: u64,
 }
@@ -128,6 +130,7 @@ impl Bucket {
             cause: None,
             snapshot_of,
             origin: origin.unwrap_or(bucket.id),
+            epoch: bucket.record.epoch,
             found_at,
         }
     }
@@ -365,8 +368,28 @@ impl Buckets<'_> {
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`, `EntityTooLarge` (2 MiB).
+    /// `NoSuchBucket`, `EntityTooLarge` (2 MiB); `InvalidRequest` for a rule that would expire the files of tables.
     pub async fn set_lifecycle(self, bucket: &Bucket, lifecycle: Option<Lifecycle>) -> Result<()> {
+        // The check need not be atomic with the change, because expiration itself skips tables.
+        if let Some(Lifecycle { rules, .. }) = &lifecycle {
+            let (id, rules, reading) = (bucket.id, rules.clone(), self.metadata.read_since(bucket.found_at).await?);
+            if self.metadata.query_small(reading, move |view| warehouse::would_expire_tables(view, id, &rules)).await? {
+                return Err(Error::InvalidRequest(
+                    "The bucket has a table catalog. A lifecycle rule that expires current objects needs a prefix that \
+                     overlaps neither 'tables/' nor the location of a table",
+                ));
+            }
+        }
+        self.inherit_lifecycle(bucket, lifecycle).await
+    }
+
+    /// Like [`Buckets::set_lifecycle`], but accepts rules that overlap tables. A promotion or a restore from a backup
+    /// must not fail at its last step.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `EntityTooLarge` (2 MiB).
+    pub async fn inherit_lifecycle(self, bucket: &Bucket, lifecycle: Option<Lifecycle>) -> Result<()> {
         let command = SetLifecycle { bucket: bucket.id, lifecycle };
         self.metadata.propose(Command::SetLifecycle(Box::new(command))).await?;
         Ok(())

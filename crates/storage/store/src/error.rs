@@ -248,6 +248,10 @@ impl Error {
 pub(crate) const NO_APPENDING_TO_VERSIONS: &str =
     "Data can be appended only to objects in buckets that have never had versioning enabled";
 
+/// The error message for a deletion that would make an older version of a catalog record current.
+pub(crate) const UNCOVERS_RECORD: &str = "Deleting this version would make an older version of a table catalog record \
+                                          current. Delete the older versions first";
+
 /// The reason why proposing a metadata command failed.
 #[derive(Debug)]
 pub(crate) enum ProposeError {
@@ -343,6 +347,15 @@ impl From<Refusal> for Error {
             Refusal::Paired => Self::InvalidBucketState(
                 "A bucket with two-way replication must have the same versioning state as its partner, and cannot \
                  shadow a migration source",
+            ),
+            Refusal::HasCatalog => {
+                Self::InvalidBucketState("A bucket cannot have both a table catalog and two-way replication")
+            }
+            Refusal::UncoversRecord => Self::InvalidRequest(UNCOVERS_RECORD),
+            Refusal::TableKey => Self::InvalidBucketState(
+                "Tables cannot be restored or merged key by key, and the selected keys include changes to the table \
+                 catalog or to the files of a table. Select a prefix without tables, restore the whole bucket \
+                 atomically, or use a fork",
             ),
             Refusal::NoObjectLock => Self::NoObjectLock,
             Refusal::QuotaExceeded => Self::QuotaExceeded,

@@ -20,6 +20,7 @@
 //! * `StorageClasses` (`class`): defines and changes storage classes. `tier` stores data in remote buckets.
 //! * `Snapshots` (`snapshot`): snapshots, restores, forks and merges.
 //! * `Records` (`replication`): exports and imports versions for replication and backups.
+//! * `Warehouses` (`warehouse`, `change`): atomic changes of several objects, and queries for table catalogs.
 //! * `Shadows` (`shadow`): fetches objects from a migration source on demand.
 //! * `Events` (`events`): reads and trims the queues of notifications and change feeds.
 //!
@@ -35,6 +36,7 @@
 
 pub mod annotation;
 pub mod bucket;
+pub mod change;
 pub mod class;
 pub mod documents;
 pub mod events;
@@ -50,6 +52,7 @@ pub mod snapshot;
 pub mod tier;
 pub mod version;
 pub mod version_ids;
+pub mod warehouse;
 pub mod write;
 
 pub mod checksum;

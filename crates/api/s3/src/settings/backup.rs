@@ -75,7 +75,7 @@ pub(super) async fn set_lifecycle(frontend: &Frontend, bucket: &Bucket, document
     }
     let rules = lifecycle::rules(frontend.config.lifecycle_day, document.enabled());
     let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
-    Ok(frontend.store.buckets().set_lifecycle(bucket, Some(lifecycle)).await?)
+    Ok(frontend.store.buckets().inherit_lifecycle(bucket, Some(lifecycle)).await?)
 }
 
 /// Restores the access control settings. Runs before the first object is restored.

@@ -204,6 +204,7 @@ mod tests {
             quota: None,
             shadow: None,
             has_consumers: false,
+            epoch: 0,
             cause: None,
             snapshot_of: None,
             origin: store::bucket::BucketId(0),

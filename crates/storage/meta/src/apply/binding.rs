@@ -2,12 +2,15 @@
 //! replicated in both directions (decision 0033).
 
 use super::draft::{Decision, Draft};
-use super::snapshot;
-use crate::command::{BindBucket, BoundRule, Command, PairBucket, PairVersioning, TakeSnapshot};
-use crate::keys;
+use super::{restore, snapshot};
+use crate::command::{
+    BindBucket, BoundRule, Command, PairBucket, PairVersioning, PromoteBucket, RestoreBucket, TakeSnapshot,
+};
 use crate::outcome::{Refusal, Reply};
 use crate::record::{BucketLock, BucketRecord, FencingToken, Versioning};
 use crate::view::{BucketId, TreeId};
+use crate::warehouse::has_catalog;
+use crate::{keys, query};
 
 pub(super) fn bind(draft: &mut Draft<'_>, command: &BindBucket) -> Decision<Reply> {
     let BindBucket { bucket, expected, binding, .. } = *command;
@@ -33,8 +36,26 @@ pub(super) fn bind(draft: &mut Draft<'_>, command: &BindBucket) -> Decision<Repl
         None if has_objects && takes_over => return Err(Refusal::BucketNotEmpty.into()),
         _ => {}
     }
+    // The source may replace any object, and later bring it back.
+    record.epoch += u64::from(has_catalog(draft.view(), bucket)?);
     drop_receipts(draft, bucket, &record);
     draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { binding, site: None, ..record });
+    Ok(Reply::Done)
+}
+
+pub(super) fn promote(draft: &mut Draft<'_>, command: &PromoteBucket) -> Decision<Reply> {
+    let PromoteBucket { bucket, expected, from, .. } = *command;
+    let record = draft.require_bucket(bucket)?;
+    if record.binding != Some(expected) || record.site.is_some() {
+        return Err(Refusal::OtherSource.into());
+    }
+    let record = BucketRecord { binding: None, epoch: record.epoch + 1, ..record };
+    if query::differ(draft.view(), from, bucket)? {
+        let restore = RestoreBucket { bucket, from, undo: command.undo.clone(), lifecycle: None };
+        restore::replace_tree(draft, &restore, record)?;
+    } else {
+        draft.put(TreeId::Catalog, keys::bucket(bucket), &record);
+    }
     Ok(Reply::Done)
 }
 
@@ -46,6 +67,9 @@ pub(super) fn pair(draft: &mut Draft<'_>, command: &PairBucket) -> Decision<Repl
     }
     if record.binding != expected {
         return Err(Refusal::OtherSource.into());
+    }
+    if record.site.is_none() && has_catalog(draft.view(), bucket)? {
+        return Err(Refusal::HasCatalog.into());
     }
     let is_versioned = versioning != PairVersioning::Never;
     if record.versioning.is_some() && !is_versioned {

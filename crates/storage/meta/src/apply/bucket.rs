@@ -59,6 +59,7 @@ pub(super) fn enter(draft: &mut Draft<'_>, command: &CreateBucket) -> Decision<(
         site: None,
         shadow: None,
         has_consumers: false,
+        epoch: 0,
         copied: None,
         snapshot_of: None,
         origin: None,

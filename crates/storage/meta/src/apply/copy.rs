@@ -17,6 +17,7 @@ use crate::record::{
     VersionRecord,
 };
 use crate::view::{BucketId, TreeId};
+use crate::warehouse;
 
 /// Annotations by name, with their small bodies.
 type Annotations = Vec<(String, ObjectRecord)>;
@@ -60,6 +61,9 @@ pub(super) fn key(draft: &mut Draft<'_>, command: &CopyKey) -> Decision<Reply> {
     let record = draft.require_bucket(bucket)?;
     if draft.require_source(from)?.origin.unwrap_or(from) != record.origin.unwrap_or(bucket) {
         return Err(Refusal::Unrelated.into());
+    }
+    if warehouse::is_table_key(draft.view(), [from, bucket], key)? {
+        return Err(Refusal::TableKey.into());
     }
     let (source, current) = (query::object(draft.view(), from, key)?, draft.current(bucket, key)?);
     check_base(source.as_ref(), command.source.as_ref())?;

@@ -309,6 +309,11 @@ impl<'a> Draft<'a> {
         Ok(record.filter(|_| !Bug::OutcomesForgotten.is_injected()).map(|record| record.reply.into()))
     }
 
+    /// Returns whether all results of puts and deletions after the first `count` are still remembered.
+    pub(super) fn remembers_since(&self, count: u64) -> bool {
+        self.state.write_results.saturating_sub(count) <= WRITE_RESULT_COUNT
+    }
+
     /// Returns the reply to an earlier proposal of the same command. Refuses if the remembered result has a different
     /// fingerprint.
     pub(super) fn remembered_of(&self, result: &ResultKey, fingerprint: u128) -> Decision<Option<Reply>> {

@@ -16,6 +16,7 @@ use crate::lifecycle::Subject;
 use crate::outcome::{Refusal, Reply};
 use crate::query::{self, PlacedVersion};
 use crate::record::{Governance, MarkerRecord, ObjectRecord, UnknownFields, VersionId, VersionName, VersionRecord};
+use crate::warehouse;
 
 /// The site number in the ids of delete markers that lifecycle rules create in paired buckets. No site has this number,
 /// so the ids cannot collide.
@@ -52,7 +53,7 @@ fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, n
     };
     match version {
         VersionRecord::Object(object) if tree_key == key.current() => {
-            if lifecycle.expires(key.name, &object).is_some_and(|due| due <= now) {
+            if has_expired(draft, key, lifecycle, &object)? {
                 expire_current(draft, key, object)?;
             }
         }
@@ -78,6 +79,13 @@ fn expire_version(draft: &mut Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, n
         }
     }
     Ok(())
+}
+
+/// Returns whether a current object has expired. Tables are exempt, because a restore or a promotion can place them
+/// under any rule.
+fn has_expired(draft: &Draft<'_>, key: &Key<'_>, lifecycle: &Lifecycle, object: &ObjectRecord) -> Decision<bool> {
+    let is_due = lifecycle.expires(key.name, object).is_some_and(|due| due <= draft.confirmed());
+    Ok(is_due && !warehouse::never_expires(draft.view(), key.bucket, key.name)?)
 }
 
 /// Expires a current object: deletes it in an unversioned bucket, and otherwise covers it with a delete marker.
@@ -121,8 +129,7 @@ pub(super) fn is_due_for_deletion(
 ) -> Decision<bool> {
     let Some(lifecycle) = key.lifecycle else { return Ok(false) };
     if tree_key == key.current() {
-        let is_due = lifecycle.expires(key.name, object).is_some_and(|due| due <= draft.confirmed());
-        return Ok(is_due && key.versioning.is_none());
+        return Ok(key.versioning.is_none() && has_expired(draft, key, lifecycle, object)?);
     }
     is_over(draft, key, lifecycle, tree_key, &VersionRecord::Object(object.clone()))
 }

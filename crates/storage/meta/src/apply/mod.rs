@@ -3,7 +3,7 @@
 //! Pure and deterministic: the same view, command and stamp give the same outcome and the same edits, byte for byte.
 //!
 //! * `bucket`, `object`, `append`, `rename`, `annotation`, `upload`, `repair` and `internal` apply one family of
-//!   commands each.
+//!   commands each. `change` puts and deletes several objects atomically.
 //! * `manifest` validates manifests and tracks references to segments. `version` orders the versions of a key.
 //! * `lock` enforces object lock, `lifecycle` indexes due versions, `expiration` expires them, and `quota` enforces
 //!   quotas.
@@ -24,6 +24,7 @@ mod arrange;
 mod binding;
 mod bucket;
 mod bundle;
+mod change;
 mod copy;
 mod deleted_bucket;
 mod draft;
@@ -126,6 +127,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::Caused(_) | Command::Imported(_) => unreachable!("the command was unwrapped"),
         Command::RaiseLevel(command) => internal::raise_level(&mut draft, command),
         Command::TakeSnapshot(command) => snapshot::take(&mut draft, command),
+        Command::CopySnapshot(command) => snapshot::copy(&mut draft, command),
         Command::DropSnapshot(command) => snapshot::drop(&mut draft, command),
         Command::GatherManifests(command) => unreferenced::gather(&mut draft, command),
         Command::RetireUnnamed(command) => unreferenced::retire(&mut draft, command),
@@ -150,6 +152,8 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::RetireMembers(command) => bundle::retire(&mut draft, command),
         Command::BundleBodies(command) => bundle::bundle_bodies(&mut draft, command),
         Command::RestoreMember(command) => bundle::restore(&mut draft, command),
+        Command::ChangeObjects(command) => change::change(&mut draft, command),
+        Command::PromoteBucket(command) => binding::promote(&mut draft, command),
     };
     let decision = decision.and_then(|reply| binding::settle(&draft, command).map(|()| reply));
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));

@@ -21,6 +21,7 @@ use crate::record::{
     Versioning, WriteId,
 };
 use crate::view::{BucketId, TreeId};
+use crate::warehouse;
 
 pub(super) fn put(
     draft: &mut Draft<'_>,
@@ -45,14 +46,7 @@ pub(super) fn put(
     let mut object = command.object.clone();
     object.lock = lock::of_new_version(draft, &bucket, object.lock)?;
     object.annotations = annotations.len() as u64;
-    let class = object.class();
-    if let Body::Striped(segments) = &mut object.body {
-        let tree_key = keys::object(&command.key);
-        for segment in segments {
-            *segment = manifest::stamped(segment, draft.now());
-            manifest::adopt(draft, segment, TreeId::Objects(command.bucket), &tree_key, class)?;
-        }
-    }
+    adopt(draft, command.bucket, &command.key, &mut object)?;
     let lifecycle = lifecycle::of(draft, command.bucket, &bucket)?;
     let lifecycle = lifecycle.as_ref();
     let key = Key::of(command.bucket, &bucket, &command.key, lifecycle);
@@ -62,6 +56,19 @@ pub(super) fn put(
     }
     draft.remember(result, RememberedReply::Put(reply.clone()))?;
     Ok(Reply::ObjectPut(reply))
+}
+
+/// Registers the validated segments of a new object that becomes the current version of `key`.
+pub(super) fn adopt(draft: &mut Draft<'_>, bucket: BucketId, key: &str, object: &mut ObjectRecord) -> Decision<()> {
+    let class = object.class();
+    if let Body::Striped(segments) = &mut object.body {
+        let tree_key = keys::object(key);
+        for segment in segments {
+            *segment = manifest::stamped(segment, draft.now());
+            manifest::adopt(draft, segment, TreeId::Objects(bucket), &tree_key, class)?;
+        }
+    }
+    Ok(())
 }
 
 /// Checks that a single-part object or an annotation has no parts, and that its body is inline or is one segment of
@@ -233,6 +240,13 @@ pub(super) fn delete_version(draft: &mut Draft<'_>, command: &DeleteVersion) -> 
     let lifecycle = lifecycle::of(draft, command.bucket, &bucket)?;
     let lifecycle = lifecycle.as_ref();
     let key = Key::of(command.bucket, &bucket, &command.key, lifecycle);
+    // An older version of a catalog record may reference files that were deleted since.
+    if key.name.starts_with(warehouse::PREFIX)
+        && let Some((_, older)) = version::successor(draft, &key, &tree_key, &record)?
+        && warehouse::is_record(draft.view(), &older)
+    {
+        return Err(Refusal::UncoversRecord.into());
+    }
     version::remove(draft, &key, tree_key, &record, command.governance)?;
     let is_marker = matches!(record, VersionRecord::Marker(_));
     let deleted = ObjectDeleted { existed: true, version, is_marker };

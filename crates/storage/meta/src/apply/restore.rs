@@ -10,10 +10,16 @@ use crate::keys;
 use crate::outcome::{Refusal, Reply};
 use crate::record::BucketRecord;
 use crate::view::TreeId;
+use crate::warehouse::has_catalog;
 
 pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decision<Reply> {
+    let record = draft.require_bucket(command.bucket)?;
+    replace_tree(draft, command, record)
+}
+
+/// Restores the bucket, and writes its record based on `record`.
+pub(super) fn replace_tree(draft: &mut Draft<'_>, command: &RestoreBucket, record: BucketRecord) -> Decision<Reply> {
     let RestoreBucket { bucket, from, .. } = *command;
-    let record = draft.require_bucket(bucket)?;
     if draft.require_source(from)?.snapshot_of != Some(bucket) {
         return Err(Refusal::Unrelated.into());
     }
@@ -37,6 +43,7 @@ pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decisio
         None => lifecycle_index_build::renew(draft, bucket, record),
     };
     let copied = if Bug::RestoreTimeForgotten.is_injected() { record.copied } else { Some(draft.now()) };
-    draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { copied, ..record });
+    let epoch = record.epoch + u64::from(has_catalog(draft.view(), bucket)? || has_catalog(draft.view(), from)?);
+    draft.put(TreeId::Catalog, keys::bucket(bucket), &BucketRecord { copied, epoch, ..record });
     Ok(Reply::BucketCreated(undo))
 }

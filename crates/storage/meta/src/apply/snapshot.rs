@@ -5,8 +5,8 @@ use env::{Bug, UnixMillis};
 use super::draft::{Decision, Draft};
 use super::{bucket, check_name};
 use crate::command::{
-    DropReason, DropSnapshot, FORK_BASE, SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX, SetSnapshot,
-    SnapshotTerm, TakeSnapshot,
+    CopySnapshot, DropReason, DropSnapshot, FORK_BASE, SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX,
+    SetSnapshot, SnapshotTerm, TakeSnapshot,
 };
 use crate::error::{Error, Result};
 use crate::keys;
@@ -26,6 +26,15 @@ pub(super) fn take(draft: &mut Draft<'_>, command: &TakeSnapshot) -> Decision<Re
     let bucket = BucketRecord { copied: Some(draft.now()), ..bucket };
     draft.put(TreeId::Catalog, keys::bucket(command.bucket), &bucket);
     Ok(Reply::BucketCreated(id))
+}
+
+pub(super) fn copy(draft: &mut Draft<'_>, CopySnapshot { from, snapshot }: &CopySnapshot) -> Decision<Reply> {
+    let bucket = draft.require_bucket(snapshot.bucket)?;
+    if draft.require_source(*from)?.snapshot_of != Some(snapshot.bucket) {
+        return Err(Refusal::Unrelated.into());
+    }
+    // The bucket's `copied` time already covers every write that `from` references.
+    enter(draft, snapshot, &bucket, *from).map(Reply::BucketCreated)
 }
 
 /// Creates a snapshot of `bucket` with the objects of `source`. The caller updates `copied` in both bucket records.
@@ -63,6 +72,7 @@ pub(super) fn enter(
         quota: None,
         lifecycle: None,
         has_consumers: false,
+        epoch: 0,
         binding: None,
         site: None,
         copied: None,

@@ -197,7 +197,7 @@ pub(super) fn remove(
 
 /// Returns the tree key and record of the noncurrent object that becomes current once `record` at `tree_key` is
 /// removed.
-fn successor(
+pub(super) fn successor(
     draft: &Draft<'_>,
     key: &Key<'_>,
     tree_key: &[u8],

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AbortUpload, AppendObject, Command, CompleteUpload, CopyKey, CopyObject, CopyPart, DeleteAnnotation, DeleteObject,
-    DeleteVersion, Imported, PutAnnotated, PutAnnotation, PutObject, PutPart, PutReplica, RenameObject, RestoreBucket,
-    RestoreObject, SetObjectDetail,
+    AbortUpload, AppendObject, ChangeObjects, Command, CompleteUpload, CopyKey, CopyObject, CopyPart, DeleteAnnotation,
+    DeleteObject, DeleteVersion, Imported, PutAnnotated, PutAnnotation, PutObject, PutPart, PutReplica, RenameObject,
+    RestoreBucket, RestoreObject, SetObjectDetail,
 };
 use crate::record::{EventKind, EventObject, Hlc, NotificationRule, Position, Queue, Requester};
 use crate::view::BucketId;
@@ -165,6 +165,7 @@ object_commands! {
     RestoreBucket(Box<RestoreBucket>),
     RestoreObject(RestoreObject),
     Imported(Box<Imported>),
+    ChangeObjects(Box<ChangeObjects>),
 }
 
 impl Command {

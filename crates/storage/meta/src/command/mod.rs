@@ -6,6 +6,7 @@
 mod annotation;
 mod bucket;
 mod bundle;
+mod change;
 mod class;
 mod copy;
 mod event;
@@ -32,6 +33,7 @@ pub use self::bucket::{
     SetBucketConfiguration, SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle, StepLifecycle,
 };
 pub use self::bundle::{BeginBundling, BundleBodies, PackBundle, RestoreMember, RetireMembers};
+pub use self::change::{CHANGE_CONDITIONS_MAX, CHANGE_KEYS_MAX, ChangeObjects, Condition, NewObject};
 pub use self::class::{ClassChange, DropPool, FreeLayouts, SealPool, SetClass, SetPoolTable, SwitchLayout};
 pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
 pub use self::event::{Cause, Caused, EVENT_STEP_MAX, ObjectRead, QueueCommand, Transfer};
@@ -46,12 +48,12 @@ pub use self::object::{
 };
 pub use self::properties::BoundRule;
 pub use self::receive::{
-    BindBucket, PairBucket, PairVersioning, ReceiveVersion, Received, ReceivedObject, SwapVersion,
+    BindBucket, PairBucket, PairVersioning, PromoteBucket, ReceiveVersion, Received, ReceivedObject, SwapVersion,
 };
 pub use self::replica::{DrainShadow, Fill, PutReplica, Replica, ReplicaWrite, SetShadow};
 pub use self::snapshot::{
-    DropReason, DropSnapshot, EndWalk, FORK_BASE, ForkBucket, GatherManifests, RestoreBucket, RetireUnnamed,
-    SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX, SetSnapshot, SnapshotTerm, TakeSnapshot,
+    CopySnapshot, DropReason, DropSnapshot, EndWalk, FORK_BASE, ForkBucket, GatherManifests, RestoreBucket,
+    RetireUnnamed, SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX, SetSnapshot, SnapshotTerm, TakeSnapshot,
 };
 pub use self::transition::{RestoreObject, RestoreOutcome, Transition, TransitionOutcome};
 pub use self::upload::{AbortUpload, CompleteUpload, CompletedPart, CreateUpload, DrainUploads, PutPart};
@@ -209,6 +211,12 @@ pub enum Command {
     RestoreMember(RestoreMember),
     /// Wraps a command with the imported id of its version. Returns the reply of the wrapped command.
     Imported(Box<Imported>),
+    /// Returns an empty [`Reply::ObjectDeleted`](crate::Reply::ObjectDeleted), which can be remembered for replays.
+    ChangeObjects(Box<ChangeObjects>),
+    /// Returns [`Reply::Done`](crate::Reply::Done).
+    PromoteBucket(PromoteBucket),
+    /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated).
+    CopySnapshot(CopySnapshot),
 }
 
 /// The log position and times with which a command is applied. Identical on every replica.

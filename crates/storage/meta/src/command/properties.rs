@@ -6,7 +6,7 @@
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
 use crate::level::{
     BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, IMPORTED_IDS, LISTENERS, OWN_MANIFESTS, PAIRS, REPLICAS,
-    SHARED_PARTS, SITES,
+    SHARED_PARTS, SITES, TABLES,
 };
 use crate::record::{EventKind, Queue, WriteId};
 use crate::view::BucketId;
@@ -151,6 +151,11 @@ fn properties(command: &Command) -> Properties<'_> {
             (OWN_MANIFESTS, Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Copy,     NeedsBoth(it.from, it.bucket)),
         C::CopyKey(it) =>
             (OWN_MANIFESTS, Retry, NoAdds, Limited, Guarded, Caused,  Quiet,   Copy,     NeedsBoth(it.from, it.bucket)),
+        // A change that ignores the quota drops or purges a table, so it may also use the reserve.
+        C::ChangeObjects(it) if it.ignores_quota || it.objects.values().all(Option::is_none) =>
+            (TABLES,        Retry, NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Needs(it.bucket)),
+        C::ChangeObjects(it) =>
+            (TABLES,        Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Plain,    Needs(it.bucket)),
 
         // Multipart uploads.
         C::CreateUpload(_) =>
@@ -195,6 +200,8 @@ fn properties(command: &Command) -> Properties<'_> {
         // Snapshots and forks.
         C::TakeSnapshot(it) =>
             (OWN_MANIFESTS, Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
+        C::CopySnapshot(_) =>
+            (TABLES,        Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::SetSnapshot(_) | C::DropSnapshot(_) =>
             (OWN_MANIFESTS, Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::RestoreBucket(it) if it.lifecycle.as_ref().is_some_and(|(it, _)| it.rules.has_transitions()) =>
@@ -228,6 +235,8 @@ fn properties(command: &Command) -> Properties<'_> {
         // Replication.
         C::BindBucket(it) =>
             (SITES,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
+        C::PromoteBucket(_) =>
+            (TABLES,        Once,  NoAdds, Exempt,  Allowed, NoCause, Quiet,   Plain,    Unaffected),
         C::ReceiveVersion(it) if matches!(it.received, Received::Object(_)) =>
             (SITES,         Retry, Adds,   Limited, Allowed, NoCause, Quiet,   Plain,    Unaffected),
         C::ReceiveVersion(_) =>

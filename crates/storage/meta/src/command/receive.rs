@@ -23,6 +23,19 @@ pub struct BindBucket {
     pub undo: Option<String>,
 }
 
+/// Unbinds a replica, and returns it to the state of one of its snapshots if it has changed since.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PromoteBucket {
+    /// The replica. With object lock, it must not have changed since the snapshot.
+    pub bucket: BucketId,
+    /// The binding (fencing token) that the bucket must have now.
+    pub expected: FencingToken,
+    /// The snapshot.
+    pub from: BucketId,
+    /// The name of the undo snapshot, which is taken only if the bucket has changed.
+    pub undo: String,
+}
+
 /// Makes one version of a bound bucket match the source. Versions may arrive in any order.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReceiveVersion {

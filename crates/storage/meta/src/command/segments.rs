@@ -25,6 +25,9 @@ impl Command {
                 let annotations = put.annotations.values_mut().map(|annotation| &mut annotation.record);
                 std::iter::once(&mut put.put.object).chain(annotations).flat_map(segments_of).collect()
             }
+            Self::ChangeObjects(change) => {
+                change.objects.values_mut().flatten().flat_map(|new| segments_of(&mut new.record)).collect()
+            }
             Self::SwitchLayout(switch) => vec![&mut switch.layout],
             Self::PackBundle(pack) => vec![&mut pack.segment],
             Self::Caused(caused) => caused.command.segments_mut(),
@@ -58,6 +61,7 @@ impl Command {
             | Self::DeleteAnnotation(_)
             | Self::RaiseLevel(_)
             | Self::TakeSnapshot(_)
+            | Self::CopySnapshot(_)
             | Self::DropSnapshot(_)
             | Self::GatherManifests(_)
             | Self::RetireUnnamed(_)
@@ -74,6 +78,7 @@ impl Command {
             | Self::Queue(_)
             | Self::BindBucket(_)
             | Self::PairBucket(_)
+            | Self::PromoteBucket(_)
             | Self::SetClass(_)
             | Self::SetPoolTable(_)
             | Self::SealPool(_)

@@ -45,6 +45,15 @@ impl TakeSnapshot {
     }
 }
 
+/// Takes a snapshot that has the objects of an earlier snapshot of the same bucket.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CopySnapshot {
+    /// The earlier snapshot.
+    pub from: BucketId,
+    /// The new snapshot.
+    pub snapshot: TakeSnapshot,
+}
+
 /// Deletes a snapshot. Writes that become unreferenced are deleted after a garbage collection scan finds them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DropSnapshot {

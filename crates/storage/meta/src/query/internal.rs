@@ -283,3 +283,13 @@ pub(super) fn read_segments(view: &dyn View, owner: &WriteRecord) -> Result<Vec<
     };
     segments.ok_or(Error::Inconsistent("the owner of a write does not exist"))
 }
+
+/// Returns how many results of puts and deletions have ever been remembered for replays.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn result_count(view: &dyn View) -> Result<u64> {
+    let state: Option<StateRecord> = read(view, TreeId::Internal, &keys::state())?;
+    Ok(state.map_or(0, |state| state.write_results))
+}

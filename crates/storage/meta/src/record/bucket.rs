@@ -50,6 +50,9 @@ pub struct BucketRecord {
     /// The site number of a *paired* bucket, which accepts replicated versions and clients' writes. The ids of the
     /// versions that clients write contain this number.
     pub site: Option<u16>,
+    /// The fencing token of [`ChangeObjects`](crate::command::ChangeObjects). It increases whenever the catalog may
+    /// return to an earlier state, which conditions on objects cannot detect. It is 0 until the bucket has a catalog.
+    pub epoch: u64,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
@@ -82,6 +85,7 @@ const SHADOW: u8 = 20;
 const HAS_CONSUMERS: u8 = 21;
 const BINDING: u8 = 24;
 const SITE: u8 = 25;
+const EPOCH: u8 = 26;
 
 impl Record for BucketRecord {
     const KIND: u8 = 0x02;
@@ -104,6 +108,7 @@ impl Record for BucketRecord {
         fields.flag(HAS_CONSUMERS, self.has_consumers);
         fields.option(BINDING, self.binding.as_ref());
         fields.option(SITE, self.site.map(u64::from).as_ref());
+        fields.option(EPOCH, Some(&self.epoch).filter(|epoch| **epoch != 0));
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -129,6 +134,10 @@ impl Record for BucketRecord {
         let binding = fields.option(BINDING)?;
         let site =
             fields.option::<u64>(SITE)?.map(u16::try_from).transpose().map_err(|_| CodecError::Invalid("site"))?;
+        let epoch = match fields.option::<u64>(EPOCH)? {
+            Some(0) => return Err(CodecError::NotCanonical("epoch")),
+            epoch => epoch.unwrap_or_default(),
+        };
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             name,
@@ -147,6 +156,7 @@ impl Record for BucketRecord {
             origin,
             binding,
             site,
+            epoch,
             unknown,
         })
     }

@@ -177,6 +177,7 @@ pub(crate) fn bucket() -> impl Strategy<Value = BucketRecord> {
                 site: copied.and_then(|time| u16::try_from(time.bits() >> 47).ok()),
                 shadow: lifecycle.map(Hlc::next),
                 has_consumers: configured.bits() % 2 == 1,
+                epoch: configured.bits() % 3,
                 copied,
                 snapshot_of,
                 origin,

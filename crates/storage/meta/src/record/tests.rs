@@ -379,6 +379,7 @@ fn golden_records() {
         site: None,
         shadow: None,
         has_consumers: false,
+        epoch: 0,
         copied: None,
         snapshot_of: None,
         origin: None,

@@ -10,6 +10,7 @@ use meta::record::{SnapshotKind, SnapshotRecord};
 use meta::{Command, Refusal, TreeId, View, query};
 
 use crate::error::{Error, ProposeError, Result};
+use crate::replication::snapshot_command;
 use crate::snapshot::{Schedule, time_name};
 use crate::store::Store;
 
@@ -127,7 +128,7 @@ impl Round {
         if is_due {
             let plain = TakeSnapshot::manual(bucket.id, time_name(self.now));
             let command = TakeSnapshot { kind: SnapshotKind::Scheduled, lock_millis: schedule.lock_millis, ..plain };
-            self.commands.push((bucket.record.name.clone(), Command::TakeSnapshot(command)));
+            self.commands.push((bucket.record.name.clone(), snapshot_command(view, command)?));
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 //! records, and `payload` splits a request body into pieces. `inspect` finds unreadable versions, `scan` caches its
 //! result, and `repair` restores their data from a good copy. `settings` reads the bucket settings that are copied
 //! too. `lead` refuses version ids from the future. `backup_term` marks the snapshots of completed backups.
+//! `proven` tracks the last complete round of a replica with tables, and promotes replicas.
 
 pub(crate) mod backup_term;
 mod convert;
@@ -12,6 +13,7 @@ mod lead;
 mod members;
 mod pair;
 mod payload;
+mod proven;
 mod receive;
 mod repair;
 mod scan;
@@ -25,6 +27,7 @@ use replication_wire::{Change, Name, Page, Piece, Record, SetDigest, Span};
 
 pub(crate) use self::inspect::Sample;
 pub use self::payload::Payload;
+pub(crate) use self::proven::snapshot_command;
 pub(crate) use self::scan::Scans;
 use crate::annotation::AnnotationTarget;
 use crate::bucket::{self, Bucket, BucketId};
@@ -90,16 +93,20 @@ impl Records<'_> {
         }
     }
 
-    /// Deletes the pinned snapshots of `holder`, except for the one with the tag `kept` and locked ones.
+    /// Deletes the pinned snapshots of `holder`, except for the one with the tag `kept`, locked ones, and the proven
+    /// rounds of a replica with tables.
     ///
     /// # Errors
     ///
     /// Only server errors.
     pub async fn release(self, bucket: &Bucket, holder: u64, kept: Option<u64>) -> Result<()> {
-        let (snapshots, name) =
+        let (mut snapshots, name) =
             (self.store.snapshots().list(bucket).await?, kept.map(|tag| SnapshotPin { holder, tag }.name()));
         if let Some(kept) = snapshots.iter().find(|snapshot| Some(snapshot.name()) == name.as_deref()) {
             self.confirm_backup(kept).await?;
+        }
+        if self.source_holder(bucket).await? == Some(holder) {
+            snapshots.retain(|snapshot| !proven::is_proven(snapshot, holder));
         }
         self.delete_pins(snapshots, holder, kept.as_slice()).await
     }

@@ -72,6 +72,8 @@ impl Records<'_> {
     /// Deletes the pinned snapshots of a binding's holder, except those with the tags `kept`. Does nothing if a later
     /// round has started, because the caller cannot know that round's snapshots.
     ///
+    /// For a read-only replica, the request instead reports that the last of `kept` is the snapshot of a proven round.
+    ///
     /// # Errors
     ///
     /// `NoSuchBucket`.
@@ -80,7 +82,10 @@ impl Records<'_> {
         if self.describe(bucket).await?.binding != Some(binding) {
             return Ok(());
         }
-        self.delete_pins(snapshots, binding.holder(), kept).await
+        match self.source_holder(bucket).await?.zip(kept.last()) {
+            Some((holder, &tag)) => self.prove(snapshots, SnapshotPin { holder, tag }).await,
+            None => self.delete_pins(snapshots, binding.holder(), kept).await,
+        }
     }
 
     /// Looks up versions in a snapshot, or else in the current bucket. To bound the response, it may return results for

@@ -56,6 +56,9 @@ impl Records<'_> {
         let (expected, binding) = (acquire.expected.map(stored), Some(stored(acquire.binding)));
         let command = BindBucket { bucket: bucket.id, expected, binding, undo };
         self.store.metadata().propose(Command::BindBucket(command)).await?;
+        if let Some(former) = acquire.expected.filter(|former| former.source != acquire.binding.source) {
+            self.forget_proven(bucket, former).await?;
+        }
         self.follow_versioning(bucket, acquire.versioning).await
     }
 
@@ -78,18 +81,6 @@ impl Records<'_> {
             self.store.buckets().set_lock(bucket, BucketLock::default()).await?;
         }
         Ok(())
-    }
-
-    /// Turns a replica or a paired bucket into an ordinary bucket, and fences its source.
-    ///
-    /// # Errors
-    ///
-    /// `InvalidBucketState` if the source has concurrently started a round.
-    pub async fn promote(self, bucket: &Bucket) -> Result<()> {
-        let Some(binding) = self.describe(bucket).await?.binding else { return Ok(()) };
-        let command = BindBucket { bucket: bucket.id, expected: Some(stored(binding)), binding: None, undo: None };
-        self.store.metadata().propose(Command::BindBucket(command)).await?;
-        self.release(bucket, binding.holder(), None).await
     }
 
     /// Changes one version atomically. `protection` is the bucket's default encryption. Without a default, a version

@@ -11,7 +11,7 @@ use super::ancestry::Ancestry;
 use super::bases::VersionVector;
 use super::effect::{Effect, Growth, signed};
 use super::range::KeyRange;
-use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Snapshots};
+use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Snapshots, tables};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 
@@ -67,6 +67,8 @@ pub struct Plan {
     effects: Vec<Effect>,
     /// The remaining quota of the target.
     headroom: Growth,
+    /// Whether a key that is to be copied belongs to a table.
+    pub(super) changes_tables: bool,
     /// The keys that differ, each with its change from the target to the source and its outcome.
     pub keys: Vec<(ChangedKey, KeyOutcome)>,
     /// The key after which the next page starts; `None` at the end.
@@ -99,7 +101,7 @@ impl Snapshots<'_> {
     ///
     /// # Errors
     ///
-    /// As [`Snapshots::diff`].
+    /// As [`Snapshots::diff`]; `InvalidBucketState` if the page would change a table.
     pub async fn plan_restore(self, bucket: &Bucket, from: &Bucket, selection: KeySelection) -> Result<Plan> {
         let (source, target) = (from.id, bucket.clone());
         let plan = self.query_relatives([bucket, from], move |view| {
@@ -107,7 +109,7 @@ impl Snapshots<'_> {
             let keys = changes.into_iter().map(|change| (change, KeyOutcome::Copied)).collect();
             Plan::new(view, source, &target, &selection, (keys, next))
         });
-        plan.await
+        plan.await?.without_tables()
     }
 
     /// Plans one page of merging a fork, or a snapshot of one, into `bucket`. The merge covers the changes since each
@@ -115,7 +117,7 @@ impl Snapshots<'_> {
     ///
     /// # Errors
     ///
-    /// As [`Snapshots::diff`]; `InvalidRequest` unless the fork has a merge base.
+    /// As [`Snapshots::plan_restore`]; `InvalidRequest` unless the fork has a merge base.
     pub async fn plan_merge(
         self,
         bucket: &Bucket,
@@ -137,7 +139,7 @@ impl Snapshots<'_> {
             let plan = Plan::new(view, source, &target, &selection, page)?;
             Ok(Some(Plan { fork: Some(fork), merged: ancestry.source, lacks_base, ..plan }))
         });
-        plan.await?.ok_or(Error::InvalidRequest(NO_BASE))
+        plan.await?.ok_or(Error::InvalidRequest(NO_BASE))?.without_tables()
     }
 
     /// Copies the planned keys, and marks the skipped ones in the plan. After an error, some keys may have been copied.
@@ -221,6 +223,7 @@ impl Plan {
         let copied = keys.iter().filter(|(_, outcome)| *outcome == KeyOutcome::Copied);
         let effects = copied.map(|(change, _)| Effect::of_copy(view, source, target, &change.key));
         let effects = effects.collect::<meta::Result<_>>()?;
+        let changes_tables = tables::are_changed(view, [source, target.id], &keys)?;
         let mut headroom = Growth { bytes: i64::MAX, objects: i64::MAX };
         if let Some(quota) = target.quota {
             let used = query::bucket_usage(view, target.id)?;
@@ -229,7 +232,20 @@ impl Plan {
         }
         let (range, cause) = (KeyRange::page(selection, next.as_deref()), target.cause().cloned());
         let (target, merged) = (target.id, VersionVector::new());
-        Ok(Self { source, target, fork: None, merged, lacks_base: false, range, cause, effects, headroom, keys, next })
+        Ok(Self {
+            source,
+            target,
+            fork: None,
+            merged,
+            lacks_base: false,
+            range,
+            cause,
+            effects,
+            headroom,
+            changes_tables,
+            keys,
+            next,
+        })
     }
 
     /// Returns the changes that the page would make.

@@ -1,7 +1,7 @@
 //! [`Snapshots`]: bucket snapshots, and the restores and forks that are based on them. Each of these operations is one
 //! command, regardless of the size of the bucket.
 //!
-//! * `keys` compares, restores and merges key by key.
+//! * `keys` compares, restores and merges key by key. `tables` refuses that for the keys of tables.
 //! * `schedule` determines which snapshots to take and to keep, and `held` measures their disk space.
 //! * `effect` describes a restore or a merge for the preceding checks. `readable` checks the encryption keys and shards
 //!   of the objects that it would write.
@@ -23,6 +23,7 @@ mod readable;
 mod relatives;
 mod run;
 mod schedule;
+mod tables;
 
 use env::UnixMillis;
 use meta::command::{CreateBucket, ForkBucket, RestoreBucket, SetBucketConfiguration, SetSnapshot};
@@ -44,6 +45,7 @@ use crate::error::{Error, Result};
 use crate::keys::ObjectKeys;
 use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
+use crate::replication::snapshot_command;
 use crate::store::Store;
 
 /// Limits on the bodies that are compared to measure snapshots: per snapshot, which bounds the memory, and per listing,
@@ -109,7 +111,9 @@ impl Snapshots<'_> {
     ///
     /// `NoSuchBucket`, `BucketExists`, `TooManySnapshots`.
     pub async fn take(self, snapshot: TakeSnapshot) -> Result<()> {
-        self.propose(Command::TakeSnapshot(snapshot)).await
+        let newest = self.store.cluster().consensus().newest();
+        let command = self.metadata.query_small(newest, move |view| snapshot_command(view, snapshot.clone())).await?;
+        self.propose(command).await
     }
 
     /// Looks up a snapshot of `bucket` by name.

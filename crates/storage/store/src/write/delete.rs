@@ -2,11 +2,11 @@
 
 use futures_util::{FutureExt, StreamExt, stream};
 use meta::command::{DeleteObject, DeleteVersion, Replica, ReplicaWrite};
-use meta::{Command, Reply};
+use meta::{Command, Reply, warehouse};
 
 use crate::bucket::Bucket;
 use crate::condition::Precondition;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, UNCOVERS_RECORD};
 use crate::object::Governance;
 use crate::store::Store;
 use crate::version::{Deleted, VersionName};
@@ -42,12 +42,22 @@ impl Store {
 
     /// Performs each deletion independently, and returns the results in request order.
     pub async fn delete_objects(&self, bucket: &Bucket, deletions: Vec<Deletion>) -> Vec<Result<Deleted>> {
+        let of_records = deletions.iter().enumerate().filter(|(_, it)| it.key.starts_with(warehouse::PREFIX));
+        let of_records: Vec<_> = of_records.map(|(position, deletion)| (position, deletion.clone())).collect();
         // The futures are owned and boxed, because the compiler cannot prove `Send` if they borrow from the closure.
         let deletions = deletions.into_iter().map(|deletion| {
             let store = self.clone();
             async move { store.delete_in(bucket, deletion).await }.boxed()
         });
-        stream::iter(deletions.collect::<Vec<_>>()).buffered(DELETIONS_AT_ONCE).collect().await
+        let mut results: Vec<_> =
+            stream::iter(deletions.collect::<Vec<_>>()).buffered(DELETIONS_AT_ONCE).collect().await;
+        // A client that empties a bucket names the newest version of a catalog record first, but it must go last.
+        for (position, deletion) in of_records {
+            if matches!(results[position], Err(Error::InvalidRequest(UNCOVERS_RECORD))) {
+                results[position] = self.delete_in(bucket, deletion).boxed().await;
+            }
+        }
+        results
     }
 
     async fn delete_in(&self, bucket: &Bucket, deletion: Deletion) -> Result<Deleted> {

@@ -87,10 +87,10 @@ pub struct PutResult {
 /// An object whose body is stored and verified, but not yet committed.
 pub(crate) struct PreparedPut {
     pub(crate) write: ActiveWrite,
-    command: PutObject,
+    pub(crate) command: PutObject,
     cause: Option<Arc<Cause>>,
     replica: Option<Replica>,
-    targets: WrittenTargets,
+    pub(crate) targets: WrittenTargets,
     encryption: Option<Method>,
 }
 

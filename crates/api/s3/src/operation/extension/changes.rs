@@ -52,6 +52,7 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let is_whole = bucket.lock.is_none() && !keeps_rules && !SELECTING.iter().any(|name| request.query.has(name));
     let whole = if is_whole { check_whole(frontend, &mut request, &snapshot).await? } else { Whole::ByKey };
     let Whole::Atomic { checked, warning: of_encryption } = whole else {
+        snapshots.check_spares_tables(&bucket, &snapshot, &selection, None).await?;
         let attempt = undo.map(|undo| Attempt::new(&snapshot, &selection, undo));
         let plan = snapshots.plan_restore(&bucket, &snapshot, selection).await?;
         return carry_out(frontend, request, plan, attempt).await;
@@ -102,6 +103,7 @@ pub(crate) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> R
         (frontend.store.snapshots(), undo.map(|undo| Attempt::new(&from.bucket, &selection, undo)));
     let (bucket, from) = (request.found().clone(), from.bucket);
     snapshots.check_writable(&bucket).await?;
+    snapshots.check_spares_tables(&bucket, &from, &selection, Some(conflicts)).await?;
     let Some(attempt) = attempt else {
         let plan = snapshots.plan_merge(&bucket, &from, selection, conflicts).await?;
         return carry_out(frontend, request, plan, None).await;

@@ -78,7 +78,8 @@ impl Fixture {
         assert!(outcome.is_ok() || edits.is_empty(), "a refused command changes nothing");
         check_disjoint(&edits);
         edits.into_iter().for_each(|edit| self.view.edit(edit));
-        self.knows_places &= !matches!(command, Command::RestoreBucket(_) | Command::ForkBucket(_));
+        self.knows_places &=
+            !matches!(command, Command::RestoreBucket(_) | Command::PromoteBucket(_) | Command::ForkBucket(_));
         check_invariants(self);
         outcome
     }

@@ -1,0 +1,141 @@
+//! The keys of a bucket's table catalog, and queries for the objects that belong to its tables (decision 0067).
+//!
+//! The catalog consists of ordinary objects. This module knows their keys and content type, and never reads a body.
+
+use crate::error::Result;
+use crate::lifecycle::{Expiration, LifecycleRules};
+use crate::record::ObjectRecord;
+use crate::view::{BucketId, TreeId, View, decode};
+use crate::{keys, level, query};
+
+/// The prefix of the keys of all catalog records.
+pub const PREFIX: &str = ".stonecrop/catalog/";
+/// The key of the record that every catalog has.
+pub const WAREHOUSE_KEY: &str = ".stonecrop/catalog/warehouse.json";
+/// The prefix of the claims, which assign folders to tables.
+pub const CLAIMS_PREFIX: &str = ".stonecrop/catalog/locations/";
+/// The last level of a claim's key.
+pub const CLAIM_NAME: &str = ".claim";
+/// The folder in which the server chooses the locations of tables.
+pub const MANAGED_PREFIX: &str = "tables/";
+/// The content type that distinguishes a record from an object that an earlier release stored below [`PREFIX`].
+pub const RECORD_TYPE: &str = "application/vnd.stonecrop.catalog+json";
+/// Maximum number of levels of a claimed folder.
+pub const LOCATION_LEVELS_MAX: usize = 16;
+
+/// Returns the key of the claim of `folder`, which ends with a slash.
+pub fn claim_key(folder: &str) -> String {
+    format!("{CLAIMS_PREFIX}{folder}{CLAIM_NAME}")
+}
+
+/// Returns whether the bucket has a catalog.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn has_catalog(view: &dyn View, bucket: BucketId) -> Result<bool> {
+    has_record(view, bucket, WAREHOUSE_KEY)
+}
+
+/// Returns whether the bucket has a catalog, or the part of one that an interrupted copy leaves.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn has_records(view: &dyn View, bucket: BucketId) -> Result<bool> {
+    Ok(has_catalog(view, bucket)? || first_below(view, bucket, PREFIX)?.is_some_and(|it| is_record(view, &it)))
+}
+
+/// Returns whether a restore or a merge between two buckets must not copy `key` on its own, because it belongs to the
+/// tables of either. This includes the files of staged tables, which have no claim yet.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn is_table_key(view: &dyn View, sides: [BucketId; 2], key: &str) -> Result<bool> {
+    let is_reserved = key.starts_with(PREFIX) || key.starts_with(MANAGED_PREFIX);
+    for bucket in sides {
+        if has_catalog(view, bucket)? && (is_reserved || is_claimed(view, bucket, key)?) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns whether a lifecycle rule of the bucket may expire current objects below `folder`.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn expires_below(view: &dyn View, bucket: BucketId, folder: &str) -> Result<bool> {
+    if query::bucket_by_id(view, bucket)?.is_none_or(|record| record.lifecycle.is_none()) {
+        return Ok(false);
+    }
+    let rules = query::lifecycle_rules(view, bucket)?;
+    Ok(expiring_prefixes(&rules).any(|prefix| overlap(prefix, folder)))
+}
+
+/// Returns whether the bucket has a catalog, and `rules` select current objects for expiration in [`MANAGED_PREFIX`] or
+/// in a claimed folder.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn would_expire_tables(view: &dyn View, bucket: BucketId, rules: &LifecycleRules) -> Result<bool> {
+    if !has_catalog(view, bucket)? {
+        return Ok(false);
+    }
+    for prefix in expiring_prefixes(rules) {
+        if overlap(prefix, MANAGED_PREFIX)
+            || is_claimed(view, bucket, prefix)?
+            || first_below(view, bucket, &format!("{CLAIMS_PREFIX}{prefix}"))?.is_some()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns whether the current object of `key` is exempt from expiration, as a record or as a file of a table.
+pub(crate) fn never_expires(view: &dyn View, bucket: BucketId, key: &str) -> Result<bool> {
+    Ok(has_catalog(view, bucket)? && (key.starts_with(PREFIX) || is_claimed(view, bucket, key)?))
+}
+
+/// Returns whether an object below [`PREFIX`] is a record. There are no records below the feature level of tables, so
+/// no guard changes the effect of an older log.
+pub(crate) fn is_record(view: &dyn View, object: &ObjectRecord) -> bool {
+    level::TABLES <= view.level() && object.headers.get("content-type").is_some_and(|it| it == RECORD_TYPE)
+}
+
+/// Returns the first current object whose key starts with `prefix`.
+pub(crate) fn first_below(view: &dyn View, bucket: BucketId, prefix: &str) -> Result<Option<ObjectRecord>> {
+    let (tree, prefix) = (TreeId::Objects(bucket), keys::object(prefix));
+    let mut cursor = view.cursor(tree)?;
+    cursor.seek(&prefix)?;
+    let first = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix));
+    first.map(|(key, value)| decode(tree, &key, &value)).transpose()
+}
+
+fn has_record(view: &dyn View, bucket: BucketId, key: &str) -> Result<bool> {
+    Ok(query::object_without_body(view, bucket, key)?.is_some_and(|object| is_record(view, &object)))
+}
+
+/// Returns whether a folder that contains `key` has a claim.
+fn is_claimed(view: &dyn View, bucket: BucketId, key: &str) -> Result<bool> {
+    for (end, _) in key.match_indices('/').take(LOCATION_LEVELS_MAX) {
+        if has_record(view, bucket, &claim_key(&key[..=end]))? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the prefixes of the rules that expire current objects. A file can match any filter on tags or sizes.
+fn expiring_prefixes(rules: &LifecycleRules) -> impl Iterator<Item = &str> {
+    let expiring = rules.rules.iter().filter(|rule| rule.expiration.is_some_and(|it| it != Expiration::Markers));
+    expiring.map(|rule| rule.filter.prefix.as_str())
+}
+
+fn overlap(one: &str, other: &str) -> bool {
+    one.starts_with(other) || other.starts_with(one)
+}

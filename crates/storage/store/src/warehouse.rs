@@ -1,0 +1,68 @@
+//! [`Warehouses`]: the operations on which a table catalog is built. They know nothing of Iceberg.
+
+pub use meta::warehouse::{
+    CLAIM_NAME, CLAIMS_PREFIX, LOCATION_LEVELS_MAX, MANAGED_PREFIX, PREFIX, RECORD_TYPE, WAREHOUSE_KEY, claim_key,
+};
+use meta::{View, query, warehouse};
+
+use crate::bucket::Bucket;
+use crate::error::Result;
+use crate::store::Store;
+
+/// Queries and changes buckets that hold tables. A query sees a state that is not older than its bucket's lookup.
+#[derive(Clone, Copy)]
+pub struct Warehouses<'a> {
+    pub(crate) store: &'a Store,
+}
+
+impl Store {
+    /// Returns the handle for buckets that hold tables.
+    pub fn warehouses(&self) -> Warehouses<'_> {
+        Warehouses { store: self }
+    }
+}
+
+impl Warehouses<'_> {
+    /// Returns whether the bucket has a table catalog.
+    ///
+    /// # Errors
+    ///
+    /// Only server errors.
+    pub async fn has_catalog(self, bucket: &Bucket) -> Result<bool> {
+        let (id, metadata) = (bucket.id, self.store.metadata());
+        let reading = metadata.read_since(bucket.found_at).await?;
+        metadata.query_small(reading, move |view| warehouse::has_catalog(view, id)).await
+    }
+
+    /// Returns the first of `keys` that has no current object.
+    ///
+    /// # Errors
+    ///
+    /// Only server errors.
+    pub async fn first_missing(self, bucket: &Bucket, keys: Vec<String>) -> Result<Option<String>> {
+        if keys.is_empty() {
+            return Ok(None);
+        }
+        let (id, metadata) = (bucket.id, self.store.metadata());
+        let find = move |view: &dyn View| {
+            for key in keys {
+                if query::object_without_body(view, id, &key)?.is_none() {
+                    return Ok(Some(key));
+                }
+            }
+            Ok(None)
+        };
+        metadata.query_on(metadata.read_since(bucket.found_at).await?, find).await
+    }
+
+    /// Returns whether a lifecycle rule may expire current objects below `folder`.
+    ///
+    /// # Errors
+    ///
+    /// Only server errors.
+    pub async fn expires_below(self, bucket: &Bucket, folder: &str) -> Result<bool> {
+        let (id, folder, metadata) = (bucket.id, folder.to_owned(), self.store.metadata());
+        let reading = metadata.read_since(bucket.found_at).await?;
+        metadata.query_small(reading, move |view| warehouse::expires_below(view, id, &folder)).await
+    }
+}
