@@ -75,7 +75,7 @@ pub enum Receive {
     /// Pairs the bucket with a bucket of the sender for two-way replication, or starts the next round.
     Pair(PairAcquire),
     /// Deletes the pinned snapshots of the replication source with this fencing token, except those with these tags.
-    /// The bucket must be bound with this token.
+    /// The bucket must be bound with this token. For a one-way replica, it reports that the last tag is verified.
     Keep(FencingToken, Vec<u64>),
     /// Gives a replica the bucket settings of its source. The replica must be bound with this fencing token.
     Offer(FencingToken, Offer),

@@ -44,6 +44,7 @@ mod source;
 mod status;
 mod stored;
 mod summary;
+mod tables;
 mod takeover;
 
 pub use error::{Error, Result};

@@ -107,6 +107,7 @@ impl Sites {
     ///
     /// [`Error::NoSite`], [`Error::Invalid`], [`Error::Store`].
     pub async fn set_rules(&self, bucket: &Bucket, Replication { role, rules }: Replication) -> Result<()> {
+        self.check_rules_suit(bucket, &rules).await?;
         let (sites, mut by_target) = (self.all().await?, BTreeMap::new());
         for mut rule in rules {
             if rule.site.is_empty() {
@@ -133,6 +134,7 @@ impl Sites {
     ///
     /// [`Error::Occupied`], [`Error::Peer`], and as [`Sites::set_rules`].
     pub async fn start(&self, bucket: &Bucket, rule: ReplicationRule, existing: Existing) -> Result<()> {
+        self.check_rules_suit(bucket, std::slice::from_ref(&rule)).await?;
         let (site, target) = (rule.site.clone(), rule.bucket.clone());
         if self.pair_of(bucket).await?.is_some_and(|pair| (&pair.value.site, &pair.value.target) == (&site, &target)) {
             return Err(Error::Invalid(

@@ -239,6 +239,8 @@ impl Round<'_> {
     async fn send(&mut self, here: SnapshotPin, found: &Found) -> Result<Failures> {
         let Sites { env, store, .. } = self.sites;
         let (Link { binding, base, .. }, selection) = (self.link.value.clone(), self.selection(here).await?);
+        // A restore can bring a catalog into a bucket that already has rules.
+        self.sites.check_rules_suit(&selection.snapshot, &self.link.value.replication()?.rules).await?;
         let set_digest = selection
             .compute_digest(env, base.as_ref().map(|base| base.set_digest.clone()).unwrap_or_default())
             .await?;
@@ -360,10 +362,23 @@ impl Round<'_> {
         let tally = reconciler.differences(there).await?;
         if tally.left == 0 && !is_unread {
             self.note_divergence(source, (here, there), tally.kept).await?;
+            self.report_proven(there).await?;
             return Ok((Some(there), readability.into_failures()));
         }
         failures.merge(readability.into_failures());
         Ok((None, failures))
+    }
+
+    /// Tells the target that its snapshot `there` is verified. This precedes the status `proven`, because a promotion
+    /// returns a replica with tables to the last snapshot that was reported.
+    async fn report_proven(&self, there: SnapshotPin) -> Result<()> {
+        let Link { binding, base, .. } = &self.link.value;
+        // A target of an older release deletes the snapshots that are not listed.
+        let kept = base.iter().filter_map(|base| base.there).chain([there]).map(|pin| pin.tag).collect();
+        match self.target.peer.order(&Receive::Keep(*binding, kept)).await {
+            Err(error) if !error.is_unknown_request() => Err(error.into()),
+            _ => Ok(()),
+        }
     }
 
     /// Returns whether it is known which keys diverged in the last replicated state, or the target cannot report them.

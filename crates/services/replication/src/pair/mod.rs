@@ -41,9 +41,9 @@ pub(crate) use self::deadline::Deadline;
 pub(crate) use self::side::{BySide, Side};
 use crate::error::{Error, Result};
 use crate::link::{ATTEMPTS_MAX, check_target_name};
-use crate::pause;
 use crate::site::Sites;
 use crate::stored::Stored;
+use crate::{pause, tables};
 
 /// Whether the operator accepts that only one of two concurrent writes to a key survives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -156,6 +156,9 @@ impl Sites {
     ) -> Result<()> {
         self.store.records().require_pairs()?;
         check_target_name(target)?;
+        if self.store.warehouses().has_catalog(bucket).await? {
+            return Err(Error::Invalid(tables::PAIRED));
+        }
         if self.rules(bucket).await?.iter().flat_map(|all| &all.rules).any(|it| it.site == site && it.bucket == target)
         {
             return Err(Error::Invalid(

@@ -47,13 +47,14 @@ pub(crate) async fn create(
     // The fork inherits default encryption, so that merging it back adds no plaintext to an encrypted bucket.
     fork.configurations.extend(source.settings.encryption.as_ref().map(stored));
     let name = fork.name.clone();
-    match frontend.store.snapshots().fork(&source.bucket, fork).await {
+    let from = frontend.store.warehouses().forkable(&source.bucket).await?;
+    match frontend.store.snapshots().fork(&from, fork).await {
         Err(store::Error::BucketExists) => Err(Error::with_message(
             ErrorCode::BucketAlreadyExists,
             "A bucket with the name of the fork already exists.",
         )),
         Err(error) => Err(error.into()),
-        Ok(()) => Ok(frontend.store.snapshots().inherit_bases(&source.bucket, &name).await?),
+        Ok(()) => Ok(frontend.store.snapshots().inherit_bases(&from, &name).await?),
     }
 }
 
