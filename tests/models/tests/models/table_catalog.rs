@@ -1,6 +1,6 @@
 //! Models the rules of decision 0067: commits, sweeps, drops and purges at one table location, and bucket restores.
 //!
-//! The catalog is not implemented, so the steps name rules instead of functions.
+//! `tables/src/attempt.rs` and `meta/src/apply/change.rs` implement the steps. The catalog has no sweep yet.
 //!
 //! | step | meaning |
 //! |---|---|

@@ -5,6 +5,7 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder};
 use super::classes::CLASSES;
 use super::deliveries::DELIVERIES;
 use super::keys::KEYS;
+use super::tables::TABLES;
 
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +47,7 @@ pub(super) const GROUPS: &[(&str, &[Metric])] = &[
     ("Calls between nodes", NODE_CALLS),
     ("Replication", REPLICATION),
     ("Logs, notifications and reports", DELIVERIES),
+    ("Tables", TABLES),
     ("Process", PROCESS),
 ];
 

@@ -19,6 +19,7 @@ mod recorder;
 #[cfg(test)]
 mod reference_tests;
 mod routes;
+mod tables;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,0 +1,160 @@
+//! [`Attempt`]: one optimistic transaction on a catalog (decision 0067, rules 4 to 6).
+
+use bytes::Bytes;
+use encryption::Protection;
+use env::Env;
+use futures_util::TryStreamExt;
+use meta::warehouse::{RECORD_TYPE, WAREHOUSE_KEY};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use store::bucket::Bucket;
+use store::change::{Change, ChangeError, Condition, Put};
+use store::list::{ListPage, ListRequest};
+use store::{GetRequest, ObjectReader, PutRequest, Store};
+
+use crate::catalog::Catalog;
+use crate::error::{Error, Result};
+use crate::location::BucketNames;
+use crate::memory::Memory;
+use crate::record::{self, Warehouse};
+
+const CONTENT_TYPE: &str = "content-type";
+
+/// Each record and each absence that an attempt reads becomes a condition of its change.
+pub(crate) struct Attempt<'a> {
+    pub(crate) env: &'a Env,
+    pub(crate) store: &'a Store,
+    pub(crate) memory: &'a Memory,
+    /// The bucket, with the epoch that it had before the first read.
+    pub(crate) bucket: Bucket,
+    pub(crate) names: BucketNames,
+    pub(crate) has_catalog: bool,
+    pub(crate) protection: Option<Protection>,
+    pub(crate) change: Change,
+}
+
+impl<'a> Attempt<'a> {
+    /// Starts an attempt without reading anything.
+    pub(crate) fn new(catalog: &'a Catalog, memory: &'a Memory, bucket: Bucket) -> Self {
+        let names = BucketNames { home: bucket.name.clone(), present: bucket.name.clone() };
+        let (env, store) = (&catalog.env, &catalog.store);
+        Self { env, store, memory, bucket, names, has_catalog: false, protection: None, change: Change::default() }
+    }
+
+    /// Reads whether the bucket has a catalog, and its home name.
+    pub(crate) async fn read_warehouse(&mut self) -> Result<()> {
+        if let Some(Warehouse { home }) = self.read(WAREHOUSE_KEY).await? {
+            (self.names.home, self.has_catalog) = (home, true);
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn read<T: DeserializeOwned>(&mut self, key: &str) -> Result<Option<T>> {
+        let json = self.read_record(key).await?;
+        json.map(|json| record::decode(&json).map_err(|error| error.in_file(key))).transpose()
+    }
+
+    /// Without a catalog, the keys below the reserved prefix are ordinary objects.
+    async fn read_record(&mut self, key: &str) -> Result<Option<Bytes>> {
+        if !self.has_catalog && key != WAREHOUSE_KEY {
+            return Ok(None);
+        }
+        let Some(reader) = self.open(key).await? else {
+            self.change.conditions.push(Condition::Absent(key.to_owned()));
+            return Ok(None);
+        };
+        self.change.conditions.push(Condition::Etag(key.to_owned(), reader.object.etag.clone()));
+        if reader.object.headers.get(CONTENT_TYPE).is_some_and(|found| found == RECORD_TYPE) {
+            return self.collect(key, reader, record::SIZE_MAX).await.map(Some);
+        }
+        let damaged = || Error::Invalid(format!("its content type is not {RECORD_TYPE}")).in_file(key);
+        if self.has_catalog { Err(damaged()) } else { Ok(None) }
+    }
+
+    /// Reads a file of a table. The table's record guards it, so it adds no condition.
+    pub(crate) async fn read_file(&self, key: &str, size_max: usize) -> Result<Bytes> {
+        self.collect(key, self.open(key).await?.ok_or_else(|| self.missing(key))?, size_max).await
+    }
+
+    /// Returns the error for a file that does not exist.
+    pub(crate) fn missing(&self, key: &str) -> Error {
+        let advice = if self.names.differ() { ". Write files with the credentials that the catalog vends" } else { "" };
+        Error::Invalid(format!("The file {key} does not exist in the bucket {}{advice}", self.names.present))
+    }
+
+    /// Lists the first keys below `prefix`. It adds no condition.
+    pub(crate) async fn list(&self, prefix: &str, limit: usize) -> Result<ListPage> {
+        let request = ListRequest { prefix: prefix.to_owned(), limit, ..ListRequest::default() };
+        Ok(self.store.listings().objects(&self.bucket, &request).await?)
+    }
+
+    /// Returns whether no key starts with `prefix`, and makes that a condition if so.
+    pub(crate) async fn is_empty(&mut self, prefix: &str) -> Result<bool> {
+        let is_empty = self.list(prefix, 1).await?.objects.is_empty();
+        self.change.conditions.extend(is_empty.then(|| Condition::EmptyPrefix(prefix.to_owned())));
+        Ok(is_empty)
+    }
+
+    pub(crate) fn write(&mut self, key: String, record: &impl Serialize) -> Result<()> {
+        let json = record::encode(record, self.env.random_u128())?;
+        self.write_file(key, RECORD_TYPE, json.into());
+        Ok(())
+    }
+
+    pub(crate) fn write_file(&mut self, key: String, content_type: &str, body: Bytes) {
+        let headers = [(CONTENT_TYPE.to_owned(), content_type.to_owned())].into();
+        let request = PutRequest { headers, protection: self.protection.clone(), ..PutRequest::default() };
+        self.change.puts.push(Put { key, request, body });
+    }
+
+    /// Generates a UUID of version 4.
+    pub(crate) fn new_uuid(&self) -> String {
+        let hex = format!("{:032x}", self.env.random_u128() & !(0xf << 76 | 0b11 << 62) | 4 << 76 | 0b10 << 62);
+        [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
+    }
+
+    /// Returns whether all records that were read are unchanged.
+    pub(crate) async fn is_current(&self) -> Result<bool> {
+        for condition in &self.change.conditions {
+            let (key, etag) = match condition {
+                Condition::Etag(key, etag) => (key, Some(etag.clone())),
+                Condition::Absent(key) => (key, None),
+                _ => continue,
+            };
+            if self.open(key).await?.map(|reader| reader.object.etag) != etag {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Applies the change. Returns `false` if another change came first, so that this one has had no effect.
+    pub(crate) async fn commit(self) -> Result<bool> {
+        if self.change.puts.is_empty() && self.change.deletes.is_empty() {
+            return self.is_current().await;
+        }
+        match Box::pin(self.store.warehouses().apply(&self.bucket, self.change)).await {
+            Ok(()) => Ok(true),
+            Err(ChangeError::Conflict) => Ok(false),
+            Err(ChangeError::Failed(error)) => Err(error.into()),
+            Err(ChangeError::Unknown(error)) => Err(Error::OutcomeUnknown(error.to_string())),
+        }
+    }
+
+    async fn open(&self, key: &str) -> Result<Option<ObjectReader>> {
+        match Box::pin(self.store.get_object(&self.bucket, key, GetRequest::default())).await {
+            Err(store::Error::NoSuchKey | store::Error::KeyDeleted(_)) => Ok(None),
+            opened => opened.map(Some).map_err(|error| Error::from(error).in_file(key)),
+        }
+    }
+
+    async fn collect(&self, key: &str, mut reader: ObjectReader, size_max: usize) -> Result<Bytes> {
+        let size = usize::try_from(reader.object.size).ok().filter(|size| *size <= size_max);
+        let size = size.ok_or_else(|| Error::Invalid(format!("it is larger than {size_max} bytes")).in_file(key))?;
+        let mut content = self.memory.reserve(size)?.hold(Vec::with_capacity(size));
+        while let Some(chunk) = reader.body.try_next().await? {
+            content.value.extend_from_slice(&chunk);
+        }
+        Ok(Bytes::from_owner(content))
+    }
+}

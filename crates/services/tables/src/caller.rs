@@ -1,0 +1,145 @@
+//! [`Caller`]: the permissions and credentials of a request's sender.
+
+use std::collections::BTreeMap;
+
+use iceberg::Identifier;
+use serde::{Deserialize, Serialize};
+
+use crate::error::Result;
+
+/// An action of Amazon S3 Tables. Views use the actions of tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Read the configuration of a warehouse.
+    GetTableBucket,
+    /// List namespaces.
+    ListNamespaces,
+    /// Read a namespace.
+    GetNamespace,
+    /// Create a namespace, or change its properties.
+    CreateNamespace,
+    /// Drop a namespace.
+    DeleteNamespace,
+    /// List the tables of a namespace.
+    ListTables,
+    /// Check that a table exists.
+    GetTable,
+    /// Create or register a table.
+    CreateTable,
+    /// Drop or purge a table.
+    DeleteTable,
+    /// Rename a table. Both names need it.
+    RenameTable,
+    /// Load a table.
+    GetTableMetadataLocation,
+    /// Commit to a table.
+    UpdateTableMetadataLocation,
+    /// Read a table's files.
+    GetTableData,
+    /// Write and delete a table's files.
+    PutTableData,
+}
+
+impl Action {
+    /// Returns the action's name in policies.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::GetTableBucket => "s3tables:GetTableBucket",
+            Self::ListNamespaces => "s3tables:ListNamespaces",
+            Self::GetNamespace => "s3tables:GetNamespace",
+            Self::CreateNamespace => "s3tables:CreateNamespace",
+            Self::DeleteNamespace => "s3tables:DeleteNamespace",
+            Self::ListTables => "s3tables:ListTables",
+            Self::GetTable => "s3tables:GetTable",
+            Self::CreateTable => "s3tables:CreateTable",
+            Self::DeleteTable => "s3tables:DeleteTable",
+            Self::RenameTable => "s3tables:RenameTable",
+            Self::GetTableMetadataLocation => "s3tables:GetTableMetadataLocation",
+            Self::UpdateTableMetadataLocation => "s3tables:UpdateTableMetadataLocation",
+            Self::GetTableData => "s3tables:GetTableData",
+            Self::PutTableData => "s3tables:PutTableData",
+        }
+    }
+}
+
+/// The part of a warehouse that an action applies to. The default is the whole warehouse.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Resource {
+    /// The levels of the namespace, joined by periods.
+    pub namespace: Option<String>,
+    /// The name of the table or view.
+    pub name: Option<String>,
+    /// The UUID of the table or view. `None` if it does not exist.
+    pub uuid: Option<String>,
+    /// The key prefix of the location, for an existing table or view that a request names.
+    pub folder: Option<String>,
+}
+
+impl Resource {
+    pub(crate) fn of_namespace(namespace: &[String]) -> Self {
+        Self { namespace: (!namespace.is_empty()).then(|| namespace.join(".")), ..Self::default() }
+    }
+
+    pub(crate) fn of_entry(identifier: &Identifier, uuid: Option<&str>) -> Self {
+        let (name, uuid) = (Some(identifier.name.clone()), uuid.map(str::to_owned));
+        Self { name, uuid, ..Self::of_namespace(&identifier.namespace) }
+    }
+}
+
+/// The scope of table credentials.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grant {
+    /// The bucket name in the table's paths.
+    pub home: String,
+    /// The key prefix of the table's location. It ends with a slash.
+    pub folder: String,
+    /// The table's namespace at the time of the grant.
+    pub namespace: Vec<String>,
+    /// The table's name at the time of the grant.
+    pub name: String,
+    /// The table's UUID.
+    pub uuid: String,
+    /// Whether the table had not been committed yet.
+    pub is_staged: bool,
+}
+
+/// The authenticated sender of a request. `table_path` is a route such as `v1/lake/namespaces/db/tables/t`.
+pub trait Caller: Sync {
+    /// Checks that the caller may perform `action` on `resource`.
+    ///
+    /// # Errors
+    ///
+    /// `Forbidden`.
+    fn authorize(&self, action: Action, resource: &Resource) -> Result<()>;
+
+    /// Checks that the caller may read, write and delete every key below `folder` through S3.
+    ///
+    /// # Errors
+    ///
+    /// `Forbidden`.
+    fn authorize_folder(&self, folder: &str) -> Result<()>;
+
+    /// Returns the settings with which a client reaches this store: endpoint, region and addressing style.
+    fn client_settings(&self) -> BTreeMap<String, String>;
+
+    /// Issues table credentials, as client settings.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no token can be issued.
+    fn credentials(&self, grant: &Grant, table_path: &str) -> Result<BTreeMap<String, String>>;
+
+    /// Returns the client settings for remote signing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no token can be issued.
+    fn signer_settings(&self, grant: &Grant, table_path: &str) -> Result<BTreeMap<String, String>>;
+
+    /// Signs an S3 request with table credentials. The request and the result are the protocol's JSON.
+    ///
+    /// # Errors
+    ///
+    /// `Invalid`.
+    fn sign(&self, grant: &Grant, request: &[u8]) -> Result<Vec<u8>>;
+}

@@ -1,0 +1,165 @@
+//! [`Catalog`]: runs each request as a series of attempts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use encryption::Protection;
+use env::Env;
+use http::HeaderMap;
+use store::Store;
+use store::bucket::Bucket;
+use tokio::sync::Semaphore;
+
+use crate::attempt::Attempt;
+use crate::caller::{Caller, Grant, Resource};
+use crate::claim;
+use crate::error::{Error, Result};
+use crate::memory::{BUDGET, Memory};
+use crate::operation::Request;
+use crate::purge::{self, PurgeQueue};
+use crate::reply::Reply;
+use crate::route::{Operation, Route};
+use crate::table_locks::TableLocks;
+
+pub(crate) const ATTEMPTS_MAX: u32 = 10;
+
+/// The maximum wait for earlier changes of the same tables.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The catalogs of all buckets, as one node serves them.
+pub struct Catalog {
+    pub(crate) env: Env,
+    pub(crate) store: Store,
+    pub(crate) purges: PurgeQueue,
+    memory: Arc<Semaphore>,
+    locks: TableLocks,
+}
+
+/// An authenticated request.
+pub struct Call<'a> {
+    /// The bucket that the route names.
+    pub bucket: Bucket,
+    /// The bucket's default encryption.
+    pub protection: Option<Protection>,
+    /// The sender.
+    pub caller: &'a dyn Caller,
+    /// The request headers.
+    pub headers: &'a HeaderMap,
+    /// The request body.
+    pub body: Bytes,
+}
+
+impl Catalog {
+    /// Creates the service. Its owner runs [`Catalog::run_purges`].
+    pub fn new(env: Env, store: Store) -> Self {
+        let (purges, locks) = Default::default();
+        Self { env, store, purges, memory: Arc::new(Semaphore::new(BUDGET)), locks }
+    }
+
+    /// Authorizes and runs a request. If the future is dropped, the change takes effect completely or not at all.
+    ///
+    /// # Errors
+    ///
+    /// Any [`Error`]. Only after `OutcomeUnknown` may the request have had an effect.
+    pub fn handle<'a>(
+        &'a self,
+        route: &'a Route,
+        call: Call<'a>,
+    ) -> futures_util::future::BoxFuture<'a, Result<Reply>> {
+        Box::pin(async move {
+            let memory = self.memory();
+            let request = Request::new(&memory, route, &call).await?;
+            let _guards = tokio::select! {
+                biased;
+                guards = self.locks.lock(call.bucket.id, request.changed_entries()) => guards,
+                () = async { self.env.clock.sleep(LOCK_TIMEOUT).await } => return Err(contended()),
+            };
+            self.run(&memory, &request).await
+        })
+    }
+
+    /// Returns the table that table credentials refer to, under its present name.
+    ///
+    /// # Errors
+    ///
+    /// `Forbidden` if the location no longer belongs to that table.
+    pub async fn resolve(&self, bucket: &Bucket, grant: &Grant) -> Result<Resource> {
+        let memory = self.memory();
+        let mut attempt = Attempt::new(self, &memory, bucket.clone());
+        attempt.read_warehouse().await?;
+        claim::resolve(&mut attempt, grant).await
+    }
+
+    /// Deletes the files of purged tables. Never returns, and may be cancelled at any time.
+    pub async fn run_purges(&self) {
+        purge::run(self).await;
+    }
+
+    pub(crate) fn memory(&self) -> Memory {
+        Memory::new(self.env.clone(), self.memory.clone())
+    }
+
+    /// Looks the bucket up again, for its present epoch.
+    pub(crate) async fn refresh(&self, bucket: &Bucket) -> Result<Bucket> {
+        let present = self.store.buckets().find(&bucket.name).await?;
+        if present.id != bucket.id {
+            return Err(store::Error::NoSuchBucket.into());
+        }
+        Ok(Bucket { cause: bucket.cause.clone(), ..present })
+    }
+
+    async fn run(&self, memory: &Memory, request: &Request<'_>) -> Result<Reply> {
+        let mut bucket = request.call.bucket.clone();
+        for number in 0..ATTEMPTS_MAX {
+            if let Some(reply) = self.attempt(memory, request, &bucket).await? {
+                return Ok(reply);
+            }
+            metrics::counter!("stonecrop_catalog_retries_total").increment(1);
+            let jitter = u64::try_from(self.env.random_u128() % (1 << number)).unwrap_or_default();
+            self.env.clock.sleep(Duration::from_millis(jitter)).await;
+            bucket = self.refresh(&bucket).await?;
+        }
+        // In other operations, clients take 409 to mean that the name exists.
+        Err(if request.updates_entries() { Error::CommitFailed(contended().to_string()) } else { contended() })
+    }
+
+    /// Returns `None` if a concurrent change has invalidated the attempt.
+    async fn attempt(&self, memory: &Memory, request: &Request<'_>, bucket: &Bucket) -> Result<Option<Reply>> {
+        let mut attempt = Attempt::new(self, memory, bucket.without_shadow());
+        attempt.bucket = self.store.warehouses().readable(&attempt.bucket).await?;
+        attempt.protection.clone_from(&request.call.protection);
+        let planned = async {
+            attempt.read_warehouse().await?;
+            request.plan(&mut attempt).await
+        };
+        // The reply is complete before the proposal, so that nothing can fail after it (decision 0067, rule 9).
+        let reply = match planned.await {
+            // A replica has replaced the snapshot of its last round.
+            Err(Error::NoSuchWarehouse(_)) if attempt.bucket.id != bucket.id => return Ok(None),
+            // A concurrent commit, purge or restore may have removed a file.
+            Err(Error::Invalid(_)) if !attempt.is_current().await? => return Ok(None),
+            planned => planned?,
+        };
+        if !request.route.writes() {
+            return Ok(Some(reply));
+        }
+        if attempt.bucket.snapshot_of.is_some() {
+            return Err(Error::Invalid("The warehouse is read-only, because it is a snapshot or a replica".to_owned()));
+        }
+        let purged = purge::started_by(&attempt.change);
+        if !attempt.commit().await? {
+            return Ok(None);
+        }
+        if let Some(folder) = purged {
+            purge::continue_briefly(self, bucket, &folder).await;
+        } else if request.route.operation == Operation::DropNamespace {
+            purge::remove_empty_catalog(self, bucket).await;
+        }
+        Ok(Some(reply))
+    }
+}
+
+pub(crate) fn contended() -> Error {
+    Error::Unavailable("The warehouse has too many concurrent changes. Please retry".to_owned())
+}

@@ -1,0 +1,74 @@
+//! Claims: the records that keep the locations of a warehouse disjoint.
+
+use iceberg::Identifier;
+use meta::warehouse::{CLAIM_NAME, CLAIMS_PREFIX};
+use store::change::Condition;
+
+use crate::attempt::Attempt;
+use crate::caller::{Grant, Resource};
+use crate::error::{Error, Result};
+use crate::location;
+use crate::record::{Claim, ClaimState};
+
+pub(crate) fn key(folder: &str) -> String {
+    format!("{CLAIMS_PREFIX}{folder}{CLAIM_NAME}")
+}
+
+/// Checks that a new table may use `folder`.
+pub(crate) async fn check_available(attempt: &mut Attempt<'_>, folder: &str) -> Result<()> {
+    let path = attempt.names.path(folder);
+    if !is_unclaimed(attempt, folder).await? {
+        return Err(Error::Invalid(format!("The location {path} overlaps that of a table, a view or a running purge")));
+    }
+    attempt.change.conditions.push(Condition::Configured(attempt.bucket.configured));
+    if attempt.store.warehouses().expires_below(&attempt.bucket, folder).await? {
+        return Err(Error::Invalid(format!("A lifecycle rule of the bucket expires current objects below {path}")));
+    }
+    Ok(())
+}
+
+pub(crate) fn assign(attempt: &mut Attempt<'_>, folder: &str, identifier: &Identifier, uuid: &str) -> Result<()> {
+    let state = ClaimState::Owned { identifier: identifier.clone(), uuid: uuid.to_owned() };
+    attempt.write(key(folder), &Claim { state })
+}
+
+/// Returns whether the claim of `folder` names `owner`. It does unless records were changed through S3.
+pub(crate) async fn is_owner(attempt: &mut Attempt<'_>, folder: &str, owner: &Identifier) -> Result<bool> {
+    let claim = attempt.read(&key(folder)).await?;
+    Ok(matches!(claim, Some(Claim { state: ClaimState::Owned { identifier, .. } }) if identifier == *owner))
+}
+
+/// Removes a claim. The epoch ends, because an attempt cannot notice that an absent key has existed meanwhile.
+pub(crate) fn release(attempt: &mut Attempt<'_>, folder: &str) {
+    attempt.change.deletes.push(key(folder));
+    attempt.change.ends_epoch = true;
+}
+
+pub(crate) async fn resolve(attempt: &mut Attempt<'_>, grant: &Grant) -> Result<Resource> {
+    let granted = || Identifier { namespace: grant.namespace.clone(), name: grant.name.clone() };
+    let identifier = match attempt.read(&key(&grant.folder)).await? {
+        Some(Claim { state: ClaimState::Owned { identifier, uuid } }) if uuid == grant.uuid => identifier,
+        // Spark purges a table by dropping it first, and then deleting the files itself.
+        None if location::is_managed(&grant.folder) => granted(),
+        None if grant.is_staged && is_unclaimed(attempt, &grant.folder).await? => granted(),
+        _ => return Err(Error::Forbidden("The table of these credentials no longer exists".to_owned())),
+    };
+    Ok(Resource::of_entry(&identifier, Some(&grant.uuid)))
+}
+
+async fn is_unclaimed(attempt: &mut Attempt<'_>, folder: &str) -> Result<bool> {
+    let overlaps = |key: &str| {
+        let other = key.strip_prefix(CLAIMS_PREFIX).and_then(|rest| rest.strip_suffix(CLAIM_NAME));
+        other.is_some_and(|other| other.starts_with(folder) || folder.starts_with(other))
+    };
+    // A transaction may create several tables.
+    if attempt.change.puts.iter().any(|put| overlaps(&put.key)) {
+        return Ok(false);
+    }
+    for (end, _) in folder.trim_end_matches('/').match_indices('/') {
+        if attempt.read::<Claim>(&key(&folder[..=end])).await?.is_some() {
+            return Ok(false);
+        }
+    }
+    attempt.is_empty(&format!("{CLAIMS_PREFIX}{folder}")).await
+}

@@ -1,0 +1,39 @@
+//! The Apache Iceberg REST catalog, stored in the objects of a bucket.
+//!
+//! A [`Route`] identifies the operation of a request, and [`Catalog::handle`] runs it as one or more attempts. An
+//! `attempt` reads `record`s, and plans one atomic change whose conditions are those reads. The functions in
+//! `operation` do the planning. `references` verifies the files that new metadata references, `claim` keeps locations
+//! disjoint, and `purge` deletes the files of dropped tables. Decision 0067 has the safety rules.
+//!
+//! This crate knows nothing of signatures or policies. It asks the [`Caller`].
+//!
+//! Invariants:
+//!
+//! * A request that fails with any error but [`Error::OutcomeUnknown`] has had no effect.
+//! * The catalog deletes no file that a table references.
+
+mod caller;
+mod catalog;
+mod reply;
+mod route;
+
+mod attempt;
+mod operation;
+
+mod claim;
+mod location;
+mod metadata_file;
+mod name;
+mod purge;
+mod record;
+mod references;
+
+mod error;
+mod memory;
+mod table_locks;
+
+pub use caller::{Action, Caller, Grant, Resource};
+pub use catalog::{Call, Catalog};
+pub use error::{Error, Result};
+pub use reply::Reply;
+pub use route::Route;

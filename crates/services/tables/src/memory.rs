@@ -1,0 +1,119 @@
+//! [`Memory`]: a request's use of the node's memory budget for catalogs.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use env::Env;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::error::{Error, Result};
+
+/// The memory for all catalog requests of a node, in bytes.
+pub(crate) const BUDGET: usize = 256 << 20;
+
+/// Work that needs more memory than this leaves the reactor.
+const INLINE_SIZE_MAX: usize = 256 << 10;
+
+/// The first estimate of the memory for decoding a compressed file.
+const DECODING_SIZE_MIN: usize = 1 << 20;
+
+/// Reservations never wait, so requests that hold some memory cannot deadlock.
+#[derive(Clone)]
+pub(crate) struct Memory {
+    env: Env,
+    node: Arc<Semaphore>,
+    /// The budget that would remain if the request were alone. Beyond it, a retry cannot help.
+    request: Arc<Semaphore>,
+}
+
+/// Memory that returns to the budget on drop.
+pub(crate) struct Reservation {
+    _permits: [OwnedSemaphorePermit; 2],
+}
+
+/// A value and the reservation of its memory.
+pub(crate) struct Reserved<T> {
+    pub(crate) value: T,
+    _reservation: Reservation,
+}
+
+impl Reservation {
+    pub(crate) fn hold<T>(self, value: T) -> Reserved<T> {
+        Reserved { value, _reservation: self }
+    }
+}
+
+impl AsRef<[u8]> for Reserved<Vec<u8>> {
+    fn as_ref(&self) -> &[u8] {
+        &self.value
+    }
+}
+
+impl Memory {
+    pub(crate) fn new(env: Env, node: Arc<Semaphore>) -> Self {
+        Self { env, node, request: Arc::new(Semaphore::new(BUDGET)) }
+    }
+
+    pub(crate) fn reserve(&self, size: usize) -> Result<Reservation> {
+        let take = |pool: &Arc<Semaphore>| pool.clone().try_acquire_many_owned(size.try_into().ok()?).ok();
+        let too_large = || Error::Invalid(format!("The request needs more than {} MiB of memory", BUDGET >> 20));
+        let busy = || Error::Unavailable("Other requests are using the catalog's memory. Please retry".to_owned());
+        Ok(Reservation { _permits: [take(&self.request).ok_or_else(too_large)?, take(&self.node).ok_or_else(busy)?] })
+    }
+
+    /// Counts `bytes` against the budget for as long as the result exists.
+    pub(crate) fn keep(&self, mut bytes: Vec<u8>) -> Result<Bytes> {
+        bytes.shrink_to_fit();
+        Ok(Bytes::from_owner(self.reserve(bytes.len())?.hold(bytes)))
+    }
+
+    /// Runs CPU-bound `work` on `size` bytes of data, off the reactor unless they are few.
+    pub(crate) async fn run<T: Send + 'static>(&self, size: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
+        if size <= INLINE_SIZE_MAX { work() } else { self.env.blocking(work).await }
+    }
+
+    /// Runs `work`, which parses `json`.
+    pub(crate) async fn parse<T: Send + 'static>(
+        &self,
+        json: Bytes,
+        work: impl FnOnce(&[u8]) -> Result<T> + Send + 'static,
+    ) -> Result<Reserved<T>> {
+        let memory = self.clone();
+        // Parsing takes about eight times as long as hashing.
+        self.run(8 * json.len(), move || Ok(memory.reserve(iceberg::memory_to_parse(&json))?.hold(work(&json)?))).await
+    }
+
+    /// Decodes a compressed file, whose need for memory is unknown. Each try has four times the memory of the last.
+    pub(crate) async fn decode<T: Send + 'static>(
+        &self,
+        file: Bytes,
+        decode: fn(&[u8], usize) -> iceberg::Result<T>,
+    ) -> Result<Reserved<T>> {
+        let (memory, size_max) = (self.clone(), self.request.available_permits());
+        let mut size = DECODING_SIZE_MIN.max(4 * file.len()).min(size_max);
+        let work = move || loop {
+            let reservation = memory.reserve(size)?;
+            match decode(&file, size) {
+                Err(iceberg::Error::MemoryExceeded) if size < size_max => size = size_max.min(4 * size),
+                decoded => return Ok(reservation.hold(decoded?)),
+            }
+        };
+        self.env.blocking(work).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_request_that_could_fit_is_told_to_retry() {
+        let node = Arc::new(Semaphore::new(BUDGET));
+        let [first, second] = [(); 2].map(|()| Memory::new(Env::real(), node.clone()));
+        let kept = first.keep(vec![0; 10]).unwrap();
+        assert!(matches!(first.reserve(BUDGET), Err(Error::Invalid(_))));
+        assert!(matches!(second.reserve(BUDGET), Err(Error::Unavailable(_))));
+        drop(kept);
+        assert!(second.reserve(BUDGET).is_ok());
+    }
+}

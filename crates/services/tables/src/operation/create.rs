@@ -1,0 +1,140 @@
+//! Creates, stages and registers tables and views.
+
+use bytes::Bytes;
+use iceberg::{Creation, Fresh, Identifier, Kind, Metadata};
+use meta::warehouse::MANAGED_PREFIX;
+use serde::Deserialize;
+use store::change::Condition;
+
+use super::load::Subject;
+use super::{Request, commit, entry};
+use crate::attempt::Attempt;
+use crate::caller::{Action, Resource};
+use crate::error::{Error, Result};
+use crate::metadata_file::{self, NewFile};
+use crate::name::{dotted, entry_key, title};
+use crate::record::Entry;
+use crate::reply::Reply;
+use crate::{claim, location, references};
+
+pub(super) const ACTIONS: [Action; 2] = [Action::CreateTable, Action::PutTableData];
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct Registration {
+    name: String,
+    metadata_location: String,
+    overwrite: Option<bool>,
+}
+
+pub(super) async fn create(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+    let body = &request.call.body;
+    let creation = attempt.memory.parse(body.clone(), move |json| Ok(Creation::parse(kind, json)?)).await?;
+    let identifier = &Identifier { name: creation.value.name().to_owned(), ..request.route.target.clone() };
+    entry_key(kind, identifier)?;
+    request.authorize(&ACTIONS, &Resource::of_entry(identifier, None))?;
+    if let Some((other, _)) = entry::occupant(attempt, identifier).await? {
+        return Err(name_taken(kind, other, identifier));
+    }
+    let fresh = place(request, attempt, identifier, attempt.new_uuid(), creation.value.location()).await?;
+    let (is_staged, parsed) = (creation.value.is_staged(), creation.value);
+    let define = move || parsed.metadata(&fresh).map_err(|error| Error::InvalidDefinition(error.to_string()));
+    let file = attempt.memory.run(8 * body.len(), move || NewFile::new(define()?)).await?;
+    let (entry, json) = add(attempt, (kind, identifier), file, None).await?;
+    let mut subject = Subject::new(kind, identifier, &entry);
+    if is_staged {
+        attempt.change.puts.clear();
+        subject.metadata_path = None;
+    }
+    subject.reply(request, attempt, json).await
+}
+
+/// Chooses the location of a new entry, or authorizes the requested one.
+pub(super) async fn place(
+    request: &Request<'_>,
+    attempt: &mut Attempt<'_>,
+    identifier: &Identifier,
+    uuid: String,
+    requested: Option<&str>,
+) -> Result<Fresh> {
+    let managed = location::managed_folder(identifier, &uuid);
+    let location = requested.unwrap_or(&attempt.names.path(&managed)).trim_end_matches('/').to_owned();
+    let folder = attempt.names.folder(&location)?;
+    if folder != managed {
+        if folder.starts_with(MANAGED_PREFIX) {
+            return Err(reserved(attempt));
+        }
+        request.call.caller.authorize_folder(&folder)?;
+    }
+    claim::check_available(attempt, &folder).await?;
+    Ok(Fresh { uuid, location, now_millis: attempt.env.clock.now().0 })
+}
+
+/// Adds the metadata file, the record and the claim of a new entry to the change.
+pub(super) async fn add(
+    attempt: &mut Attempt<'_>,
+    (kind, identifier): (Kind, &Identifier),
+    file: NewFile,
+    creation: Option<String>,
+) -> Result<(Entry, Bytes)> {
+    references::verify(attempt, &file.metadata, None).await?;
+    let (entry, json) = file.write(attempt, None)?;
+    let entry = Entry { creation, ..entry };
+    write_records(attempt, (kind, identifier), &entry)?;
+    Ok((entry, json))
+}
+
+pub(super) async fn register(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+    let Registration { name, metadata_location: path, overwrite } = request.small_body(attempt)?.value;
+    let identifier = &Identifier { name, ..request.route.target.clone() };
+    request.authorize(&ACTIONS, &Resource::of_entry(identifier, None))?;
+    let replaced = match entry::occupant(attempt, identifier).await? {
+        Some((other, entry)) if other == kind && overwrite == Some(true) => {
+            request.authorize(&commit::ACTIONS, &Resource::of_entry(identifier, Some(&entry.uuid)))?;
+            Some(attempt.names.folder(&entry.location)?)
+        }
+        Some((other, _)) => return Err(name_taken(kind, other, identifier)),
+        None => None,
+    };
+    let elsewhere = || Error::Invalid(format!("The metadata file must be below {}", attempt.names.path("")));
+    let key = attempt.names.key(&path)?.ok_or_else(elsewhere)?;
+    // An error message may quote the file.
+    request.call.caller.authorize_folder(key.trim_end_matches(|letter| letter != '/'))?;
+    let (json, digest) = metadata_file::read(attempt, key).await?;
+    let parse = move |json: &[u8]| metadata_file::check_size(json).and_then(|()| Ok(Metadata::parse(kind, json)?));
+    let metadata = attempt.memory.parse(json.clone(), parse).await.map_err(|error| error.in_file(key))?;
+    let (uuid, location) = (metadata.value.uuid().to_owned(), metadata.value.location().to_owned());
+    let folder = attempt.names.folder(&location)?;
+    attempt.change.conditions.push(Condition::Present(attempt.names.required_key_in(&folder, &path)?.to_owned()));
+    if folder.starts_with(MANAGED_PREFIX) && !location::is_managed(&folder) {
+        return Err(reserved(attempt));
+    }
+    request.call.caller.authorize_folder(&folder)?;
+    if replaced.is_some_and(|replaced| replaced != folder) {
+        return Err(Error::Invalid(format!("The location of {} cannot change. Drop it first", dotted(identifier))));
+    }
+    // The claim survives the loss of a damaged record.
+    if !claim::is_owner(attempt, &folder, identifier).await? {
+        claim::check_available(attempt, &folder).await?;
+    }
+    references::verify(attempt, &metadata.value, None).await?;
+    drop(metadata);
+    let entry = Entry { uuid, location, metadata: path, digest, creation: None };
+    write_records(attempt, (kind, identifier), &entry)?;
+    Subject::new(kind, identifier, &entry).reply(request, attempt, json).await
+}
+
+pub(super) fn name_taken(wanted: Kind, existing: Kind, identifier: &Identifier) -> Error {
+    let qualifier = if wanted == existing { "" } else { " with same name" };
+    Error::AlreadyExists(format!("{}{qualifier} already exists: {}", title(existing), dotted(identifier)))
+}
+
+fn write_records(attempt: &mut Attempt<'_>, (kind, identifier): (Kind, &Identifier), entry: &Entry) -> Result<()> {
+    claim::assign(attempt, &attempt.names.folder(&entry.location)?, identifier, &entry.uuid)?;
+    attempt.write(entry_key(kind, identifier)?, entry)
+}
+
+fn reserved(attempt: &Attempt<'_>) -> Error {
+    let path = attempt.names.path(MANAGED_PREFIX);
+    Error::Invalid(format!("Only the server chooses locations below {path}. Omit the location, or use another folder"))
+}

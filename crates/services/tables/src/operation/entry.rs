@@ -1,0 +1,103 @@
+//! Looks up, renames and drops tables and views.
+
+use iceberg::{Identifier, Kind, Metadata};
+use serde::Deserialize;
+
+use super::{Request, namespace};
+use crate::attempt::Attempt;
+use crate::caller::{Action, Resource};
+use crate::error::{Error, Result};
+use crate::name::{dotted, entry_key, title};
+use crate::record::Entry;
+use crate::reply::Reply;
+use crate::{claim, location, metadata_file, purge};
+
+#[derive(Deserialize)]
+struct Renaming {
+    source: Identifier,
+    destination: Identifier,
+}
+
+/// Reads an entry and authorizes `actions` on it. A caller without them does not learn whether it exists.
+pub(super) async fn require(
+    request: &Request<'_>,
+    attempt: &mut Attempt<'_>,
+    (kind, identifier): (Kind, &Identifier),
+    actions: &[Action],
+) -> Result<Entry> {
+    let found = match attempt.read::<Entry>(&entry_key(kind, identifier)?).await {
+        found @ (Ok(_) | Err(Error::Invalid(_))) => found,
+        Err(error) => return Err(error),
+    };
+    let entry = found.iter().flatten().next();
+    let resource = Resource::of_entry(identifier, entry.map(|entry| entry.uuid.as_str()));
+    let folder = entry.and_then(|entry| attempt.names.folder(&entry.location).ok());
+    request.authorize(actions, &Resource { folder, ..resource })?;
+    found?.ok_or_else(|| Error::NoSuchEntry(kind, identifier.clone()))
+}
+
+/// Checks that the namespace of `identifier` exists, and returns the table or view that has the name.
+pub(super) async fn occupant(attempt: &mut Attempt<'_>, identifier: &Identifier) -> Result<Option<(Kind, Entry)>> {
+    namespace::require(attempt, &identifier.namespace).await?;
+    for kind in [Kind::Table, Kind::View] {
+        if let Some(entry) = attempt.read(&entry_key(kind, identifier)?).await? {
+            return Ok(Some((kind, entry)));
+        }
+    }
+    Ok(None)
+}
+
+pub(super) async fn exists(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+    require(request, attempt, (kind, &request.route.target), &[Action::GetTable]).await.map(|_| Reply::EMPTY)
+}
+
+pub(super) async fn rename(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+    let body = request.small_body(attempt)?;
+    let Renaming { source, destination } = &body.value;
+    let entry = require(request, attempt, (kind, source), &[Action::RenameTable]).await?;
+    request.authorize(&[Action::RenameTable], &Resource::of_entry(destination, Some(&entry.uuid)))?;
+    if let Some((other, _)) = occupant(attempt, destination).await? {
+        let (from, to, other) = (dotted(source), dotted(destination), title(other));
+        return Err(Error::AlreadyExists(format!("Cannot rename {from} to {to}. {other} already exists")));
+    }
+    let folder = attempt.names.folder(&entry.location)?;
+    if claim::is_owner(attempt, &folder, source).await? {
+        claim::assign(attempt, &folder, destination, &entry.uuid)?;
+    }
+    attempt.change.deletes.push(entry_key(kind, source)?);
+    attempt.write(entry_key(kind, destination)?, &entry)?;
+    Ok(Reply::EMPTY)
+}
+
+pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+    let identifier = &request.route.target;
+    let is_purge_requested = request.route.chooses("purgeRequested", ["false", "true"])?;
+    let entry = require(request, attempt, (kind, identifier), &[Action::DeleteTable]).await?;
+    let folder = attempt.names.folder(&entry.location)?;
+    let is_owner = claim::is_owner(attempt, &folder, identifier).await?;
+    // Clients cannot request the purge of a view.
+    let wants_purge = is_purge_requested || (kind == Kind::View && location::is_managed(&folder));
+    if wants_purge && is_owner && allows_deletion(attempt, kind, &entry).await? {
+        purge::start(attempt, &folder)?;
+    } else if is_purge_requested {
+        let reason = if is_owner { "gc.enabled is false or its metadata is damaged" } else { "its claim is missing" };
+        let name = dotted(identifier);
+        return Err(Error::Invalid(format!(
+            "Cannot purge {name}, because {reason}. It can be dropped without a purge"
+        )));
+    } else if is_owner {
+        claim::release(attempt, &folder);
+    }
+    attempt.change.deletes.push(entry_key(kind, identifier)?);
+    Ok(Reply::EMPTY)
+}
+
+/// Returns whether the metadata is readable and enables garbage collection. Tables elsewhere may share its files if not.
+async fn allows_deletion(attempt: &Attempt<'_>, kind: Kind, entry: &Entry) -> Result<bool> {
+    let json = match metadata_file::read_current(attempt, entry).await {
+        Err(Error::Invalid(_)) => return Ok(false),
+        json => json?,
+    };
+    let metadata = attempt.memory.parse(json, move |json| Ok(Metadata::parse(kind, json)?)).await?;
+    Ok(metadata.value.property("gc.enabled").is_none_or(|value| value.eq_ignore_ascii_case("true")))
+}

@@ -1,0 +1,98 @@
+//! Creates, loads, updates and drops namespaces.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use iceberg::Kind;
+use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{Request, reply};
+use crate::attempt::Attempt;
+use crate::caller::{Action, Resource};
+use crate::error::{Error, Result};
+use crate::name::{Collection, namespace_key};
+use crate::record::{Namespace, Warehouse};
+use crate::reply::Reply;
+use crate::route::Operation;
+
+#[derive(Deserialize)]
+struct Creation {
+    namespace: Vec<String>,
+    properties: Option<BTreeMap<String, String>>,
+}
+
+#[derive(Deserialize)]
+struct Update {
+    removals: Option<Vec<String>>,
+    updates: Option<BTreeMap<String, String>>,
+}
+
+pub(super) async fn require(attempt: &mut Attempt<'_>, namespace: &[String]) -> Result<Namespace> {
+    attempt.read(&namespace_key(namespace)?).await?.ok_or_else(|| Error::NoSuchNamespace(namespace.to_vec()))
+}
+
+pub(super) async fn create(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+    let body = request.small_body(attempt)?;
+    let Creation { namespace, properties } = body.value;
+    let key = namespace_key(&namespace)?;
+    request.authorize(&[Action::CreateNamespace], &Resource::of_namespace(&namespace))?;
+    if 1 < namespace.len() {
+        require(attempt, &namespace[..namespace.len() - 1]).await?;
+    }
+    if !attempt.has_catalog {
+        create_catalog(attempt).await?;
+    } else if attempt.read::<Namespace>(&key).await?.is_some() {
+        return Err(Error::AlreadyExists(format!("Namespace already exists: {}", namespace.join("."))));
+    }
+    let record = Namespace { properties: properties.unwrap_or_default() };
+    attempt.write(key, &record)?;
+    reply(attempt, &json!({"namespace": namespace, "properties": record.properties}))
+}
+
+async fn create_catalog(attempt: &mut Attempt<'_>) -> Result<()> {
+    if !attempt.is_empty(PREFIX).await? {
+        return Err(Error::Invalid(format!("Cannot create a catalog, because the bucket has objects below {PREFIX}")));
+    }
+    attempt.write(WAREHOUSE_KEY.to_owned(), &Warehouse { home: attempt.names.home.clone() })
+}
+
+pub(super) async fn load(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+    let namespace = &request.route.target.namespace;
+    request.authorize(&[Action::GetNamespace], &Resource::of_namespace(namespace))?;
+    let record = require(attempt, namespace).await?;
+    if request.route.operation == Operation::NamespaceExists {
+        return Ok(Reply::EMPTY);
+    }
+    reply(attempt, &json!({"namespace": namespace, "properties": record.properties}))
+}
+
+pub(super) async fn update(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+    let namespace = &request.route.target.namespace;
+    request.authorize(&[Action::CreateNamespace], &Resource::of_namespace(namespace))?;
+    let body = request.small_body::<Update>(attempt)?;
+    let removals = BTreeSet::from_iter(body.value.removals.unwrap_or_default());
+    let updates = body.value.updates.unwrap_or_default();
+    if let Some(property) = removals.iter().find(|property| updates.contains_key(*property)) {
+        return Err(Error::ContradictoryUpdate(property.clone()));
+    }
+    let mut record = require(attempt, namespace).await?;
+    let (removed, missing): (Vec<_>, _) = removals.iter().partition(|name| record.properties.remove(*name).is_some());
+    let summary = json!({"updated": Vec::from_iter(updates.keys()), "removed": removed, "missing": missing});
+    record.properties.extend(updates);
+    attempt.write(namespace_key(namespace)?, &record)?;
+    reply(attempt, &summary)
+}
+
+pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+    let namespace = &request.route.target.namespace;
+    request.authorize(&[Action::DeleteNamespace], &Resource::of_namespace(namespace))?;
+    require(attempt, namespace).await?;
+    for collection in [Collection::Namespaces, Collection::Entries(Kind::Table), Collection::Entries(Kind::View)] {
+        if !attempt.is_empty(&collection.prefix(namespace)?).await? {
+            return Err(Error::NamespaceNotEmpty(namespace.clone()));
+        }
+    }
+    attempt.change.deletes.push(namespace_key(namespace)?);
+    Ok(Reply::EMPTY)
+}

@@ -1,0 +1,198 @@
+//! Deletes the files of purged tables in batches (decision 0067, rule 7).
+//!
+//! The claim authorizes each batch. A record below `purges/` only makes the claim easy to find. The node that dropped
+//! the table does the work, and the leader resumes purges that were interrupted, forked or restored.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use meta::warehouse::{CLAIMS_PREFIX, PREFIX, WAREHOUSE_KEY};
+use parking_lot::Mutex;
+use store::bucket::{Bucket, BucketId};
+use store::change::{Change, KEYS_MAX};
+use store::list::ListRequest;
+use tokio::sync::Notify;
+
+use crate::attempt::Attempt;
+use crate::catalog::{ATTEMPTS_MAX, Catalog, contended};
+use crate::claim;
+use crate::error::Result;
+use crate::name::Collection;
+use crate::record::{Claim, ClaimState};
+
+const FOLDER: &str = "purges/";
+const MARKER_NAME: &str = ".purge";
+const PURGING: Claim = Claim { state: ClaimState::Purging };
+
+/// The last batch also deletes the claim and the marker.
+const BATCH_SIZE: usize = KEYS_MAX - 2;
+
+/// Leaves the log to other writers between two batches.
+const PAUSE: Duration = Duration::from_millis(20);
+
+const FIRST_SCAN_DELAY: Duration = Duration::from_secs(5);
+const SCAN_INTERVAL: Duration = Duration::from_secs(60);
+const PAGE_SIZE: usize = 256;
+
+/// The buckets in which this node has started a purge.
+#[derive(Default)]
+pub(crate) struct PurgeQueue {
+    buckets: Mutex<BTreeMap<BucketId, Bucket>>,
+    added: Notify,
+}
+
+/// Marks `folder` for deletion.
+pub(crate) fn start(attempt: &mut Attempt<'_>, folder: &str) -> Result<()> {
+    // These records contain no user data, and a purge must not depend on a key service.
+    (attempt.protection, attempt.change.ignores_quota) = (None, true);
+    attempt.write(claim::key(folder), &PURGING)?;
+    attempt.write(marker_key(folder), &PURGING)
+}
+
+/// Returns the folder that `change` marks for deletion, if any.
+pub(crate) fn started_by(change: &Change) -> Option<String> {
+    change.puts.iter().find_map(|put| marked_folder(&put.key)).map(str::to_owned)
+}
+
+/// Deletes one batch, so that a small table is gone when its client gets the response. Queues the rest.
+pub(crate) async fn continue_briefly(catalog: &Catalog, bucket: &Bucket, folder: &str) {
+    if delete_batch(catalog, bucket, folder).await != Ok(Progress::Finished) {
+        catalog.purges.buckets.lock().insert(bucket.id, bucket.clone());
+        catalog.purges.added.notify_one();
+    }
+}
+
+pub(crate) async fn run(catalog: &Catalog) {
+    let mut next_scan = catalog.env.clock.sleep(FIRST_SCAN_DELAY);
+    loop {
+        tokio::select! {
+            biased;
+            () = &mut next_scan => {
+                if let Err(error) = scan(catalog).await {
+                    tracing::debug!(%error, "cannot list buckets to resume purges");
+                }
+                next_scan = catalog.env.clock.sleep(SCAN_INTERVAL);
+            }
+            () = catalog.purges.added.notified() => {
+                let buckets = std::mem::take(&mut *catalog.purges.buckets.lock());
+                for bucket in buckets.values() {
+                    visit(catalog, bucket).await;
+                }
+            }
+        }
+    }
+}
+
+/// Removes a catalog that has no namespace and no purge, so that the bucket can be deleted. A failure is harmless.
+pub(crate) async fn remove_empty_catalog(catalog: &Catalog, bucket: &Bucket) {
+    let removal = async {
+        let memory = catalog.memory();
+        let mut attempt = Attempt::new(catalog, &memory, catalog.refresh(bucket).await?);
+        attempt.read_warehouse().await?;
+        let namespaces = Collection::Namespaces.prefix(&[])?;
+        if attempt.has_catalog && attempt.is_empty(&namespaces).await? && attempt.is_empty(CLAIMS_PREFIX).await? {
+            attempt.change.deletes.push(WAREHOUSE_KEY.to_owned());
+        }
+        attempt.commit().await
+    };
+    if let Err(error) = removal.await {
+        tracing::warn!(bucket = bucket.name, %error, "cannot remove an empty catalog");
+    }
+}
+
+async fn scan(catalog: &Catalog) -> Result<()> {
+    let mut after = String::new();
+    while catalog.store.is_leader() {
+        let mut page = catalog.store.buckets().list("", Some(&after), PAGE_SIZE).await?;
+        for bucket in &page {
+            visit(catalog, bucket).await;
+        }
+        let Some(last) = page.pop() else { break };
+        after = last.name;
+    }
+    Ok(())
+}
+
+async fn visit(catalog: &Catalog, bucket: &Bucket) {
+    if let Err(error) = finish_all(catalog, bucket).await {
+        tracing::debug!(bucket = bucket.name, %error, "cannot list the purges of a warehouse");
+    }
+}
+
+async fn finish_all(catalog: &Catalog, bucket: &Bucket) -> Result<()> {
+    let warehouses = catalog.store.warehouses();
+    // A replica receives the deletions from its source.
+    if !warehouses.has_catalog(bucket).await? || warehouses.readable(bucket).await?.snapshot_of.is_some() {
+        return Ok(());
+    }
+    let mut next = Some(String::new());
+    while let Some(after) = next {
+        let request = ListRequest { prefix: format!("{PREFIX}{FOLDER}"), delimiter: None, after, limit: PAGE_SIZE };
+        let page = catalog.store.listings().objects(bucket, &request).await?;
+        for marker in &page.objects {
+            let Some(folder) = marked_folder(&marker.key) else { continue };
+            if let Err(error) = finish(catalog, bucket, folder).await {
+                tracing::warn!(bucket = bucket.name, folder, %error, "cannot purge a table; the leader will retry");
+            }
+        }
+        next = page.next;
+    }
+    Ok(())
+}
+
+async fn finish(catalog: &Catalog, bucket: &Bucket, folder: &str) -> Result<()> {
+    let mut conflicts = 0;
+    while conflicts < ATTEMPTS_MAX {
+        conflicts = match delete_batch(catalog, bucket, folder).await? {
+            Progress::Conflict => conflicts + 1,
+            Progress::Partial => 0,
+            Progress::Finished => return Ok(()),
+        };
+        catalog.env.clock.sleep(PAUSE).await;
+    }
+    Err(contended())
+}
+
+#[derive(PartialEq)]
+enum Progress {
+    Conflict,
+    Partial,
+    Finished,
+}
+
+async fn delete_batch(catalog: &Catalog, bucket: &Bucket, folder: &str) -> Result<Progress> {
+    let memory = catalog.memory();
+    let mut attempt = Attempt::new(catalog, &memory, catalog.refresh(bucket).await?);
+    attempt.read_warehouse().await?;
+    let folder = &attempt.names.folder(&attempt.names.path(folder))?;
+    if !matches!(attempt.read(&claim::key(folder)).await?, Some(Claim { state: ClaimState::Purging })) {
+        return Ok(Progress::Finished);
+    }
+    let page = attempt.list(folder, BATCH_SIZE).await?;
+    let (count, is_last) = (page.objects.len() as u64, page.next.is_none());
+    attempt.change.deletes.extend(page.objects.into_iter().map(|file| file.key));
+    if is_last {
+        claim::release(&mut attempt, folder);
+        attempt.change.deletes.push(marker_key(folder));
+    } else {
+        attempt.change.ignores_quota = true;
+        attempt.write(claim::key(folder), &PURGING)?;
+    }
+    if !attempt.commit().await? {
+        return Ok(Progress::Conflict);
+    }
+    metrics::counter!("stonecrop_catalog_purged_files_total").increment(count);
+    if !is_last {
+        return Ok(Progress::Partial);
+    }
+    remove_empty_catalog(catalog, bucket).await;
+    Ok(Progress::Finished)
+}
+
+fn marker_key(folder: &str) -> String {
+    format!("{PREFIX}{FOLDER}{folder}{MARKER_NAME}")
+}
+
+fn marked_folder(key: &str) -> Option<&str> {
+    key.strip_prefix(PREFIX)?.strip_prefix(FOLDER)?.strip_suffix(MARKER_NAME)
+}

@@ -1,0 +1,96 @@
+//! The JSON records of a catalog. `docs/formats/tables.md` specifies them.
+
+use std::collections::BTreeMap;
+
+use iceberg::Identifier;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, Result};
+
+const VERSION: u32 = 1;
+
+/// The maximum size of a record. Only the properties of a namespace can reach it.
+pub(crate) const SIZE_MAX: usize = 64 << 10;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Warehouse {
+    pub(crate) home: String,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Namespace {
+    pub(crate) properties: BTreeMap<String, String>,
+}
+
+/// A table or a view.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) uuid: String,
+    pub(crate) location: String,
+    /// The path of the current metadata file.
+    pub(crate) metadata: String,
+    /// The BLAKE3 hash of that file. It proves that the file is the one that the commit has validated.
+    pub(crate) digest: String,
+    /// The BLAKE3 hash of the request that committed the staged table. It identifies a repetition of that request.
+    pub(crate) creation: Option<String>,
+}
+
+/// The use of a location.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Claim {
+    pub(crate) state: ClaimState,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum ClaimState {
+    Owned { identifier: Identifier, uuid: String },
+    Purging,
+}
+
+#[derive(Deserialize)]
+struct Header {
+    version: u32,
+}
+
+/// Encodes a record. The nonce gives each write its own ETag (decision 0067, rule 6).
+pub(crate) fn encode(record: &impl Serialize, nonce: u128) -> Result<Vec<u8>> {
+    let members = serde_json::to_string(record).expect("records have only string keys");
+    let json = format!(r#"{{"version":{VERSION},"nonce":"{nonce:032x}",{}"#, &members[1..]);
+    if SIZE_MAX < json.len() {
+        return Err(Error::Invalid(format!("A catalog record with its properties is limited to {SIZE_MAX} bytes")));
+    }
+    Ok(json.into_bytes())
+}
+
+pub(crate) fn decode<T: DeserializeOwned>(json: &[u8]) -> Result<T> {
+    let damaged = |error| Error::Invalid(format!("the catalog record is damaged: {error}"));
+    let Header { version } = serde_json::from_slice(json).map_err(damaged)?;
+    if version != VERSION {
+        return Err(Error::Invalid(format!("this release does not support catalog records of version {version}")));
+    }
+    serde_json::from_slice(json).map_err(damaged)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check<T: Serialize + DeserializeOwned>(members: &str) {
+        let json = format!(r#"{{"version":1,"nonce":"0000000000000000000000000000002a",{members}}}"#);
+        assert_eq!(encode(&decode::<T>(json.as_bytes()).unwrap(), 42).unwrap(), json.as_bytes());
+        for damaged in [&json.replace(":1,", ":2,"), &json[..json.len() - 1], r#"{"version":1}"#] {
+            assert!(decode::<T>(damaged.as_bytes()).is_err(), "{damaged}");
+        }
+    }
+
+    #[test]
+    fn records_of_version_1_keep_their_encoding() {
+        check::<Warehouse>(r#""home":"lake""#);
+        check::<Namespace>(r#""properties":{"a":"b"}"#);
+        check::<Entry>(r#""uuid":"u","location":"l","metadata":"m","digest":"d","creation":"c""#);
+        check::<Claim>(r#""state":"purging""#);
+        check::<Claim>(r#""state":{"owned":{"identifier":{"namespace":["db"],"name":"t"},"uuid":"u"}}"#);
+    }
+}

@@ -1,0 +1,233 @@
+"""The REST catalog protocol: namespaces, commits, locations, purges and bad input."""
+
+import gzip
+import json
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from stonecrop import wait_until
+from warehouse import SCHEMA, Refused, Warehouse, identifier, key_of, namespace_path, table_path
+
+pytestmark = pytest.mark.first_answer
+
+PREFIX = ".stonecrop/catalog/"
+
+
+@pytest.fixture
+def lake(server, bucket):
+    warehouse = Warehouse(server, bucket)
+    warehouse.create_namespace("db")
+    return warehouse
+
+
+def contents(s3, bucket, prefix=""):
+    pages = s3.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
+    return {item["Key"]: item["ETag"] for page in pages for item in page.get("Contents", [])}
+
+
+@pytest.fixture
+def refused(lake, s3):
+    """Sends a request that must fail without any effect."""
+
+    def check(status, method, path, body=None, says="", **query):
+        before = contents(s3, lake.bucket)
+        error = lake.request(method, path, body, **query).json["error"]
+        assert error["code"] == status and says in error["message"], error
+        assert contents(s3, lake.bucket) == before
+
+    return check
+
+
+def update(action, **members):
+    return {"requirements": [], "updates": [{"action": action} | members]}
+
+
+def staged_commit(name, table_uuid, location):
+    updates = [
+        {"action": "assign-uuid", "uuid": table_uuid},
+        {"action": "add-schema", "schema": SCHEMA},
+        {"action": "set-current-schema", "schema-id": -1},
+        {"action": "add-spec", "spec": {"spec-id": 0, "fields": []}},
+        {"action": "set-default-spec", "spec-id": -1},
+        {"action": "add-sort-order", "sort-order": {"order-id": 0, "fields": []}},
+        {"action": "set-default-sort-order", "sort-order-id": -1},
+        {"action": "set-location", "location": location},
+    ]
+    return {"identifier": identifier(name), "requirements": [{"type": "assert-create"}], "updates": updates}
+
+
+def test_unusual_names_are_listed_in_pages(lake):
+    names = ["..", "a b+c", "a", "a.json", "a/b", 'größe"', "%2E"]
+    for name in names:
+        lake.create_namespace(("db", name))
+        lake.create_table(("db", name, name))
+        lake.create_table(("db", name))
+    lake.create_view("db.view")
+    listed, token = [], ""
+    while token is not None:
+        page = lake.call("GET", "namespaces/db/tables", pageToken=token, pageSize=2)
+        listed, token = listed + [table["name"] for table in page["identifiers"]], page["next-page-token"]
+        assert len(page["identifiers"]) == 2 or token is None
+    assert sorted(listed) == sorted(names)
+    assert sorted(lake.call("GET", "namespaces", parent="db")["namespaces"]) == [["db", name] for name in sorted(names)]
+    assert lake.call("GET", "namespaces", parent="db\x1fa%20b%2Bc")["namespaces"] == []
+    assert lake.call("GET", "namespaces/db/views")["identifiers"] == [identifier("db.view")]
+    assert len({lake.load(("db", name, name)).location for name in names[1:]}) == len(names) - 1
+
+
+def test_namespace_properties_are_updated(lake, refused):
+    lake.create_namespace("db.eu", {"a": "1", "b": "2"})
+    path = namespace_path("db.eu")
+    result = lake.call("POST", f"{path}/properties", {"updates": {"c": "3"}, "removals": ["a", "x"]})
+    assert result == {"updated": ["c"], "removed": ["a"], "missing": ["x"]}
+    assert lake.call("GET", path)["properties"] == {"b": "2", "c": "3"}
+    refused(422, "POST", f"{path}/properties", {"updates": {"c": "4"}, "removals": ["c"]})
+    refused(400, "POST", f"{path}/properties", {"updates": {"c": "x" * 70_000}})
+    refused(409, "DELETE", "namespaces/db", says="not empty")
+
+
+def test_malformed_requests_change_nothing(lake, refused):
+    table = lake.create_table("db.t")
+    for path in ("namespaces", "namespaces/db/tables", "namespaces/db/register", "tables/rename", "transactions/commit", table.path):
+        for body in (b"", b"[" * 10_000, b'{"name": 1, "updates": 1}', b"\xff"):
+            refused(400, "POST", path, body)
+    for namespace in ([], [""], ["a\x1fb"], ["x" * 256], ["db"] * 9, ["ö" * 127] * 2):
+        refused(400, "POST", "namespaces", {"namespace": namespace})
+    refused(400, "POST", table.path, update("unknown"))
+    refused(400, "POST", table.path, update("set-location", location=f"s3://{lake.bucket}/other"))
+    refused(400, "POST", table.path, update("set-properties", updates={"write.data.path": f"{table.location}2"}))
+    refused(400, "POST", "transactions/commit", {"table-changes": [table.stage(1)] * 2}, says="twice")
+    refused(400, "DELETE", table.path, purgeRequested="maybe")
+    refused(400, "GET", "namespaces", pageToken="?")
+    refused(406, "POST", f"{table.path}/plan", {})
+
+
+def test_a_catalog_is_not_created_over_ordinary_objects(server, s3, bucket):
+    s3.put_object(Bucket=bucket, Key=f"{PREFIX}warehouse.json", Body=b"mine")
+    lake = Warehouse(server, bucket)
+    assert lake.call("GET", "namespaces")["namespaces"] == []
+    with pytest.raises(Refused, match=r"400 .*has objects below"):
+        lake.create_namespace("db")
+    assert s3.get_object(Bucket=bucket, Key=f"{PREFIX}warehouse.json")["Body"].read() == b"mine"
+
+
+def test_a_commit_references_only_files_that_exist_in_its_location(lake, refused):
+    table, other = lake.create_table("db.t").append(1), lake.create_table("db.other").append(2)
+    gone = f"{table.location}/data/gone".replace("s3://", "s3a://")
+    refused(400, "POST", table.path, table.stage_files([gone]), says=key_of(gone))
+    refused(400, "POST", table.path, table.stage_files(other.data_files()), says="outside")
+    sizes = {"file-size-in-bytes": 9, "file-footer-size-in-bytes": 1, "blob-metadata": []}
+    statistics = {"snapshot-id": table.snapshot["snapshot-id"], "statistics-path": gone} | sizes
+    refused(400, "POST", table.path, update("set-statistics", statistics=statistics), says=key_of(gone))
+    change = table.stage(3)
+    listing = change["updates"][0]["snapshot"]["manifest-list"]
+    table.file_request("PUT", listing, table.read(listing)[:-20]).checked()
+    refused(400, "POST", table.path, change, says=key_of(listing))
+    assert "s3://elsewhere/a" in table.commit(table.stage_files(["s3://elsewhere/a"])).data_files()
+
+
+def test_a_transaction_applies_all_changes_or_none(lake, refused):
+    first, second = lake.create_table("db.a"), lake.create_table("db.b")
+    changes = [first.stage(-7), second.stage(7)]
+    second.append(1)
+    refused(409, "POST", "transactions/commit", {"table-changes": changes})
+    changes[1] = second.stage(7)
+    for _ in range(2):
+        lake.transact(*changes)
+        assert [lake.load(name).amounts() for name in ("db.a", "db.b")] == [[-7], [1, 7]]
+
+
+def test_the_repetition_of_an_applied_commit_never_gets_a_client_error(lake, refused):
+    first, second = lake.create_table("db.a"), lake.create_table("db.b")
+    changes = [first.stage(-7), second.stage(7)]
+    lake.transact(*changes)
+    lake.drop("db.a")
+    refused(500, "POST", "transactions/commit", {"table-changes": changes})
+    changes[1]["updates"] += update("set-properties", updates={"a": "b"})["updates"]
+    refused(500, "POST", second.path, changes[1])
+
+
+@pytest.mark.on_cluster
+def test_concurrent_commits_lose_no_update(server, lake):
+    table = lake.create_table("db.t")
+
+    def commit(number):
+        server.turn()
+        return lake.request("POST", table.path, update("set-properties", updates={f"key-{number}": ""})).status
+
+    with ThreadPoolExecutor(6) as pool:
+        statuses = list(pool.map(commit, range(24)))
+    properties = lake.load("db.t").metadata["properties"]
+    assert 200 in statuses and statuses == [200 if f"key-{number}" in properties else 409 for number in range(24)]
+
+
+def test_a_staged_table_exists_after_its_commit_which_can_be_repeated(lake, refused):
+    staged, rival = (lake.create_table("db.t", stage_create=True) for _ in range(2))
+    refused(404, "GET", staged.path)
+    refused(400, "POST", table_path("db.u"), staged_commit("db.u", staged.metadata["table-uuid"], staged.location), says="Only the server")
+    change = staged_commit("db.t", staged.metadata["table-uuid"], staged.location)
+    assert staged.commit(change).append(1).commit(change).amounts() == [1]
+    refused(409, "POST", staged.path, staged_commit("db.t", rival.metadata["table-uuid"], rival.location))
+
+
+def test_locations_do_not_overlap(lake, refused):
+    root = f"s3://{lake.bucket}"
+    lake.create_table("db.t", location=f"{root}/a/b")
+    for suffix in ("", "2/x", "/a", "/a/b/", "/a/b/c", "/x/../a", "/x//y", "/tables", "/tables/x", f"/{PREFIX}x"):
+        refused(400, "POST", "namespaces/db/tables", {"name": "u", "schema": SCHEMA, "location": root + suffix})
+    nested = [staged_commit(name, str(uuid.uuid4()), root + suffix) for name, suffix in (("db.u", "/x/y"), ("db.v", "/x"))]
+    refused(400, "POST", "transactions/commit", {"table-changes": nested}, says="overlaps")
+    assert lake.create_table("db.u", location=f"{root}/a/b2").folder == "a/b2/"
+
+
+def test_a_dropped_table_can_be_registered_while_its_files_exist(lake, refused):
+    table = lake.create_table("db.t", properties={"write.metadata.compression-codec": "gzip", "gc.enabled": "false"}).append(1)
+    registration = {"name": "u", "metadata-location": table.loaded["metadata-location"]}
+    assert json.loads(gzip.decompress(table.read(registration["metadata-location"]))) == table.metadata
+    refused(400, "POST", "namespaces/db/register", registration, says="overlaps")
+    refused(400, "DELETE", table.path, says="gc.enabled", purgeRequested="true")
+    lake.drop("db.t")
+    lake.call("POST", "namespaces/db/register", registration)
+    assert lake.load("db.u").append(2).amounts() == [1, 2]
+    lake.drop("db.u")
+    table.file_request("DELETE", table.data_files()[0]).checked()
+    refused(400, "POST", "namespaces/db/register", registration, says="does not exist")
+
+
+def test_damage_fails_only_its_table_and_registering_repairs_it(lake, refused, s3):
+    table, record = lake.create_table("db.t").append(1), {"Bucket": lake.bucket, "Key": f"{PREFIX}tables/db/t.json"}
+    registration = {"name": "t", "metadata-location": table.loaded["metadata-location"], "overwrite": True}
+    table.file_request("PUT", table.append(2).loaded["metadata-location"], b"{}").checked()
+    refused(400, "GET", table.path, says="changed after its commit")
+    lake.call("POST", "namespaces/db/register", registration)
+    assert lake.load("db.t").amounts() == [1]
+    s3.put_object(**record, Body=b"{")
+    refused(400, "GET", table.path, says=record["Key"])
+    assert lake.create_table("db.other").append(3).amounts() == [3]
+    s3.delete_object(**record)
+    lake.call("POST", "namespaces/db/register", registration)
+    assert lake.load("db.t").amounts() == [1]
+
+
+def test_metadata_files_that_leave_the_log_are_deleted_on_request(lake, s3):
+    properties = {"write.metadata.delete-after-commit.enabled": "true", "write.metadata.previous-versions-max": "2"}
+    table = lake.create_table("db.t", properties=properties)
+    for number in range(5):
+        table.commit(update("set-properties", updates={"number": str(number)}))
+    kept = [entry["metadata-file"] for entry in table.metadata["metadata-log"]] + [table.loaded["metadata-location"]]
+    assert len(kept) == 3 and list(contents(s3, lake.bucket, table.folder)) == [key_of(path) for path in kept]
+
+
+def test_a_purge_deletes_its_folder_and_an_empty_catalog_is_removed(lake, s3):
+    table = lake.create_table("db.t", location=f"s3://{lake.bucket}/t")
+    lake.create_view("db.view")
+    s3.put_object(Bucket=lake.bucket, Key="t2/neighbor", Body=b"")
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda number: table.write(f"data/{number}", b"x"), range(1010)))
+    lake.call("POST", "tables/rename", {"source": identifier("db.t"), "destination": identifier("db.u")})
+    lake.drop("db.u", purge=True)
+    lake.call("DELETE", table_path("db.view", "views"))
+    lake.call("DELETE", "namespaces/db")
+    wait_until(lambda: list(contents(s3, lake.bucket)) == ["t2/neighbor"], what="the purge")
