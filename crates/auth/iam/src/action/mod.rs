@@ -1,5 +1,9 @@
 //! The policy actions and the resource type of each.
 
+mod set;
+
+pub(crate) use set::ActionSet;
+
 /// The resource type of an action. It determines which resources a statement may combine with the action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionResource {
@@ -68,6 +72,7 @@ actions! {
         ListObjectAnnotations "s3:ListObjectAnnotations",
         ListObjectVersionAnnotations "s3:ListObjectVersionAnnotations",
         ObjectOwnerOverrideToBucketOwner "s3:ObjectOwnerOverrideToBucketOwner",
+        PutCatalog "stonecrop:PutCatalog",
         PutObject "s3:PutObject",
         PutObjectAcl "s3:PutObjectAcl",
         PutObjectAnnotation "s3:PutObjectAnnotation",
@@ -238,6 +243,20 @@ actions! {
         UpdateJobPriority "s3:UpdateJobPriority",
         UpdateJobStatus "s3:UpdateJobStatus",
         UpdateStorageLensGroup "s3:UpdateStorageLensGroup",
+        CreateNamespace "s3tables:CreateNamespace",
+        CreateTable "s3tables:CreateTable",
+        DeleteNamespace "s3tables:DeleteNamespace",
+        DeleteTable "s3tables:DeleteTable",
+        GetNamespace "s3tables:GetNamespace",
+        GetTable "s3tables:GetTable",
+        GetTableBucket "s3tables:GetTableBucket",
+        GetTableData "s3tables:GetTableData",
+        GetTableMetadataLocation "s3tables:GetTableMetadataLocation",
+        ListNamespaces "s3tables:ListNamespaces",
+        ListTables "s3tables:ListTables",
+        PutTableData "s3tables:PutTableData",
+        RenameTable "s3tables:RenameTable",
+        UpdateTableMetadataLocation "s3tables:UpdateTableMetadataLocation",
         AddClientIdToOpenIdConnectProvider "iam:AddClientIDToOpenIDConnectProvider",
         AddUserToGroup "iam:AddUserToGroup",
         AttachGroupPolicy "iam:AttachGroupPolicy",
@@ -401,13 +420,6 @@ actions! {
     }
 }
 
-/// The number of 64-bit words needed for one bit per action.
-const WORDS: usize = Action::ALL.len().div_ceil(64);
-
-/// A bit set of actions. A statement's action patterns are expanded into one when the statement is parsed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct ActionSet([u64; WORDS]);
-
 impl Action {
     /// Returns the actions that match the policy pattern `pattern`.
     pub fn matching(pattern: &str) -> Vec<Self> {
@@ -418,61 +430,10 @@ impl Action {
     pub fn is_admin(self) -> bool {
         self.name().starts_with("admin:")
     }
-}
 
-impl ActionSet {
-    /// Returns the actions that `pattern` grants in an `Allow` statement. Only a pattern that starts with `admin:`
-    /// grants admin actions.
-    pub(crate) fn granted_by(pattern: &str) -> Self {
-        let names_admin = pattern.split_once(':').is_some_and(|(service, _)| service.eq_ignore_ascii_case("admin"));
-        let set = Self::matching(pattern);
-        if names_admin { set } else { set.without_admin() }
-    }
-
-    /// Returns this set without its admin actions.
-    pub(crate) fn without_admin(&self) -> Self {
-        let mut others = Self::default();
-        self.iter().filter(|action| !action.is_admin()).for_each(|action| others.insert(action));
-        others
-    }
-
-    /// Returns the actions whose names match `pattern`, ignoring case. `*` and `?` are wildcards.
-    pub(crate) fn matching(pattern: &str) -> Self {
-        let pattern = crate::policy::Pattern::glob(&pattern.to_ascii_lowercase());
-        let mut set = Self::default();
-        for action in Action::ALL {
-            if pattern.matches(&action.name().to_ascii_lowercase(), &crate::condition::NoContext) {
-                set.insert(*action);
-            }
-        }
-        set
-    }
-
-    pub(crate) fn insert(&mut self, action: Action) {
-        let number = action as usize;
-        self.0[number / 64] |= 1 << (number % 64);
-    }
-
-    /// Adds all actions of `other`.
-    pub(crate) fn extend(&mut self, other: Self) {
-        self.0.iter_mut().zip(other.0).for_each(|(word, more)| *word |= more);
-    }
-
-    /// Returns the set of all actions that are not in this set.
-    pub(crate) fn complement(&self) -> Self {
-        let mut others = Self::default();
-        Action::ALL.iter().filter(|action| !self.contains(**action)).for_each(|action| others.insert(*action));
-        others
-    }
-
-    pub(crate) fn contains(&self, action: Action) -> bool {
-        let number = action as usize;
-        self.0[number / 64] >> (number % 64) & 1 == 1
-    }
-
-    /// Iterates over the actions in declaration order.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = Action> + '_ {
-        Action::ALL.iter().copied().filter(|action| self.contains(*action))
+    /// Returns whether this is an `s3tables:` action, which applies to the Iceberg catalog.
+    pub(crate) fn is_of_tables(self) -> bool {
+        self.name().starts_with("s3tables:")
     }
 }
 

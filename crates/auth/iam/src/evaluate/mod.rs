@@ -93,6 +93,16 @@ pub fn evaluate<'a>(
     decide(request, None, identity, resource)
 }
 
+/// Returns whether `request` is allowed for every resource whose name starts with that of its own. Only the condition
+/// keys of the caller and the connection are read. False negatives are possible. False positives are not.
+pub fn allows_prefix(
+    request: &AccessRequest<'_>,
+    identity: &IdentityPolicies<'_>,
+    resource: &ResourcePolicies<'_>,
+) -> bool {
+    decide(request, Some(Scope::WholePrefix), identity, Some(resource)).is_allowed()
+}
+
 /// Evaluates one request, or the `set` of requests that it stands for.
 fn decide<'a>(
     request: &AccessRequest<'a>,

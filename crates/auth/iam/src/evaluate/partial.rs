@@ -82,6 +82,10 @@ mod tests {
         for name in NAMES {
             let is_allowed = evaluate(&put(name), &identity, None).is_allowed();
             assert_eq!(may_allow(&put(name), Scope::Exact, &identity, None), is_allowed, "{name} {session:?}");
+            for prefix in (4..=name.len()).map(|end| &name[..end]).filter(|_| !is_allowed) {
+                let decision = decide(&put(prefix), Some(Scope::WholePrefix), &identity, None);
+                assert!(!decision.is_allowed(), "{prefix} {session:?}");
+            }
             for prefix in (4..=name.len()).map(|end| &name[..end]).filter(|_| is_allowed) {
                 assert!(may_allow(&put(prefix), Scope::Prefix, &identity, None), "{prefix} {session:?}");
             }

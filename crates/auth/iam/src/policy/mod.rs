@@ -99,7 +99,7 @@ pub(crate) struct AccessQuery<'a> {
     pub(crate) action: Action,
     pub(crate) resource: Resource<'a>,
     pub(crate) context: &'a dyn Context,
-    /// The scope, if the query stands for a set of requests. Authorization never sets it.
+    /// The scope, if the query stands for a set of requests.
     pub(crate) set: Option<Scope>,
 }
 
@@ -210,7 +210,7 @@ impl Statement {
                     self.resources.cover(query.resource, context)
                         && self.conditions.iter().all(|condition| condition.holds(context))
                 }
-                Some(scope) => self.match_set(query, scope).suffices_for(self.effect),
+                Some(scope) => self.match_set(query, scope).suffices_for(self.effect, scope),
             };
         if fits { naming } else { Naming::None }
     }

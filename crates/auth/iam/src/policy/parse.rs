@@ -3,7 +3,7 @@
 use super::json::Json;
 use super::resource::{Coverage, ResourcePattern, Resources};
 use super::{Effect, Policy, PolicyError, Principals, Statement, Statements, Version, principal};
-use crate::action::{ActionResource, ActionSet};
+use crate::action::{Action, ActionResource, ActionSet};
 use crate::condition::{Condition, ConditionKey, Operator};
 
 /// The size limit of a policy, which depends on where it is stored.
@@ -138,6 +138,19 @@ impl<'a> Fields<'a> {
             && actions.is_some_and(|actions| actions.iter().all(|action| action.starts_with("admin:")))
     }
 
+    /// Returns whether an `Allow` statement excludes S3 actions or resources, and names no `s3tables:` action. Tables
+    /// are objects, so its wildcards must not open another route to the data that it withholds.
+    fn withholds_s3(&self, actions: &ActionSet, resources: &Resources) -> bool {
+        let texts = |name| self.get(name).and_then(Json::texts).into_iter().flatten();
+        let by_action = self.get("NotAction").is_some()
+            && actions.complement().iter().any(|action| action.name().starts_with("s3:"));
+        let by_resource = matches!(resources, Resources::AllBut(_))
+            && texts("NotResource").any(|arn| {
+                arn.split(':').nth(2).is_some_and(|service| service == "s3" || service.contains(['*', '?']))
+            });
+        (by_action || by_resource) && !texts("Action").any(|text| text.to_ascii_lowercase().starts_with("s3tables:"))
+    }
+
     /// Returns a policy element, such as `Action`, or its `Not` form. Exactly one of the two must be present.
     fn either(&self, name: &'static str, complement: &'static str) -> Result<Either<'a>, PolicyError> {
         match (self.get(name), self.get(complement)) {
@@ -176,6 +189,8 @@ impl Reader<'_> {
         let principals = self.principals(&fields, effect)?;
         let (resources, coverage) = self.resources(&fields)?;
         let actions = self.actions(&fields, effect, coverage)?;
+        let spares_tables = effect == Effect::Allow && fields.withholds_s3(&actions, &resources);
+        let actions = if spares_tables { actions.without(Action::is_of_tables) } else { actions };
         let conditions = fields.get("Condition").map(|json| self.conditions(json)).transpose()?.unwrap_or_default();
         let sid = fields.text("Sid")?.map(str::to_owned);
         Ok(Statement { sid, effect, principals, actions, resources, conditions })
@@ -268,13 +283,12 @@ impl Reader<'_> {
     /// Validates an action pattern. A bucket policy must match an S3 action. Other policies may use unknown actions,
     /// which may belong to other services.
     fn check_action(&self, text: &str, set: &ActionSet) -> Result<(), PolicyError> {
+        // Earlier releases treat these actions as unknown. All releases must accept the same stored policies.
+        let set = set.without(|action| action.is_admin() || action.is_of_tables() || action == Action::PutCatalog);
         match self.owner {
             Owner::Bucket(_) if set.iter().any(|action| action.name().starts_with("s3")) => Ok(()),
             Owner::Bucket(_) => Err(PolicyError::BadAction),
-            // Stored trust policies may contain admin actions, which earlier releases accepted as unknown actions.
-            Owner::Role if set.without_admin().iter().any(|action| !action.name().starts_with("sts:")) => {
-                Err(PolicyError::NotSts)
-            }
+            Owner::Role if set.iter().any(|action| !action.name().starts_with("sts:")) => Err(PolicyError::NotSts),
             Owner::Identity | Owner::Role => {
                 let prefaced =
                     text.split_once(':').is_some_and(|(service, name)| !service.is_empty() && !name.is_empty());

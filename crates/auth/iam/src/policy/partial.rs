@@ -11,6 +11,8 @@ pub enum Scope {
     Exact,
     /// Every resource whose name starts with the given name.
     Prefix,
+    /// Like [`Scope::Prefix`], but all requests must be allowed, not just one.
+    WholePrefix,
 }
 
 /// Whether the requests of a set match. The minimum is the conjunction, and the maximum is the disjunction.
@@ -46,9 +48,11 @@ impl Match {
         if self == Self::Unknown { self } else { Self::of(self == Self::Never) }
     }
 
-    /// Returns whether a statement counts. An `Allow` must match some request, and a `Deny` must match all.
-    pub(super) fn suffices_for(self, effect: Effect) -> bool {
-        self == Self::Always || self == Self::Unknown && effect == Effect::Allow
+    /// Returns whether a statement counts. An `Allow` must match some request, and a `Deny` must match all. For
+    /// [`Scope::WholePrefix`] it is the reverse.
+    pub(super) fn suffices_for(self, effect: Effect, scope: Scope) -> bool {
+        let in_doubt = if scope == Scope::WholePrefix { Effect::Deny } else { Effect::Allow };
+        self == Self::Always || self == Self::Unknown && effect == in_doubt
     }
 }
 
@@ -128,7 +132,11 @@ fn match_names(pattern: &Pattern, name: &str, query: &AccessQuery<'_>, scope: Sc
     let is_known = pattern.keys().all(|key| query.knows(key));
     match scope {
         Scope::Exact if is_known => Match::of(pattern.matches(name, query.context)),
-        Scope::Prefix if is_known && pattern.ends_with_star() && pattern.matches(name, query.context) => Match::Always,
+        Scope::Prefix | Scope::WholePrefix
+            if is_known && pattern.ends_with_star() && pattern.matches(name, query.context) =>
+        {
+            Match::Always
+        }
         _ => pattern.stem(query).overlap(name),
     }
 }

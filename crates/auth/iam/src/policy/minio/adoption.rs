@@ -37,7 +37,9 @@ impl Policy {
 /// Returns whether the dialect reads every element and action that limits access in `statement`.
 fn keeps_restrictions(statement: &Json) -> bool {
     let withheld = texts(statement, if statement["Effect"] == "Deny" { "Action" } else { "NotAction" });
-    let exists = |name: &str| Service::S3.has(name) || Action::ALL.iter().any(|action| action.name() == name);
+    let exists = |name: &str| {
+        Service::S3.has(name) || Action::ALL.iter().any(|action| action.name() == name && !action.is_of_tables())
+    };
     has_only(statement, &STATEMENT_ELEMENTS)
         && !statement.get("Condition").is_some_and(Json::is_null)
         && withheld.is_ok_and(|names| names.into_iter().all(exists))

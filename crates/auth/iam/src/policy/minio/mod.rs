@@ -64,7 +64,7 @@ impl Statement {
         self.concerns(query)
             && match query.set {
                 None => self.covers_resource(query) && self.conditions_hold(query),
-                Some(scope) => self.match_set(query, scope).suffices_for(self.effect),
+                Some(scope) => self.match_set(query, scope).suffices_for(self.effect, scope),
             }
     }
 

@@ -22,7 +22,11 @@ impl Statement {
             return Match::Unknown;
         }
         let prefix = match (scope, query.resource) {
-            (Scope::Prefix, Resource::S3(prefix)) if !action::is_checked_on_bucket(action::checked(query)) => prefix,
+            (Scope::Prefix | Scope::WholePrefix, Resource::S3(prefix))
+                if !action::is_checked_on_bucket(action::checked(query)) =>
+            {
+                prefix
+            }
             _ => return Match::of(self.covers_resource(query)),
         };
         // The pattern `bucket/a` also matches the key `a/`.
