@@ -7,14 +7,14 @@ use env::Env;
 use futures_util::future::BoxFuture;
 use http::HeaderMap;
 use https::ClientCertificate;
-use identity::{Directory, Known};
+use identity::{Directory, Known, TemporaryCredential};
 use oidc::Issuers;
 
 use crate::Parameters;
 use crate::call::{Call, Caller};
 use crate::error::{CallError, Result};
 use crate::external::Logins;
-use crate::{actions, possible};
+use crate::{actions, external, possible};
 
 /// The actions that authenticate the caller without a request signature.
 const UNSIGNED: [&str; 3] = ["AssumeRoleWithLDAPIdentity", "AssumeRoleWithWebIdentity", "AssumeRoleWithCertificate"];
@@ -73,6 +73,15 @@ impl IamApi {
     /// `PolicyArn` select the target of the actions on such an entity. An empty `UserName` selects the signer.
     pub fn possible_actions(&self, request: Request) -> BoxFuture<'_, Vec<iam::Action>> {
         Box::pin(async move { possible::actions(&self.call(request)).await })
+    }
+
+    /// Starts a session for a token of the configured OpenID Connect provider. It ends when the token expires.
+    ///
+    /// # Errors
+    ///
+    /// The errors of AssumeRoleWithWebIdentity.
+    pub fn session_of_bearer<'a>(&'a self, token: &'a str) -> BoxFuture<'a, Result<TemporaryCredential>> {
+        Box::pin(external::by_bearer(self, token))
     }
 
     async fn run(&self, request: Request) -> Result<String> {

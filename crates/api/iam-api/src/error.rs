@@ -79,6 +79,11 @@ impl CallError {
         self.code
     }
 
+    /// Returns the error message.
+    pub fn message(&self) -> &str {
+        &self.message
+    }
+
     /// Returns the HTTP status of the response.
     pub fn status(&self) -> StatusCode {
         self.status

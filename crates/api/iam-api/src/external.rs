@@ -6,12 +6,14 @@ use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
+use env::UnixMillis;
 use http::header::HOST;
 use iam::condition::jwt_claims;
-use identity::{SessionRequest, SessionSubject};
+use identity::{SessionRequest, SessionSubject, TemporaryCredential};
 use oidc::{Policies, Registration, RelyingParty, Token};
 use s3_wire::xml::Writer;
 
+use crate::api::IamApi;
 use crate::call::Call;
 use crate::error::{CallError, Result};
 use crate::session::{check_duration, token_size_min, write_credential};
@@ -39,16 +41,57 @@ struct ExternalUser {
     claims: BTreeMap<String, Vec<String>>,
 }
 
+/// The contents of a verified token of the OIDC provider.
+struct WebIdentity {
+    user: ExternalUser,
+    /// The error message for a user without an existing policy.
+    lacking: String,
+    subject: String,
+    audience: String,
+    expires: Option<UnixMillis>,
+}
+
+impl ExternalUser {
+    fn into_request(self, api: &IamApi, seconds: u32) -> SessionRequest {
+        let account = api.directory.root().credential.account.account_id().to_owned();
+        let Self { name, policies, claims } = self;
+        SessionRequest::new(
+            SessionSubject::External { account, name, policies, claims },
+            Duration::from_secs(seconds.into()),
+        )
+    }
+}
+
 /// Handles AssumeRoleWithWebIdentity without a role.
 pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document: &mut Writer) -> Result<()> {
-    let Registration { issuer, client_id, policies, reads_userinfo, .. } = provider.registration();
     let text = call.parameters.required("WebIdentityToken")?;
+    // The web identity token may itself be an access token.
+    let access_token = call.parameters.optional("WebIdentityAccessToken").unwrap_or(text);
+    let WebIdentity { user, lacking, subject, audience, .. } = verify(call.api, provider, text, access_token).await?;
+    begin(call, user, lacking, document).await?;
+    document.text("SubjectFromWebIdentityToken", &subject);
+    document.text("Provider", &provider.registration().issuer);
+    document.text("Audience", &audience);
+    Ok(())
+}
+
+/// Starts a session that ends when the bearer token `text` expires.
+pub(crate) async fn by_bearer(api: &IamApi, text: &str) -> Result<TemporaryCredential> {
+    let provider = api
+        .logins
+        .oidc
+        .as_ref()
+        .ok_or_else(|| CallError::bad_web_token("No OpenID Connect provider is configured."))?;
+    let WebIdentity { user, lacking, expires, .. } = verify(api, provider, text, text).await?;
+    start(api, SessionRequest { ends_by: expires, ..user.into_request(api, SECONDS_MAX) }, lacking).await
+}
+
+async fn verify(api: &IamApi, provider: &RelyingParty, text: &str, access_token: &str) -> Result<WebIdentity> {
+    let Registration { client_id, policies, reads_userinfo, .. } = provider.registration();
     let mut token = Token::parse(text)?;
     provider.verify(&token).await?;
-    let audience = check_claims(call, slice::from_ref(client_id), &token.claims)?;
+    let audience = check_claims(api, slice::from_ref(client_id), &token.claims)?;
     if *reads_userinfo && matches!(policies, Policies::Claim(claim) if token.claims.names_in(claim).is_empty()) {
-        // The web identity token may itself be an access token.
-        let access_token = call.parameters.optional("WebIdentityAccessToken").unwrap_or(text);
         provider.add_userinfo(&mut token.claims, access_token).await?;
     }
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
@@ -63,11 +106,9 @@ pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document:
     // Of the claims that are lists, MinIO reads only `groups`.
     let names = jwt_claims().filter(|name| *name == "groups" || token.claims.text(name).is_some());
     let claims = names.map(|name| (name.to_owned(), values(name))).collect();
-    begin(call, ExternalUser { name: format!("oidc:{subject}"), policies, claims }, lacking, document).await?;
-    document.text("SubjectFromWebIdentityToken", subject);
-    document.text("Provider", issuer);
-    document.text("Audience", &audience);
-    Ok(())
+    let user = ExternalUser { name: format!("oidc:{subject}"), policies, claims };
+    let expires = token.claims.seconds("exp").map(|seconds| UnixMillis(seconds.saturating_mul(1000)));
+    Ok(WebIdentity { user, lacking, subject: subject.to_owned(), audience, expires })
 }
 
 /// Handles AssumeRoleWithLDAPIdentity. The request is unsigned, and the password authenticates the caller.
@@ -96,17 +137,18 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
 async fn begin(call: &Call<'_>, user: ExternalUser, lacking: String, document: &mut Writer) -> Result<()> {
     call.parameters.refuse(&["PolicyArns"])?;
     let seconds = check_duration(call.parameters.number("DurationSeconds")?.unwrap_or(SECONDS), SECONDS_MAX)?;
-    let account = call.directory().root().credential.account.account_id().to_owned();
-    let ExternalUser { name, policies, claims } = user;
-    let subject = SessionSubject::External { account, name, policies, claims };
     let request = SessionRequest {
         policy: call.parameters.owned("Policy"),
         token_size_min: token_size_min(call)?,
-        ..SessionRequest::new(subject, Duration::from_secs(seconds.into()))
+        ..user.into_request(call.api, seconds)
     };
-    match call.directory().begin_session(request).await {
-        Err(identity::Error::NoSuchEntity { .. }) => return Err(CallError::denied(lacking)),
-        credential => write_credential(document, &credential?),
-    }
+    write_credential(document, &start(call.api, request, lacking).await?);
     Ok(())
+}
+
+async fn start(api: &IamApi, request: SessionRequest, lacking: String) -> Result<TemporaryCredential> {
+    match api.directory.begin_session(request).await {
+        Err(identity::Error::NoSuchEntity { .. }) => Err(CallError::denied(lacking)),
+        credential => Ok(credential?),
+    }
 }

@@ -9,6 +9,7 @@ use identity::{Provider, Role, SessionRequest, SessionSubject};
 use oidc::{Claims, Token};
 use s3_wire::xml::Writer;
 
+use crate::api::IamApi;
 use crate::attributes::{Attributes, SessionContext};
 use crate::call::{Call, CallContext};
 use crate::error::{CallError, Result};
@@ -41,7 +42,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     let (account, role) = find_role(call, Action::AssumeRoleWithWebIdentity, arn).await?;
     let provider = trusted_provider(call, &account, &token.claims).await?;
     call.api.issuers.verify(&provider.url, &token).await?;
-    let audience = check_claims(call, &provider.client_ids, &token.claims)?;
+    let audience = check_claims(call.api, &provider.client_ids, &token.claims)?;
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
     let attributes = signed_attributes(&token.claims)?;
     attributes.check()?;
@@ -88,8 +89,8 @@ async fn trusted_provider(call: &Call<'_>, account: &str, claims: &Claims) -> Re
 
 /// Checks the token's validity period, and that its audience or its authorized party (`azp`) is one of `client_ids`.
 /// Returns the matching client ID.
-pub(crate) fn check_claims(call: &Call<'_>, client_ids: &[String], claims: &Claims) -> Result<String> {
-    let now = call.api.env.clock.now().0 / 1000;
+pub(crate) fn check_claims(api: &IamApi, client_ids: &[String], claims: &Claims) -> Result<String> {
+    let now = api.env.clock.now().0 / 1000;
     let expires = claims
         .seconds("exp")
         .ok_or_else(|| CallError::bad_web_token("The token has no expiration time (exp claim)."))?;

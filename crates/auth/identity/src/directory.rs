@@ -268,6 +268,7 @@ fn load_session(
         transitive_tags,
         root_binding,
         origin_key,
+        table_scope: None,
     })
 }
 

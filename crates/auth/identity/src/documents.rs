@@ -90,7 +90,10 @@ impl Documents {
 
     /// Loads the sealing keys, which encrypt the secrets of identities. Returns `None` if they have not been created
     /// yet.
-    async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
+    pub(crate) async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
+        if let Some(seals) = self.seals.lock().clone() {
+            return Ok(Some(seals));
+        }
         let reading = self.consensus.read().await?;
         self.seals_of(reading.view).await
     }

@@ -26,14 +26,15 @@ pub(crate) fn subject(
     wanted: &[String],
 ) -> Result<Subject> {
     transaction.require_level(LEVEL)?;
+    let has_level = transaction.require_level(version::EXTENDED_LEVEL).is_ok();
     // An LDAP group that happens to be named `readonly` must not gain access to all buckets.
-    let selects_minio_policies =
-        !name.starts_with("ldap:") && transaction.require_level(version::EXTENDED_LEVEL).is_ok();
+    let selects_minio_policies = !name.starts_with("ldap:") && has_level;
     let mut policies = BTreeMap::new();
     for policy in wanted.iter().filter(|policy| name::check("policy", policy, 128).is_ok()) {
         let is_selectable = |found: &Named| {
             let of_minio = managed::MINIO.iter().find(|builtin| builtin.id == found.id);
             of_minio.is_none_or(|builtin| selects_minio_policies && builtin.name == policy)
+                && (has_level || !managed::all().any(|builtin| builtin.id == found.id && builtin.is_extended()))
         };
         let found = find(transaction, account, policy)?.filter(is_selectable);
         policies.extend(found.map(|found| (fold(policy), found.id)));

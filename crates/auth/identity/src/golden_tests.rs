@@ -9,6 +9,7 @@ use iam::SecretKey;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::delegation::{TableScope, TokenRecord, unseal};
 use crate::dialect::PolicyText;
 use crate::holder::Status;
 use crate::provision_state::{Begun, ProvisionState};
@@ -203,6 +204,47 @@ fn golden_sessions() {
     add(7, "minio", SessionRecord { minio_policy: true, claims, ..record(&Subject::Root, Some("limit")) });
     add(7, "parent-key", SessionRecord { parent_key: Some(text("KEY")), ..record(&Subject::Root, None) });
     samples.check();
+}
+
+/// The tokens of the catalog outlive an upgrade. Each opens only under the key of its kind.
+#[test]
+fn golden_catalog_tokens() {
+    let entropy = SeededEntropy::new(1);
+    let (seals, root) = (Seals::generate(&entropy), SecretKey::parse("root-secret").unwrap());
+    let table = Some(TableScope {
+        bucket: text("fork"),
+        fingerprint: text("1-2"),
+        home: text("lake"),
+        folder: text("tables/t/"),
+        namespace: vec![text("db")],
+        name: text("t"),
+        uuid: text("uuid"),
+        is_staged: true,
+    });
+    let bare = || TokenRecord { expires: TIME, ..TokenRecord::default() };
+    let bearer = || TokenRecord { parent_key: Some(text("KEY")), binding: Some(session_binding(&root)), ..bare() };
+    let credential = TokenRecord {
+        parent_token: Some(text("token")),
+        secret: Some(text("secret")),
+        table: table.clone(),
+        ..bearer()
+    };
+    let records =
+        [("bearer", "", bearer()), ("table", "ASIT", credential), ("handle", "AIDA", TokenRecord { table, ..bare() })];
+    let json = |record: &TokenRecord| serde_json::to_vec(record).unwrap();
+    let mut samples = Samples::new("catalog-tokens");
+    samples.add(7, "seal", encode(&seals.wrap(&root, &entropy)));
+    for ((name, associated, record), sealer) in records.iter().zip([&seals.bearers, &seals.tables, &seals.handles]) {
+        samples.add(7, name, sealer.seal_text(&json(record), associated.as_bytes(), &entropy));
+    }
+    let kept = samples.keep();
+    let seals = Seals::unwrap(&decode("iam/seal", &kept["seal"]).unwrap(), &root).unwrap();
+    for (own, (name, associated, record)) in records.iter().enumerate() {
+        for (index, sealer) in [&seals.bearers, &seals.tables, &seals.handles, &seals.sessions].iter().enumerate() {
+            let opened = unseal(sealer, std::str::from_utf8(&kept[*name]).unwrap(), associated).ok();
+            assert_eq!(opened.as_ref().map(json), (index == own).then(|| json(record)), "{name}");
+        }
+    }
 }
 
 /// Every published sample of an encrypted secret must stay decryptable with its root secret.

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use env::UnixMillis;
 use iam::{Credential, IdentityPolicies, Policy, Principal};
 
+use crate::delegation::TableScope;
+
 /// The owner of an access key, as resolved by a lookup.
 #[derive(Clone, Debug)]
 pub struct Known {
@@ -28,6 +30,8 @@ pub struct Known {
     pub(crate) root_binding: Option<String>,
     /// For a session: the long-term access key that has started it or its role chain.
     pub(crate) origin_key: Option<String>,
+    /// For table credentials: the files to which they are limited.
+    pub(crate) table_scope: Option<Box<TableScope>>,
 }
 
 impl Known {
@@ -53,6 +57,7 @@ impl Known {
             transitive_tags: BTreeMap::new(),
             root_binding: None,
             origin_key: None,
+            table_scope: None,
         }
     }
 
@@ -69,6 +74,11 @@ impl Known {
     /// Returns the long-term access key behind the credentials. The session of a federated user has none.
     pub fn origin_key(&self) -> Option<&str> {
         if self.temporary { self.origin_key.as_deref() } else { Some(self.credential.access_key.as_str()) }
+    }
+
+    /// Returns the files to which table credentials are limited. It is `None` for all other credentials.
+    pub fn table_scope(&self) -> Option<&TableScope> {
+        self.table_scope.as_deref()
     }
 
     /// Returns the expiry time of the access key, if any.

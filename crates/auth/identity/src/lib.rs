@@ -21,6 +21,7 @@ mod access_key;
 mod account;
 mod arn;
 mod cache;
+pub mod delegation;
 mod dialect;
 mod directory;
 mod documents;

@@ -12,6 +12,11 @@ pub(crate) struct Builtin {
 }
 
 impl Builtin {
+    /// Returns whether releases below feature level 7 lack the policy.
+    pub(crate) fn is_extended(&self) -> bool {
+        !self.dialect.is_amazon() || self.name.starts_with("AmazonS3Tables")
+    }
+
     pub(crate) fn text(&self) -> PolicyText {
         PolicyText { document: self.document.to_owned(), dialect: self.dialect }
     }
@@ -21,7 +26,7 @@ impl Builtin {
 pub(crate) const CREATED: u64 = 1_423_248_000_000;
 
 /// The built-in policies of AWS, sorted by name.
-pub(crate) const AMAZON: [Builtin; 6] = [
+pub(crate) const AMAZON: [Builtin; 8] = [
     Builtin {
         name: "AdministratorAccess",
         id: "ANPAADMINISTRATORACC",
@@ -42,6 +47,20 @@ pub(crate) const AMAZON: [Builtin; 6] = [
         description: "Provides read only access to all buckets.",
         dialect: Dialect::Amazon,
         document: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:Get*","s3:List*","s3:Describe*","s3-object-lambda:Get*","s3-object-lambda:List*"],"Resource":"*"}]}"#,
+    },
+    Builtin {
+        name: "AmazonS3TablesFullAccess",
+        id: "ANPAS3TABLESFULLACCE",
+        description: "Provides full access to all tables.",
+        dialect: Dialect::Amazon,
+        document: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3tables:*"],"Resource":"*"}]}"#,
+    },
+    Builtin {
+        name: "AmazonS3TablesReadOnlyAccess",
+        id: "ANPAS3TABLESREADONLY",
+        description: "Provides read only access to all tables.",
+        dialect: Dialect::Amazon,
+        document: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3tables:Get*","s3tables:List*"],"Resource":"*"}]}"#,
     },
     Builtin {
         name: "IAMFullAccess",

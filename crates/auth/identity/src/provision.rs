@@ -78,21 +78,21 @@ impl NewIdentity {
         }
     }
 
-    /// Returns the ARN of the managed policy `name`. A built-in policy takes precedence over the account's own.
+    /// Returns the ARN of the managed policy `name`. [`Self::builtin_policies`] take precedence over the account's own.
     pub fn policy_arn(name: &str) -> String {
-        let builtin = managed::AMAZON.iter().find(|builtin| builtin.name == name);
+        let builtin = managed::AMAZON.iter().find(|builtin| builtin.name == name && !builtin.is_extended());
         let own = || arn::of(Account::root().account_id(), "policy", "/", name);
         builtin.map_or_else(own, managed::arn)
     }
 
-    /// Returns the ARN of MinIO's built-in policy `name`. A plan may also define a policy of that name itself.
-    pub fn minio_policy_arn(name: &str) -> Option<String> {
-        managed::MINIO.iter().find(|builtin| builtin.name == name).map(managed::arn)
+    /// Returns the ARN of the built-in policy `name`, if a plan may also define a policy of that name itself.
+    pub fn redefinable_policy_arn(name: &str) -> Option<String> {
+        managed::named(name).filter(|builtin| builtin.is_extended()).map(managed::arn)
     }
 
-    /// Returns the names of the built-in policies of AWS.
+    /// Returns the names of the built-in policies that a plan cannot redefine.
     pub fn builtin_policies() -> impl Iterator<Item = &'static str> {
-        managed::AMAZON.iter().map(|builtin| builtin.name)
+        managed::AMAZON.iter().filter(|builtin| !builtin.is_extended()).map(|builtin| builtin.name)
     }
 
     /// Returns the key that identifies this provisioning entry in the provisioning state.

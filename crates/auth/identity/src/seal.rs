@@ -43,6 +43,12 @@ pub(crate) struct Seals {
     pub(crate) foreign: Sealer,
     /// Encrypts session tokens.
     pub(crate) sessions: Sealer,
+    /// Encrypts the bearer tokens of the Iceberg catalog.
+    pub(crate) bearers: Sealer,
+    /// Encrypts the tokens of table credentials.
+    pub(crate) tables: Sealer,
+    /// Encrypts the handles of staged tables.
+    pub(crate) handles: Sealer,
     master: Zeroizing<[u8; KEY_SIZE]>,
 }
 
@@ -57,7 +63,15 @@ impl Seals {
     fn of(master: Zeroizing<[u8; KEY_SIZE]>) -> Self {
         let derive = |purpose: &[u8]| Sealer::derive(master.as_slice(), b"", purpose);
         let (keys, sessions) = (derive(b"stonecrop access keys 1"), derive(b"stonecrop sessions 1"));
-        Self { keys, foreign: derive(b"stonecrop foreign secrets 1"), sessions, master }
+        Self {
+            keys,
+            foreign: derive(b"stonecrop foreign secrets 1"),
+            sessions,
+            bearers: derive(b"stonecrop bearer tokens 1"),
+            tables: derive(b"stonecrop table credentials 1"),
+            handles: derive(b"stonecrop staged tables 1"),
+            master,
+        }
     }
 
     /// Wraps the master key under the root secret.

@@ -233,7 +233,7 @@ impl Reader<'_> {
     fn attach(&mut self, table: &Table<'_>, holder: (HolderKind, String), policies: &BTreeSet<String>) {
         for item in self.items(table, "policies") {
             let name = text(item).unwrap_or_default();
-            let name = NewIdentity::minio_policy_arn(&name).filter(|_| !policies.contains(&name)).unwrap_or(name);
+            let name = NewIdentity::redefinable_policy_arn(&name).filter(|_| !policies.contains(&name)).unwrap_or(name);
             let is_known = name.starts_with("arn:aws:iam::") || policies.contains(&name);
             if !is_known && !NewIdentity::builtin_policies().any(|own| own == name) {
                 let own = NewIdentity::builtin_policies().collect::<Vec<_>>().join("`, `");
