@@ -1,10 +1,11 @@
-"""Runs the `sh` code blocks of the README, the quick start and one procedure of the manual, in the printed order.
+"""Runs the `sh` code blocks of the README, the two tours and one procedure of the manual, in the printed order.
 
 Only these parts differ from the text:
 
 * The binary under test replaces the build, and `scripts/test` is only checked to be executable.
 * Each address maps to a free port on loopback, because tests run concurrently. Equal addresses stay equal, so they still collide.
 * Each machine of the manual's example has a temporary directory as `/mnt`.
+* DuckDB finds its extensions installed, and cannot download any.
 """
 
 import collections
@@ -22,6 +23,7 @@ import urllib.request
 import pytest
 
 from stonecrop import ROOT, STOP_SECONDS_MAX, binary, body, free_port, health, s3_client, wait_until
+from warehouse import duckdb_extensions
 
 ADDRESS = re.compile(r"\b(127\.0\.0\.1|10\.0\.0\.\d):(\d+)\b")
 LAPTOP = "127.0.0.1"
@@ -234,6 +236,27 @@ def test_the_quick_start_works_as_printed(make_machine):
     follow("Clean up")
     assert not remaining and not tour.exists()
     assert terminal.run("jobs -pr") == ""
+
+
+def test_the_tour_of_tables_works_as_printed(make_machine):
+    import duckdb
+
+    laptop, page = make_machine(), "docs/start/tables.md"
+    extensions = laptop.home / f".duckdb/extensions/v{duckdb.__version__}" / duckdb.execute("PRAGMA platform").fetchone()[0]
+    extensions.mkdir(parents=True)
+    for file in duckdb_extensions():
+        (extensions / file.name).symlink_to(file)
+    (laptop.home / ".duckdbrc").write_text("SET autoinstall_known_extensions = false; SET allow_community_extensions = false;\n")
+    # An unused port replaces Amazon as the default, so the tour works only with the endpoint that the catalog sends.
+    laptop.environment |= {"DUCKDB_S3_ENDPOINT": laptop.address(9999), "AWS_REGION": "us-east-1"}
+
+    terminal = laptop.terminal()
+    printed = {heading: terminal.run(block) for heading, [block] in sections(page).items()}
+    expected = re.findall(r"(?s)```text\n(.*?)```", (ROOT / page).read_text())
+    for heading, text in zip(["Create a table", "Change a fork", "Check the origin"], expected, strict=True):
+        assert printed[heading].endswith(text)
+    assert all(text in printed["Inspect the warehouse"] for text in ("shop.prices", ".stonecrop/catalog/", ".parquet"))
+    assert terminal.run("jobs -pr") == "" and not (laptop.home / "stonecrop-tables").exists()
 
 
 @pytest.mark.nightly
