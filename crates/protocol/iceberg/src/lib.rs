@@ -12,6 +12,8 @@ mod compression;
 mod creation;
 mod definitions;
 mod error;
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzzing;
 mod header;
 mod history;
 mod json;
@@ -19,6 +21,8 @@ mod metadata;
 mod requirement;
 mod schema;
 mod table;
+#[cfg(test)]
+mod tests;
 mod view;
 
 pub use avro::{live_files, manifest_paths};

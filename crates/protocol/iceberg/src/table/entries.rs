@@ -97,6 +97,13 @@ impl Reference {
         }
     }
 
+    /// Returns the text without the snapshot ID.
+    pub(super) fn settings(&self) -> String {
+        let mut entry = Object::restore(&self.text);
+        entry.remove("snapshot-id");
+        entry.to_text()
+    }
+
     pub(crate) fn kind(&self) -> &'static str {
         if self.is_branch { "branch" } else { "tag" }
     }

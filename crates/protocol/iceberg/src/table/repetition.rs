@@ -49,7 +49,7 @@ impl Table {
             let (id, head) = (wanted.snapshot_id, present.snapshot_id);
             let mut ancestors = std::iter::successors(Some(head), |id| editor.snapshots.get(id)?.parent);
             let was_current = name == MAIN && self.snapshot_log.entries.iter().any(|entry| entry.id == id);
-            let has_moved = index < MOVED_BRANCHES_MAX && wanted.is_branch && present.is_branch && id != head;
+            let has_moved = index < MOVED_BRANCHES_MAX && wanted.is_branch && wanted.settings() == present.settings();
             has_moved && added.contains(&id) && (was_current || ancestors.any(|ancestor| ancestor == id))
         }))
     }

@@ -1,0 +1,63 @@
+//! Avro files. The Java library of Avro 1.12 wrote the seeds of the corpus, one for each codec.
+
+use super::*;
+use crate::{live_files, manifest_paths};
+
+const MEMORY_SIZE: usize = 16 << 20;
+
+fn long(value: usize) -> Vec<u8> {
+    let (mut bits, mut bytes) = (value << 1, Vec::new());
+    while 0x80 <= bits {
+        bytes.push(bits.to_le_bytes()[0] | 0x80);
+        bits >>= 7;
+    }
+    bytes.push(bits.to_le_bytes()[0]);
+    bytes
+}
+
+/// Reads a manifest list of one record, which has a field of the type `kind` and then a path.
+fn read(codec: &str, kind: Value, block: &[u8]) -> Result<Vec<String>> {
+    let sized = |bytes: &[u8]| [&long(bytes.len()), bytes].concat();
+    let schema =
+        json!({"type": "record", "name": "r", "fields": [{"type": kind}, {"type": "string", "field-id": 500}]});
+    let header = ["avro.schema", &schema.to_string(), "avro.codec", codec].map(|text| sized(text.as_bytes())).concat();
+    manifest_paths(&[b"Obj\x01\x04", &header[..], &[0; 17], &long(1), &sized(block), &[0; 16]].concat(), MEMORY_SIZE)
+}
+
+#[test]
+fn fields_are_found_by_id_with_every_codec() {
+    for file in corpus("table_manifest", "seed-") {
+        assert_eq!(manifest_paths(&file, MEMORY_SIZE).unwrap(), ["list0", "list1", "list2"]);
+        assert_eq!(live_files(&file, MEMORY_SIZE).unwrap(), ["data0", "data1"]);
+    }
+}
+
+#[test]
+fn truncation_is_detected_except_after_a_sync_marker() {
+    let file = &corpus("table_manifest", "seed-deflate")[0];
+    for size in 0..file.len() {
+        assert_eq!(live_files(&file[..size], MEMORY_SIZE).is_ok(), file[..size].ends_with(&file[file.len() - 16..]));
+    }
+}
+
+#[test]
+fn values_without_bytes_take_bounded_work() {
+    assert_invalid(read("null", json!({"type": "array", "items": "null"}), &long(1 << 60)), "too many values");
+    let doubling = (0..18).fold((json!("null"), "null".to_owned()), |(inner, inner_name), level| {
+        let name = format!("level{level}");
+        (json!({"type": "record", "name": name, "fields": [{"type": inner}, {"type": inner_name}]}), name)
+    });
+    assert_invalid(read("null", doubling.0, b"\x02p"), "too many values");
+    assert_invalid(read("null", json!(["null", "r"]), b"\0\x02p"), "recursive");
+}
+
+#[test]
+fn stated_sizes_are_verified() {
+    let array = || json!({"type": "array", "items": "int"});
+    assert_eq!(read("null", array(), b"\x01\x02\x08\0\x02p").unwrap(), ["p"]);
+    assert_invalid(read("null", array(), b"\x01\x04\x08\0\x02p"), "wrong size");
+    assert_invalid(read("null", array(), b"\0\x02p\0"), "after its last record");
+    let announcing = |size: usize| read("snappy", array(), &[long(size / 2), vec![0; 4]].concat());
+    assert_eq!(announcing(256 << 20), Err(Error::MemoryExceeded));
+    assert_invalid(announcing(257 << 20), "too large");
+}
