@@ -99,6 +99,10 @@ Command::RestoreMember level=7 adds replayable
 Command::Imported level=7 adds replayable quota cause
 Command::Imported.2 level=7 replayable quota bound=Allowed
 Command::Imported.3 level=7 replayable quota
+Command::ChangeObjects level=7 adds replayable quota cause complete=300 segments=1
+Command::ChangeObjects.2 level=7 replayable cause complete=300 segments=1
+Command::PromoteBucket level=7 bound=Allowed
+Command::CopySnapshot level=7 adds
 ObjectDetail::Tags level=1 adds cause
 ObjectDetail::Acl level=1 adds cause
 ObjectDetail::Retention level=1 adds cause

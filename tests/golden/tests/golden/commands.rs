@@ -20,7 +20,7 @@ use crate::class_commands::POOL;
 use crate::event_commands::cause;
 use crate::snapshot_commands::{copy_key, copy_object, copy_part, drop, fork, restore, set, take};
 use crate::values::*;
-use crate::{class_commands, replica_commands};
+use crate::{class_commands, replica_commands, table_commands};
 
 const BUCKET: BucketId = BucketId(300);
 const EPOCH: IntentEpoch = IntentEpoch(7);
@@ -310,7 +310,10 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
         SetShadow: [replica_commands::set_shadow()],
         DrainShadow: [Command::DrainShadow(DrainShadow { bucket, shadow: TIME, limit: 300 })],
         Queue: [Command::Queue(QueueCommand::OpenFeed(bucket))],
-        Caused: [replica_commands::delete().caused_by(Some(&cause(Transfer::Form)))],
+        Caused: [
+            replica_commands::delete().caused_by(Some(&cause(Transfer::Form))),
+            table_commands::change(false).caused_by(Some(&cause(Transfer::Body))),
+        ],
         SetClass: [class_commands::set_class()],
         SetPoolTable: [Command::SetPoolTable(SetPoolTable { pool: POOL, table: class_commands::table() })],
         SealPool: [Command::SealPool(SealPool { pool: POOL })],
@@ -329,6 +332,9 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
             replica_commands::imported(replica_commands::receive(Received::Marker(TIME))),
             replica_commands::imported(replica_commands::swap()),
         ],
+        ChangeObjects: [table_commands::change(false), table_commands::change(true)],
+        PromoteBucket: [table_commands::promote()],
+        CopySnapshot: [table_commands::copy_snapshot()],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };
     let details = variants!(ObjectDetail {

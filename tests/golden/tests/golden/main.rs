@@ -14,6 +14,7 @@ mod peer_messages;
 mod replica_commands;
 mod replies;
 mod snapshot_commands;
+mod table_commands;
 mod values;
 
 #[test]

@@ -50,6 +50,7 @@ fn refusals() -> Vec<(String, Refusal)> {
         site: None,
         shadow: None,
         has_consumers: false,
+        epoch: 0,
         copied: None,
         snapshot_of: None,
         origin: None,
@@ -57,7 +58,10 @@ fn refusals() -> Vec<(String, Refusal)> {
     };
     variants!(Refusal {
         NoSuchBucket: [Refusal::NoSuchBucket],
-        BucketExists: [Refusal::BucketExists(Box::new(bucket))],
+        BucketExists: [
+            Refusal::BucketExists(Box::new(bucket.clone())),
+            Refusal::BucketExists(Box::new(BucketRecord { epoch: 300, ..bucket })),
+        ],
         BucketNotEmpty: [Refusal::BucketNotEmpty],
         InvalidName: [Refusal::InvalidName],
         NoSuchKey: [Refusal::NoSuchKey],
@@ -113,6 +117,9 @@ fn refusals() -> Vec<(String, Refusal)> {
         NotArchived: [Refusal::NotArchived],
         BundleChanged: [Refusal::BundleChanged],
         NotBundling: [Refusal::NotBundling],
+        HasCatalog: [Refusal::HasCatalog],
+        UncoversRecord: [Refusal::UncoversRecord],
+        TableKey: [Refusal::TableKey],
     })
 }
 
@@ -140,7 +147,11 @@ fn since(refusal: &Refusal) -> u16 {
         | Refusal::Incomplete
         | Refusal::NotArchived
         | Refusal::BundleChanged
-        | Refusal::NotBundling => 7,
+        | Refusal::NotBundling
+        | Refusal::HasCatalog
+        | Refusal::UncoversRecord
+        | Refusal::TableKey => 7,
+        Refusal::BucketExists(bucket) if 0 < bucket.epoch => 7,
         _ => 1,
     }
 }

@@ -13,6 +13,7 @@ mod paired;
 mod received;
 mod replicas;
 mod snapshots;
+mod tables;
 mod upkeep;
 mod uploads;
 mod writer;
@@ -213,4 +214,9 @@ fn a_log_of_level_7_without_bundles_has_the_effects_that_it_had() {
 #[test]
 fn a_log_of_level_7_without_imported_ids_has_the_effects_that_it_had() {
     replay("level-7-bundles");
+}
+
+#[test]
+fn a_log_of_level_7_without_tables_has_the_effects_that_it_had() {
+    replay("level-7-imported");
 }

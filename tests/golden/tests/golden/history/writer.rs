@@ -137,8 +137,10 @@ impl Writer {
         let paired: &[_] = if self.level < 6 { &[] } else { &super::paired::MAKERS };
         let classes: &[_] = if self.level < 7 { &[] } else { &super::classes::MAKERS };
         let bundles: &[_] = if self.level < 7 { &[] } else { &super::bundles::MAKERS };
-        let makers =
-            || [&MAKERS, newer, newest, replicas, events, received, paired, classes, bundles].into_iter().flatten();
+        let tables: &[_] = if self.level < 7 { &[] } else { &super::tables::MAKERS };
+        let makers = || {
+            [&MAKERS, newer, newest, replicas, events, received, paired, classes, bundles, tables].into_iter().flatten()
+        };
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
         while (commands.len() as u64) < count {
