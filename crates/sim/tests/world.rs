@@ -64,6 +64,12 @@ fn a_shadow_loses_nothing_of_either_store_and_ends() {
 }
 
 #[test]
+fn transactions_over_tables_are_neither_torn_nor_lost() {
+    let (output, text) = simulate(&["--seed", "1", "--runs", "3", "--seconds", "4", "--tables"]);
+    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
 fn sites_end_the_same_and_their_status_is_true_at_each_step() {
     let (output, text) = simulate(&["--seed", "1", "--runs", "3", "--seconds", "12", "--sites"]);
     assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));

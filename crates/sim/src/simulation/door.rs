@@ -15,6 +15,7 @@ pub(super) struct Node {
     pub(super) cluster: Arc<Cluster>,
     pub(super) store: Store,
     pub(super) maintenance: Maintenance,
+    pub(super) catalog: Arc<tables::Catalog>,
 }
 
 /// A client request, to be run on a machine's node.

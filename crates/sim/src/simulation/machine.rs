@@ -332,7 +332,8 @@ impl Machine {
         if let Some(old) = self.migration_source.get() {
             old.serve(&env, store.clone());
         }
-        let node = Node { cluster, store, maintenance };
+        let catalog = Arc::new(tables::Catalog::new(env.clone(), store.clone()));
+        let node = Node { cluster, store, maintenance, catalog };
         if let Some(front) = self.front.get()
             && let Err(error) = front.clone().serve(&env, &node).await
         {

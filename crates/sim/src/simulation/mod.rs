@@ -39,6 +39,7 @@ mod sites;
 mod snapshots;
 mod unknown_outcomes;
 mod usurper;
+mod warehouse;
 
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -95,6 +96,8 @@ pub struct Simulation {
     /// Whether to simulate two clusters that replicate a bucket. This overrides `nodes`, `has_snapshots` and
     /// `has_shadow`.
     pub has_sites: bool,
+    /// Whether transactions over several tables replace the other workloads.
+    pub has_tables: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -128,7 +131,13 @@ impl Simulation {
         let history = Arc::new(Mutex::new(History::new(self.is_verbose)));
         let mut sim = self.new_sim();
         let result = panics::catch(|| {
-            if self.has_sites { sites::run(self, &mut sim, &history) } else { self.run_in(&mut sim, &history) }
+            if self.has_sites {
+                sites::run(self, &mut sim, &history)
+            } else if self.has_tables {
+                warehouse::run(self, &mut sim, &history)
+            } else {
+                self.run_in(&mut sim, &history)
+            }
         });
         let mut history = history.lock();
         let (operations, unanswered) = history.counts();
