@@ -209,12 +209,20 @@ async fn run_node(
     let sites =
         Sites::new(env.clone(), stack.store.clone(), directory.clone(), &authorities, s3::check_replicated_record);
     let sites = Arc::new(sites.through(crate::config::forward_proxies()));
+    let public_url = config.addresses.public_url.clone();
     let frontend = Frontend::new(
         env.clone(),
         stack.store.clone(),
         directory.clone(),
         sites.clone(),
-        s3::Config { limits: limits.clone(), authorities, cors_origins, console: pointer, ..config.s3.clone() },
+        s3::Config {
+            limits: limits.clone(),
+            authorities,
+            cors_origins,
+            console: pointer,
+            public_url,
+            ..config.s3.clone()
+        },
     );
     let (store, cluster, region) = (stack.store.clone(), stack.cluster.clone(), config.s3.region.clone());
     let minio_admin = minio_admin::MinioAdmin::new(env.clone(), directory.clone(), store, cluster, region)
@@ -294,6 +302,8 @@ async fn run_node(
     crate::rate_limits::lift_at_shutdown(tasks, frontend.gate.clone());
     operators::keep_history(&env, tasks, &state);
     tasks.start("sites", sites.run());
+    #[cfg(feature = "tables")]
+    tasks.start("table purges", s3::run_purges(frontend.clone()));
     tasks.start("inventories", async move { frontend.deliver_inventories().await });
     let store = stack.store.clone();
     tasks.start("shadows", async move { store.shadows().sweep().await });

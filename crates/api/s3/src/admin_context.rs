@@ -1,6 +1,7 @@
 //! [`AdminContext`]: the values of policy condition keys for a request that addresses no bucket.
 
 use env::UnixMillis;
+use http::HeaderMap;
 use http::header::{REFERER, USER_AGENT};
 use http::request::Parts;
 use iam::condition::{ConditionKey, Context, Value, Values};
@@ -19,7 +20,11 @@ pub(crate) struct AdminContext {
 
 impl AdminContext {
     pub(crate) fn new(frontend: &Frontend, head: &Parts, remote: Remote) -> Self {
-        let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok()).map(str::to_owned);
+        Self::of_headers(frontend, &head.headers, remote)
+    }
+
+    pub(crate) fn of_headers(frontend: &Frontend, headers: &HeaderMap, remote: Remote) -> Self {
+        let header = |name| headers.get(name).and_then(|value| value.to_str().ok()).map(str::to_owned);
         let (now, region) = (frontend.env.clock.now(), frontend.config.region.clone());
         Self { remote, now, region, user_agent: header(USER_AGENT), referer: header(REFERER) }
     }

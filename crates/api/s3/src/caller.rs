@@ -5,6 +5,7 @@ use std::sync::Arc;
 use env::UnixMillis;
 use iam::{AccessKey, Account, IdentityPolicies, Principal};
 use identity::Known;
+use identity::delegation::TableScope;
 
 use crate::auth::Signature;
 use crate::error::{Error, ErrorCode, Result};
@@ -84,6 +85,11 @@ impl Caller {
     pub(crate) fn tenant(&self) -> &str {
         let key = self.known.as_ref().and_then(|known| known.origin_key());
         key.or_else(|| self.principal.caller_arn()).unwrap_or("(anonymous)")
+    }
+
+    /// Returns the files to which the request is limited, if it has table credentials.
+    pub(crate) fn table_scope(&self) -> Option<&TableScope> {
+        self.known.as_ref()?.table_scope()
     }
 
     /// Returns the caller's identity-based policies.

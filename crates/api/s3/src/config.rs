@@ -13,6 +13,8 @@ pub struct Config {
     pub any_region: bool,
     /// The base domains for virtual-hosted-style requests (`bucket.domain`), in lower case and without a port.
     pub domains: Vec<String>,
+    /// The URL at which clients reach this service. Without it, the catalog names the host of each request.
+    pub public_url: Option<String>,
     /// The base domains for bucket websites, in lower case and without a port.
     pub website_domains: Vec<String>,
     /// The proxies that are trusted to report the client's address, scheme and host.
@@ -43,6 +45,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             console: None,
+            public_url: None,
             region: "us-east-1".to_owned(),
             any_region: false,
             domains: Vec::new(),

@@ -12,7 +12,7 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use iam::Account;
 use iam_api::IamApi;
-use identity::{Directory, Found, Known, LookUpError};
+use identity::{Directory, Found};
 use minio_admin::MinioAdmin;
 use oidc::Issuers;
 use replication::Sites;
@@ -26,7 +26,7 @@ use tracing::Instrument;
 use crate::access::Authorization;
 use crate::access_log::{AccessLog, RequestMetrics};
 use crate::admit;
-use crate::auth::{self, Authenticated, Authenticator, Payload, Service};
+use crate::auth::{Authenticated, Authenticator, Payload};
 use crate::body::{BodyFraming, BufferedBodies, Received, RequestBody};
 use crate::bucket_logs::BucketLogs;
 use crate::caller::Caller;
@@ -37,6 +37,8 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::form::{self, Form};
 use crate::header::checksum;
 use crate::iam_call;
+#[cfg(feature = "tables")]
+use crate::iceberg::{self, Iceberg};
 use crate::minio;
 use crate::minio::listen::Listening;
 use crate::minio::snowball::{self, Archives};
@@ -68,6 +70,8 @@ pub struct Frontend {
     pub(crate) iam_api: IamApi,
     /// The server of MinIO's admin protocol. Without it, the routes of that protocol are refused.
     pub(crate) minio_admin: Option<MinioAdmin>,
+    #[cfg(feature = "tables")]
+    pub(crate) iceberg: Iceberg,
     pub(crate) sites: Arc<Sites>,
     pub(crate) authenticator: Authenticator,
     /// The buffer of server access log lines.
@@ -108,6 +112,8 @@ impl Frontend {
         let tag_changes = tokio::sync::Mutex::default();
         Self {
             gate: Gate::new(env.clock.clone()),
+            #[cfg(feature = "tables")]
+            iceberg: Iceberg::new(&env, &store, &config.limits),
             store,
             config,
             env,
@@ -187,6 +193,10 @@ impl Frontend {
         let is_root = website.is_none() && matches!(target, Ok(Target::Service));
         let pointer = self.config.console.filter(|_| is_root).and_then(|console| console.page(&head));
         let reply = match (found, website) {
+            #[cfg(feature = "tables")]
+            (found, None) if iceberg::is_call(self, &head) => {
+                Ok(Box::pin(iceberg::handle(self, &head, body, found, &mut log)).instrument(span).await)
+            }
             (Err(error), _) => Err(error),
             (_, Some(bucket)) => {
                 Ok(self.serve_website(&bucket, &head, remote, &request_id, &mut log).instrument(span).await)
@@ -279,6 +289,10 @@ impl Frontend {
         minio::refusal::check(operation, &target, &query, &headers)?;
         let body = self.body(body, payload, &headers, log.received())?;
         let request = Request { query, headers, ..Request::new(operation, target, body, caller, origin) };
+        #[cfg(feature = "tables")]
+        if request.caller.table_scope().is_some() {
+            return Box::pin(iceberg::perform_on_files(self, request, log)).await;
+        }
         self.perform(request, Some(log)).await
     }
 
@@ -338,44 +352,6 @@ impl Frontend {
             response::set(response.headers_mut(), HeaderName::from_static("x-amz-request-charged"), "requester");
         }
         Ok(response)
-    }
-
-    /// Authenticates a request. Also returns the log index of the metadata state that was read for this, if any.
-    /// `target` is the addressed S3 resource, if any.
-    pub(crate) async fn authenticate(
-        &self,
-        head: &Parts,
-        query: &Query,
-        target: Option<&Target>,
-    ) -> Result<(Authenticated, Option<u64>)> {
-        let Some(claim) = self.authenticator.claim(head, query, &[Service::S3], target)? else {
-            return Ok((auth::unsigned(head, query)?, None));
-        };
-        let Found { known, found_at } = self.find(claim.access_key(), claim.token()).await?;
-        let region = claim.region().to_owned();
-        let authenticated = self.authenticator.verify(claim, head, query, known.clone())?;
-        self.note_use(&known, Service::S3, &region);
-        Ok((authenticated, found_at))
-    }
-
-    /// Looks up the identity that owns an access key.
-    ///
-    /// # Errors
-    ///
-    /// `InvalidAccessKeyId`, `InvalidToken`, `ExpiredToken`.
-    pub(crate) async fn find(&self, access_key: &str, token: Option<&str>) -> Result<Found> {
-        self.directory.find(access_key, token).await.map_err(|error| match error {
-            LookUpError::UnknownKey => Error::new(ErrorCode::InvalidAccessKeyId).detail("AWSAccessKeyId", access_key),
-            error => error.into(),
-        })
-    }
-
-    /// Records the use of a long-term access key. The root key that the server was started with is not tracked.
-    pub(crate) fn note_use(&self, known: &Known, service: Service, region: &str) {
-        let access_key = known.credential.access_key.as_str();
-        if !known.is_temporary() && access_key != self.directory.root_key().as_str() {
-            self.directory.note_use(access_key, service.name(), region);
-        }
     }
 
     /// Returns the account with this canonical ID, if it exists.

@@ -9,17 +9,20 @@
 //! 5. `error` converts any failure into an S3 error.
 //! 6. `access_log` writes one event, and lines for `bucket_logs` if the bucket has access logging enabled.
 //!
-//! IAM and STS requests use the same entry point (`iam_call`) and are handled by `iam-api`.
+//! IAM and STS requests use the same entry point (`iam_call`) and are handled by `iam-api`. Requests to the Iceberg
+//! catalog pass through `iceberg` and are handled by `tables`.
 //!
 //! Invariants:
 //!
 //! * No bucket is looked up before authentication has finished.
 //! * No operation runs before its action is authorized.
-//! * A body is verified against its signature while it streams. Only XML documents and snowball archives are
-//!   buffered, up to a bounded size.
+//! * A body is verified against its signature while it streams. Only XML documents, catalog requests and snowball
+//!   archives are buffered, up to a bounded size.
 //! * A header that requests an unsupported feature is rejected.
 //!
 //! This crate knows nothing about shards or consensus.
+
+#![cfg_attr(not(feature = "tables"), allow(dead_code, reason = "some shared items serve only the catalog"))]
 
 mod access;
 mod access_log;
@@ -27,6 +30,7 @@ mod admin_context;
 mod admit;
 mod archive;
 mod auth;
+mod authenticate;
 mod body;
 mod bucket_logs;
 mod caller;
@@ -43,6 +47,8 @@ pub mod fuzzing;
 mod header;
 mod hold;
 mod iam_call;
+#[cfg(feature = "tables")]
+mod iceberg;
 mod inventories;
 mod minio;
 mod observer;
@@ -69,6 +75,8 @@ pub use frontend::{Frontend, check_replicated_record};
 pub use hold::hold;
 pub use iam_api::Logins;
 pub use iam_call::iam_router;
+#[cfg(feature = "tables")]
+pub use iceberg::run_purges;
 pub use observer::{LoggedObject, ObservedRequest, Observer, RedactedHead};
 pub use operation::extension::key_usage::key_usage_page;
 pub use operation::with_cors;

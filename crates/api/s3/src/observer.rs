@@ -28,9 +28,9 @@ const HEADERS: &str = "content-encoding content-length content-type host if-matc
     x-amz-object-lock-mode x-amz-object-lock-retain-until-date x-amz-rename-source x-amz-server-side-encryption \
     x-amz-server-side-encryption-customer-algorithm x-amz-storage-class x-forwarded-for";
 
-/// The request parameters whose values observers see unredacted: first those of S3, then those of IAM and STS.
+/// The request parameters whose values observers see unredacted: those of S3 and the catalog, then IAM and STS.
 const PARAMETERS: &str = "delimiter encoding-type key-marker list-type marker max-keys partNumber prefix start-after \
-    uploadId versionId x-id X-Amz-Algorithm X-Amz-Date X-Amz-Expires \
+    uploadId versionId x-id X-Amz-Algorithm X-Amz-Date X-Amz-Expires purgeRequested warehouse \
     AccessKeyId Action DurationSeconds GroupName NewGroupName NewUserName OpenIDConnectProviderArn PolicyArn PolicyName \
     RoleArn RoleName RoleSessionName Status UserName Version VersionId";
 

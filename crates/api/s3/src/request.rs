@@ -9,6 +9,7 @@ use store::bucket::Bucket;
 use store::{Body, VersionName};
 
 use crate::access::BucketAccess;
+use crate::access::table::TableAccess;
 use crate::access_log::RequestContext;
 use crate::body::RequestBody;
 use crate::caller::Caller;
@@ -64,6 +65,8 @@ pub(crate) struct Request {
     pub(crate) may_list: bool,
     /// The addressed bucket, which [`Frontend::authorize`](crate::frontend::Frontend::authorize) sets.
     pub(crate) access: Option<BucketAccess>,
+    /// The table of the request's table credentials. Without it, such credentials are denied everything.
+    pub(crate) table: Option<Box<TableAccess>>,
     /// The version that a well-formed `versionId` specifies. Set before the request is authorized.
     pub(crate) named_version: Option<NamedVersion>,
 }
@@ -89,6 +92,7 @@ impl Request {
             seen_at,
             may_list,
             access,
+            table: None,
             named_version: None,
         }
     }

@@ -60,7 +60,7 @@ impl Target {
         if bucket.is_empty() {
             return if key.is_empty() { Ok(Self::Service) } else { Err(invalid_name(&bucket)) };
         }
-        if !names_bucket(&bucket) && snapshot_name(&bucket).is_none() {
+        if !is_addressable(&bucket) {
             return Err(invalid_name(&bucket));
         }
         if key.is_empty() {
@@ -85,6 +85,11 @@ impl Target {
             Self::Object { key, .. } => Some(key),
         }
     }
+}
+
+/// Returns whether `name` is a valid name for a bucket, a deleted bucket or a snapshot.
+pub(crate) fn is_addressable(name: &str) -> bool {
+    names_bucket(name) || snapshot_name(name).is_some()
 }
 
 /// Returns whether `name` is a valid name for a bucket or a deleted bucket.

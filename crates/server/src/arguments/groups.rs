@@ -9,7 +9,7 @@ const TOP: Groups = &[
     ("Buckets and objects", &["ls", "cp", "sync", "rm", "mv", "mb", "rb", "cat", "put", "mirror"]),
     ("Servers and connections", &["server", "admin", "alias", "login", "mcp"]),
     ("Sharing", &["share", "public", "bucket-policy", "cors"]),
-    ("Search and inspection", &["stat", "find", "du", "diff", "head", "watch", "changes", "locate"]),
+    ("Search and inspection", &["stat", "find", "du", "diff", "head", "watch", "changes", "locate", "table"]),
     ("Bucket settings", &["lifecycle", "versioning", "tag", "encryption", "notification", "retention", "legal-hold"]),
     ("Snapshots and versions", &["snapshot", "restore", "versions", "undo", "fork", "merge"]),
     ("Replication, backup and migration", &["replicate", "site", "backup", "import", "digest"]),

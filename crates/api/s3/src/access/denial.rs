@@ -183,7 +183,7 @@ pub(super) fn bucket_context<'a>(
 }
 
 /// Returns the reason if a policy explicitly denies `action` on the bucket, or on `key` in it.
-fn denial(
+pub(super) fn denial(
     request: &Request,
     access: &BucketAccess,
     action: Action,

@@ -7,20 +7,21 @@
 
 mod acceleration;
 mod added_actions;
+pub(crate) mod catalog;
 mod condition_context;
 pub(crate) mod denial;
 pub(crate) mod minio;
 mod object_facts;
 mod operator;
+mod owner;
 pub(crate) mod possible;
 mod relative;
 mod shadow;
 mod snapshot;
+pub(crate) mod table;
 
 use std::sync::Arc;
 
-use bucket_config::Payer;
-use http::HeaderMap;
 use iam::{AccessRequest, Action, Allowed, Decision, Denied, Resource, ResourcePolicies, evaluate};
 use store::bucket::Bucket;
 use store::multipart::get_part::{PartSource, UploadStatus};
@@ -29,7 +30,6 @@ use store::{Object, VersionName};
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
-use crate::header::single;
 use crate::operation::{Operation, upload_id};
 use crate::request::Request;
 use crate::settings::Settings;
@@ -37,6 +37,7 @@ use added_actions::{creation_actions, more_actions};
 use condition_context::ConditionContext;
 pub(crate) use condition_context::header_of;
 use object_facts::ObjectFacts;
+use owner::{check_owner, check_payer};
 
 /// The addressed bucket and its settings, as of the start of the request.
 #[derive(Clone)]
@@ -131,7 +132,7 @@ impl Frontend {
     }
 
     /// Like [`Frontend::bucket_access`], but accepts any state at least as new as the log index `seen_at`, if given.
-    async fn bucket_access_since(&self, name: &str, seen_at: Option<u64>) -> Result<BucketAccess> {
+    pub(crate) async fn bucket_access_since(&self, name: &str, seen_at: Option<u64>) -> Result<BucketAccess> {
         let Some(index) = seen_at else { return self.bucket_access(name).await };
         self.with_settings(self.store.buckets().find_since(name, index).await?).await
     }
@@ -173,7 +174,10 @@ impl Frontend {
                 checked => checked.map(|()| Authorization { may_list: true, charged: false }),
             };
         };
-        let found = self.bucket_access_since(name, request.seen_at).await;
+        let found = match &request.table {
+            Some(table) => table.bucket(name),
+            None => self.bucket_access_since(name, request.seen_at).await,
+        };
         let access = found.map_err(|error| denied_or_no_bucket(self, request, action, error))?;
         request.context.bucket(&access);
         check_owner(&request.headers, "x-amz-expected-bucket-owner", &access)?;
@@ -201,6 +205,9 @@ impl Frontend {
             if let Some(key) = request.target.key() {
                 self.check_may_see_snapshot(request, request.access(), key)?;
             }
+        }
+        if request.target.key().is_some_and(catalog::is_reserved) {
+            Box::pin(catalog::check_target(self, request, action)).await?;
         }
         Ok(Authorization { may_list, charged })
     }
@@ -293,7 +300,10 @@ impl Frontend {
         key: &str,
         version: Option<VersionName>,
     ) -> Result<Bucket> {
-        let access = self.bucket_access_since(bucket, Some(request.found().found_at)).await?;
+        let access = match &request.table {
+            Some(table) => table.bucket(bucket)?,
+            None => self.bucket_access_since(bucket, Some(request.found().found_at)).await?,
+        };
         request.context.source(&access, key, version.map(|version| version.to_string()));
         check_owner(&request.headers, "x-amz-source-expected-bucket-owner", &access)?;
         check_payer(request, &access)?;
@@ -402,6 +412,9 @@ impl Frontend {
             bucket_tags: access.and_then(|access| access.settings.deciding_tags()),
             minio_action: None,
         };
+        if request.caller.table_scope().is_some() {
+            return table::decide(&context, resource_context, action, resource).map(|()| GrantedBy::Other);
+        }
         let principal = &request.caller.principal;
         let in_snapshot =
             access.map(|access| &access.bucket).filter(|bucket| bucket.snapshot_of.is_some() || bucket.is_deleted());
@@ -464,24 +477,6 @@ fn resource_name(bucket: &str, key: Option<&str>) -> String {
         Some(key) => format!("{bucket}/{key}"),
         None => bucket.to_owned(),
     }
-}
-
-/// Checks the expected bucket owner in the header `name` against the actual owner.
-fn check_owner(headers: &HeaderMap, name: &'static str, access: &BucketAccess) -> Result<()> {
-    let Some(expected) = single(headers, name)? else { return Ok(()) };
-    let owner = iam::Account::account_id_of(&access.bucket.owner);
-    if owner.as_deref() == Some(expected) { Ok(()) } else { Err(ErrorCode::AccessDenied.into()) }
-}
-
-/// Returns whether the caller is charged (Requester Pays). Such a caller must send `x-amz-request-payer`.
-fn check_payer(request: &Request, access: &BucketAccess) -> Result<bool> {
-    let own = request.caller.account.canonical_id() == access.bucket.owner;
-    if own || access.settings.payer != Some(Payer::Requester) {
-        return Ok(false);
-    }
-    let agreed = single(&request.headers, "x-amz-request-payer")? == Some("requester");
-    let known = !request.caller.principal.is_anonymous();
-    if agreed && known { Ok(true) } else { Err(ErrorCode::AccessDenied.into()) }
 }
 
 /// Returns the error for a bucket that was not found. MinIO authorizes a request before it looks for the bucket.

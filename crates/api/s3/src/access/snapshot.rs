@@ -105,16 +105,19 @@ pub(super) fn resource(snapshot: &Bucket, resource: &str) -> String {
     format!("{}{inside}", snapshot.plain_name())
 }
 
+/// Returns whether `action` changes nothing.
+pub(super) fn only_reads(action: Action) -> bool {
+    let (_, verb) = action.name().split_once(':').unwrap_or_default();
+    verb.starts_with("Get") || verb.starts_with("List")
+}
+
 /// Rejects an action that would modify a snapshot, before the body is read.
 ///
 /// # Errors
 ///
 /// `MethodNotAllowed`.
 pub(super) fn check_unchanged(action: Action) -> Result<()> {
-    let (_, verb) = action.name().split_once(':').unwrap_or_default();
-    let reads = verb.starts_with("Get")
-        || verb.starts_with("List")
-        || matches!(action, Action::DeleteBucket | Action::ForkBucket);
+    let reads = only_reads(action) || matches!(action, Action::DeleteBucket | Action::ForkBucket);
     let message = "Snapshots are read-only. Copy the objects that you need into a bucket.";
     if reads { Ok(()) } else { Err(Error::with_message(ErrorCode::MethodNotAllowed, message)) }
 }

@@ -81,6 +81,7 @@ impl<'a> LogEntry<'a> {
 /// Returns the operation field of an access log line, such as `REST.GET.OBJECT`.
 fn operation_name(log: &AccessLog, operation: Option<Operation>) -> Cow<'static, str> {
     let by_target = match log.target {
+        _ if log.is_catalog => "CATALOG",
         Some(Target::Object { .. }) => "OBJECT",
         Some(Target::Bucket(_) | Target::Tags(_)) => "BUCKET",
         Some(Target::Service) | None => "SERVICE",

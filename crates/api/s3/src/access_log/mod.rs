@@ -55,6 +55,7 @@ pub(crate) struct AccessLog {
     requester: Option<String>,
     operation: &'static str,
     is_website: bool,
+    is_catalog: bool,
     context: Arc<RequestContext>,
     error_code: Option<&'static str>,
     /// The HTTP status, or `None` until there is a response.
@@ -104,6 +105,9 @@ impl RequestHead {
 /// Returns the claimed signature version and its location, without verifying the signature.
 fn signature(head: &Parts) -> Option<(&'static str, &'static str)> {
     if let Some(header) = head.headers.get(AUTHORIZATION) {
+        if header.as_bytes().starts_with(b"Bearer ") {
+            return Some(("Bearer", "AuthHeader"));
+        }
         let version = if header.as_bytes().starts_with(b"AWS4-") { "SigV4" } else { "SigV2" };
         return Some((version, "AuthHeader"));
     }
@@ -135,6 +139,7 @@ impl AccessLog {
             requester: None,
             operation: "Unknown",
             is_website: false,
+            is_catalog: false,
             context: if is_observed { Arc::new(RequestContext::observed()) } else { Arc::default() },
             error_code: None,
             status: None,
@@ -173,6 +178,12 @@ impl AccessLog {
         self.set_operation("Website", &Caller::of(None));
         self.target = Some(target);
         self.is_website = true;
+    }
+
+    /// Records a request to the Iceberg catalog of the bucket `name`.
+    pub(crate) fn set_warehouse(&mut self, name: &str) {
+        self.target = Some(Target::Bucket(name.to_owned()));
+        self.is_catalog = true;
     }
 
     /// Returns the request details for event notifications.

@@ -54,12 +54,27 @@ impl CanonicalRequest {
         signed_headers: &[String],
         payload_hash: &str,
     ) -> Self {
+        Self::of_target(
+            head,
+            (&canonical_path(head.uri.path()), &canonical_query(query, order)),
+            signed_headers,
+            payload_hash,
+        )
+    }
+
+    /// Builds the canonical request with a path and a query that are already in canonical form.
+    pub(super) fn of_target(
+        head: &Parts,
+        (path, query): (&str, &str),
+        signed_headers: &[String],
+        payload_hash: &str,
+    ) -> Self {
         let mut text = Vec::with_capacity(512);
         text.extend_from_slice(head.method.as_str().as_bytes());
         text.push(b'\n');
-        text.extend_from_slice(canonical_path(head.uri.path()).as_bytes());
+        text.extend_from_slice(path.as_bytes());
         text.push(b'\n');
-        text.extend_from_slice(canonical_query(query, order).as_bytes());
+        text.extend_from_slice(query.as_bytes());
         text.push(b'\n');
         for name in signed_headers {
             text.extend_from_slice(name.as_bytes());
@@ -96,7 +111,7 @@ fn canonical_path(path: &str) -> String {
 }
 
 /// Encodes and then sorts all query parameters except the signature itself.
-fn canonical_query(query: &Query, order: ValueOrder) -> String {
+pub(super) fn canonical_query(query: &Query, order: ValueOrder) -> String {
     let mut pairs: Vec<(String, String)> = query
         .pairs()
         .iter()

@@ -15,6 +15,8 @@
 mod algorithm;
 mod authorization;
 mod canonical;
+#[cfg(feature = "tables")]
+pub(crate) mod catalog;
 mod form;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;

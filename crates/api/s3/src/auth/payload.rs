@@ -15,14 +15,14 @@ use crate::error::{Error, ErrorCode, Result};
 /// The header that contains the hash of the body, or a special value that selects the body's encoding.
 pub(super) const CONTENT_SHA256: &str = "x-amz-content-sha256";
 
-const UNSIGNED: &str = "UNSIGNED-PAYLOAD";
+pub(super) const UNSIGNED: &str = "UNSIGNED-PAYLOAD";
 const SIGNED_CHUNKS: [(Algorithm, &str); 2] = [
     (Algorithm::Hmac, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"),
     (Algorithm::Ecdsa, "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD"),
 ];
 /// The suffix of a streaming `x-amz-content-sha256` value when trailers follow the chunks.
 const TRAILER: &str = "-TRAILER";
-const UNSIGNED_CHUNKS_TRAILER: &str = "STREAMING-UNSIGNED-PAYLOAD-TRAILER";
+pub(super) const UNSIGNED_CHUNKS_TRAILER: &str = "STREAMING-UNSIGNED-PAYLOAD-TRAILER";
 
 /// How the body of an authenticated request is protected.
 pub(crate) enum Payload {
@@ -92,7 +92,7 @@ fn signed_chunks(declared: &str) -> Option<(Algorithm, bool)> {
     Some((algorithm, trailers))
 }
 
-fn parse_sha256(text: &str) -> Option<[u8; 32]> {
+pub(super) fn parse_sha256(text: &str) -> Option<[u8; 32]> {
     let mut hash = [0; 32];
     hex::decode_to_slice(text, &mut hash).ok()?;
     Some(hash)

@@ -19,12 +19,18 @@ pub(crate) enum Service {
     Iam,
     /// Temporary credentials.
     Sts,
+    /// The Iceberg catalog.
+    S3Tables,
+    /// The Iceberg catalog, under the default signing name of Iceberg's clients.
+    ExecuteApi,
 }
 
 impl Service {
     /// Parses the service name of a credential scope.
     pub(super) fn parse(name: &str) -> Option<Self> {
-        [Self::S3, Self::Iam, Self::Sts].into_iter().find(|service| service.name() == name)
+        [Self::S3, Self::Iam, Self::Sts, Self::S3Tables, Self::ExecuteApi]
+            .into_iter()
+            .find(|service| service.name() == name)
     }
 
     /// Returns the name that is used in credential scopes.
@@ -33,6 +39,8 @@ impl Service {
             Self::S3 => "s3",
             Self::Iam => "iam",
             Self::Sts => "sts",
+            Self::S3Tables => "s3tables",
+            Self::ExecuteApi => "execute-api",
         }
     }
 }

@@ -5,7 +5,7 @@ use http::HeaderMap;
 use iam::condition::{ConditionKey, Context, Value, Values};
 use iam::{AccessRequest, Account, Action, Decision, IdentityPolicies, Principal, Resource, evaluate};
 
-use crate::access::{BucketAccess, header_of};
+use crate::access::{BucketAccess, catalog, header_of};
 use crate::error::{Error, ErrorCode, Result};
 
 /// The service principal that delivers access logs.
@@ -40,7 +40,7 @@ pub(crate) fn check_delivery(
 ) -> Result<()> {
     let (name, owner) = source;
     let source = Source { arn: format!("arn:aws:s3:::{name}"), owner };
-    if !is_permitted(by, Some(&source), target, key, now) {
+    if catalog::is_reserved(key) || !is_permitted(by, Some(&source), target, key, now) {
         return Err(ErrorCode::AccessDenied.into());
     }
     if owner != target.bucket.owner && is_permitted(by, None, target, key, now) {
@@ -138,6 +138,7 @@ mod tests {
             owner: root.canonical_id().to_owned(),
             configured: Hlc::ZERO,
             versioning: None,
+            epoch: 0,
             found_at: 0,
             lock: None,
             quota: None,

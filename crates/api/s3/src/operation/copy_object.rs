@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use ::encryption::CustomerKey;
+use iam::Action;
 use s3_wire::timestamp;
 use s3_wire::uri;
 use s3_wire::xml::Writer;
 use store::write::copy::{AnnotationDirective, Copied, CopyRequest, CopySource};
 use store::{Object, Store};
 
-use crate::access::CopiedAttribute;
+use crate::access::{CopiedAttribute, catalog};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{checksum, condition, encryption, lock, metadata, refusal, single, tagging};
@@ -33,7 +34,15 @@ pub(super) async fn copy_object(frontend: &Frontend, mut request: Request) -> Re
         None => Some(copied_tags(frontend, &mut request, &source, found.as_ref()).await?),
         Some(_) => None,
     };
-    let copy = CopyRequest { expected_tags, ..copy };
+    let mut copy = CopyRequest { expected_tags, ..copy };
+    if copy.replaced_metadata.is_none() && catalog::is_reserved(request.key()) {
+        let content_type = found.as_ref().and_then(|object| object.headers.get("content-type"));
+        if content_type.is_some_and(|text| catalog::is_record_type(text.as_bytes())) {
+            frontend.check_object(&request, Action::PutCatalog, request.key())?;
+        }
+        // The copy gets the authorized content type even if the source is replaced in the meantime.
+        copy.own_headers.insert("content-type", content_type.cloned());
+    }
     let customer_key = encryption::customer_key(&request.headers)?;
 
     let (store, access, key) = (frontend.store.clone(), request.access().clone(), request.key().to_owned());
@@ -161,6 +170,7 @@ pub(super) async fn copy_source(frontend: &Frontend, request: &mut Request) -> R
     let Named { bucket, key, version } = decode_source(request)?;
     let conditions = condition::copy_source_conditions(&request.headers)?;
     let (bucket, version) = match version {
+        Some(_) if request.table.is_some() => return Err(ErrorCode::AccessDenied.into()),
         Some(text) => version_id::authorize_source(frontend, request, (&bucket, &key), &text).await?,
         None => (frontend.authorize_source(request, &bucket, &key, None).await?, None),
     };

@@ -7,6 +7,7 @@ use s3_wire::xml::{Element, Writer};
 use store::bucket::Bucket;
 use store::{Deleted, Deletion, Precondition, VersionName};
 
+use crate::access::catalog;
 use crate::access_log::RequestContext;
 use crate::body::digest;
 use crate::error::{Error, ErrorCode, Result};
@@ -123,11 +124,13 @@ async fn authorize_entry(
 ) -> Result<Option<VersionName>> {
     let Some(text) = text else {
         request.query.set(version_id::PARAMETER, None);
-        return frontend.check_object(request, Action::DeleteObject, key).map(|()| None);
+        frontend.check_object(request, Action::DeleteObject, key)?;
+        return catalog::check_change(frontend, request, key).await.map(|()| None);
     };
     let version = NamedVersion::find(frontend, bucket, key, text).await;
     request.query.set(version_id::PARAMETER, Some(version.as_ref().map_or(text, |version| &version.public_id)));
     frontend.check_object(request, Action::DeleteObjectVersion, key)?;
+    catalog::check_change(frontend, request, key).await?;
     version?.fetch(frontend, bucket, key).await.map(Some)
 }
 

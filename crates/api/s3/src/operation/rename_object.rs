@@ -6,6 +6,7 @@ use s3_wire::uri;
 use store::write::rename::{RenameCondition, RenameRequest};
 use store::{Precondition, ReadConditions};
 
+use crate::access::catalog;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::{condition, single};
@@ -29,6 +30,7 @@ pub(super) async fn rename_object(frontend: &Frontend, mut request: Request) -> 
     let bucket = request.bucket().to_owned();
     frontend.authorize_source(&mut request, &bucket, &source, None).await?;
     frontend.check_object(&request, Action::DeleteObject, &source)?;
+    catalog::check_change(frontend, &mut request, &source).await?;
     if request.found().versioning.is_some() {
         // Require `s3:DeleteObjectVersion`, because the rename permanently removes the version from the source key.
         frontend.check_object(&request, Action::DeleteObjectVersion, &source)?;

@@ -9,7 +9,7 @@ use replication_wire::protocol::{Acquire, BATCH_COUNT_MAX, FencingToken, MESSAGE
 use store::bucket::Hlc;
 use store::replication::Payload;
 
-use crate::access::BucketAccess;
+use crate::access::{BucketAccess, catalog};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::header::metadata;
@@ -32,6 +32,7 @@ struct Receiver<'a> {
     frontend: &'a Frontend,
     access: BucketAccess,
     is_operator: bool,
+    may_write_catalog: bool,
 }
 
 /// `POST ?stonecrop-receive`.
@@ -110,7 +111,12 @@ fn check_acquire(frontend: &Frontend, request: &Request, acquire: &Acquire) -> R
 
 impl<'a> Receiver<'a> {
     fn of(frontend: &'a Frontend, request: &Request) -> Self {
-        Self { frontend, access: request.access().clone(), is_operator: request.caller.is_operator() }
+        Self {
+            frontend,
+            access: request.access().clone(),
+            is_operator: request.caller.is_operator(),
+            may_write_catalog: catalog::may_write(frontend, request),
+        }
     }
 
     async fn write_all(&self, binding: FencingToken, writes: Vec<Write>, mut payload: &[u8]) -> Result<Outcomes> {
@@ -127,6 +133,9 @@ impl<'a> Receiver<'a> {
     }
 
     async fn write(&self, binding: FencingToken, write: Write, payload: Payload) -> Result<()> {
+        if !self.may_write_catalog {
+            catalog::refuse_replicated(self.frontend, &self.access.bucket, &write).await?;
+        }
         match &write {
             // Check the sender's fencing token (`binding`) here: a repair changes no record, so no metadata command
             // checks it.

@@ -1,0 +1,79 @@
+//! Protects the records of the Iceberg catalog from S3 requests that lack `stonecrop:PutCatalog`.
+//!
+//! A record decides which keys table credentials reach and which keys a purge deletes. In a bucket without a catalog,
+//! other objects below the reserved prefix are ordinary objects.
+
+use http::header::CONTENT_TYPE;
+use iam::Action;
+use meta::warehouse::{PREFIX, RECORD_TYPE, WAREHOUSE_KEY};
+use replication_wire::protocol::Write;
+use store::bucket::Bucket;
+
+use super::snapshot::only_reads;
+use crate::error::{Error, ErrorCode, Result};
+use crate::frontend::Frontend;
+use crate::operation::Operation;
+use crate::request::Request;
+
+/// Returns whether `key` is below the prefix of the catalog.
+pub(crate) fn is_reserved(key: &str) -> bool {
+    key.starts_with(PREFIX)
+}
+
+/// Returns whether an object of this content type would be a record below the reserved prefix.
+pub(crate) fn is_record_type(content_type: &[u8]) -> bool {
+    content_type.trim_ascii().to_ascii_lowercase().starts_with(RECORD_TYPE.as_bytes())
+}
+
+/// Authorizes `action` on the reserved key that `request` addresses.
+pub(super) async fn check_target(frontend: &Frontend, request: &mut Request, action: Action) -> Result<()> {
+    if only_reads(action) || matches!(action, Action::AbortMultipartUpload | Action::RestoreObject) {
+        return Ok(());
+    }
+    let key = request.key().to_owned();
+    // A rename has no condition on the content type of its source, which could change after a check.
+    let may_create_record = request.operation == Operation::RenameObject
+        || request.headers.get_all(CONTENT_TYPE).iter().any(|value| is_record_type(value.as_bytes()));
+    if may_create_record {
+        return frontend.check_object(request, Action::PutCatalog, &key);
+    }
+    check_change(frontend, request, &key).await
+}
+
+/// Authorizes changing or deleting `key`, as far as the catalog is concerned.
+///
+/// # Errors
+///
+/// `AccessDenied`.
+pub(crate) async fn check_change(frontend: &Frontend, request: &mut Request, key: &str) -> Result<()> {
+    if !is_reserved(key) {
+        return Ok(());
+    }
+    let Err(denied) = frontend.check_object(request, Action::PutCatalog, key) else { return Ok(()) };
+    let bucket = request.found().clone();
+    if Box::pin(frontend.store.warehouses().has_catalog(&bucket)).await? { Err(denied) } else { Ok(()) }
+}
+
+/// Returns whether the source of a replica may write its catalog.
+pub(crate) fn may_write(frontend: &Frontend, request: &Request) -> bool {
+    request.caller.is_operator() || frontend.check_object(request, Action::PutCatalog, WAREHOUSE_KEY).is_ok()
+}
+
+/// Refuses a replicated write that creates a record or changes a catalog.
+///
+/// # Errors
+///
+/// `AccessDenied`.
+pub(crate) async fn refuse_replicated(frontend: &Frontend, bucket: &Bucket, write: &Write) -> Result<()> {
+    if !is_reserved(&write.name().key) {
+        return Ok(());
+    }
+    let content_type = write.record().and_then(|record| record.object.as_ref()?.content.headers.get("content-type"));
+    if content_type.is_some_and(|text| is_record_type(text.as_bytes()))
+        || Box::pin(frontend.store.warehouses().has_catalog(bucket)).await?
+    {
+        let message = "Replicating an Iceberg catalog requires stonecrop:PutCatalog.";
+        return Err(Error::with_message(ErrorCode::AccessDenied, message));
+    }
+    Ok(())
+}

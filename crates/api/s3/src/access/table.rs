@@ -1,0 +1,75 @@
+//! Authorization of S3 requests with table credentials.
+//!
+//! The caller's permissions on the table replace those on S3 actions. Explicit denials of S3 actions still apply.
+
+use iam::Action;
+
+use super::denial::denial;
+use super::{BucketAccess, ConditionContext, ResourceContext, snapshot};
+use crate::error::{Error, ErrorCode, Result};
+use crate::operation::Operation;
+
+/// The table that the credentials of a request belong to, as of the start of the request.
+pub(crate) struct TableAccess {
+    /// The bucket that has the files. For a replica, this is the snapshot of its last complete round.
+    pub(crate) access: BucketAccess,
+    /// The bucket names that stand for it: the one in the table's paths, and that of the warehouse.
+    pub(crate) names: [String; 2],
+    /// The key prefix of the table's files.
+    pub(crate) folder: String,
+    /// The decision on `s3tables:GetTableData`, with the reason for a denial.
+    pub(crate) reading: Result<(), String>,
+    /// The decision on `s3tables:PutTableData`, with the reason for a denial.
+    pub(crate) writing: Result<(), String>,
+}
+
+impl TableAccess {
+    /// Returns the bucket that `name` means in this request.
+    pub(super) fn bucket(&self, name: &str) -> Result<BucketAccess> {
+        if self.names.iter().any(|own| own == name) {
+            return Ok(self.access.clone());
+        }
+        Err(Error::with_message(ErrorCode::AccessDenied, "These table credentials belong to another bucket"))
+    }
+}
+
+/// Decides `action` on `resource`. The error is a human-readable reason for the denial.
+pub(super) fn decide(
+    context: &ConditionContext<'_>,
+    resource_context: ResourceContext<'_>,
+    action: Action,
+    resource: &str,
+) -> Result<(), String> {
+    let request = context.request;
+    let unsupported = || "because table credentials do not include this action".to_owned();
+    let (table, access) = request.table.as_ref().zip(resource_context.access).ok_or_else(unsupported)?;
+    let key = resource.split_once('/').map(|(_, key)| key);
+    // Some clients probe the bucket before they access a file.
+    let probes = matches!(request.operation, Operation::HeadBucket | Operation::GetBucketLocation);
+    let (decision, reached) = match action {
+        Action::ListBucket | Action::GetBucketLocation if probes => (&table.reading, Some(table.folder.as_str())),
+        Action::ListBucket | Action::ListBucketMultipartUploads => {
+            (&table.reading, context.prefix.or(request.query.get("prefix")))
+        }
+        Action::GetObject | Action::GetObjectAttributes => (&table.reading, key),
+        Action::PutObject | Action::DeleteObject | Action::AbortMultipartUpload | Action::ListMultipartUploadParts => {
+            (&table.writing, key)
+        }
+        _ => return Err(unsupported()),
+    };
+    if access.bucket.id != table.access.bucket.id || !reached.is_some_and(|reached| reached.starts_with(&table.folder))
+    {
+        return Err(format!("because these table credentials are limited to the prefix {}", table.folder));
+    }
+    decision.clone()?;
+    let acl = resource_context.object.and_then(|object| object.acl.as_ref());
+    if key.is_some()
+        && access.settings.ownership().has_acls()
+        && acl.is_some_and(|acl| acl.owner != access.bucket.owner)
+    {
+        return Err("because another account owns the object".to_owned());
+    }
+    let of_version = access.bucket.snapshot_of.map(|_| snapshot::action(action));
+    let mut actions = std::iter::once(action).chain(of_version);
+    actions.find_map(|action| denial(request, access, action, key, context)).map_or(Ok(()), Err)
+}

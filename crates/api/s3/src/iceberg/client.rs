@@ -1,0 +1,180 @@
+//! [`Client`]: the caller of a catalog request, with its permissions and its means of accessing files.
+
+use std::collections::BTreeMap;
+
+use admission::Ticket;
+use http::request::Parts;
+use iam::Action;
+use identity::delegation::{Delegator, TableScope, Tokens};
+use meta::warehouse::MANAGED_PREFIX;
+use serde_json::json;
+use tables::{Caller, Error, Grant, Resource, Result};
+
+use super::rights::Rights;
+use super::signer;
+use crate::frontend::Frontend;
+use crate::header::single;
+use crate::remote::Remote;
+
+type Settings = BTreeMap<String, String>;
+
+/// The authenticated caller of one catalog request.
+pub(super) struct Client<'a> {
+    pub(super) frontend: &'a Frontend,
+    pub(super) head: &'a Parts,
+    pub(super) remote: Remote,
+    pub(super) delegator: &'a Delegator,
+    pub(super) rights: Rights<'a>,
+    pub(super) ticket: &'a Ticket,
+    /// The issuer of table credentials, if the request asks for access to files.
+    pub(super) tokens: Option<Tokens<'a>>,
+}
+
+impl Client<'_> {
+    /// Signs an S3 request for the staged table of `handle`.
+    pub(super) fn sign_staged(&self, handle: &str, request: &[u8]) -> Result<Vec<u8>> {
+        self.sign_within(self.staged(handle)?, request)
+    }
+
+    /// Returns a `LoadCredentialsResponse` for the staged table of `handle`.
+    pub(super) fn renew_staged(&self, handle: &str) -> Result<Vec<u8>> {
+        let scope = self.staged(handle)?;
+        let prefix = format!("s3://{}/{}", scope.home, scope.folder);
+        let config = self.vend(scope, &self.staged_path(handle))?;
+        Ok(json!({ "storage-credentials": [{ "prefix": prefix, "config": config }] }).to_string().into_bytes())
+    }
+
+    fn staged(&self, handle: &str) -> Result<TableScope> {
+        let scope = self.tokens()?.find_handle(&self.delegator.found.known, handle);
+        let scope = scope.filter(|scope| scope.fingerprint == self.rights.access.bucket.fingerprint());
+        let scope =
+            scope.ok_or_else(|| Error::Forbidden("the staged table has expired, or is not yours".to_owned()))?;
+        if !scope.folder.starts_with(MANAGED_PREFIX) {
+            self.authorize_folder(&scope.folder)?;
+        }
+        let (namespace, name) = (Some(scope.namespace.join(".")), Some(scope.name.clone()));
+        self.authorize(tables::Action::CreateTable, &Resource { namespace, name, ..Resource::default() })?;
+        Ok(scope)
+    }
+
+    fn tokens(&self) -> Result<&Tokens<'_>> {
+        self.tokens
+            .as_ref()
+            .ok_or_else(|| Error::Invalid("the header X-Iceberg-Access-Delegation is missing".to_owned()))
+    }
+
+    fn scope(&self, grant: &Grant) -> TableScope {
+        let (bucket, Grant { home, folder, namespace, name, uuid, is_staged }) =
+            (&self.rights.access.bucket, grant.clone());
+        TableScope {
+            bucket: bucket.name.clone(),
+            fingerprint: bucket.fingerprint(),
+            home,
+            folder,
+            namespace,
+            name,
+            uuid,
+            is_staged,
+        }
+    }
+
+    /// Returns the path below which the routes `credentials` and `sign` of a table are.
+    fn path(&self, grant: &Grant, table_path: &str) -> Result<String> {
+        if !grant.is_staged {
+            return Ok(table_path.to_owned());
+        }
+        Ok(self.staged_path(&self.tokens()?.issue_handle(&self.delegator.found.known, self.scope(grant))))
+    }
+
+    fn staged_path(&self, handle: &str) -> String {
+        format!("v1/{}/staged/{handle}", self.rights.access.bucket.name)
+    }
+
+    fn vend(&self, scope: TableScope, path: &str) -> Result<Settings> {
+        let credential = self.tokens()?.issue_table_credential(self.delegator, scope);
+        Ok(settings(&[
+            ("s3.access-key-id", &credential.access_key),
+            ("s3.secret-access-key", &credential.secret_key),
+            ("s3.session-token", &credential.token),
+            ("s3.session-token-expires-at-ms", &credential.expires.0.to_string()),
+            ("client.refresh-credentials-endpoint", &format!("{path}/credentials")),
+        ]))
+    }
+
+    fn sign_within(&self, scope: TableScope, request: &[u8]) -> Result<Vec<u8>> {
+        let credential = self.tokens()?.issue_table_credential(self.delegator, scope);
+        signer::sign(request, &credential, self.frontend.env.clock.now())
+    }
+}
+
+impl Caller for Client<'_> {
+    fn authorize(&self, action: tables::Action, resource: &Resource) -> Result<()> {
+        let action = policy_action(action);
+        self.rights.check(action, resource).map_err(Error::Forbidden)?;
+        self.rights.check_denials(action, resource).map_err(Error::Forbidden)?;
+        self.ticket.charge_shared();
+        Ok(())
+    }
+
+    fn authorize_folder(&self, folder: &str) -> Result<()> {
+        self.rights.check_folder(folder).map_err(Error::Forbidden)
+    }
+
+    fn client_settings(&self) -> Settings {
+        let config = &self.frontend.config;
+        let host =
+            self.head.uri.authority().map(|it| it.as_str()).or_else(|| single(&self.head.headers, "host").ok()?);
+        let of_request = || format!("{}://{}", self.remote.scheme(), host.unwrap_or("localhost"));
+        settings(&[
+            ("s3.endpoint", &config.public_url.clone().unwrap_or_else(of_request)),
+            ("s3.path-style-access", "true"),
+            ("s3.region", &config.region),
+            ("client.region", &config.region),
+        ])
+    }
+
+    fn credentials(&self, grant: &Grant, table_path: &str) -> Result<Settings> {
+        self.vend(self.scope(grant), &self.path(grant, table_path)?)
+    }
+
+    fn signer_settings(&self, grant: &Grant, table_path: &str) -> Result<Settings> {
+        let endpoint = format!("{}/sign", self.path(grant, table_path)?);
+        Ok(settings(&[
+            ("s3.remote-signing-enabled", "true"),
+            ("signer.endpoint", &endpoint),
+            // PyIceberg and older Java libraries read this name.
+            ("s3.signer.endpoint", &endpoint),
+            ("s3.signer", "S3V4RestSigner"),
+            // PyIceberg's default implementation ignores the signer.
+            ("py-io-impl", "pyiceberg.io.fsspec.FsspecFileIO"),
+        ]))
+    }
+
+    fn sign(&self, grant: &Grant, request: &[u8]) -> Result<Vec<u8>> {
+        self.sign_within(self.scope(grant), request)
+    }
+}
+
+fn settings(pairs: &[(&str, &str)]) -> Settings {
+    pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+}
+
+fn policy_action(action: tables::Action) -> Action {
+    use tables::Action as A;
+    match action {
+        A::CreateNamespace => Action::CreateNamespace,
+        A::CreateTable => Action::CreateTable,
+        A::DeleteNamespace => Action::DeleteNamespace,
+        A::DeleteTable => Action::DeleteTable,
+        A::GetNamespace => Action::GetNamespace,
+        A::GetTable => Action::GetTable,
+        A::GetTableBucket => Action::GetTableBucket,
+        A::GetTableData => Action::GetTableData,
+        A::GetTableMetadataLocation => Action::GetTableMetadataLocation,
+        A::ListNamespaces => Action::ListNamespaces,
+        A::ListTables => Action::ListTables,
+        A::PutTableData => Action::PutTableData,
+        A::RenameTable => Action::RenameTable,
+        A::UpdateTableMetadataLocation => Action::UpdateTableMetadataLocation,
+    }
+}

@@ -1,0 +1,154 @@
+//! `oauth/tokens`: issues bearer tokens for client credentials (RFC 6749 §4.4) and by token exchange (RFC 8693).
+
+use admission::{Arrival, Direction};
+use axum::body::Body;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::request::Parts;
+use http::{Method, StatusCode};
+use identity::delegation::{Delegator, Tokens};
+use s3_wire::uri::{self, Query};
+use serde_json::json;
+use subtle::ConstantTimeEq;
+use tables::{Error, Result};
+
+use super::login;
+use crate::access_log::AccessLog;
+use crate::auth::{Payload, Service};
+use crate::caller::Caller;
+use crate::error::{self as s3, ErrorCode};
+use crate::frontend::Frontend;
+use crate::header::single;
+use crate::remote::Remote;
+use crate::response::Response;
+
+const OPERATION: &str = "GetCatalogToken";
+const EXCHANGE: &str = "urn:ietf:params:oauth:grant-type:token-exchange";
+
+/// The maximum size of the form, in bytes.
+const FORM_SIZE_MAX: usize = 32 * 1024;
+
+/// An error with its OAuth code.
+struct Refusal(&'static str, Error);
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Self {
+        Self(if error.status() == StatusCode::UNAUTHORIZED { "invalid_client" } else { "invalid_request" }, error)
+    }
+}
+
+impl From<s3::Error> for Refusal {
+    fn from(error: s3::Error) -> Self {
+        Error::from(error).into()
+    }
+}
+
+/// Handles a token request. The client's errors have the format of OAuth.
+pub(super) async fn handle(
+    frontend: &Frontend,
+    head: &Parts,
+    body: Body,
+    remote: Remote,
+    log: &mut AccessLog,
+) -> Result<Response> {
+    log.set_operation(OPERATION, &Caller::of(None));
+    let (status, document) = match issue(frontend, head, body, remote, log).await {
+        Ok(document) => (StatusCode::OK, document),
+        Err(Refusal(_, error)) if error.status().is_server_error() => return Err(error),
+        Err(Refusal(code, error)) => {
+            log.set_error_code(code);
+            let status = if code == "invalid_client" { StatusCode::UNAUTHORIZED } else { StatusCode::BAD_REQUEST };
+            (status, json!({ "error": code, "error_description": error.to_string() }))
+        }
+    };
+    Ok(super::json(status, document.to_string().into()))
+}
+
+async fn issue(
+    frontend: &Frontend,
+    head: &Parts,
+    body: Body,
+    remote: Remote,
+    log: &mut AccessLog,
+) -> std::result::Result<serde_json::Value, Refusal> {
+    if head.method != Method::POST {
+        return Err(invalid("a token request must be a POST").into());
+    }
+    // The host decides, as for LDAP passwords: a container's published port hides that the peer is on this machine.
+    if !remote.is_secure && !single(&head.headers, "host")?.is_some_and(https::is_loopback) {
+        return Err(
+            invalid("tokens are issued only over TLS or on a loopback address; sign the requests instead").into()
+        );
+    }
+    let mut body = frontend.body(body, Payload::Unsigned, &head.headers, log.received())?;
+    let body = body.read_whole(&frontend.iceberg.unverified_bodies, FORM_SIZE_MAX).await?;
+    let form = str::from_utf8(&body)
+        .ok()
+        .and_then(|text| Query::parse(text).ok())
+        .ok_or_else(|| invalid("the body is not a form"))?;
+    let client = authenticate_client(frontend, head, &form).await?;
+    let delegator = match form.get_single("grant_type").ok_or_else(|| invalid("grant_type is missing or repeated"))? {
+        "client_credentials" => client.ok_or_else(bad_client)?,
+        EXCHANGE => {
+            let subject =
+                form.get_single("subject_token").ok_or_else(|| invalid("subject_token is missing or repeated"))?;
+            exchange(frontend, subject, client).await.map_err(|error| Refusal("invalid_grant", error))?
+        }
+        _ => return Err(Refusal("unsupported_grant_type", invalid("use client_credentials or token exchange"))),
+    };
+    let caller = login::caller(&delegator);
+    log.set_operation(OPERATION, &caller);
+    let (key, account) = (caller.tenant(), caller.account.display_name());
+    let arrival =
+        Arrival { key, account, direction: Direction::Read, body_size: Some(0), connection: remote.connection };
+    log.context().set_ticket(frontend.gate.enter(arrival).await.map_err(s3::Error::from)?);
+    let (token, expires) = Tokens::create(&frontend.directory).await.map_err(s3::Error::from)?.issue_bearer(&delegator);
+    Ok(json!({
+        "access_token": token,
+        "token_type": "bearer",
+        "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
+        "expires_in": expires.0.saturating_sub(frontend.env.clock.now().0).div_ceil(1000),
+    }))
+}
+
+/// Verifies the access key and secret in the `Authorization` header or in the form, if there are any.
+async fn authenticate_client(frontend: &Frontend, head: &Parts, form: &Query) -> Result<Option<Delegator>> {
+    let decode = |text| String::from_utf8(STANDARD.decode(text).ok()?).ok();
+    let basic = login::authorization(head, "Basic")?.map(|text| decode(text).ok_or_else(bad_client)).transpose()?;
+    let (key, secret) = match (&basic, form.get("client_secret")) {
+        (Some(pair), _) => pair.split_once(':').ok_or_else(bad_client)?,
+        (None, Some(secret)) => (form.get_single("client_id").ok_or_else(bad_client)?, secret),
+        (None, None) => return Ok(None),
+    };
+    // RFC 6749 percent-encodes both parts of the header. Iceberg's clients do not.
+    let unescaped = |text: &str| uri::decode(text).ok().filter(|_| basic.is_some()).unwrap_or_else(|| text.to_owned());
+    let found = match frontend.find(&unescaped(key), None).await {
+        Err(error) if error.code() == ErrorCode::InvalidAccessKeyId => return Err(bad_client()),
+        found => found.map_err(login::refused)?,
+    };
+    let own = found.known.credential.secret_key.expose().as_bytes();
+    if !bool::from(own.ct_eq(secret.as_bytes()) | own.ct_eq(unescaped(secret).as_bytes())) {
+        return Err(bad_client());
+    }
+    frontend.note_use(&found.known, Service::S3Tables, &frontend.config.region);
+    Ok(Some(Delegator { found, session_token: None }))
+}
+
+/// Returns the caller of the token `subject`. Java renews an expired token by adding the credentials of its client.
+async fn exchange(frontend: &Frontend, subject: &str, client: Option<Delegator>) -> Result<Delegator> {
+    if let Some(client) = client
+        && let Ok(tokens) = Tokens::open(&frontend.directory).await
+        && tokens.key_of_bearer(subject).as_deref() == Some(client.found.known.credential.access_key.as_str())
+    {
+        return Ok(client);
+    }
+    login::find_bearer(frontend, subject).await
+}
+
+fn invalid(message: &str) -> Error {
+    Error::Invalid(message.to_owned())
+}
+
+fn bad_client() -> Error {
+    Error::Unauthenticated("the client ID and secret must be an active access key and its secret key".to_owned())
+}

@@ -1,0 +1,157 @@
+//! [`Rights`]: evaluates the policies of one caller for one warehouse. All errors are human-readable reasons.
+
+use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
+use encryption::Protection;
+use http::HeaderMap;
+use iam::condition::{ConditionKey, Context, Values};
+use iam::{AccessRequest, Action, Decision, Denied, Resource, allows_prefix, evaluate};
+use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
+
+use crate::access::BucketAccess;
+use crate::admin_context::AdminContext;
+use crate::caller::Caller;
+use crate::frontend::Frontend;
+use crate::remote::Remote;
+
+/// A caller who has passed the checks that apply to a whole warehouse.
+pub(super) struct Rights<'a> {
+    pub(super) access: &'a BucketAccess,
+    caller: &'a Caller,
+    region: &'a str,
+    connection: AdminContext,
+}
+
+/// The values of the condition keys for one check.
+struct Conditions<'a> {
+    rights: &'a Rights<'a>,
+    table: Option<&'a tables::Resource>,
+    /// The encryption of the objects that the catalog writes.
+    protection: Option<Protection>,
+}
+
+impl<'a> Rights<'a> {
+    /// Refuses callers of other accounts. A snapshot has dropped tables and deleted rows, so it also requires the
+    /// permissions that reveal its keys in S3.
+    pub(super) fn new(
+        frontend: &'a Frontend,
+        caller: &'a Caller,
+        access: &'a BucketAccess,
+        (headers, remote): (&HeaderMap, Remote),
+    ) -> Result<Self, String> {
+        let bucket = &access.bucket;
+        if caller.account.canonical_id() != bucket.owner {
+            return Err("The warehouse belongs to another account".to_owned());
+        }
+        let region = bucket.region.as_deref().unwrap_or(&frontend.config.region);
+        let rights = Self { access, caller, region, connection: AdminContext::of_headers(frontend, headers, remote) };
+        let of_snapshot = bucket.snapshot_of.map(|_| Action::ListBucketVersions);
+        for action in of_snapshot.into_iter().chain(bucket.is_deleted().then_some(Action::ForkBucket)) {
+            rights.decide(action, Resource::S3(bucket.plain_name()), None, |_| true)?;
+        }
+        Ok(rights)
+    }
+
+    /// Requires an `s3tables:` action.
+    pub(super) fn check(&self, action: Action, table: &tables::Resource) -> Result<(), String> {
+        let (account, bucket) = (self.caller.account.account_id(), self.access.bucket.plain_name());
+        let mut arn = format!("arn:aws:s3tables:{}:{account}:bucket/{bucket}", self.region);
+        if table.name.is_some() && !matches!(action, Action::CreateTable | Action::ListTables) {
+            arn.extend(["/table/", table.uuid.as_deref().unwrap_or_default()]);
+        }
+        self.decide(action, Resource::Arn(&arn), Some(table), |_| true)
+    }
+
+    /// Refuses a catalog operation if a policy explicitly denies the S3 actions that the server would perform for it.
+    /// A `Deny` that closes a bucket therefore also closes its catalog.
+    pub(super) fn check_denials(&self, action: Action, table: &tables::Resource) -> Result<(), String> {
+        use Action as A;
+        let (bucket, is_explicit) =
+            (&self.access.bucket, |denied: &Denied<'_>| matches!(denied, Denied::Explicitly { .. }));
+        let equivalents: &[Action] = match action {
+            A::ListNamespaces | A::ListTables => {
+                return self.decide(A::ListBucket, Resource::S3(bucket.plain_name()), None, is_explicit);
+            }
+            A::CreateNamespace | A::CreateTable | A::RenameTable | A::UpdateTableMetadataLocation | A::PutTableData => {
+                &[A::PutObject]
+            }
+            A::DeleteNamespace | A::DeleteTable => &[A::DeleteObject],
+            _ if bucket.snapshot_of.is_some() => &[A::GetObject, A::GetObjectVersion],
+            _ => &[A::GetObject],
+        };
+        for key in std::iter::once(WAREHOUSE_KEY).chain(table.folder.as_deref()) {
+            let name = format!("{}/{key}", bucket.plain_name());
+            equivalents.iter().try_for_each(|action| self.decide(*action, Resource::S3(&name), None, is_explicit))?;
+        }
+        Ok(())
+    }
+
+    /// Requires the S3 permissions to read, write and delete every key below `folder`.
+    pub(super) fn check_folder(&self, folder: &str) -> Result<(), String> {
+        let name = format!("{}/{folder}", self.access.bucket.plain_name());
+        let (principal, resource) = (&self.caller.principal, Resource::S3(&name));
+        for action in [Action::GetObject, Action::PutObject, Action::DeleteObject] {
+            let request = AccessRequest { principal, action, resource, context: &self.connection };
+            if !allows_prefix(&request, &self.caller.policies(), &self.access.policies()) {
+                return Err(format!("This location requires {} on every key of {}*", action.name(), resource.arn()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if `action` is denied for a reason that `counts`.
+    fn decide(
+        &self,
+        action: Action,
+        resource: Resource<'_>,
+        table: Option<&tables::Resource>,
+        counts: fn(&Denied<'_>) -> bool,
+    ) -> Result<(), String> {
+        let encryption = self.access.settings.encryption.as_ref().filter(|_| action == Action::PutObject);
+        let context = &Conditions { rights: self, table, protection: encryption.and_then(|it| it.protection()) };
+        let principal = &self.caller.principal;
+        // A bucket policy cannot name tables, so its wildcards must not match them.
+        let of_bucket = table.is_none().then(|| self.access.policies());
+        match evaluate(
+            &AccessRequest { principal, action, resource, context },
+            &self.caller.policies(),
+            of_bucket.as_ref(),
+        ) {
+            Decision::Denied(denied) if counts(&denied) => {
+                let (user, name, reason) =
+                    (principal.caller_arn().unwrap_or_default(), action.name(), denied.explain(action));
+                // The ARN of a table would reveal whether it exists.
+                let place = if table.is_some() { self.access.bucket.plain_name().to_owned() } else { resource.arn() };
+                Err(format!("User: {user} is not authorized to perform: {name} in {place} {reason}"))
+            }
+            Decision::Denied(_) | Decision::Allowed(_) => Ok(()),
+        }
+    }
+}
+
+impl Context for Conditions<'_> {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        use ConditionKey as Key;
+        Values::of_text(match (key, &self.protection) {
+            // These keys have no variants, because bucket policies must keep rejecting them.
+            (Key::Other(name), _) => self.table.and_then(|table| match &**name {
+                "s3tables:namespace" => table.namespace.as_deref(),
+                "s3tables:tablename" => table.name.as_deref(),
+                _ => None,
+            }),
+            (Key::ResourceAccount | Key::AccountOfResource, _) => Some(self.rights.caller.account.account_id()),
+            (Key::ResourceTag(name) | Key::BucketTag(name), _) => {
+                let mut tags = self.rights.access.settings.deciding_tags().into_iter().flatten();
+                tags.find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+            }
+            (Key::Prefix, _) if self.table.is_none() => Some(PREFIX),
+            (Key::AuthType, _) if self.table.is_none() => Some("REST-HEADER"),
+            (Key::ServerSideEncryption, Some(Protection::S3)) => Some(S3_NAME),
+            (Key::ServerSideEncryption, Some(Protection::Kms(_))) => Some(KMS_NAME),
+            (Key::ServerSideEncryption, Some(Protection::Dual(_))) => Some(DUAL_NAME),
+            (Key::ServerSideEncryptionKmsKeyId, Some(Protection::Kms(used) | Protection::Dual(used))) => {
+                Some(&used.key_id)
+            }
+            _ => return self.rights.connection.values(key),
+        })
+    }
+}
