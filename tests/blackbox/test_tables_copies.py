@@ -192,7 +192,7 @@ def test_promotions_of_a_cut_round(side, gateway, count):
             wait_until(lambda replica=replica: is_torn(side, replica))
             side.s3.delete_bucket_replication(Bucket=origin)
             proven = Bank(side, replica).balances()
-            side.run("replicate", "promote", replica, "--yes")
+            side.run("replicate", "promote", replica, "--yes", said="return to the last verified round")
             assert Bank(side, replica).balances() == proven and not is_torn(side, replica)
             [undo] = [name for name in side.snapshots(replica) if "before-promotion" in name or "held" in name]
             assert is_torn(side, undo)

@@ -7,6 +7,8 @@ use crate::repair::ReadabilityStatus;
 
 const NO_ROUND: &str =
     "the bucket has no snapshot of a complete replication round, so it may lack objects of its source";
+const HAS_TABLES: &str = "the bucket has tables, so all its objects return to the last verified round; the snapshot \
+                          before-promotion-… keeps any later changes for 7 days";
 
 /// The results of checking a replica. A failed check holds its error message.
 pub struct PromotionChecks {
@@ -37,8 +39,11 @@ impl PromotionChecks {
         });
         match self.snapshots {
             Ok(snapshots) => {
-                let has_base =
-                    snapshots.iter().any(|(name, _)| SnapshotPin::tag_of(self.binding.holder(), name).is_some());
+                let is_pin = |name: &str| SnapshotPin::tag_of(self.binding.holder(), name).is_some();
+                let has_base = snapshots.iter().any(|(name, _)| is_pin(name));
+                // Only a verified round with a table catalog has no expiry time.
+                let has_tables = snapshots.iter().any(|(name, expires)| is_pin(name) && expires.is_none());
+                lines.extend(has_tables.then(|| HAS_TABLES.to_owned()));
                 lines.extend((!has_base).then(|| NO_ROUND.to_owned()));
                 lines.extend(snapshots.into_iter().filter_map(takeover_line));
             }
