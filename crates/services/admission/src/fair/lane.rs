@@ -210,10 +210,10 @@ impl Lane {
         is_busy && state.window.as_ref().is_some_and(|window| window.needs_samples(phase, &state.timings, state.demand))
     }
 
-    /// Returns whether the lane has no window, or should run a single turn beside `bystander`.
-    pub(super) fn accepts_long_half(&self, bystander: Interference) -> bool {
+    /// Returns whether the lane has no window, or should run a single turn.
+    pub(super) fn accepts_long_half(&self) -> bool {
         let state = self.state.lock();
-        state.window.as_ref().is_none_or(|window| window.prefers_one_turn(state.timings.slowdown(), bystander))
+        state.window.as_ref().is_none_or(|window| window.prefers_one_turn(state.timings.slowdown()))
     }
 
     /// Starts `phase`, and returns whether the lane is still timed.

@@ -19,7 +19,7 @@ use timings::Phase;
 /// A phase ends after this time even if a lane has too few samples.
 const PHASE_MAX: Duration = Duration::from_secs(4);
 
-/// The half phase lasts this long while even the smallest full windows delay a bystander.
+/// The half phase lasts this long while even the smallest full windows are too large.
 const LONG_HALF: Duration = Duration::from_secs(1);
 
 /// The lanes that have a window, and the bystanders. They change phases together: a lane that varied its window alone
@@ -62,10 +62,8 @@ impl Regulator {
         }
         self.lanes.iter().for_each(|lane| lane.unblock(now));
         if self.phase_started + PHASE_MAX <= now || !self.lanes.iter().any(|lane| lane.needs_samples(self.phase, now)) {
-            let bystanders = self.lanes.iter().filter_map(|lane| lane.interference(now));
-            let worst = bystanders.max_by(|left, right| left.slowdown.total_cmp(&right.slowdown));
             let may_extend = self.phase == Phase::Half && now < self.phase_started + LONG_HALF;
-            if may_extend && worst.is_some_and(|worst| self.lanes.iter().all(|lane| lane.accepts_long_half(worst))) {
+            if may_extend && self.lanes.iter().all(|lane| lane.accepts_long_half()) {
                 return;
             }
             (self.phase, self.phase_started) = (self.phase.next(), now);
@@ -73,6 +71,8 @@ impl Regulator {
                 // The first lane finds the shared queues shortest. Its window would otherwise stay the largest.
                 self.lanes.rotate_left(1);
             }
+            let bystanders = self.lanes.iter().filter_map(|lane| lane.interference(now));
+            let worst = bystanders.max_by(|left, right| left.slowdown.total_cmp(&right.slowdown));
             self.lanes.retain(|lane| lane.start_phase(self.phase, worst, now));
         }
     }

@@ -24,8 +24,8 @@ const INTERFERENCE_TARGET: f64 = 0.03;
 /// Strengthens the response to interference, so that it outweighs [`INCREASE`] in small windows.
 const INTERFERENCE_GAIN: f64 = 3.0;
 
-/// A second turn is wasteful if it slows the first turn and a bystander down by more than this: a factor of about 1.2.
-const SECOND_TURN_SLOWDOWN_MAX: f64 = 0.18;
+/// A second turn adds little throughput if it slows the first down by more than this: a factor of about 1.3.
+const SECOND_TURN_SLOWDOWN_MAX: f64 = 0.26;
 
 /// The effect of the windows on a bystander: a continuously busy lane of a key that has no window.
 #[derive(Clone, Copy)]
@@ -54,10 +54,8 @@ impl Window {
     }
 
     /// Returns whether the lane should run a single turn. A window cannot be that small, because it must be halved.
-    pub(super) fn prefers_one_turn(&self, slowdown: f64, bystander: Interference) -> bool {
-        self.limit(Phase::Half) == 1
-            && bystander.demand == 1
-            && SECOND_TURN_SLOWDOWN_MAX < bystander.slowdown.min(slowdown)
+    pub(super) fn prefers_one_turn(&self, slowdown: f64) -> bool {
+        self.limit(Phase::Half) == 1 && SECOND_TURN_SLOWDOWN_MAX < slowdown
     }
 
     /// Adjusts the size at the end of a cycle. Without evidence of overload, it grows.
