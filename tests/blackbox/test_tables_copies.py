@@ -114,12 +114,12 @@ def is_torn(side, bucket):
     record = ".stonecrop/catalog/tables/db/b.json"
     if code(side.s3.head_object, Bucket=bucket, Key=record):
         return False
-    name = re.search(r'[^"/]+\.metadata\.json', read(side.s3, bucket, record).decode())[0]
-    return not any(key.endswith(name) for key in keys(side.s3, bucket))
+    key = re.search(r'tables/[^"]+\.metadata\.json', read(side.s3, bucket, record).decode())[0]
+    return code(side.s3.head_object, Bucket=bucket, Key=key) == "404"
 
 
 def status_of(side, bucket):
-    return Bank(side, bucket).request("GET", "namespaces").status
+    return Bank(side, bucket).request("GET", "namespaces/db").status
 
 
 def check_outlive(side, origin, buckets):
