@@ -59,7 +59,7 @@ def staged_commit(name, table_uuid, location):
 
 
 def test_unusual_names_are_listed_in_pages(lake):
-    names = ["..", "a b+c", "a", "a.json", "a/b", 'größe"', "%2E"]
+    names = ["...", "a b+c", "a", "a.json", "a/b", 'größe"', "%2E"]
     for name in names:
         lake.create_namespace(("db", name))
         lake.create_table(("db", name, name))
@@ -74,7 +74,23 @@ def test_unusual_names_are_listed_in_pages(lake):
     assert sorted(lake.call("GET", "namespaces", parent="db")["namespaces"]) == [["db", name] for name in sorted(names)]
     assert lake.call("GET", "namespaces", parent="db\x1fa%20b%2Bc")["namespaces"] == []
     assert lake.call("GET", "namespaces/db/views")["identifiers"] == [identifier("db.view")]
-    assert len({lake.load(("db", name, name)).location for name in names[1:]}) == len(names) - 1
+    assert len({lake.load(("db", name, name)).location for name in names}) == len(names)
+
+
+@pytest.mark.parametrize("name", [".", ".."])
+def test_names_that_clients_remove_from_urls_are_refused(lake, name):
+    lake.create_table("db.t")
+    for path, body in [
+        ("namespaces", {"namespace": [name]}),
+        ("namespaces/db/tables", {"name": name, "schema": SCHEMA}),
+        ("tables/rename", {"source": identifier("db.t"), "destination": identifier(("db", name))}),
+    ]:
+        assert lake.request("POST", path, body).status == 400
+
+
+def test_the_whole_bucket_is_not_a_location(lake):
+    with pytest.raises(Refused, match="not the whole bucket"):
+        lake.create_table("db.t", location=f"s3://{lake.bucket}/")
 
 
 def test_namespace_properties_are_updated(lake, refused):

@@ -232,8 +232,9 @@ def test_a_warehouse_returns_from_a_local_folder_with_the_content_type_of_its_re
     run("sync", f"s3://{bucket}", "./saved")
     run("rb", "--force", bucket)
     run("mb", bucket)
-    run("sync", "./saved", f"s3://{bucket}", "--exclude", ".stonecrop/*")
-    run("sync", "./saved/.stonecrop", f"s3://{bucket}/.stonecrop", "--content-type", "application/vnd.stonecrop.catalog+json")
+    run("sync", "./saved", f"s3://{bucket}")
+    advised_type = lake.request("POST", "namespaces", {"namespace": ["db"]}).json["error"]["message"].split()[-1]
+    run("cp", "--recursive", "./saved/.stonecrop/", f"s3://{bucket}/.stonecrop/", "--content-type", advised_type)
     assert lake.load("db.t").append(2).amounts() == [1, 2]
 
 

@@ -70,6 +70,9 @@ impl BucketNames {
     /// Returns the key prefix of `location`. It ends with a slash.
     pub(crate) fn folder(&self, location: &str) -> Result<String> {
         let invalid = |rule: &str| Error::Invalid(format!("A location must {rule}: {location}"));
+        if location.trim_end_matches('/').split_once("://").is_some_and(|(_, rest)| rest == self.home) {
+            return Err(invalid("be a folder, not the whole bucket"));
+        }
         let key = self.key(location.trim_end_matches('/'))?;
         let folder = key.ok_or_else(|| invalid(&format!("be below {}", self.path(""))))?.to_owned() + "/";
         if folder.split('/').next() == PREFIX.split('/').next() {
@@ -101,6 +104,12 @@ pub(crate) fn managed_folder(identifier: &Identifier, uuid: &str) -> String {
 /// Returns whether `folder` is directly below the prefix of the managed locations.
 pub(crate) fn is_managed(folder: &str) -> bool {
     folder.strip_prefix(MANAGED_PREFIX).is_some_and(|rest| rest.matches('/').count() == 1)
+}
+
+/// Returns whether `folder` has the form of a result of [`managed_folder`].
+pub(crate) fn is_generated(folder: &str) -> bool {
+    let is_hash = |text: &str| text.len() == HASH_LENGTH && text.bytes().all(|digit| digit.is_ascii_hexdigit());
+    is_managed(folder) && folder.trim_end_matches('/').rsplit_once('-').is_some_and(|(_, suffix)| is_hash(suffix))
 }
 
 #[cfg(test)]

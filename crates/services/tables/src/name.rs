@@ -74,10 +74,14 @@ pub(crate) fn title(kind: Kind) -> &'static str {
     }
 }
 
-/// Also encodes periods, so that a copy of the bucket in a file system has no level `..`.
+/// Also encodes periods, so that no folder has the name of a record when the bucket is copied to a file system.
 fn encode(name: &str) -> Result<String> {
     if name.is_empty() || NAME_SIZE_MAX < name.len() || name.contains(char::is_control) {
         return Err(Error::Invalid(format!("A name must have 1 to {NAME_SIZE_MAX} bytes and no control characters")));
+    }
+    // HTTP clients remove these levels from a URL, and could neither load nor drop the entry.
+    if matches!(name, "." | "..") {
+        return Err(Error::Invalid("A name cannot be `.` or `..`".to_owned()));
     }
     Ok(uri::encode(name).to_string().replace('.', "%2E"))
 }
@@ -92,7 +96,7 @@ mod tests {
 
     #[test]
     fn each_name_has_exactly_one_key() {
-        for name in ["a", "..", "a/b", "a.json", "%2E", "a b+c", "größe"] {
+        for name in ["a", "...", "a/b", "a.json", "%2E", "a b+c", "größe"] {
             let key = namespace_key(&["db".to_owned(), name.to_owned()]).unwrap();
             let file = key.strip_prefix(".stonecrop/catalog/namespaces/db/").unwrap();
             assert!(!file.contains('/') && decode(file).unwrap() == name, "{key}");

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use iceberg::Kind;
-use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
+use meta::warehouse::{PREFIX, RECORD_TYPE, WAREHOUSE_KEY};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -52,7 +52,10 @@ pub(super) async fn create(request: &Request<'_>, attempt: &mut Attempt<'_>) -> 
 
 async fn create_catalog(attempt: &mut Attempt<'_>) -> Result<()> {
     if !attempt.is_empty(PREFIX).await? {
-        return Err(Error::Invalid(format!("Cannot create a catalog, because the bucket has objects below {PREFIX}")));
+        return Err(Error::Invalid(format!(
+            "Cannot create a catalog, because the bucket has objects below {PREFIX}. If they are a copy of a catalog, \
+             upload them again with the content type {RECORD_TYPE}"
+        )));
     }
     attempt.write(WAREHOUSE_KEY.to_owned(), &Warehouse { home: attempt.names.home.clone() })
 }
