@@ -183,6 +183,7 @@ def test_bad_token_requests_get_oauth_errors(own):
         (login(own, Identity(own, "unknown", SECRET_KEY)), (401, "invalid_client")),
         (oauth(own, grant_type="client_credentials", client_id=ACCESS_KEY), (401, "invalid_client")),
         (login(own, root, headers={"Host": "s3.test"}), (400, "invalid_request")),
+        (login(own, root, headers={"X-Forwarded-For": "192.0.2.1"}), (400, "invalid_request")),
         (oauth(own), (400, "invalid_request")),
         (oauth(own, grant_type="password"), (400, "unsupported_grant_type")),
         (oauth(own, grant_type=EXCHANGE, subject_token=session_token), (400, "invalid_grant")),
@@ -285,6 +286,16 @@ def test_a_chosen_location_needs_s3_access_to_all_its_keys(server, root, bucket,
         assert client.request("POST", "namespaces/db/tables", request).status == status, folder
 
 
+def test_a_commit_keeps_the_metadata_files_that_a_policy_protects(s3, bucket, lake):
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(deny("s3:DeleteObject", f"arn:aws:s3:::{bucket}/*/00000-*", Principal="*")))
+    settings = {"write.metadata.delete-after-commit.enabled": "true", "write.metadata.previous-versions-max": "1"}
+    table = lake.create_table("db.short", properties=settings)
+    for value in "123":
+        lake.call("POST", table.path, {"requirements": [], "updates": [{"action": "set-properties", "updates": {"a": value}}]})
+    files = s3.list_objects_v2(Bucket=bucket, Prefix=table.folder)["Contents"]
+    assert [file["Key"].rpartition("/")[2][:5] for file in files] == ["00000", "00002", "00003"]
+
+
 def write_routes(user, bucket, content_type):
     """Returns whether each S3 route may store an object of `content_type` below the reserved prefix."""
     s3, target = user.s3, {"Bucket": bucket, "Key": PREFIX + "new"}
@@ -334,6 +345,17 @@ def test_changing_a_catalog_through_s3_needs_put_catalog(root, s3, bucket, lake)
         UserName=bucket, PolicyName="more", PolicyDocument=policy(allow("stonecrop:PutCatalog", f"arn:aws:s3:::{bucket}/*"))
     )
     assert write_routes(user, bucket, RECORD_TYPE) == {True}
+
+
+def test_deleting_a_marker_does_not_restore_a_removed_catalog(root, s3, bucket, lake):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    lake.drop("db.t")
+    lake.call("DELETE", "namespaces/db")
+    [marker] = s3.list_object_versions(Bucket=bucket, Prefix=RECORD)["DeleteMarkers"]
+    client, version = root.user(bucket, allow("s3:*")).s3, {"Key": RECORD, "VersionId": marker["VersionId"]}
+    assert code(client.delete_object, Bucket=bucket, **version) == "InvalidRequest"
+    client.delete_objects(Bucket=bucket, Delete={"Objects": [version]})
+    assert code(s3.head_object, Bucket=bucket, Key=RECORD) == "404"
 
 
 @pytest.mark.nightly

@@ -10,6 +10,7 @@ from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 from support.signed import send
 from test_identities import Identity, allow, code, deny, policy
 from test_minio_snowball import archive, extract
+from test_tables_catalog import staged_commit
 from warehouse import SCHEMA, Warehouse, identifier, table_path
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
@@ -137,6 +138,30 @@ def test_the_credentials_do_not_reach_the_next_table_of_a_location(bucket, table
     lake.drop("db.placed")
     lake.create_table("db.placed", location=f"s3://{bucket}/placed").write("file", b"")
     assert reads_and_writes(first) == (403, 403)
+
+
+@pytest.mark.parametrize("former", ["t", "second"])
+def test_a_former_name_does_not_reach_the_files_of_a_dropped_table(server, root, bucket, table, former):
+    lake, last = table.warehouse, "db.private" if former == "t" else "db.t"
+    user = root.user(bucket, allow("s3tables:*", Condition={"StringEquals": {"s3tables:tableName": former}}))
+    client = Warehouse(server, bucket, user, vended=True)
+    for source, destination in [("db.t", "db.second"), ("db.second", last)]:
+        if source == f"db.{former}":
+            early = client.load(source)
+        lake.call("POST", "tables/rename", {"source": identifier(source), "destination": identifier(destination)})
+    late = lake.load(last)
+    lake.drop(last)
+    assert (reads_and_writes(early), reads_and_writes(late)) == ((403, 403), (200, 200))
+    adoption = staged_commit(f"db.{former}", table.metadata["table-uuid"], table.location)
+    assert client.request("POST", early.path, adoption).status == 400
+
+
+def test_a_staged_location_needs_present_s3_permissions(server, root, bucket, table):
+    client = Warehouse(server, bucket, root.user(bucket, allow(["s3tables:*", "s3:*"])), vended=True)
+    staged = client.create_table("db.staged", stage_create=True, location=f"s3://{bucket}/placed")
+    staged.write("file", b"")
+    root.iam.put_user_policy(UserName=bucket, PolicyName="own", PolicyDocument=policy(allow("s3tables:*")))
+    assert reads_and_writes(staged) == (403, 403)
 
 
 def test_the_home_name_means_the_fork(server, s3, bucket, table, run):

@@ -119,6 +119,9 @@ pub trait Caller: Sync {
     /// `Forbidden`.
     fn authorize_folder(&self, folder: &str) -> Result<()>;
 
+    /// Returns whether a policy explicitly denies the caller `s3:DeleteObject` on `key`.
+    fn is_deletion_denied(&self, key: &str) -> bool;
+
     /// Returns the settings with which a client reaches this store: endpoint, region and addressing style.
     fn client_settings(&self) -> BTreeMap<String, String>;
 

@@ -10,6 +10,10 @@ use crate::error::{Error, Result};
 use crate::location;
 use crate::record::{Claim, ClaimState};
 
+/// The record in the managed folder of a dropped table that has the table's last name. Without it, that name is the one
+/// from which the folder was derived.
+const LAST_CLAIM_NAME: &str = ".dropped";
+
 pub(crate) fn key(folder: &str) -> String {
     format!("{CLAIMS_PREFIX}{folder}{CLAIM_NAME}")
 }
@@ -44,13 +48,39 @@ pub(crate) fn release(attempt: &mut Attempt<'_>, folder: &str) {
     attempt.change.ends_epoch = true;
 }
 
+/// Removes the claim of a table whose files remain. Permissions on its former names must not reach them.
+pub(crate) async fn abandon(attempt: &mut Attempt<'_>, folder: &str, owner: &Identifier, uuid: &str) -> Result<()> {
+    release(attempt, folder);
+    let is_derived = location::managed_folder(owner, uuid) == folder;
+    if location::is_managed(folder) && !(is_derived && attempt.is_empty(&last_key(folder)).await?) {
+        attempt.change.ignores_quota = true;
+        let state = ClaimState::Owned { identifier: owner.clone(), uuid: uuid.to_owned() };
+        attempt.write(last_key(folder), &Claim { state })?;
+    }
+    Ok(())
+}
+
+/// Returns whether all files in an unclaimed managed folder belong to the staged or dropped table `owner`.
+pub(crate) async fn is_left_to(attempt: &mut Attempt<'_>, folder: &str, owner: &Identifier, id: &str) -> Result<bool> {
+    if attempt.is_empty(&last_key(folder)).await? {
+        return Ok(location::managed_folder(owner, id) == folder || attempt.is_empty(folder).await?);
+    }
+    let state = attempt.read::<Claim>(&last_key(folder)).await?.map(|claim| claim.state);
+    Ok(matches!(state, Some(ClaimState::Owned { identifier, uuid }) if identifier == *owner && uuid == id))
+}
+
+fn last_key(folder: &str) -> String {
+    format!("{folder}{LAST_CLAIM_NAME}")
+}
+
 pub(crate) async fn resolve(attempt: &mut Attempt<'_>, grant: &Grant) -> Result<Resource> {
     let granted = || Identifier { namespace: grant.namespace.clone(), name: grant.name.clone() };
+    let is_managed = location::is_managed(&grant.folder);
     let identifier = match attempt.read(&key(&grant.folder)).await? {
         Some(Claim { state: ClaimState::Owned { identifier, uuid } }) if uuid == grant.uuid => identifier,
         // Spark purges a table by dropping it first, and then deleting the files itself.
-        None if location::is_managed(&grant.folder) => granted(),
-        None if grant.is_staged && is_unclaimed(attempt, &grant.folder).await? => granted(),
+        None if is_managed && is_left_to(attempt, &grant.folder, &granted(), &grant.uuid).await? => granted(),
+        None if !is_managed && grant.is_staged && is_unclaimed(attempt, &grant.folder).await? => granted(),
         _ => return Err(Error::Forbidden("The table of these credentials no longer exists".to_owned())),
     };
     Ok(Resource::of_entry(&identifier, Some(&grant.uuid)))

@@ -9,6 +9,7 @@ use flate2::write::GzEncoder;
 use iceberg::Metadata;
 
 use crate::attempt::Attempt;
+use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::memory::BUDGET;
 use crate::record::Entry;
@@ -108,8 +109,13 @@ impl NewFile {
     }
 }
 
-/// Deletes the files that have left the metadata log, if the table asks for it.
-pub(crate) fn delete_superseded(attempt: &mut Attempt<'_>, base: &Metadata, metadata: &Metadata) -> Result<()> {
+/// Deletes the files that have left the metadata log, if the table asks for it and no policy denies it.
+pub(crate) fn delete_superseded(
+    attempt: &mut Attempt<'_>,
+    caller: &dyn Caller,
+    base: &Metadata,
+    metadata: &Metadata,
+) -> Result<()> {
     let setting = metadata.property("write.metadata.delete-after-commit.enabled");
     if !setting.is_some_and(|value| value.eq_ignore_ascii_case("true")) {
         return Ok(());
@@ -123,7 +129,7 @@ pub(crate) fn delete_superseded(attempt: &mut Attempt<'_>, base: &Metadata, meta
     let superseded =
         &keys(base.metadata_log()) - &keys([metadata.metadata_log(), metadata.statistics_files()].concat());
     let room = DELETIONS_MAX.saturating_sub(attempt.change.deletes.len());
-    attempt.change.deletes.extend(superseded.into_iter().take(room));
+    attempt.change.deletes.extend(superseded.into_iter().take(room).filter(|key| !caller.is_deletion_denied(key)));
     Ok(())
 }
 

@@ -120,6 +120,10 @@ impl Caller for Client<'_> {
         self.rights.check_folder(folder).map_err(Error::Forbidden)
     }
 
+    fn is_deletion_denied(&self, key: &str) -> bool {
+        self.rights.check_denial(Action::DeleteObject, key).is_err()
+    }
+
     fn client_settings(&self) -> Settings {
         let config = &self.frontend.config;
         let host =

@@ -2,6 +2,7 @@
 
 use iam::Action;
 use identity::delegation::TableScope;
+use meta::warehouse::MANAGED_PREFIX;
 use tables::Grant;
 
 use super::rights::Rights;
@@ -74,6 +75,10 @@ pub(crate) async fn perform_on_files(
     })?;
     let rights =
         Rights::new(frontend, &request.caller, &warehouse, (&request.headers, request.remote)).map_err(denied)?;
+    // No record may confirm this location yet. Only the caller's S3 permissions justify it.
+    if is_staged && !grant.folder.starts_with(MANAGED_PREFIX) {
+        rights.check_folder(&grant.folder).map_err(denied)?;
+    }
     let [reading, writing] = [Action::GetTableData, Action::PutTableData].map(|action| {
         rights.check(action, &table).map_err(|_| format!("because {} is not allowed on the table", action.name()))
     });

@@ -74,8 +74,7 @@ async fn issue(
     if head.method != Method::POST {
         return Err(invalid("a token request must be a POST").into());
     }
-    // The host decides, as for LDAP passwords: a container's published port hides that the peer is on this machine.
-    if !remote.is_secure && !single(&head.headers, "host")?.is_some_and(https::is_loopback) {
+    if !remote.is_secure && !is_local(head)? {
         return Err(
             invalid("tokens are issued only over TLS or on a loopback address; sign the requests instead").into()
         );
@@ -109,6 +108,15 @@ async fn issue(
         "issued_token_type": "urn:ietf:params:oauth:token-type:access_token",
         "expires_in": expires.0.saturating_sub(frontend.env.clock.now().0).div_ceil(1000),
     }))
+}
+
+/// Returns whether the client has addressed its own machine. The peer's address does not show this behind a container's
+/// published port. A client that forges the host exposes only its own secret, but a proxy may replace it unnoticed.
+fn is_local(head: &Parts) -> Result<bool> {
+    let is_of_proxy =
+        |name: &str| name.starts_with("x-forwarded-") || matches!(name, "forwarded" | "via" | "x-real-ip");
+    let is_proxied = head.headers.keys().any(|name| is_of_proxy(name.as_str()));
+    Ok(!is_proxied && single(&head.headers, "host")?.is_some_and(https::is_loopback))
 }
 
 /// Verifies the access key and secret in the `Authorization` header or in the form, if there are any.

@@ -65,8 +65,7 @@ impl<'a> Rights<'a> {
     /// A `Deny` that closes a bucket therefore also closes its catalog.
     pub(super) fn check_denials(&self, action: Action, table: &tables::Resource) -> Result<(), String> {
         use Action as A;
-        let (bucket, is_explicit) =
-            (&self.access.bucket, |denied: &Denied<'_>| matches!(denied, Denied::Explicitly { .. }));
+        let bucket = &self.access.bucket;
         let equivalents: &[Action] = match action {
             A::ListNamespaces | A::ListTables => {
                 return self.decide(A::ListBucket, Resource::S3(bucket.plain_name()), None, is_explicit);
@@ -79,10 +78,14 @@ impl<'a> Rights<'a> {
             _ => &[A::GetObject],
         };
         for key in std::iter::once(WAREHOUSE_KEY).chain(table.folder.as_deref()) {
-            let name = format!("{}/{key}", bucket.plain_name());
-            equivalents.iter().try_for_each(|action| self.decide(*action, Resource::S3(&name), None, is_explicit))?;
+            equivalents.iter().try_for_each(|action| self.check_denial(*action, key))?;
         }
         Ok(())
+    }
+
+    /// Fails if a policy explicitly denies the S3 `action` on `key`.
+    pub(super) fn check_denial(&self, action: Action, key: &str) -> Result<(), String> {
+        self.decide(action, Resource::S3(&format!("{}/{key}", self.access.bucket.plain_name())), None, is_explicit)
     }
 
     /// Requires the S3 permissions to read, write and delete every key below `folder`.
@@ -154,4 +157,8 @@ impl Context for Conditions<'_> {
             _ => return self.rights.connection.values(key),
         })
     }
+}
+
+fn is_explicit(denied: &Denied<'_>) -> bool {
+    matches!(denied, Denied::Explicitly { .. })
 }

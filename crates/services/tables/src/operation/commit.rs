@@ -108,7 +108,7 @@ async fn update(request: &Request<'_>, attempt: &mut Attempt<'_>, change: &Entry
     let Some(file) = file else { return Ok(Planned { entry, json, is_repetition }) };
     drop(json);
     references::verify(attempt, &file.metadata, Some(&base.value)).await?;
-    metadata_file::delete_superseded(attempt, &base.value, &file.metadata)?;
+    metadata_file::delete_superseded(attempt, request.call.caller, &base.value, &file.metadata)?;
     let (entry, json) = file.write(attempt, Some(entry))?;
     attempt.write(entry_key(kind, identifier)?, &entry)?;
     Ok(Planned { entry, json, is_repetition })

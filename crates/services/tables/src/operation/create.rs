@@ -65,6 +65,8 @@ pub(super) async fn place(
             return Err(reserved(attempt));
         }
         request.call.caller.authorize_folder(&folder)?;
+    } else if !claim::is_left_to(attempt, &folder, identifier, &uuid).await? {
+        return Err(Error::Invalid(format!("The location {location} has the files of a dropped table")));
     }
     claim::check_available(attempt, &folder).await?;
     Ok(Fresh { uuid, location, now_millis: attempt.env.clock.now().0 })

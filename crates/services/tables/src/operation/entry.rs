@@ -75,8 +75,8 @@ pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>, kind:
     let entry = require(request, attempt, (kind, identifier), &[Action::DeleteTable]).await?;
     let folder = attempt.names.folder(&entry.location)?;
     let is_owner = claim::is_owner(attempt, &folder, identifier).await?;
-    // Clients cannot request the purge of a view.
-    let wants_purge = is_purge_requested || (kind == Kind::View && location::is_managed(&folder));
+    // Clients cannot request the purge of a view. A registered view may share its folder with other objects.
+    let wants_purge = is_purge_requested || (kind == Kind::View && location::is_generated(&folder));
     if wants_purge && is_owner && allows_deletion(attempt, kind, &entry).await? {
         purge::start(attempt, &folder)?;
     } else if is_purge_requested {
@@ -86,7 +86,7 @@ pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>, kind:
             "Cannot purge {name}, because {reason}. It can be dropped without a purge"
         )));
     } else if is_owner {
-        claim::release(attempt, &folder);
+        claim::abandon(attempt, &folder, identifier, &entry.uuid).await?;
     }
     attempt.change.deletes.push(entry_key(kind, identifier)?);
     Ok(Reply::EMPTY)

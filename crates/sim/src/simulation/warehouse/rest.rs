@@ -38,6 +38,10 @@ impl Caller for Owner {
         Ok(())
     }
 
+    fn is_deletion_denied(&self, _: &str) -> bool {
+        false
+    }
+
     fn client_settings(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }
