@@ -1,9 +1,12 @@
 """The guards that keep lifecycle rules, version deletions, restores, merges and replication from damaging tables."""
 
+import json
+
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import Server, wait_until
+from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
+from support.signed import send
 from test_identities import code
 from test_sites import Side
 from test_time_travel import call, contents, write
@@ -142,3 +145,33 @@ def test_a_catalog_and_partial_replication_exclude_each_other(side):
     side.run("restore", bucket, "--to", "one", "--yes")
     side.wait(bucket, "failing", saying="table catalog")
     assert versions(side.s3, f"{bucket}-copy") == []
+
+
+def test_dropping_a_registered_view_keeps_the_objects_in_its_folder(side):
+    bucket, lake, _ = new_table(side)
+    location = f"s3://{bucket}/tables/reports"
+    metadata = lake.create_view("db.v")["metadata"] | {"location": location}
+    write(side.s3, bucket, {"tables/reports/w.metadata.json": json.dumps(metadata).encode(), "tables/reports/mine.csv": b"kept"})
+    before = contents(side.s3, bucket)
+    lake.call("POST", "namespaces/db/register-view", {"name": "w", "metadata-location": f"{location}/w.metadata.json"})
+    lake.call("DELETE", "namespaces/db/views/w")
+    assert before.items() <= contents(side.s3, bucket).items()
+
+
+def test_a_warehouse_shows_no_part_of_its_catalog_during_a_migration(side):
+    (bucket, _, _), moved = new_table(side), Warehouse(side.server, side.bucket(), vended=True)
+    keys = {"STONECROP_SOURCE_ACCESS_KEY": ACCESS_KEY, "STONECROP_SOURCE_SECRET_KEY": SECRET_KEY}
+    side.run("admin", "bucket", "shadow", moved.bucket, "--from", f"{side.server.endpoint}/{bucket}", "--paused", **keys)
+    with pytest.raises(AssertionError, match="400.*migration"):
+        moved.load("db.t")
+
+
+@pytest.mark.nightly
+def test_a_large_manifest_is_verified_while_another_request_holds_memory(side):
+    bucket, lake, table = new_table(side)
+    large = lake.create_table("db.large", properties={"text": "x" * 12_000_000})
+    # The paths need more than a quarter of the budget.
+    change = table.stage_files(["s3://elsewhere/" + "x" * 60_000] * 1200)
+    with send(side.server, "GET", f"/_iceberg/v1/{bucket}/{large.path}") as unread:
+        assert unread.status == 200
+        table.commit(change)

@@ -126,8 +126,7 @@ impl Catalog {
 
     /// Returns `None` if a concurrent change has invalidated the attempt.
     async fn attempt(&self, memory: &Memory, request: &Request<'_>, bucket: &Bucket) -> Result<Option<Reply>> {
-        let mut attempt = Attempt::new(self, memory, bucket.without_shadow());
-        attempt.bucket = self.store.warehouses().readable(&attempt.bucket).await?;
+        let mut attempt = Attempt::new(self, memory, self.store.warehouses().readable(bucket).await?);
         attempt.protection.clone_from(&request.call.protection);
         let planned = async {
             attempt.read_warehouse().await?;

@@ -83,22 +83,27 @@ impl Memory {
         self.run(8 * json.len(), move || Ok(memory.reserve(iceberg::memory_to_parse(&json))?.hold(work(&json)?))).await
     }
 
-    /// Decodes a compressed file, whose need for memory is unknown. Each try has four times the memory of the last.
+    /// Decodes a compressed file, whose need for memory is unknown. Each try has more memory than the last.
     pub(crate) async fn decode<T: Send + 'static>(
         &self,
         file: Bytes,
         decode: fn(&[u8], usize) -> iceberg::Result<T>,
     ) -> Result<Reserved<T>> {
         let (memory, size_max) = (self.clone(), self.request.available_permits());
-        let mut size = DECODING_SIZE_MIN.max(4 * file.len()).min(size_max);
+        let mut size = DECODING_SIZE_MIN.max(self.grown(file.len())).min(size_max);
         let work = move || loop {
             let reservation = memory.reserve(size)?;
             match decode(&file, size) {
-                Err(iceberg::Error::MemoryExceeded) if size < size_max => size = size_max.min(4 * size),
+                Err(iceberg::Error::MemoryExceeded) if size < size_max => size = size_max.min(memory.grown(size)),
                 decoded => return Ok(reservation.hold(decoded?)),
             }
         };
         self.env.blocking(work).await
+    }
+
+    /// Returns the estimate that follows `size`: four times as much, or less if that would exhaust the node's budget.
+    fn grown(&self, size: usize) -> usize {
+        (self.node.available_permits() / 8 * 7).clamp(size + size / 8, 4 * size)
     }
 }
 
