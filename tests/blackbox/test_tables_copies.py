@@ -253,7 +253,7 @@ def test_a_promotion_removes_a_catalog_that_arrived_only_in_part(side, gateway):
     cut_rounds(side, gateway, origin)
     Bank(side, origin).open()
     wait_until(lambda: is_torn(side, "partial"))
-    side.run("replicate", "promote", "partial", "--yes")
+    side.run("replicate", "promote", "partial", "--yes", said="return to a round without tables")
     assert keys(side.s3, "partial") == ["plain"]
 
 
@@ -271,3 +271,28 @@ def test_proven_snapshots_neither_accumulate_nor_outlast_their_source(side, gate
     side.run("replicate", other, "far", "--to", "follower", "--overwrite", "--yes")
     side.wait(other)
     assert held.isdisjoint(side.snapshots("follower"))
+
+
+@pytest.mark.nightly
+def test_an_idle_source_repeats_a_report_that_its_replica_has_not_recorded(side, gateway):
+    bank = Bank(side, side.bucket()).open()
+    side.run("replicate", bank.bucket, "far", "--to", "upgraded")
+    side.wait(bank.bucket)
+    # A replica is in this state if it finishes its upgrade after the round.
+    [held] = side.snapshots("upgraded")
+    side.run("snapshot", "expire", "upgraded", held.split("--at-")[1], "7d", "--yes")
+    wait_until(lambda: status_of(side, "upgraded") == 200)
+    assert Bank(side, "upgraded").balances() == [TOTAL, 0]
+
+
+@pytest.mark.nightly
+def test_a_replica_passes_on_no_tables_before_its_first_proven_round(side, gateway):
+    bank = Bank(side, side.bucket()).open()
+    cut_rounds(side, gateway, bank.bucket)
+    side.run("replicate", bank.bucket, "far", "--to", "middle")
+    wait_until(lambda: is_torn(side, "middle"))
+    side.run("replicate", "middle", "far", "--to", "end")
+    side.wait("middle", "failing", saying="first replication round")
+    gateway.rule = lambda _: None
+    wait_until(lambda: status_of(side, "end") == 200)
+    assert Bank(side, "end").balances() == [TOTAL, 0]

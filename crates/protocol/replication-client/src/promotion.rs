@@ -7,8 +7,7 @@ use crate::repair::ReadabilityStatus;
 
 const NO_ROUND: &str =
     "the bucket has no snapshot of a complete replication round, so it may lack objects of its source";
-const HAS_TABLES: &str = "the bucket has tables, so all its objects return to the last verified round; the snapshot \
-                          before-promotion-… keeps any later changes for 7 days";
+const UNDO: &str = "the snapshot before-promotion-… keeps any later changes for 7 days";
 
 /// The results of checking a replica. A failed check holds its error message.
 pub struct PromotionChecks {
@@ -16,8 +15,10 @@ pub struct PromotionChecks {
     pub binding: FencingToken,
     /// Whether the replica can read its versions.
     pub readability: Result<ReadabilityStatus, String>,
-    /// The name of each snapshot of the replica, and its expiry time in the form in which it is shown.
-    pub snapshots: Result<Vec<(String, Option<String>)>, String>,
+    /// The replica's snapshots, oldest first: the name, and the times of creation and expiry as they are shown.
+    pub snapshots: Result<Vec<(String, String, Option<String>)>, String>,
+    /// Whether a table catalog has arrived at the replica.
+    pub has_catalog: bool,
 }
 
 impl PromotionChecks {
@@ -40,10 +41,18 @@ impl PromotionChecks {
         match self.snapshots {
             Ok(snapshots) => {
                 let is_pin = |name: &str| SnapshotPin::tag_of(self.binding.holder(), name).is_some();
-                let has_base = snapshots.iter().any(|(name, _)| is_pin(name));
+                let has_base = snapshots.iter().any(|(name, ..)| is_pin(name));
                 // Only a verified round with a table catalog has no expiry time.
-                let has_tables = snapshots.iter().any(|(name, expires)| is_pin(name) && expires.is_none());
-                lines.extend(has_tables.then(|| HAS_TABLES.to_owned()));
+                match snapshots.iter().rfind(|(name, _, expires)| is_pin(name) && expires.is_none()) {
+                    Some((_, taken, _)) => lines.push(format!(
+                        "the bucket has tables, so all its objects return to the last verified round ({taken}); {UNDO}"
+                    )),
+                    None if self.has_catalog && has_base => lines.push(format!(
+                        "no verified round includes the bucket's tables: either they may lack files, or all objects \
+                         return to a round without tables and {UNDO}"
+                    )),
+                    None => {}
+                }
                 lines.extend((!has_base).then(|| NO_ROUND.to_owned()));
                 lines.extend(snapshots.into_iter().filter_map(takeover_line));
             }
@@ -55,7 +64,7 @@ impl PromotionChecks {
     }
 }
 
-fn takeover_line((name, expires): (String, Option<String>)) -> Option<String> {
+fn takeover_line((name, _, expires): (String, String, Option<String>)) -> Option<String> {
     let end = expires.filter(|_| name.starts_with("before-replication-"))?;
     Some(format!(
         "any versions that `replicate --overwrite` removed exist only in the snapshot {name}, which expires at {end}"

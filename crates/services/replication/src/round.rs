@@ -193,6 +193,7 @@ impl Round<'_> {
                 if !readability.is_repairable() {
                     self.link.value.existing = Existing::Refuse;
                     self.offer_settings(found.binding).await?;
+                    self.repeat_report().await?;
                     return Ok(readability.into_failures());
                 }
             }
@@ -202,6 +203,7 @@ impl Round<'_> {
                 found.is_unverified |= found.binding.is_some();
             }
         }
+        self.sites.check_tables_are_complete(self.bucket).await?;
         // The snapshot is taken before the round number is persisted. Any copy of this cluster's disks that has the
         // round number therefore also has all data that the round sends.
         let here = SnapshotPin::new(self.link.value.holder, env.random_u128());
@@ -377,6 +379,16 @@ impl Round<'_> {
         let kept = base.iter().filter_map(|base| base.there).chain([there]).map(|pin| pin.tag).collect();
         match self.target.peer.order(&Receive::Keep(*binding, kept)).await {
             Err(error) if !error.is_unknown_request() => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Reports the last verified round of a warehouse again. A target ignores the report until its upgrade is finished.
+    async fn repeat_report(&self) -> Result<()> {
+        match self.link.value.base.as_ref().and_then(|base| base.there) {
+            Some(there) if self.sites.store.warehouses().has_catalog(self.bucket).await? => {
+                self.report_proven(there).await
+            }
             _ => Ok(()),
         }
     }

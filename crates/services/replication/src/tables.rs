@@ -27,6 +27,14 @@ impl Sites {
         if is_allowed { Ok(()) } else { Err(Error::Invalid(INEXACT)) }
     }
 
+    /// Refuses a source that is still receiving its first copy of a catalog. Its own replica would serve torn tables.
+    pub(crate) async fn check_tables_are_complete(&self, bucket: &Bucket) -> Result<()> {
+        if self.store.warehouses().has_catalog(bucket).await? {
+            self.store.warehouses().readable(bucket).await?;
+        }
+        Ok(())
+    }
+
     /// Refuses `rules` if they would replicate a part of the catalog of a bucket or snapshot.
     pub(crate) async fn check_rules_suit(&self, bucket: &Bucket, rules: &[ReplicationRule]) -> Result<()> {
         let is_allowed = rules.iter().all(suits_tables) || !self.store.warehouses().has_catalog(bucket).await?;

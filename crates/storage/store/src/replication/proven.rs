@@ -97,10 +97,13 @@ impl Records<'_> {
     /// Records that the source has verified `pin`, one of the `snapshots` of a replica.
     pub(super) async fn prove(self, mut snapshots: Vec<Snapshot>, pin: SnapshotPin) -> Result<()> {
         let position = snapshots.iter().position(|snapshot| snapshot.name() == pin.name());
-        let proven = snapshots.remove(position.ok_or(Error::NoSuchSnapshot)?).bucket;
+        let proven = snapshots.remove(position.ok_or(Error::NoSuchSnapshot)?);
+        let (is_marked, proven) = (is_proven(&proven, pin.holder), proven.bucket);
         snapshots.retain(|snapshot| is_proven(snapshot, pin.holder) && snapshot.bucket.id < proven.id);
         if self.store.warehouses().has_catalog(&proven).await? {
-            self.store.snapshots().set_term(&proven, SnapshotTerm::Expiry(None)).await?;
+            if !is_marked {
+                self.store.snapshots().set_term(&proven, SnapshotTerm::Expiry(None)).await?;
+            }
             // Requests may still be reading the previous round.
             snapshots.pop();
         }

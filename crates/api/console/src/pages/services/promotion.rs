@@ -16,6 +16,9 @@ use crate::page_request::PageRequest;
 use crate::view::text::date;
 use crate::view::{card, form, hint};
 
+/// The key of the record that every table catalog has.
+const WAREHOUSE_KEY: &str = ".stonecrop/catalog/warehouse.json";
+
 /// Renders the card with the button, if the bucket can be promoted.
 pub(super) async fn offer(request: &PageRequest, status: &ReplicationStatus) -> Option<Markup> {
     let (title, text) = if status.replica {
@@ -52,7 +55,7 @@ pub(super) async fn promote(request: &PageRequest) -> Result<Response> {
         return request.done(format!("{bucket} already is an ordinary bucket."));
     }
     let warnings = match binding {
-        Some(binding) if !request.form.has("confirmed") => check(request, binding).await.warnings(),
+        Some(binding) if !request.form.has("confirmed") => check(request, bucket, binding).await.warnings(),
         _ => Vec::new(),
     };
     request.confirm(format!(
@@ -67,9 +70,10 @@ pub(super) async fn promote(request: &PageRequest) -> Result<Response> {
 /// Returns the time of the last verified round that sent changes, if there is one and the user may read it.
 async fn last_round(request: &PageRequest) -> Option<String> {
     let holder = export::<Description>(request, Export::Describe).await.ok()?.binding?.holder();
-    // The oldest snapshot counts, because a round takes a new one before it verifies it.
-    let mut all = snapshots(request).await.ok()?.snapshots.into_iter();
-    all.find(|snapshot| SnapshotPin::tag_of(holder, &snapshot.name).is_some()).map(|snapshot| snapshot.taken)
+    let mut pins = snapshots(request).await.ok()?.snapshots;
+    pins.retain(|snapshot| SnapshotPin::tag_of(holder, &snapshot.name).is_some());
+    // Verified rounds with tables do not expire. Otherwise the oldest counts, because a newer one may be unverified.
+    pins.iter().rfind(|pin| pin.expires.is_none()).or(pins.first()).map(|pin| pin.taken.clone())
 }
 
 async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
@@ -80,14 +84,15 @@ fn is_unfinished(comparison: &Comparison) -> bool {
     comparison.stamp.is_some() || !comparison.differences.is_empty()
 }
 
-async fn check(request: &PageRequest, binding: FencingToken) -> PromotionChecks {
+async fn check(request: &PageRequest, bucket: &str, binding: FencingToken) -> PromotionChecks {
     let readability =
         ReadabilityStatus::settled(|| async { export(request, Export::Readability).await.map(Some) }).await;
     let snapshots = match snapshots(request).await {
-        Ok(list) => Ok(list.snapshots.into_iter().map(|snapshot| (snapshot.name, snapshot.expires)).collect()),
+        Ok(list) => Ok(list.snapshots.into_iter().map(|it| (it.name, it.taken, it.expires)).collect()),
         Err(failure) => Err(failure.message),
     };
-    PromotionChecks { binding, readability: readability.map_err(|failure| failure.message), snapshots }
+    let has_catalog = request.api().object(Method::HEAD, bucket, WAREHOUSE_KEY).run().await.is_ok();
+    PromotionChecks { binding, readability: readability.map_err(|failure| failure.message), snapshots, has_catalog }
 }
 
 /// Returns a sentence for each setting that differs. `verb` describes those that promotion applies.

@@ -6,15 +6,17 @@ use replication_wire::protocol::FencingToken;
 use s3_wire::snapshots::{Snapshot, SnapshotList};
 
 use crate::commands::snapshots::{call_extension, shown_time};
+use crate::commands::tables::catalog_folder;
 use crate::services::place::Remote;
 
 /// Checks a replica before its promotion, and returns one line for each warning.
 pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: FencingToken) -> Vec<String> {
     let readability = peer.readability_status().await.map_err(|error| error.to_string());
-    let entry = |Snapshot { name, expires, .. }| (name, expires.as_deref().map(shown_time));
+    let entry = |Snapshot { name, taken, expires, .. }| (name, shown_time(&taken), expires.as_deref().map(shown_time));
     let snapshots = match call_extension::<SnapshotList>(bucket, Method::GET, "snapshots", &[]).await {
         Ok(list) => Ok(list.snapshots.into_iter().map(entry).collect()),
         Err(error) => Err(error.to_string()),
     };
-    PromotionChecks { binding, readability, snapshots }.warnings()
+    let has_catalog = catalog_folder(bucket).await.is_some();
+    PromotionChecks { binding, readability, snapshots, has_catalog }.warnings()
 }
