@@ -85,7 +85,8 @@ impl Catalog {
     ///
     /// `Forbidden` if the location no longer belongs to that table.
     pub async fn resolve(&self, bucket: &Bucket, grant: &Grant) -> Result<Resource> {
-        let memory = self.memory();
+        // File access reads one small record at a time, and must not fail while large commits use the node's budget.
+        let memory = Memory::new(self.env.clone(), Arc::new(Semaphore::new(BUDGET)));
         let mut attempt = Attempt::new(self, &memory, bucket.clone());
         attempt.read_warehouse().await?;
         claim::resolve(&mut attempt, grant).await
