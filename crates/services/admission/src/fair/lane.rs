@@ -147,12 +147,13 @@ impl Lane {
     /// Creates a window if the lane has many connections and does not rest. Returns whether that starts its timing.
     pub(super) fn regulate(&self, phase: Phase, now: Duration) -> bool {
         let mut state = self.state.lock();
-        let connections = std::mem::take(&mut state.connections).count_ones() as usize;
+        let demand = state.running.max(std::mem::take(&mut state.connections).count_ones() as usize);
         let rests = now < state.rests_until && state.running as f64 <= REST_GROWTH_MAX * state.last_size;
-        if state.window.is_some() || rests || connections.max(state.running) <= DEMAND_FREE {
+        if state.window.is_some() || rests || demand <= DEMAND_FREE {
             return false;
         }
-        state.window = Some(Window { size: state.last_size.max(SIZE_INITIAL) });
+        // Halving a window that exceeds the demand would change too little to reveal an overload.
+        state.window = Some(Window { size: state.last_size.max(SIZE_INITIAL).min(demand as f64) });
         state.progressed_at = now + BACKLOG_TIME;
         state.start_cycle(now);
         state.phase.replace(phase).is_none()

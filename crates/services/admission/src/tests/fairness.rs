@@ -117,9 +117,12 @@ fn one_connection_keeps_its_latency_beside_256() {
 
 #[test]
 fn one_connection_gets_almost_half_of_a_serial_resource() {
-    let (node, disk) = (Node::new(true), disks(1));
-    let [(heavy, _), (light, _)] = node.measure(30, [node.load("heavy", 256, &disk), node.load("light", 1, &disk)]);
-    assert!(45.0 < light && light <= heavy, "{heavy} and {light} of 100");
+    for connections in [10, 16, 24, 256] {
+        let (node, disk) = (Node::new(true), disks(1));
+        let loads = [node.load("heavy", connections, &disk), node.load("light", 1, &disk)];
+        let [(heavy, _), (light, _)] = node.measure(30, loads);
+        assert!(45.0 < light && light <= heavy, "{connections}: {heavy} and {light} of 100");
+    }
 }
 
 /// Measures a writer with 256 connections, and another that pauses after each write.
