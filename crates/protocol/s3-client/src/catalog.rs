@@ -7,25 +7,23 @@ use serde_json::Value;
 use crate::sign::{Call, Cover};
 use crate::{Error, Result, Service};
 
-impl Service {
-    /// Returns the JSON document at `route`, which is an escaped path and query below the warehouse `bucket`.
-    ///
-    /// A table of a snapshot, a fork or a replica comes with credentials, which the caller must not print.
-    ///
-    /// # Errors
-    ///
-    /// Same as [`Service::buckets`]; [`Error::InvalidResponse`] if the response is not JSON.
-    pub async fn catalog_document(&self, bucket: &str, route: &str) -> Result<Value> {
-        let path = format!("/_iceberg/v1/{}/{route}", encode(bucket));
-        let call = Call { cover: Cover::Body, ..Call::new(Method::GET, path) };
-        let response = match self.pool.request(&call).await {
-            // Credentials are requested only where the server requires that.
-            Err(Error::Refused { status: StatusCode::BAD_REQUEST, .. }) => {
-                self.pool.request(&call.with_header("x-iceberg-access-delegation", "vended-credentials")?).await?
-            }
-            response => response?,
-        };
-        serde_json::from_slice(response.body())
-            .map_err(|_| Error::InvalidResponse { operation: "a catalog request", what: "JSON" })
-    }
+/// Returns the JSON document at `route`, which is an escaped path and query below the warehouse `bucket`.
+///
+/// A table of a snapshot, a fork or a replica comes with credentials, which the caller must not print.
+///
+/// # Errors
+///
+/// Same as [`Service::buckets`]; [`Error::InvalidResponse`] if the response is not JSON.
+pub async fn document(service: &Service, bucket: &str, route: &str) -> Result<Value> {
+    let path = format!("/_iceberg/v1/{}/{route}", encode(bucket));
+    let call = Call { cover: Cover::Body, ..Call::new(Method::GET, path) };
+    let response = match service.pool.request(&call).await {
+        // Credentials are requested only where the server requires that.
+        Err(Error::Refused { status: StatusCode::BAD_REQUEST, .. }) => {
+            service.pool.request(&call.with_header("x-iceberg-access-delegation", "vended-credentials")?).await?
+        }
+        response => response?,
+    };
+    serde_json::from_slice(response.body())
+        .map_err(|_| Error::InvalidResponse { operation: "a catalog request", what: "JSON" })
 }

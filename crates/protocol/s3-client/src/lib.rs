@@ -11,7 +11,7 @@
 //! Invariant: this crate uses only the HTTP APIs and does not depend on server internals.
 
 mod amazon;
-mod catalog;
+pub mod catalog;
 mod checksum;
 pub mod configuration;
 mod connection;

@@ -203,7 +203,7 @@ impl Round<'_> {
                 found.is_unverified |= found.binding.is_some();
             }
         }
-        self.sites.check_tables_are_complete(self.bucket).await?;
+        crate::tables::check_tables_are_complete(&self.sites.store, self.bucket).await?;
         // The snapshot is taken before the round number is persisted. Any copy of this cluster's disks that has the
         // round number therefore also has all data that the round sends.
         let here = SnapshotPin::new(self.link.value.holder, env.random_u128());

@@ -1,6 +1,7 @@
 //! The restrictions on replicating a bucket with a table catalog, whose replica must have all of it or nothing.
 
 use bucket_config::ReplicationRule;
+use store::Store;
 use store::bucket::Bucket;
 
 use crate::error::{Error, Result};
@@ -27,19 +28,19 @@ impl Sites {
         if is_allowed { Ok(()) } else { Err(Error::Invalid(INEXACT)) }
     }
 
-    /// Refuses a source that is still receiving its first copy of a catalog. Its own replica would serve torn tables.
-    pub(crate) async fn check_tables_are_complete(&self, bucket: &Bucket) -> Result<()> {
-        if self.store.warehouses().has_catalog(bucket).await? {
-            self.store.warehouses().readable(bucket).await?;
-        }
-        Ok(())
-    }
-
     /// Refuses `rules` if they would replicate a part of the catalog of a bucket or snapshot.
     pub(crate) async fn check_rules_suit(&self, bucket: &Bucket, rules: &[ReplicationRule]) -> Result<()> {
         let is_allowed = rules.iter().all(suits_tables) || !self.store.warehouses().has_catalog(bucket).await?;
         if is_allowed { Ok(()) } else { Err(Error::Invalid(INEXACT)) }
     }
+}
+
+/// Refuses a source that is still receiving its first copy of a catalog. Its own replica would serve torn tables.
+pub(crate) async fn check_tables_are_complete(store: &Store, bucket: &Bucket) -> Result<()> {
+    if store.warehouses().has_catalog(bucket).await? {
+        store.warehouses().readable(bucket).await?;
+    }
+    Ok(())
 }
 
 /// A rule with a prefix separates records from files. A rule without deletions keeps dropped and renamed tables.

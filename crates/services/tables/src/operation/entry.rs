@@ -92,7 +92,7 @@ pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>, kind:
     Ok(Reply::EMPTY)
 }
 
-/// Returns whether the metadata is readable and enables garbage collection. Tables elsewhere may share its files if not.
+/// Returns whether the metadata is readable and enables garbage collection. If not, its files may be shared.
 async fn allows_deletion(attempt: &Attempt<'_>, kind: Kind, entry: &Entry) -> Result<bool> {
     let json = match metadata_file::read_current(attempt, entry).await {
         Err(Error::Invalid(_)) => return Ok(false),

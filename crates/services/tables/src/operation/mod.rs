@@ -1,4 +1,4 @@
-//! The operations of the protocol. Each one authorizes the caller, plans its change in an attempt, and builds the reply.
+//! The operations of the protocol. Each authorizes the caller, plans its change in an attempt, and builds the reply.
 
 mod commit;
 mod create;

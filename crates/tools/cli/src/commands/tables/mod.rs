@@ -47,7 +47,7 @@ pub(crate) async fn catalog_folder(bucket: &Remote) -> Option<Remote> {
 }
 
 async fn fetch(bucket: &Remote, route: &str) -> Result<Value> {
-    bucket.service.catalog_document(&bucket.bucket, route).await.map_err(|error| {
+    s3_client::catalog::document(&bucket.service, &bucket.bucket, route).await.map_err(|error| {
         // A service without a catalog takes the first part of the path for a bucket.
         if error.has_code(&["InvalidBucketName", "NoSuchBucket", "NotFound"]) {
             Error::Refused { place: bucket.shown(), message: "this service has no Iceberg catalog".to_owned() }
