@@ -175,6 +175,8 @@ async fn hanging_disk_is_taken_out_and_the_others_are_looked_after() {
     let node = world.open(6).await;
     let [hanging, vanished] = [6, 5].map(|number| disk_at(&node.topology(), number));
     world.clock.disks_time_out.store(true, Ordering::SeqCst);
+    // A probe that is already running has a timeout that never expires.
+    world.let_rounds_pass().await;
     world.files.hang(&path(6));
     world.wait_for(&node, |topology| is_absent(topology, hanging)).await;
     world.files.vanish(&path(5));
