@@ -5,7 +5,7 @@ use crate::table::Table;
 use crate::view::View;
 use crate::{Kind, Metadata, Result};
 
-/// What the catalog chooses for a new table or view. It overrides the request.
+/// The UUID, location and creation time of a new table or view. They override the request.
 #[derive(Clone, Debug)]
 pub struct Fresh {
     /// The UUID, with hyphens.

@@ -8,7 +8,7 @@ use crate::json::Object;
 use crate::table::Table;
 use crate::view::View;
 
-/// What a name in the catalog stands for.
+/// The kind of a catalog entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
