@@ -6,7 +6,7 @@ use iceberg::Kind::{self, Table, View};
 use s3_wire::uri::{self, Query};
 
 use crate::error::{Error, Result};
-use crate::name::{self, SEPARATOR};
+use crate::name::SEPARATOR;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation {
@@ -113,11 +113,6 @@ impl Route {
     /// Returns the name of the operation, for logs and metrics.
     pub fn name(&self) -> &'static str {
         self.name
-    }
-
-    /// Returns the dotted name of the table or view in the path, if any.
-    pub fn table(&self) -> Option<String> {
-        (!self.target.name.is_empty()).then(|| name::dotted(&self.target))
     }
 
     /// Returns whether the operation may change the catalog.
