@@ -1,7 +1,7 @@
 //! Claims: the records that keep the locations of a warehouse disjoint.
 
 use iceberg::Identifier;
-use meta::warehouse::{CLAIM_NAME, CLAIMS_PREFIX};
+use meta::warehouse::{CLAIM_NAME, CLAIMS_PREFIX, claim_key};
 use store::change::Condition;
 
 use crate::attempt::Attempt;
@@ -13,10 +13,6 @@ use crate::record::{Claim, ClaimState};
 /// The record in the managed folder of a dropped table that has the table's last name. Without it, that name is the one
 /// from which the folder was derived.
 const LAST_CLAIM_NAME: &str = ".dropped";
-
-pub(crate) fn key(folder: &str) -> String {
-    format!("{CLAIMS_PREFIX}{folder}{CLAIM_NAME}")
-}
 
 /// Checks that a new table may use `folder`.
 pub(crate) async fn check_available(attempt: &mut Attempt<'_>, folder: &str) -> Result<()> {
@@ -33,18 +29,18 @@ pub(crate) async fn check_available(attempt: &mut Attempt<'_>, folder: &str) -> 
 
 pub(crate) fn assign(attempt: &mut Attempt<'_>, folder: &str, identifier: &Identifier, uuid: &str) -> Result<()> {
     let state = ClaimState::Owned { identifier: identifier.clone(), uuid: uuid.to_owned() };
-    attempt.write(key(folder), &Claim { state })
+    attempt.write(claim_key(folder), &Claim { state })
 }
 
 /// Returns whether the claim of `folder` names `owner`. It does unless records were changed through S3.
 pub(crate) async fn is_owner(attempt: &mut Attempt<'_>, folder: &str, owner: &Identifier) -> Result<bool> {
-    let claim = attempt.read(&key(folder)).await?;
+    let claim = attempt.read(&claim_key(folder)).await?;
     Ok(matches!(claim, Some(Claim { state: ClaimState::Owned { identifier, .. } }) if identifier == *owner))
 }
 
 /// Removes a claim. The epoch ends, because an attempt cannot notice that an absent key has existed meanwhile.
 pub(crate) fn release(attempt: &mut Attempt<'_>, folder: &str) {
-    attempt.change.deletes.push(key(folder));
+    attempt.change.deletes.push(claim_key(folder));
     attempt.change.ends_epoch = true;
 }
 
@@ -76,7 +72,7 @@ fn last_key(folder: &str) -> String {
 pub(crate) async fn resolve(attempt: &mut Attempt<'_>, grant: &Grant) -> Result<Resource> {
     let granted = || Identifier { namespace: grant.namespace.clone(), name: grant.name.clone() };
     let is_managed = location::is_managed(&grant.folder);
-    let identifier = match attempt.read(&key(&grant.folder)).await? {
+    let identifier = match attempt.read(&claim_key(&grant.folder)).await? {
         Some(Claim { state: ClaimState::Owned { identifier, uuid } }) if uuid == grant.uuid => identifier,
         // Spark purges a table by dropping it first, and then deleting the files itself.
         None if is_managed && is_left_to(attempt, &grant.folder, &granted(), &grant.uuid).await? => granted(),
@@ -96,7 +92,7 @@ async fn is_unclaimed(attempt: &mut Attempt<'_>, folder: &str) -> Result<bool> {
         return Ok(false);
     }
     for (end, _) in folder.trim_end_matches('/').match_indices('/') {
-        if attempt.read::<Claim>(&key(&folder[..=end])).await?.is_some() {
+        if attempt.read::<Claim>(&claim_key(&folder[..=end])).await?.is_some() {
             return Ok(false);
         }
     }

@@ -1,13 +1,12 @@
 //! Maps the paths in Iceberg metadata to the keys of the bucket (decision 0067, rules 1 and 8).
 
 use iceberg::Identifier;
-use meta::warehouse::{MANAGED_PREFIX, PREFIX};
+use meta::warehouse::{LOCATION_LEVELS_MAX, MANAGED_PREFIX, PREFIX};
 
 use crate::error::{Error, Result};
 use crate::name::SEPARATOR;
 
 const SCHEMES: [&str; 3] = ["s3", "s3a", "s3n"];
-const LEVELS_MAX: usize = 16;
 const KEY_SIZE_MAX: usize = 1024;
 
 /// Leaves room in a key for the name of a file.
@@ -78,8 +77,8 @@ impl BucketNames {
         if folder.split('/').next() == PREFIX.split('/').next() {
             return Err(invalid("not be in the catalog's own folder"));
         }
-        if LEVELS_MAX < folder.matches('/').count() || FOLDER_SIZE_MAX < folder.len() {
-            return Err(invalid(&format!("have at most {LEVELS_MAX} levels and {FOLDER_SIZE_MAX} bytes")));
+        if LOCATION_LEVELS_MAX < folder.matches('/').count() || FOLDER_SIZE_MAX < folder.len() {
+            return Err(invalid(&format!("have at most {LOCATION_LEVELS_MAX} levels and {FOLDER_SIZE_MAX} bytes")));
         }
         if folder.contains(['%', '*', '\\']) {
             return Err(invalid("not contain `%`, `*` or `\\`"));

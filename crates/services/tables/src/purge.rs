@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use meta::warehouse::{CLAIMS_PREFIX, PREFIX, WAREHOUSE_KEY};
+use meta::warehouse::{CLAIMS_PREFIX, PREFIX, WAREHOUSE_KEY, claim_key};
 use parking_lot::Mutex;
 use store::bucket::{Bucket, BucketId};
 use store::change::{Change, KEYS_MAX};
@@ -45,7 +45,7 @@ pub(crate) struct PurgeQueue {
 pub(crate) fn start(attempt: &mut Attempt<'_>, folder: &str) -> Result<()> {
     // These records contain no user data, and a purge must not depend on a key service.
     (attempt.protection, attempt.change.ignores_quota) = (None, true);
-    attempt.write(claim::key(folder), &PURGING)?;
+    attempt.write(claim_key(folder), &PURGING)?;
     attempt.write(marker_key(folder), &PURGING)
 }
 
@@ -165,7 +165,7 @@ async fn delete_batch(catalog: &Catalog, bucket: &Bucket, folder: &str) -> Resul
     let mut attempt = Attempt::new(catalog, &memory, catalog.refresh(bucket).await?);
     attempt.read_warehouse().await?;
     let folder = &attempt.names.folder(&attempt.names.path(folder))?;
-    if !matches!(attempt.read(&claim::key(folder)).await?, Some(Claim { state: ClaimState::Purging })) {
+    if !matches!(attempt.read(&claim_key(folder)).await?, Some(Claim { state: ClaimState::Purging })) {
         return Ok(Progress::Finished);
     }
     let page = attempt.list(folder, BATCH_SIZE).await?;
@@ -176,7 +176,7 @@ async fn delete_batch(catalog: &Catalog, bucket: &Bucket, folder: &str) -> Resul
         attempt.change.deletes.push(marker_key(folder));
     } else {
         attempt.change.ignores_quota = true;
-        attempt.write(claim::key(folder), &PURGING)?;
+        attempt.write(claim_key(folder), &PURGING)?;
     }
     if !attempt.commit().await? {
         return Ok(Progress::Conflict);
