@@ -149,6 +149,13 @@ def test_a_refused_body_is_not_awaited(own):
             assert json.load(connection.getresponse())["error"]["code"] == status
 
 
+def test_the_commit_of_a_reader_is_refused_before_it_is_parsed(server, root, bucket, lake):
+    elsewhere = allow("s3tables:*", f"arn:aws:s3tables:*:*:bucket/{bucket}x/*")
+    reader = Warehouse(server, bucket, root.user(bucket, allow("s3tables:Get*"), elsewhere))
+    for path in (table_path("db.t"), "transactions/commit"):
+        assert [client.request("POST", path, b"{").status for client in (reader, lake)] == [403, 400]
+
+
 def test_the_path_is_a_key_on_the_host_of_a_bucket(own):
     assert send(own, "PUT", "/_iceberg/v1/config", b"object", {"Host": "lake.s3.test"}).status == 200
     assert own.client().get_object(Bucket="lake", Key="_iceberg/v1/config")["Body"].read() == b"object"
@@ -294,6 +301,15 @@ def test_a_commit_keeps_the_metadata_files_that_a_policy_protects(s3, bucket, la
         lake.call("POST", table.path, {"requirements": [], "updates": [{"action": "set-properties", "updates": {"a": value}}]})
     files = s3.list_objects_v2(Bucket=bucket, Prefix=table.folder)["Contents"]
     assert [file["Key"].rpartition("/")[2][:5] for file in files] == ["00000", "00002", "00003"]
+
+
+def test_a_purge_is_refused_if_a_policy_protects_one_of_its_files(s3, bucket, lake):
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(deny("s3:DeleteObject", f"arn:aws:s3:::{bucket}/*.keep", Principal="*")))
+    for name, status, files_left in [("keep", 403, 2), ("other", 204, 0)]:
+        table = lake.create_table(f"db.{name}")
+        s3.put_object(Bucket=bucket, Key=f"{table.folder}data/file.{name}")
+        assert lake.request("DELETE", table.path, purgeRequested="true").status == status
+        assert s3.list_objects_v2(Bucket=bucket, Prefix=table.folder)["KeyCount"] == files_left
 
 
 def write_routes(user, bucket, content_type):

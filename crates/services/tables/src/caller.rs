@@ -122,6 +122,9 @@ pub trait Caller: Sync {
     /// Returns whether a policy explicitly denies the caller `s3:DeleteObject` on `key`.
     fn is_deletion_denied(&self, key: &str) -> bool;
 
+    /// Returns whether [`Caller::is_deletion_denied`] may be true for a key below `folder`.
+    fn may_deny_deletions(&self, folder: &str) -> bool;
+
     /// Returns the settings with which a client reaches this store: endpoint, region and addressing style.
     fn client_settings(&self) -> BTreeMap<String, String>;
 

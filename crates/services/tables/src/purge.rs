@@ -14,6 +14,7 @@ use store::list::ListRequest;
 use tokio::sync::Notify;
 
 use crate::attempt::Attempt;
+use crate::caller::Caller;
 use crate::catalog::{ATTEMPTS_MAX, Catalog, contended};
 use crate::claim;
 use crate::error::Result;
@@ -39,6 +40,20 @@ const PAGE_SIZE: usize = 256;
 pub(crate) struct PurgeQueue {
     buckets: Mutex<BTreeMap<BucketId, Bucket>>,
     added: Notify,
+}
+
+/// Returns whether a policy denies `caller` the deletion of a file below `folder`.
+pub(crate) async fn is_denied(attempt: &Attempt<'_>, caller: &dyn Caller, folder: &str) -> Result<bool> {
+    let mut next = caller.may_deny_deletions(folder).then(String::new);
+    while let Some(after) = next {
+        let request = ListRequest { prefix: folder.to_owned(), delimiter: None, after, limit: BATCH_SIZE };
+        let page = attempt.store.listings().objects(&attempt.bucket, &request).await?;
+        if page.objects.iter().any(|file| caller.is_deletion_denied(&file.key)) {
+            return Ok(true);
+        }
+        next = page.next;
+    }
+    Ok(false)
 }
 
 /// Marks `folder` for deletion.

@@ -126,6 +126,11 @@ impl Route {
         }
     }
 
+    /// Returns whether the operation is a commit or a transaction.
+    pub fn commits(&self) -> bool {
+        matches!(self.operation, Operation::Commit(_) | Operation::CommitTransaction)
+    }
+
     /// Returns whether the query parameter has the value `other` instead of `default`.
     pub(crate) fn chooses(&self, parameter: &str, [default, other]: [&str; 2]) -> Result<bool> {
         match self.query.get(parameter).unwrap_or(default) {

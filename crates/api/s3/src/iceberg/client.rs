@@ -124,6 +124,10 @@ impl Caller for Client<'_> {
         self.rights.check_denial(Action::DeleteObject, key).is_err()
     }
 
+    fn may_deny_deletions(&self, folder: &str) -> bool {
+        self.rights.may_deny_below(Action::DeleteObject, folder)
+    }
+
     fn client_settings(&self) -> Settings {
         let config = &self.frontend.config;
         let host =

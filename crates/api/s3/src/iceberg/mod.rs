@@ -170,6 +170,9 @@ async fn perform(
     let access = find_warehouse(frontend, endpoint.warehouse(), delegator.found.found_at).await?;
     log.context().bucket(&access);
     let rights = Rights::new(frontend, &caller, &access, (&head.headers, remote)).map_err(Error::Forbidden)?;
+    if matches!(&endpoint, Endpoint::Catalog(route) if route.commits()) {
+        rights.check_may_commit().map_err(Error::Forbidden)?;
+    }
     ticket.check_shared(Some(access.bucket.plain_name())).await.map_err(s3::Error::from)?;
     let body = content.read(&frontend.buffered_bodies).await?;
 

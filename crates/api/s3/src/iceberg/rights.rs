@@ -4,6 +4,7 @@ use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
 use encryption::Protection;
 use http::HeaderMap;
 use iam::condition::{ConditionKey, Context, Values};
+use iam::partial::{Scope, may_allow, may_deny};
 use iam::{AccessRequest, Action, Decision, Denied, Resource, allows_prefix, evaluate};
 use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
 
@@ -53,12 +54,23 @@ impl<'a> Rights<'a> {
 
     /// Requires an `s3tables:` action.
     pub(super) fn check(&self, action: Action, table: &tables::Resource) -> Result<(), String> {
-        let (account, bucket) = (self.caller.account.account_id(), self.access.bucket.plain_name());
-        let mut arn = format!("arn:aws:s3tables:{}:{account}:bucket/{bucket}", self.region);
+        let mut arn = self.warehouse_arn();
         if table.name.is_some() && !matches!(action, Action::CreateTable | Action::ListTables) {
             arn.extend(["/table/", table.uuid.as_deref().unwrap_or_default()]);
         }
         self.decide(action, Resource::Arn(&arn), Some(table), |_| true)
+    }
+
+    /// Fails if the caller can commit to no table of the warehouse. The tables of a commit are known only after its
+    /// body has been parsed, which takes memory from other callers.
+    pub(super) fn check_may_commit(&self) -> Result<(), String> {
+        let (arn, action) = (format!("{}/table/", self.warehouse_arn()), Action::PutTableData);
+        let (principal, resource) = (&self.caller.principal, Resource::Arn(&arn));
+        let request = AccessRequest { principal, action, resource, context: &self.connection };
+        if may_allow(&request, Scope::Prefix, &self.caller.policies(), None) {
+            return Ok(());
+        }
+        self.decide(action, resource, Some(&tables::Resource::default()), |_| true)
     }
 
     /// Refuses a catalog operation if a policy explicitly denies the S3 actions that the server would perform for it.
@@ -88,6 +100,14 @@ impl<'a> Rights<'a> {
         self.decide(action, Resource::S3(&format!("{}/{key}", self.access.bucket.plain_name())), None, is_explicit)
     }
 
+    /// Returns whether a policy may explicitly deny the S3 `action` on a key below `folder`.
+    pub(super) fn may_deny_below(&self, action: Action, folder: &str) -> bool {
+        let name = format!("{}/{folder}", self.access.bucket.plain_name());
+        let (principal, resource) = (&self.caller.principal, Resource::S3(&name));
+        let request = AccessRequest { principal, action, resource, context: &self.connection };
+        may_deny(&request, &self.caller.policies(), &self.access.policies())
+    }
+
     /// Requires the S3 permissions to read, write and delete every key below `folder`.
     pub(super) fn check_folder(&self, folder: &str) -> Result<(), String> {
         let name = format!("{}/{folder}", self.access.bucket.plain_name());
@@ -99,6 +119,11 @@ impl<'a> Rights<'a> {
             }
         }
         Ok(())
+    }
+
+    fn warehouse_arn(&self) -> String {
+        let (account, bucket) = (self.caller.account.account_id(), self.access.bucket.plain_name());
+        format!("arn:aws:s3tables:{}:{account}:bucket/{bucket}", self.region)
     }
 
     /// Fails if `action` is denied for a reason that `counts`.

@@ -1,5 +1,5 @@
-//! Partial evaluation of requests that have not been made yet. The results select what a user interface shows, and
-//! must never authorize a request.
+//! Partial evaluation of requests that have not been made yet. The results select what a user interface shows, or
+//! which checks are needed. They must never authorize a request.
 
 use super::{AccessRequest, Decision, Denied, IdentityPolicies, ResourcePolicies, WithPrincipal, decide, overrules};
 use crate::acl::{Holder, Permission};
@@ -34,6 +34,13 @@ pub fn may_allow(
 /// Returns whether a policy of the caller explicitly denies the action of `request` for all resources in `scope`.
 pub fn always_denies(request: &AccessRequest<'_>, scope: Scope, identity: &IdentityPolicies<'_>) -> bool {
     matches!(decide(request, Some(scope), identity, None), Decision::Denied(Denied::Explicitly { .. }))
+}
+
+/// Returns whether a policy may explicitly deny the action of `request` for a resource whose name starts with that of
+/// its own. False positives are possible. False negatives are not.
+pub fn may_deny(request: &AccessRequest<'_>, identity: &IdentityPolicies<'_>, resource: &ResourcePolicies<'_>) -> bool {
+    let decision = decide(request, Some(Scope::WholePrefix), identity, Some(resource));
+    matches!(decision, Decision::Denied(Denied::Explicitly { .. }))
 }
 
 /// Returns the names in the statements of `policies` that allow `principal` to list, read or write objects.

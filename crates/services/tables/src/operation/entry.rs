@@ -77,7 +77,14 @@ pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>, kind:
     let is_owner = claim::is_owner(attempt, &folder, identifier).await?;
     // Clients cannot request the purge of a view. A registered view may share its folder with other objects.
     let wants_purge = is_purge_requested || (kind == Kind::View && location::is_generated(&folder));
-    if wants_purge && is_owner && allows_deletion(attempt, kind, &entry).await? {
+    let is_denied = wants_purge && purge::is_denied(attempt, request.call.caller, &folder).await?;
+    if is_denied && is_purge_requested {
+        return Err(Error::Forbidden(format!(
+            "Cannot purge {}, because a policy denies s3:DeleteObject on a file. It can be dropped without a purge",
+            dotted(identifier)
+        )));
+    }
+    if wants_purge && !is_denied && is_owner && allows_deletion(attempt, kind, &entry).await? {
         purge::start(attempt, &folder)?;
     } else if is_purge_requested {
         let reason = if is_owner { "gc.enabled is false or its metadata is damaged" } else { "its claim is missing" };

@@ -36,7 +36,7 @@ pub(crate) struct Request<'a> {
 impl<'a> Request<'a> {
     pub(crate) async fn new(memory: &Memory, route: &'a Route, call: &'a Call<'a>) -> Result<Self> {
         let (operation, target) = (route.operation, route.target.clone());
-        let commits = if matches!(operation, Operation::Commit(_) | Operation::CommitTransaction) {
+        let commits = if route.commits() {
             Some(memory.parse(call.body.clone(), move |json| commit::parse(operation, target, json)).await?)
         } else {
             None

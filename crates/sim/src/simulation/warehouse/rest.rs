@@ -42,6 +42,10 @@ impl Caller for Owner {
         false
     }
 
+    fn may_deny_deletions(&self, _: &str) -> bool {
+        false
+    }
+
     fn client_settings(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }
