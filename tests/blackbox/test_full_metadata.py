@@ -125,8 +125,10 @@ def test_a_mirror_moves_to_a_disk_with_space(mounted):
     assert refusal(s3, 1) is None
     leave_free(server, 0, 0)
     wait_until(lambda: pathlib.Path(server.visible(3), "meta/mirror").exists(), what="a mirror on the fourth disk")
+    wait_until(lambda: "metadata mirror added" in server.log(), what="the new mirror to be complete")
     wait_until(lambda: refusal(s3, 2) is None, what="writes after the move")
-    server.kill()
+    # Two mirrors acknowledge a write. After a kill, the third may lack it.
+    server.stop()
     server.unmount(1)
     server.unmount(2)
     s3 = server.start().client()
