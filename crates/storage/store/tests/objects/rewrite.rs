@@ -361,12 +361,19 @@ async fn old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave()
     silent.kill().await;
 
     let nodes: Vec<&Maintenance> = world.members.iter().map(|member| &member.maintenance).collect();
-    let mut waiting = report(nodes[0]).await;
-    while waiting.bytes_done == 0 {
-        for node in &nodes {
-            waiting = run_passes(node).await;
+    let rewriting = async {
+        while 0 < run_passes(nodes[0]).await.bytes_left {
+            for node in &nodes[1..] {
+                run_passes(node).await;
+            }
         }
+    };
+    let rewritten = tokio::time::timeout(Duration::from_secs(120), rewriting).await;
+    for node in &nodes {
+        run_passes(node).await;
     }
+    let waiting = report(nodes[0]).await;
+    assert!(rewritten.is_ok(), "the rewriter does not proceed: {waiting:?}");
     assert!(!waiting.is_finished && waiting.obstacle.is_some(), "{waiting:?}");
     let shards = world.inventory();
     assert!(old_shards.keys().all(|shard| shards.contains_key(shard)), "an old shard was deleted");
