@@ -87,13 +87,13 @@ def test_no_older_record_returns_and_the_bucket_can_be_emptied(side):
     side.s3.delete_bucket(Bucket=bucket)
 
 
-def test_a_restore_by_key_fails_before_its_first_page_if_a_later_one_has_a_table(side):
+def test_a_restore_by_key_refuses_a_part_of_a_table(side):
     bucket, lake, table = new_table(side, objects={"data/a": b"old"})
     table.append(2)
     write(side.s3, bucket, {"data/a": b"new"})
     before = digest(side.run, bucket), side.snapshots(bucket)
     for selection in [
-        "prefix=data&max-keys=1",
+        "prefix=data%2Ft%2Fm&max-keys=1",
         "prefix=.stonecrop",
         "key=" + key_of(table.loaded["metadata-location"]).replace("/", "%2F"),
     ]:
@@ -102,22 +102,8 @@ def test_a_restore_by_key_fails_before_its_first_page_if_a_later_one_has_a_table
     assert (digest(side.run, bucket), side.snapshots(bucket)) == before
     side.run("restore", f"{bucket}/data/a", "--to", "one", "--yes")
     assert contents(side.s3, bucket)["data/a"] == b"old" and lake.load("db.t").amounts() == [1, 2]
-
-
-def test_a_fork_is_merged_unless_it_has_changed_a_table(side):
-    bucket, lake, table = new_table(side)
-    fork = f"{bucket}-fork"
-    side.run("fork", bucket, fork)
-    table.append(2)
-    write(side.s3, fork, {"notes": b"merged"})
-    side.run("merge", fork, bucket, "--yes")
-    assert contents(side.s3, bucket)["notes"] == b"merged" and lake.load("db.t").amounts() == [1, 2]
-
-    before = digest(side.run, bucket)
-    write(side.s3, fork, {"!first": b"not merged"})
-    Warehouse(side.server, fork, vended=True).load("db.t").append(3)
-    side.run("merge", fork, bucket, "--conflicts", "source", "--yes", code=1, said="key by key")
-    assert digest(side.run, bucket) == before
+    side.run("restore", f"{bucket}/data/", "--to", "one", "--yes")
+    assert lake.load("db.t").amounts() == [1]
 
 
 def test_a_catalog_and_two_way_replication_exclude_each_other(side):

@@ -66,12 +66,19 @@ pub struct ChangePage {
     /// The name of the snapshot that undoes the restore or merge, including its earlier attempts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undo: Option<String>,
-    /// The value that a client sends as `checked` to continue the dry run of a restore or a merge.
+    /// The value that a client sends as `checked` to continue a restore or a merge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<String>,
     /// The versions that an atomic restore would remove from a versioned bucket. The first page of a dry run has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removed_versions: Option<RemovedVersions>,
+    /// The number of files that this page copies for tables and views. They are not among the changes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub table_files: u64,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// A number of versions and delete markers.
@@ -98,6 +105,18 @@ pub struct Change {
     /// The action that a restore or a merge takes for this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
+    /// The table, view or namespace whose record the key is. Only restores and merges report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry: Option<CatalogEntry>,
+}
+
+/// A table, a view or a namespace.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CatalogEntry {
+    /// `table`, `view` or `namespace`.
+    pub kind: String,
+    /// All levels of the name.
+    pub name: Vec<String>,
 }
 
 /// How a key differs between the two sides of a diff, a restore or a merge.

@@ -1,5 +1,7 @@
 //! [`Attempt`]: one optimistic transaction on a catalog (decision 0067, rules 4 to 6).
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use encryption::Protection;
 use env::Env;
@@ -88,9 +90,10 @@ impl<'a> Attempt<'a> {
         Ok(self.store.listings().objects(&self.bucket, &request).await?)
     }
 
-    /// Returns whether no key starts with `prefix`, and makes that a condition if so.
+    /// Returns whether the change deletes each key that starts with `prefix`, and makes that a condition if so.
     pub(crate) async fn is_empty(&mut self, prefix: &str) -> Result<bool> {
-        let is_empty = self.list(prefix, 1).await?.objects.is_empty();
+        let deleted: BTreeSet<_> = self.change.deletes.iter().filter(|key| key.starts_with(prefix)).collect();
+        let is_empty = self.list(prefix, deleted.len() + 1).await?.objects.iter().all(|it| deleted.contains(&it.key));
         self.change.conditions.extend(is_empty.then(|| Condition::EmptyPrefix(prefix.to_owned())));
         Ok(is_empty)
     }

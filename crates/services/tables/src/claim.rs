@@ -12,7 +12,7 @@ use crate::record::{Claim, ClaimState};
 
 /// The record in the managed folder of a dropped table that has the table's last name. Without it, that name is the one
 /// from which the folder was derived.
-const LAST_CLAIM_NAME: &str = ".dropped";
+pub(crate) const LAST_CLAIM_NAME: &str = ".dropped";
 
 /// Checks that a new table may use `folder`.
 pub(crate) async fn check_available(attempt: &mut Attempt<'_>, folder: &str) -> Result<()> {
@@ -65,7 +65,7 @@ pub(crate) async fn is_left_to(attempt: &mut Attempt<'_>, folder: &str, owner: &
     Ok(matches!(state, Some(ClaimState::Owned { identifier, uuid }) if identifier == *owner && uuid == id))
 }
 
-fn last_key(folder: &str) -> String {
+pub(crate) fn last_key(folder: &str) -> String {
     format!("{folder}{LAST_CLAIM_NAME}")
 }
 
@@ -92,7 +92,8 @@ async fn is_unclaimed(attempt: &mut Attempt<'_>, folder: &str) -> Result<bool> {
         return Ok(false);
     }
     for (end, _) in folder.trim_end_matches('/').match_indices('/') {
-        if attempt.read::<Claim>(&claim_key(&folder[..=end])).await?.is_some() {
+        let key = claim_key(&folder[..=end]);
+        if attempt.read::<Claim>(&key).await?.is_some() && !attempt.change.deletes.contains(&key) {
             return Ok(false);
         }
     }

@@ -1,7 +1,7 @@
 //! Maps the paths in Iceberg metadata to the keys of the bucket (decision 0067, rules 1 and 8).
 
 use iceberg::Identifier;
-use meta::warehouse::{LOCATION_LEVELS_MAX, MANAGED_PREFIX, PREFIX};
+use meta::warehouse::{LOCATION_HASH_LENGTH, LOCATION_LEVELS_MAX, MANAGED_PREFIX, PREFIX, generated_folder};
 
 use crate::error::{Error, Result};
 use crate::name::SEPARATOR;
@@ -12,9 +12,8 @@ const KEY_SIZE_MAX: usize = 1024;
 /// Leaves room in a key for the name of a file.
 const FOLDER_SIZE_MAX: usize = 768;
 
-/// The number of characters that a managed location takes from the table's name, and from its hash.
+/// The number of characters that a managed location takes from the table's name.
 const NAME_LENGTH: usize = 48;
-const HASH_LENGTH: usize = 24;
 
 /// The two names of a warehouse's bucket.
 pub(crate) struct BucketNames {
@@ -97,7 +96,7 @@ pub(crate) fn managed_folder(identifier: &Identifier, uuid: &str) -> String {
     let plain = |letter: char| if letter.is_ascii_alphanumeric() || letter == '-' { letter } else { '_' };
     let name: String = identifier.name.chars().take(NAME_LENGTH).map(plain).collect();
     let identity = format!("{}\0{}\0{uuid}", identifier.namespace.join(SEPARATOR), identifier.name);
-    format!("{MANAGED_PREFIX}{name}-{}/", &blake3::hash(identity.as_bytes()).to_hex()[..HASH_LENGTH])
+    format!("{MANAGED_PREFIX}{name}-{}/", &blake3::hash(identity.as_bytes()).to_hex()[..LOCATION_HASH_LENGTH])
 }
 
 /// Returns whether `folder` is directly below the prefix of the managed locations.
@@ -107,8 +106,7 @@ pub(crate) fn is_managed(folder: &str) -> bool {
 
 /// Returns whether `folder` has the form of a result of [`managed_folder`].
 pub(crate) fn is_generated(folder: &str) -> bool {
-    let is_hash = |text: &str| text.len() == HASH_LENGTH && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-    is_managed(folder) && folder.trim_end_matches('/').rsplit_once('-').is_some_and(|(_, suffix)| is_hash(suffix))
+    generated_folder(folder) == Some(folder)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use crate::attempt::Attempt;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
 use crate::memory::BUDGET;
-use crate::record::Entry;
+use crate::record::{ClientCommit, Entry};
 
 const SIZE_MAX: usize = 64 << 20;
 const EXTENSION: &str = ".metadata.json";
@@ -102,10 +102,9 @@ impl NewFile {
         let path = format!("{folder}/{number:05}-{}{codec}{EXTENSION}", attempt.new_uuid());
         let key = attempt.names.required_key_in(&attempt.names.folder(&location)?, &path)?;
         attempt.write_file(key.to_owned(), content_type, file);
-        Ok((
-            Entry { uuid, location, metadata: path, digest, creation: previous.and_then(|entry| entry.creation) },
-            json,
-        ))
+        let commit = ClientCommit { digest: digest.clone(), time: attempt.env.clock.now().0 };
+        let creation = previous.and_then(|entry| entry.creation);
+        Ok((Entry { uuid, location, metadata: path, digest, creation, commit }, json))
     }
 }
 

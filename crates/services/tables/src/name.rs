@@ -62,6 +62,11 @@ pub(crate) fn decode(file: &str) -> Option<String> {
     uri::decode(encoded).ok().filter(|name| encode(name).is_ok_and(|canonical| canonical == encoded))
 }
 
+/// Returns all levels of the name whose record has the key `path` below the folder of its collection.
+pub(crate) fn decode_levels(path: &str) -> Option<Vec<String>> {
+    path.strip_suffix(EXTENSION)?.split('/').map(|level| decode(&format!("{level}{EXTENSION}"))).collect()
+}
+
 /// Formats an identifier for messages.
 pub(crate) fn dotted(identifier: &Identifier) -> String {
     format!("{}.{}", identifier.namespace.join("."), identifier.name)

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use meta::warehouse::{CLAIMS_PREFIX, PREFIX, WAREHOUSE_KEY, claim_key};
+use meta::warehouse::{CLAIMS_PREFIX, PURGE_NAME, PURGES_PREFIX, WAREHOUSE_KEY, claim_key, purge_key};
 use parking_lot::Mutex;
 use store::bucket::{Bucket, BucketId};
 use store::change::{Change, KEYS_MAX};
@@ -21,8 +21,6 @@ use crate::error::Result;
 use crate::name::Collection;
 use crate::record::{Claim, ClaimState};
 
-const FOLDER: &str = "purges/";
-const MARKER_NAME: &str = ".purge";
 const PURGING: Claim = Claim { state: ClaimState::Purging };
 
 /// The last batch also deletes the claim and the marker.
@@ -61,7 +59,7 @@ pub(crate) fn start(attempt: &mut Attempt<'_>, folder: &str) -> Result<()> {
     // These records contain no user data, and a purge must not depend on a key service.
     (attempt.protection, attempt.change.ignores_quota) = (None, true);
     attempt.write(claim_key(folder), &PURGING)?;
-    attempt.write(marker_key(folder), &PURGING)
+    attempt.write(purge_key(folder), &PURGING)
 }
 
 /// Returns the folder that `change` marks for deletion, if any.
@@ -72,9 +70,14 @@ pub(crate) fn started_by(change: &Change) -> Option<String> {
 /// Deletes one batch, so that a small table is gone when its client gets the response. Queues the rest.
 pub(crate) async fn continue_briefly(catalog: &Catalog, bucket: &Bucket, folder: &str) {
     if delete_batch(catalog, bucket, folder).await != Ok(Progress::Finished) {
-        catalog.purges.buckets.lock().insert(bucket.id, bucket.clone());
-        catalog.purges.added.notify_one();
+        enqueue(catalog, bucket);
     }
+}
+
+/// Finishes the purges of `bucket` in the background.
+pub(crate) fn enqueue(catalog: &Catalog, bucket: &Bucket) {
+    catalog.purges.buckets.lock().insert(bucket.id, bucket.clone());
+    catalog.purges.added.notify_one();
 }
 
 pub(crate) async fn run(catalog: &Catalog) {
@@ -142,7 +145,7 @@ async fn finish_all(catalog: &Catalog, bucket: &Bucket) -> Result<()> {
     }
     let mut next = Some(String::new());
     while let Some(after) = next {
-        let request = ListRequest { prefix: format!("{PREFIX}{FOLDER}"), delimiter: None, after, limit: PAGE_SIZE };
+        let request = ListRequest { prefix: PURGES_PREFIX.to_owned(), delimiter: None, after, limit: PAGE_SIZE };
         let page = catalog.store.listings().objects(bucket, &request).await?;
         for marker in &page.objects {
             let Some(folder) = marked_folder(&marker.key) else { continue };
@@ -188,7 +191,7 @@ async fn delete_batch(catalog: &Catalog, bucket: &Bucket, folder: &str) -> Resul
     attempt.change.deletes.extend(page.objects.into_iter().map(|file| file.key));
     if is_last {
         claim::release(&mut attempt, folder);
-        attempt.change.deletes.push(marker_key(folder));
+        attempt.change.deletes.push(purge_key(folder));
     } else {
         attempt.change.ignores_quota = true;
         attempt.write(claim_key(folder), &PURGING)?;
@@ -204,10 +207,6 @@ async fn delete_batch(catalog: &Catalog, bucket: &Bucket, folder: &str) -> Resul
     Ok(Progress::Finished)
 }
 
-fn marker_key(folder: &str) -> String {
-    format!("{PREFIX}{FOLDER}{folder}{MARKER_NAME}")
-}
-
 fn marked_folder(key: &str) -> Option<&str> {
-    key.strip_prefix(PREFIX)?.strip_prefix(FOLDER)?.strip_suffix(MARKER_NAME)
+    key.strip_prefix(PURGES_PREFIX)?.strip_suffix(PURGE_NAME)
 }

@@ -18,7 +18,7 @@ pub(crate) struct Warehouse {
     pub(crate) home: String,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize, Deserialize, Default, PartialEq)]
 pub(crate) struct Namespace {
     pub(crate) properties: BTreeMap<String, String>,
 }
@@ -34,6 +34,16 @@ pub(crate) struct Entry {
     pub(crate) digest: String,
     /// The BLAKE3 hash of the request that committed the staged table. It identifies a repetition of that request.
     pub(crate) creation: Option<String>,
+    pub(crate) commit: ClientCommit,
+}
+
+/// The last change of a table or a view by a client. Maintenance preserves it (decision 0069, rule 1).
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ClientCommit {
+    /// The hash of the metadata file that the client has committed or registered.
+    pub(crate) digest: String,
+    /// The time of that commit or of a later renaming, in milliseconds since the Unix epoch.
+    pub(crate) time: u64,
 }
 
 /// The use of a location.
@@ -89,7 +99,9 @@ mod tests {
     fn records_of_version_1_keep_their_encoding() {
         check::<Warehouse>(r#""home":"lake""#);
         check::<Namespace>(r#""properties":{"a":"b"}"#);
-        check::<Entry>(r#""uuid":"u","location":"l","metadata":"m","digest":"d","creation":"c""#);
+        check::<Entry>(
+            r#""uuid":"u","location":"l","metadata":"m","digest":"d","creation":"c","commit":{"digest":"e","time":1}"#,
+        );
         check::<Claim>(r#""state":"purging""#);
         check::<Claim>(r#""state":{"owned":{"identifier":{"namespace":["db"],"name":"t"},"uuid":"u"}}"#);
     }

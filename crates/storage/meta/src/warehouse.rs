@@ -16,6 +16,12 @@ pub const WAREHOUSE_KEY: &str = ".stonecrop/catalog/warehouse.json";
 pub const CLAIMS_PREFIX: &str = ".stonecrop/catalog/locations/";
 /// The last level of a claim's key.
 pub const CLAIM_NAME: &str = ".claim";
+/// The prefix of the records that index the claims that are being purged.
+pub const PURGES_PREFIX: &str = ".stonecrop/catalog/purges/";
+/// The last level of a key below [`PURGES_PREFIX`].
+pub const PURGE_NAME: &str = ".purge";
+/// The number of hexadecimal digits at the end of a location that the server chooses.
+pub const LOCATION_HASH_LENGTH: usize = 24;
 /// The folder in which the server chooses the locations of tables.
 pub const MANAGED_PREFIX: &str = "tables/";
 /// The content type that distinguishes a record from an object that an earlier release stored below [`PREFIX`].
@@ -26,6 +32,19 @@ pub const LOCATION_LEVELS_MAX: usize = 16;
 /// Returns the key of the claim of `folder`, which ends with a slash.
 pub fn claim_key(folder: &str) -> String {
     format!("{CLAIMS_PREFIX}{folder}{CLAIM_NAME}")
+}
+
+/// Returns the key of the record that marks `folder` as being purged.
+pub fn purge_key(folder: &str) -> String {
+    format!("{PURGES_PREFIX}{folder}{PURGE_NAME}")
+}
+
+/// Returns the folder that contains `key`, if it has the form of a location that the server chooses.
+pub fn generated_folder(key: &str) -> Option<&str> {
+    let (name, _) = key.strip_prefix(MANAGED_PREFIX)?.split_once('/')?;
+    let (_, hash) = name.rsplit_once('-')?;
+    let is_hash = hash.len() == LOCATION_HASH_LENGTH && hash.bytes().all(|digit| digit.is_ascii_hexdigit());
+    is_hash.then(|| &key[..=MANAGED_PREFIX.len() + name.len()])
 }
 
 /// Returns whether the bucket has a catalog.
@@ -46,20 +65,52 @@ pub fn has_records(view: &dyn View, bucket: BucketId) -> Result<bool> {
     Ok(has_catalog(view, bucket)? || first_below(view, bucket, PREFIX)?.is_some_and(|it| is_record(view, &it)))
 }
 
-/// Returns whether a restore or a merge between two buckets must not copy `key` on its own, because it belongs to the
-/// tables of either. This includes the files of staged tables, which have no claim yet.
+/// Returns the folder that must be restored or merged as a whole with `key`, if the key belongs to the bucket's tables.
+/// This includes the files of staged tables, which have no claim yet. For a record, the folder is the empty prefix.
 ///
 /// # Errors
 ///
 /// [`crate::Error`] when the state cannot be read.
-pub fn is_table_key(view: &dyn View, sides: [BucketId; 2], key: &str) -> Result<bool> {
-    let is_reserved = key.starts_with(PREFIX) || key.starts_with(MANAGED_PREFIX);
-    for bucket in sides {
-        if has_catalog(view, bucket)? && (is_reserved || is_claimed(view, bucket, key)?) {
-            return Ok(true);
+pub fn table_folder<'a>(view: &dyn View, bucket: BucketId, key: &'a str) -> Result<Option<&'a str>> {
+    if !has_catalog(view, bucket)? {
+        return Ok(None);
+    }
+    let reserved = key.starts_with(PREFIX).then_some("").or_else(|| generated_folder(key));
+    if reserved.is_some() { Ok(reserved) } else { claimed_folder(view, bucket, key) }
+}
+
+/// Returns the folder that contains `key` and has a claim.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn claimed_folder<'a>(view: &dyn View, bucket: BucketId, key: &'a str) -> Result<Option<&'a str>> {
+    for (end, _) in key.match_indices('/').take(LOCATION_LEVELS_MAX) {
+        if has_record(view, bucket, &claim_key(&key[..=end]))? {
+            return Ok(Some(&key[..=end]));
         }
     }
-    Ok(false)
+    Ok(None)
+}
+
+/// Returns whether `folder` is being purged.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn is_purging(view: &dyn View, bucket: BucketId, folder: &str) -> Result<bool> {
+    has_record(view, bucket, &purge_key(folder))
+}
+
+/// Returns whether a restore or a merge may copy `key` on its own. Of the keys of tables, these are only the files that
+/// the source has in its locations (decision 0069, rule 4).
+pub(crate) fn is_copyable(view: &dyn View, [source, target]: [BucketId; 2], key: &str) -> Result<bool> {
+    if table_folder(view, source, key)?.is_none() {
+        return Ok(table_folder(view, target, key)?.is_none());
+    }
+    Ok(!key.starts_with(PREFIX)
+        && is_claimed(view, source, key)?
+        && query::object_without_body(view, source, key)?.is_some())
 }
 
 /// Returns whether a lifecycle rule of the bucket may expire current objects below `folder`.
@@ -122,12 +173,7 @@ fn has_record(view: &dyn View, bucket: BucketId, key: &str) -> Result<bool> {
 
 /// Returns whether a folder that contains `key` has a claim.
 fn is_claimed(view: &dyn View, bucket: BucketId, key: &str) -> Result<bool> {
-    for (end, _) in key.match_indices('/').take(LOCATION_LEVELS_MAX) {
-        if has_record(view, bucket, &claim_key(&key[..=end]))? {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    Ok(claimed_folder(view, bucket, key)?.is_some())
 }
 
 /// Returns the prefixes of the rules that expire current objects. A file can match any filter on tags or sizes.

@@ -353,9 +353,9 @@ impl From<Refusal> for Error {
             }
             Refusal::UncoversRecord => Self::InvalidRequest(UNCOVERS_RECORD),
             Refusal::TableKey => Self::InvalidBucketState(
-                "Tables cannot be restored or merged key by key, and the selected keys include changes to the table \
-                 catalog or to the files of a table. Select a prefix without tables, restore the whole bucket \
-                 atomically, or use a fork",
+                "Tables cannot be restored or merged key by key, and the selected keys are a part of the table catalog \
+                 or of a table's location. Select whole locations or the whole bucket, or use `stonecrop table \
+                 restore`",
             ),
             Refusal::NoObjectLock => Self::NoObjectLock,
             Refusal::QuotaExceeded => Self::QuotaExceeded,

@@ -13,7 +13,7 @@ use crate::caller::{Action, Resource};
 use crate::error::{Error, Result};
 use crate::metadata_file::{self, NewFile};
 use crate::name::{dotted, entry_key, title};
-use crate::record::Entry;
+use crate::record::{ClientCommit, Entry};
 use crate::reply::Reply;
 use crate::{claim, location, references};
 
@@ -121,7 +121,8 @@ pub(super) async fn register(request: &Request<'_>, attempt: &mut Attempt<'_>, k
     }
     references::verify(attempt, &metadata.value, None).await?;
     drop(metadata);
-    let entry = Entry { uuid, location, metadata: path, digest, creation: None };
+    let commit = ClientCommit { digest: digest.clone(), time: attempt.env.clock.now().0 };
+    let entry = Entry { uuid, location, metadata: path, digest, creation: None, commit };
     write_records(attempt, (kind, identifier), &entry)?;
     Subject::new(kind, identifier, &entry).reply(request, attempt, json).await
 }

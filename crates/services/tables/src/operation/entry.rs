@@ -54,7 +54,8 @@ pub(super) async fn exists(request: &Request<'_>, attempt: &mut Attempt<'_>, kin
 pub(super) async fn rename(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
     let body = request.small_body(attempt)?;
     let Renaming { source, destination } = &body.value;
-    let entry = require(request, attempt, (kind, source), &[Action::RenameTable]).await?;
+    let mut entry = require(request, attempt, (kind, source), &[Action::RenameTable]).await?;
+    entry.commit.time = attempt.env.clock.now().0;
     request.authorize(&[Action::RenameTable], &Resource::of_entry(destination, Some(&entry.uuid)))?;
     if let Some((other, _)) = occupant(attempt, destination).await? {
         let (from, to, other) = (dotted(source), dotted(destination), title(other));
@@ -100,11 +101,11 @@ pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>, kind:
 }
 
 /// Returns whether the metadata is readable and enables garbage collection. If not, its files may be shared.
-async fn allows_deletion(attempt: &Attempt<'_>, kind: Kind, entry: &Entry) -> Result<bool> {
+pub(crate) async fn allows_deletion(attempt: &Attempt<'_>, kind: Kind, entry: &Entry) -> Result<bool> {
     let json = match metadata_file::read_current(attempt, entry).await {
         Err(Error::Invalid(_)) => return Ok(false),
         json => json?,
     };
     let metadata = attempt.memory.parse(json, move |json| Ok(Metadata::parse(kind, json)?)).await?;
-    Ok(metadata.value.property("gc.enabled").is_none_or(|value| value.eq_ignore_ascii_case("true")))
+    Ok(metadata.value.allows_deletion())
 }

@@ -50,7 +50,7 @@ pub(super) async fn create(request: &Request<'_>, attempt: &mut Attempt<'_>) -> 
     reply(attempt, &json!({"namespace": namespace, "properties": record.properties}))
 }
 
-async fn create_catalog(attempt: &mut Attempt<'_>) -> Result<()> {
+pub(crate) async fn create_catalog(attempt: &mut Attempt<'_>) -> Result<()> {
     if !attempt.is_empty(PREFIX).await? {
         return Err(Error::Invalid(format!(
             "Cannot create a catalog, because the bucket has objects below {PREFIX}. If they are a copy of a catalog, \

@@ -10,10 +10,10 @@ use super::version::Key;
 use super::{KEY_SIZE_MAX, check_name, lifecycle, lock, manifest, object};
 use crate::command::{CHANGE_CONDITIONS_MAX, CHANGE_KEYS_MAX, ChangeObjects, Condition, NewObject, Precondition};
 use crate::error::Result;
+use crate::keys;
 use crate::outcome::{InvalidManifest, ObjectDeleted, Refusal, Reply};
 use crate::record::{BucketRecord, RememberedReply};
-use crate::view::{BucketId, TreeId};
-use crate::{keys, warehouse};
+use crate::view::TreeId;
 
 pub(super) fn change(draft: &mut Draft<'_>, command: &ChangeObjects) -> Decision<Reply> {
     let result = ResultKey::Write(keys::write_result(command.write_id));
@@ -57,21 +57,34 @@ fn check_conditions(draft: &Draft<'_>, bucket: &BucketRecord, command: &ChangeOb
         return Err(Refusal::PreconditionFailed.into());
     }
     for condition in &command.conditions {
-        if !holds(draft, command.bucket, bucket, condition)? {
+        if !holds(draft, command, bucket, condition)? {
             return Err(Refusal::PreconditionFailed.into());
         }
     }
     Ok(())
 }
 
-fn holds(draft: &Draft<'_>, id: BucketId, bucket: &BucketRecord, condition: &Condition) -> Result<bool> {
+fn holds(draft: &Draft<'_>, command: &ChangeObjects, bucket: &BucketRecord, condition: &Condition) -> Result<bool> {
+    let id = command.bucket;
     Ok(match condition {
         Condition::Absent(key) => !draft.holds(TreeId::Objects(id), &keys::object(key))?,
         Condition::Present(key) => draft.holds(TreeId::Objects(id), &keys::object(key))?,
         Condition::Etag(key, etag) => draft.current(id, key)?.is_some_and(|object| object.etag == *etag),
-        Condition::EmptyPrefix(prefix) => warehouse::first_below(draft.view(), id, prefix)?.is_none(),
+        Condition::EmptyPrefix(prefix) => deletes_all(draft, command, prefix)?,
         Condition::Configured(time) => bucket.configured == *time,
     })
+}
+
+/// Returns whether the command deletes each current object whose key starts with `prefix`.
+fn deletes_all(draft: &Draft<'_>, command: &ChangeObjects, prefix: &str) -> Result<bool> {
+    let (prefix, mut cursor) = (keys::object(prefix), draft.view().cursor(TreeId::Objects(command.bucket))?);
+    cursor.seek(&prefix)?;
+    while let Some((key, _)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix)) {
+        if !matches!(keys::parse_object(&key).and_then(|key| command.objects.get(&key)), Some(None)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn check_objects(draft: &Draft<'_>, command: &ChangeObjects) -> Decision<()> {

@@ -62,7 +62,7 @@ pub(super) fn key(draft: &mut Draft<'_>, command: &CopyKey) -> Decision<Reply> {
     if draft.require_source(from)?.origin.unwrap_or(from) != record.origin.unwrap_or(bucket) {
         return Err(Refusal::Unrelated.into());
     }
-    if warehouse::is_table_key(draft.view(), [from, bucket], key)? {
+    if !warehouse::is_copyable(draft.view(), [from, bucket], key)? {
         return Err(Refusal::TableKey.into());
     }
     let (source, current) = (query::object(draft.view(), from, key)?, draft.current(bucket, key)?);

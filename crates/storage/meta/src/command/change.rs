@@ -54,7 +54,7 @@ pub enum Condition {
     Present(String),
     /// The current object of the key has this ETag.
     Etag(String, Etag),
-    /// No key with this prefix has a current object.
+    /// No key with this prefix has a current object, except those that the command deletes.
     EmptyPrefix(String),
     /// The bucket's configurations were last changed at this time.
     Configured(Hlc),

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 use meta::command::{Cause, CopyKey};
-use meta::{Command, Refusal, View, query};
+use meta::{Command, Refusal, View, query, warehouse};
 
 use super::ancestry::Ancestry;
 use super::bases::VersionVector;
 use super::effect::{Effect, Growth, signed};
 use super::range::KeyRange;
-use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Snapshots, tables};
+use super::tables::{self, TableKeys};
+use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, ProposeError, Result};
 
@@ -19,9 +20,9 @@ use crate::error::{Error, ProposeError, Result};
 const BATCH_SIZE: usize = 128;
 /// The error messages for buckets that cannot be merged.
 pub(super) const NO_FORK: &str = "Only a fork can be merged";
-const NO_BASE: &str = "The two buckets have no merge base: their common snapshot ('forked', or the snapshot of a \
-                       merge) was deleted or was not recorded. Compare them with `stonecrop diff --changes`, and copy \
-                       the keys that you need";
+pub(super) const NO_BASE: &str = "The two buckets have no merge base: their common snapshot ('forked', or the snapshot \
+                                  of a merge) was deleted or was not recorded. Compare them with `stonecrop diff \
+                                  --changes`, and copy the keys that you need";
 
 /// The conflict resolution policy, for keys that both sides of a merge have changed differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,15 +61,14 @@ pub struct Plan {
     pub(super) merged: VersionVector,
     /// Whether a merge base is lost, so that the merge may miss changes of the fork.
     pub lacks_base: bool,
-    /// All keys of the page, including those that do not differ.
-    pub(super) range: KeyRange,
+    /// The keys whose merge bases the page moves, including those that do not differ.
+    pub(super) ranges: Vec<KeyRange>,
     cause: Option<Cause>,
     /// One effect for each key that is to be copied, in the same order.
     effects: Vec<Effect>,
     /// The remaining quota of the target.
     headroom: Growth,
-    /// Whether a key that is to be copied belongs to a table.
-    pub(super) changes_tables: bool,
+    pub(super) tables: TableKeys,
     /// The keys that differ, each with its change from the target to the source and its outcome.
     pub keys: Vec<(ChangedKey, KeyOutcome)>,
     /// The key after which the next page starts; `None` at the end.
@@ -101,15 +101,16 @@ impl Snapshots<'_> {
     ///
     /// # Errors
     ///
-    /// As [`Snapshots::diff`]; `InvalidBucketState` if the page would change a table.
+    /// As [`Snapshots::diff`]; `InvalidBucketState` if the page would change a part of a table.
     pub async fn plan_restore(self, bucket: &Bucket, from: &Bucket, selection: KeySelection) -> Result<Plan> {
         let (source, target) = (from.id, bucket.clone());
         let plan = self.query_relatives([bucket, from], move |view| {
             let ChangePage { changes, next } = query::changed_keys(view, [target.id, source], &selection)?;
-            let keys = changes.into_iter().map(|change| (change, KeyOutcome::Copied)).collect();
-            Plan::new(view, source, &target, &selection, (keys, next))
+            let mut keys = changes.into_iter().map(|change| (change, KeyOutcome::Copied)).collect();
+            let tables = tables::omit(view, [source, target.id], &selection, None, &mut keys)?;
+            Ok(Plan::new(view, source, &target, (keys, next))?.covering(&selection, tables))
         });
-        plan.await?.without_tables()
+        plan.await?.without_split_tables()
     }
 
     /// Plans one page of merging a fork, or a snapshot of one, into `bucket`. The merge covers the changes since each
@@ -125,21 +126,19 @@ impl Snapshots<'_> {
         selection: KeySelection,
         conflicts: Conflicts,
     ) -> Result<Plan> {
-        let (source, target, fork) = (from.id, bucket.clone(), from.snapshot_of.unwrap_or(from.id));
-        if from.origin == fork && from.origin == bucket.origin {
-            return Err(Error::InvalidRequest(NO_FORK));
-        }
+        let (source, target, fork) = (from.id, bucket.clone(), merged_fork(bucket, from)?);
         let plan = self.query_relatives([bucket, from], move |view| {
             let Some(ancestry) = Ancestry::find(view, [fork, source, target.id], &KeyRange::page(&selection, None))?
             else {
                 return Ok(None);
             };
-            let page = merge_page(view, [source, target.id], &ancestry, &selection, conflicts)?;
+            let (mut keys, next) = merge_page(view, [source, target.id], &ancestry, &selection, conflicts)?;
             let lacks_base = ancestry.all().any(|ancestors| ancestors.is_incomplete);
-            let plan = Plan::new(view, source, &target, &selection, page)?;
+            let tables = tables::omit(view, [source, target.id], &selection, Some((&ancestry, conflicts)), &mut keys)?;
+            let plan = Plan::new(view, source, &target, (keys, next))?.covering(&selection, tables);
             Ok(Some(Plan { fork: Some(fork), merged: ancestry.source, lacks_base, ..plan }))
         });
-        plan.await?.ok_or(Error::InvalidRequest(NO_BASE))?.without_tables()
+        plan.await?.ok_or(Error::InvalidRequest(NO_BASE))?.without_split_tables()
     }
 
     /// Copies the planned keys, and marks the skipped ones in the plan. After an error, some keys may have been copied.
@@ -213,24 +212,17 @@ impl Snapshots<'_> {
 type Page = (Vec<(ChangedKey, KeyOutcome)>, Option<String>);
 
 impl Plan {
-    fn new(
-        view: &dyn View,
-        source: BucketId,
-        target: &Bucket,
-        selection: &KeySelection,
-        (keys, next): Page,
-    ) -> meta::Result<Self> {
+    pub(super) fn new(view: &dyn View, source: BucketId, target: &Bucket, (keys, next): Page) -> meta::Result<Self> {
         let copied = keys.iter().filter(|(_, outcome)| *outcome == KeyOutcome::Copied);
         let effects = copied.map(|(change, _)| Effect::of_copy(view, source, target, &change.key));
         let effects = effects.collect::<meta::Result<_>>()?;
-        let changes_tables = tables::are_changed(view, [source, target.id], &keys)?;
         let mut headroom = Growth { bytes: i64::MAX, objects: i64::MAX };
         if let Some(quota) = target.quota {
             let used = query::bucket_usage(view, target.id)?;
             let left = |limit: Option<u64>, used| limit.map_or(i64::MAX, |limit| signed(limit) - signed(used));
             headroom = Growth { bytes: left(quota.bytes, used.bytes), objects: left(quota.objects, used.objects) };
         }
-        let (range, cause) = (KeyRange::page(selection, next.as_deref()), target.cause().cloned());
+        let cause = target.cause().cloned();
         let (target, merged) = (target.id, VersionVector::new());
         Ok(Self {
             source,
@@ -238,14 +230,21 @@ impl Plan {
             fork: None,
             merged,
             lacks_base: false,
-            range,
+            ranges: Vec::new(),
             cause,
             effects,
             headroom,
-            changes_tables,
+            tables: TableKeys::Untouched,
             keys,
             next,
         })
+    }
+
+    /// Makes this plan a page of `selection`. A catalog moves the merge bases of its records itself.
+    fn covering(self, selection: &KeySelection, tables: TableKeys) -> Self {
+        let range = KeyRange::page(selection, self.next.as_deref());
+        let ranges = if tables == TableKeys::NoCatalog { vec![range] } else { range.without(warehouse::PREFIX) };
+        Self { ranges, tables, ..self }
     }
 
     /// Returns the changes that the page would make.
@@ -272,6 +271,12 @@ impl Plan {
     pub(super) fn has(&self, wanted: KeyOutcome) -> bool {
         self.keys.iter().any(|(_, outcome)| *outcome == wanted)
     }
+}
+
+/// Returns the fork that `from` is, or is a snapshot of.
+pub(super) fn merged_fork(bucket: &Bucket, from: &Bucket) -> Result<BucketId> {
+    let fork = from.snapshot_of.unwrap_or(from.id);
+    if from.origin == fork && from.origin == bucket.origin { Err(Error::InvalidRequest(NO_FORK)) } else { Ok(fork) }
 }
 
 /// Plans one page of a three-way merge. A side has changed a key if the key differs from any of its ancestors.
@@ -316,12 +321,18 @@ fn merge_page(
 }
 
 impl Conflicts {
-    fn decide(self, change: &ChangedKey) -> KeyOutcome {
+    /// Resolves the conflict of one key.
+    pub fn decide(self, change: &ChangedKey) -> KeyOutcome {
         let modified = |side: &Option<ObjectBase>| side.as_ref().map(|object| object.modified);
+        self.decide_by_time([modified(&change.before), modified(&change.after)])
+    }
+
+    /// Resolves a conflict between changes that were made at these times. A deletion has no time.
+    pub fn decide_by_time<T: Ord>(self, [target, source]: [Option<T>; 2]) -> KeyOutcome {
         match self {
             Self::Report => KeyOutcome::Conflict,
             Self::Source => KeyOutcome::Copied,
-            Self::Newest if modified(&change.before) < modified(&change.after) => KeyOutcome::Copied,
+            Self::Newest if target < source => KeyOutcome::Copied,
             Self::Target | Self::Newest => KeyOutcome::Kept,
         }
     }

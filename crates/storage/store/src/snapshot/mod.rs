@@ -1,7 +1,8 @@
 //! [`Snapshots`]: bucket snapshots, and the restores and forks that are based on them. Each of these operations is one
 //! command, regardless of the size of the bucket.
 //!
-//! * `keys` compares, restores and merges key by key. `tables` refuses that for the keys of tables.
+//! * `keys` compares, restores and merges key by key. `tables` leaves the keys of tables to the catalog, for which
+//!   `table_step` compares files and moves merge bases.
 //! * `schedule` determines which snapshots to take and to keep, and `held` measures their disk space.
 //! * `effect` describes a restore or a merge for the preceding checks. `readable` checks the encryption keys and shards
 //!   of the objects that it would write.
@@ -23,6 +24,7 @@ mod readable;
 mod relatives;
 mod run;
 mod schedule;
+mod table_step;
 mod tables;
 
 use env::UnixMillis;
@@ -40,6 +42,7 @@ pub use self::key_usage::KeyUsage;
 pub use self::keys::{Conflicts, KeyOutcome, Plan};
 pub use self::readable::MissingKeys;
 pub use self::schedule::{Schedule, is_time_name, time_name};
+pub use self::table_step::{FilePage, RecordBases, SettledRecords};
 use crate::bucket::{Bucket, BucketId, NewBucket, SNAPSHOT_SEPARATOR, Usage};
 use crate::error::{Error, Result};
 use crate::keys::ObjectKeys;

@@ -17,8 +17,24 @@ impl KeyRange {
     pub(super) fn scope(selection: &KeySelection) -> Self {
         match selection {
             KeySelection::Key(key) => Self { start: key.clone(), end: Some(successor(key)) },
-            KeySelection::Page { prefix, .. } => Self { start: prefix.clone(), end: prefix_end(prefix) },
+            KeySelection::Page { prefix, .. } => Self::below(prefix),
         }
+    }
+
+    /// Returns the range of the keys that start with `prefix`.
+    pub(super) fn below(prefix: &str) -> Self {
+        Self { start: prefix.to_owned(), end: prefix_end(prefix) }
+    }
+
+    /// Returns the parts of this range before and after the keys that start with `prefix`.
+    pub(super) fn without(self, prefix: &str) -> Vec<Self> {
+        let gap = Self::below(prefix);
+        if !self.overlaps(&gap) {
+            return vec![self];
+        }
+        let after = gap.end.map(|start| Self { start, end: self.end });
+        let before = Self { start: self.start, end: Some(gap.start) };
+        [before].into_iter().chain(after).filter(|part| part.contains(&part.start)).collect()
     }
 
     /// Returns the key range of the page of `selection` that ends with the key `last`, or at the end of the selection.

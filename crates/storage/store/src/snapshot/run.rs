@@ -162,10 +162,7 @@ impl Snapshots<'_> {
     /// As [`Snapshots::carry_out`]; `TooManySnapshots`; `InvalidRequest` for too many unresolved conflicts.
     pub async fn apply(self, plan: &mut Plan, attempt: &Attempt) -> Result<Option<String>> {
         let bucket = plan.target;
-        let enter = |journal: &mut Journal, snapshots: &[Snapshot]| {
-            journal.enter(attempt, snapshots);
-        };
-        let state = self.update(bucket, enter).await?;
+        let state = self.enter(bucket, attempt).await?;
         if plan.has(KeyOutcome::Conflict) && JOURNAL_SIZE_BYTES_MAX < state.journal.encode().len() {
             return Err(Error::InvalidRequest("Too many conflicts are unresolved. Choose a side with 'conflicts'"));
         }
@@ -175,11 +172,7 @@ impl Snapshots<'_> {
         record_page(&mut after, &state.snapshots, plan, attempt);
         let rewinds = plan.fork.is_none() && after.forks != state.journal.forks;
         if plan.has(KeyOutcome::Copied) || plan.has(KeyOutcome::Kept) || rewinds {
-            match self.take(TakeSnapshot::undo(bucket, attempt.undo.clone())).await {
-                Ok(()) => self.prolong_undo(bucket, attempt).await?,
-                Err(Error::BucketExists) => {}
-                Err(error) => return Err(error),
-            }
+            self.take_undo(bucket, attempt).await?;
         }
         self.carry_out(plan).await?;
         let plan = &*plan;
@@ -190,6 +183,22 @@ impl Snapshots<'_> {
             self.drop_unused_bases(bucket, fork, Some(plan.source)).await?;
         }
         Ok(state.undo(attempt).map(|undo| undo.name().to_owned()))
+    }
+
+    pub(super) async fn enter(self, bucket: BucketId, attempt: &Attempt) -> Result<State> {
+        let enter = |journal: &mut Journal, snapshots: &[Snapshot]| {
+            journal.enter(attempt, snapshots);
+        };
+        self.update(bucket, enter).await
+    }
+
+    /// Takes the undo snapshot of an attempt that is in the journal, unless an earlier page has taken it.
+    pub(super) async fn take_undo(self, bucket: BucketId, attempt: &Attempt) -> Result<()> {
+        match self.take(TakeSnapshot::undo(bucket, attempt.undo.clone())).await {
+            Ok(()) => self.prolong_undo(bucket, attempt).await,
+            Err(Error::BucketExists) => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Keeps the undo snapshot of the first attempt of a restore or merge for as long as that of its last attempt.
@@ -244,14 +253,18 @@ impl Snapshots<'_> {
 /// Updates the merge bases of the keys that `plan` has resolved, and finishes the restore or merge after its last page.
 fn record_page(journal: &mut Journal, snapshots: &[Snapshot], plan: &Plan, attempt: &Attempt) {
     let left = plan.keys.iter().filter(|(_, outcome)| matches!(outcome, KeyOutcome::Conflict | KeyOutcome::Skipped));
-    let settled = Settled { range: &plan.range, except: left.map(|(change, _)| change.key.as_str()).collect() };
-    match plan.fork {
-        Some(_) => {
-            for (relative, bases) in plan.merged.iter().filter(|(relative, _)| **relative != plan.target) {
-                journal.forks.entry(*relative).or_default().advance(bases, &settled, newest(snapshots));
+    for range in &plan.ranges {
+        let settled = Settled { range, except: left.clone().map(|(change, _)| change.key.as_str()).collect() };
+        match plan.fork {
+            Some(_) => {
+                for (relative, bases) in plan.merged.iter().filter(|(relative, _)| **relative != plan.target) {
+                    journal.forks.entry(*relative).or_default().advance(bases, &settled, newest(snapshots));
+                }
+            }
+            None => {
+                journal.forks.values_mut().for_each(|history| history.rewind(plan.source, &settled, newest(snapshots)))
             }
         }
-        None => journal.forks.values_mut().for_each(|history| history.rewind(plan.source, &settled, newest(snapshots))),
     }
     if plan.has(KeyOutcome::Skipped) {
         journal.skip(attempt, snapshots);

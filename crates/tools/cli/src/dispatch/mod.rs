@@ -10,6 +10,7 @@ mod writes;
 use std::process::ExitCode;
 
 use crate::arguments::{ClientCommand, Command, ServiceArguments, TableCommand, With};
+use crate::commands::snapshots::RestoreOptions;
 use crate::commands::{bench, tables};
 use crate::hooks::ServerHooks;
 
@@ -47,11 +48,25 @@ pub fn key_usage(hooks: &ServerHooks, service: &ServiceArguments, name: Option<&
 }
 
 fn table(hooks: &ServerHooks, command: &TableCommand) -> anyhow::Result<ExitCode> {
-    let (TableCommand::List(With { service, .. }) | TableCommand::Show(With { service, .. })) = command;
+    let (TableCommand::List(With { service, .. })
+    | TableCommand::Show(With { service, .. })
+    | TableCommand::Maintain(With { service, .. })
+    | TableCommand::Restore(With { service, .. })) = command;
     shell::just(hooks, service, async |shell| match command {
         TableCommand::List(With { own, .. }) => {
             tables::list(shell, &own.bucket, own.namespace.clone().unwrap_or_default()).await
         }
+        TableCommand::Restore(With { own, .. }) => {
+            let options = RestoreOptions {
+                to: own.to.clone().filter(|_| !own.undo),
+                keeps_lifecycle: true,
+                allows_unreadable: own.allow_unreadable,
+                mode: shell::mode(own.dry_run),
+                consent: shell::consent(own.yes),
+            };
+            shell.snapshots().restore_table(&own.bucket, &own.table, &options).await
+        }
+        TableCommand::Maintain(With { own, .. }) => tables::maintain(shell, own).await,
         TableCommand::Show(With { own, .. }) => tables::show(shell, &own.bucket, &own.table).await,
     })
 }

@@ -257,9 +257,8 @@ async fn travel(shell: &Shell, command: HistoryCommand) -> Result<()> {
         HistoryCommand::Merge(With { own: Confirmed { own, yes }, .. }) => {
             let (conflicts, allows_unreadable, mode) = (own.conflicts, own.allow_unreadable, mode(own.dry_run));
             let consent = shell.asking(yes).consent;
-            snapshots
-                .merge(&own.source, &own.target, MergeOptions { conflicts, allows_unreadable, mode, consent })
-                .await
+            let options = MergeOptions { conflicts, prefix: own.prefix, allows_unreadable, mode, consent };
+            snapshots.merge(&own.source, &own.target, options).await
         }
     }
 }

@@ -33,12 +33,54 @@ pub(crate) enum Whole {
     ByKey,
 }
 
-/// Checks one page of keys of a restore or a merge. If the bucket has a quota, returns the growth so far, as `checked`
-/// for the next page.
-pub(crate) async fn check_page(frontend: &Frontend, request: &mut Request, plan: &Plan) -> Result<Option<String>> {
+/// The value of `checked` in a key-by-key restore or a merge.
+#[derive(Default)]
+pub(crate) struct Progress {
+    /// The bytes and objects that the earlier pages of a dry run would add.
+    pub(crate) growth: Growth,
+    /// The last file of a table that has been compared.
+    pub(crate) file: Option<String>,
+}
+
+impl Progress {
+    pub(crate) fn of(request: &Request) -> Result<Self> {
+        let Some(text) = request.query.get("checked") else { return Ok(Self::default()) };
+        let message = "The value must come from the previous response";
+        Self::decode(text).ok_or_else(|| Error::invalid_argument(message, "checked", text))
+    }
+
+    pub(crate) fn decode(text: &str) -> Option<Self> {
+        let mut parts = text.splitn(3, ',');
+        let growth = Growth { bytes: parts.next()?.parse().ok()?, objects: parts.next()?.parse().ok()? };
+        Some(Self { growth, file: parts.next().map(str::to_owned) })
+    }
+
+    pub(crate) fn encode(&self) -> String {
+        let file = self.file.as_ref().map(|file| format!(",{file}")).unwrap_or_default();
+        format!("{},{}{file}", self.growth.bytes, self.growth.objects)
+    }
+}
+
+/// Checks one page of keys of a restore or a merge. Returns its growth together with that of the `earlier` pages.
+pub(crate) async fn check_page(
+    frontend: &Frontend,
+    request: &mut Request,
+    plan: &Plan,
+    earlier: Growth,
+) -> Result<Growth> {
     check_effects(frontend, request, plan.effects())?;
     refuse_blocked_encryption(request, plan.effects())?;
-    let earlier = request.query.get("checked").map(parse_growth).transpose()?.unwrap_or_default();
+    let growth = check_quota(plan, earlier)?;
+    if !request.flag("allow-unreadable")? {
+        let mut missing = MissingKeys::default();
+        check_readable(frontend, request.found(), plan.effects(), &mut missing).await?;
+        refuse_missing(missing)?;
+    }
+    Ok(growth)
+}
+
+/// Like [`check_page`], but checks only the quota.
+pub(crate) fn check_quota(plan: &Plan, earlier: Growth) -> Result<Growth> {
     let excess = plan.excess(earlier);
     if excess.is_positive() {
         let amounts = [(excess.bytes, "bytes"), (excess.objects, "objects")].into_iter();
@@ -46,13 +88,7 @@ pub(crate) async fn check_page(frontend: &Frontend, request: &mut Request, plan:
         let message = format!("This operation would exceed the bucket quota by at least {}", amounts.join(" and "));
         return Err(Error::with_message(ErrorCode::BucketQuotaExceeded, message));
     }
-    if !request.flag("allow-unreadable")? {
-        let mut missing = MissingKeys::default();
-        check_readable(frontend, request.found(), plan.effects(), &mut missing).await?;
-        refuse_missing(missing)?;
-    }
-    let Growth { bytes, objects } = plan.growth(earlier);
-    Ok((plan.next.is_some() && request.found().quota.is_some()).then(|| format!("{bytes},{objects}")))
+    Ok(plan.growth(earlier))
 }
 
 /// Checks the restore of a whole bucket to `snapshot`, and selects the method: atomic or key by key.
@@ -157,11 +193,4 @@ fn refuse_missing(MissingKeys { names, first_object }: MissingKeys) -> Result<()
          keys: {names}. Configure the keys, or pass --allow-unreadable"
     );
     Err(Error::with_message(ErrorCode::KmsNotFound, message))
-}
-
-fn parse_growth(text: &str) -> Result<Growth> {
-    let parse =
-        |(bytes, objects): (&str, &str)| Some(Growth { bytes: bytes.parse().ok()?, objects: objects.parse().ok()? });
-    let growth = text.split_once(',').and_then(parse);
-    growth.ok_or_else(|| Error::invalid_argument("The value must come from the previous response", "checked", text))
 }

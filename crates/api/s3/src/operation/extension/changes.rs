@@ -5,18 +5,19 @@ use iam::Action;
 use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions, Side};
 use s3_wire::timestamp::iso_8601;
 use store::lifecycle::{self, Lifecycle};
-use store::snapshot::{Attempt, ChangedKey, Conflicts, KeyOutcome, KeySelection, ObjectBase, Plan};
+use store::snapshot::{Attempt, ChangedKey, Conflicts, Growth, KeyOutcome, KeySelection, ObjectBase, SnapshotKind};
 
 use crate::access::denial::is_denied;
 use crate::error::{Error, Result};
 use crate::frontend::Frontend;
-use crate::operation::extension::change_checks::{Whole, check_page, check_whole, encryption_warning};
+use crate::operation::extension::change_checks::{Progress, Whole, check_page, check_whole, encryption_warning};
 use crate::operation::extension::snapshot::{chosen_name, taken};
+use crate::operation::extension::table_step::{Presence, TableStep, journal_key, transfer_tables};
 use crate::request::Request;
 use crate::response::{self, Response};
 
 /// The maximum number of keys in one page of a diff, a restore or a merge.
-const PAGE_SIZE: u16 = 1000;
+pub(crate) const PAGE_SIZE: u16 = 1000;
 /// The query parameters that select the keys of a diff, a restore or a merge.
 const SELECTING: [&str; 4] = ["key", "prefix", "after", "max-keys"];
 /// The query parameters that restores and merges have in common.
@@ -37,6 +38,9 @@ pub(crate) async fn diff_bucket(frontend: &Frontend, mut request: Request) -> Re
 
 /// `POST ?stonecrop-restore`.
 pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    if request.query.has("table") {
+        return Box::pin(restore_table(frontend, request)).await;
+    }
     let selection = selection(&request, &[&CHANGING[..], &["to", "keep-lifecycle"]].concat())?;
     let (snapshots, bucket) = (frontend.store.snapshots(), request.found().clone());
     let (undo, keeps_lifecycle) = (undo_name(&request)?, request.flag("keep-lifecycle")?);
@@ -49,13 +53,14 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     let keeps_rules = acting.is_some() && is_denied(frontend, &request, Action::PutLifecycleConfiguration);
     // A key-by-key restore removes no version, so it cannot remove a locked one. It also gives objects new timestamps,
     // so no lifecycle rule has to be disabled.
-    let is_whole = bucket.lock.is_none() && !keeps_rules && !SELECTING.iter().any(|name| request.query.has(name));
+    let is_paged = SELECTING.iter().any(|name| request.query.has(name))
+        || Progress::of(&request).is_ok_and(|progress| progress.file.is_some());
+    let is_whole = bucket.lock.is_none() && !keeps_rules && !is_paged;
     let whole = if is_whole { check_whole(frontend, &mut request, &snapshot).await? } else { Whole::ByKey };
     let Whole::Atomic { checked, warning: of_encryption } = whole else {
-        snapshots.check_spares_tables(&bucket, &snapshot, &selection, None).await?;
         let attempt = undo.map(|undo| Attempt::new(&snapshot, &selection, undo));
-        let plan = snapshots.plan_restore(&bucket, &snapshot, selection).await?;
-        return carry_out(frontend, request, plan, attempt).await;
+        let (source, selection, attempt) = (&snapshot, &selection, attempt.as_ref());
+        return carry_out(frontend, request, TableStep { source, selection, table: None, merge: None, attempt }).await;
     };
     // A dry run of a restore queries the replication partner only in its last request.
     let of_partner = if keeps_lifecycle || undo.is_none() && checked.is_some() {
@@ -83,6 +88,21 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
     Ok(response::json(&ChangePage { atomic: true, lifecycle_disabled, undo, warning, ..ChangePage::default() }))
 }
 
+/// `POST ?stonecrop-restore&table`.
+async fn restore_table(frontend: &Frontend, mut request: Request) -> Result<Response> {
+    request.check_parameters(&[&CHANGING[..], &["to", "table", "after", "max-keys"]].concat())?;
+    let (snapshots, bucket, undo) = (frontend.store.snapshots(), request.found().clone(), undo_name(&request)?);
+    let (to, name) = (request.required("to")?.to_owned(), request.required("table")?.to_owned());
+    let snapshot = snapshots.find(&bucket, &to).await?;
+    snapshots.check_writable(&bucket).await?;
+    let presence = if snapshot.kind == SnapshotKind::Undo { Presence::Optional } else { Presence::Required };
+    let table = Some((name.split('\u{1f}').map(str::to_owned).collect(), presence));
+    let (source, selection) = (&snapshot.bucket, &KeySelection::Key(journal_key(&name)));
+    let attempt = undo.map(|undo| Attempt::new(source, selection, undo));
+    let step = TableStep { source, selection, table, merge: None, attempt: attempt.as_ref() };
+    Ok(response::json(&transfer_tables(frontend, &mut request, &step).await?.0))
+}
+
 /// `POST ?stonecrop-merge`.
 pub(crate) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> Result<Response> {
     let selection = selection(&request, &[&CHANGING[..], &["from", "conflicts"]].concat())?;
@@ -103,38 +123,41 @@ pub(crate) async fn merge_bucket(frontend: &Frontend, mut request: Request) -> R
         (frontend.store.snapshots(), undo.map(|undo| Attempt::new(&from.bucket, &selection, undo)));
     let (bucket, from) = (request.found().clone(), from.bucket);
     snapshots.check_writable(&bucket).await?;
-    snapshots.check_spares_tables(&bucket, &from, &selection, Some(conflicts)).await?;
-    let Some(attempt) = attempt else {
-        let plan = snapshots.plan_merge(&bucket, &from, selection, conflicts).await?;
-        return carry_out(frontend, request, plan, None).await;
-    };
+    let step = TableStep { source: &from, selection: &selection, table: None, merge: Some(conflicts), attempt: None };
+    let Some(attempt) = &attempt else { return carry_out(frontend, request, step).await };
     let page = Box::pin(async {
-        let source = snapshots.pin_source(&bucket, &from, &attempt).await?;
-        let plan = snapshots.plan_merge(&bucket, &source, selection, conflicts).await?;
-        carry_out(frontend, request, plan, Some(attempt)).await
+        let source = &snapshots.pin_source(&bucket, &from, attempt).await?;
+        carry_out(frontend, request, TableStep { source, attempt: Some(attempt), ..step }).await
     });
     snapshots.with_merge_lease(&bucket, &from, page).await?
 }
 
-/// Checks one page of a restore or a merge, and copies its keys. A dry run has no `attempt`, and copies nothing.
-async fn carry_out(
-    frontend: &Frontend,
-    mut request: Request,
-    mut plan: Plan,
-    attempt: Option<Attempt>,
-) -> Result<Response> {
-    let checked = check_page(frontend, &mut request, &plan).await?;
-    let of_encryption = encryption_warning(&request, plan.effects());
-    let (undo, checked) = match attempt {
-        Some(attempt) => (frontend.store.snapshots().apply(&mut plan, &attempt).await?, None),
-        None => (None, checked),
+/// Continues the tables of a restore or a merge. Once they are done, checks one page of other keys and copies them.
+async fn carry_out(frontend: &Frontend, mut request: Request, step: TableStep<'_>) -> Result<Response> {
+    let (mut page, earlier) = step.run(frontend, &mut request).await?;
+    // The tables determine which keys are ordinary, so no merge base of a key may move while they are unresolved.
+    let is_unresolved = page.changes.iter().any(|it| matches!(it.outcome, Some(Outcome::Conflict | Outcome::Skipped)));
+    if page.next.is_some() || is_unresolved && step.attempt.is_some() {
+        return Ok(response::json(&page));
+    }
+    let (snapshots, bucket, selection) = (frontend.store.snapshots(), request.found().clone(), step.selection.clone());
+    let mut plan = match step.merge {
+        Some(conflicts) => snapshots.plan_merge(&bucket, step.source, selection, conflicts).await?,
+        None => snapshots.plan_restore(&bucket, step.source, selection).await?,
     };
-    let changes = plan.keys.into_iter().map(|(change, key_outcome)| encode(change, Some(key_outcome))).collect();
-    let warning = joined([plan.lacks_base.then(|| LOST_BASE.to_owned()), of_encryption]);
-    Ok(response::json(&ChangePage { changes, next: plan.next, undo, checked, warning, ..ChangePage::default() }))
+    let growth = check_page(frontend, &mut request, &plan, earlier).await?;
+    let of_encryption = encryption_warning(&request, plan.effects());
+    if let Some(attempt) = step.attempt {
+        page.undo = snapshots.apply(&mut plan, attempt).await?;
+    } else if plan.next.is_some() && bucket.quota.is_some() {
+        page.checked = Some(Progress { growth, file: None }.encode());
+    }
+    page.changes.extend(plan.keys.into_iter().map(|(change, key_outcome)| encode(change, Some(key_outcome))));
+    let warning = joined([plan.lacks_base.then(|| LOST_BASE.to_owned()), page.warning.take(), of_encryption]);
+    Ok(response::json(&ChangePage { next: plan.next, warning, ..page }))
 }
 
-fn joined(warnings: [Option<String>; 2]) -> Option<String> {
+pub(crate) fn joined(warnings: impl IntoIterator<Item = Option<String>>) -> Option<String> {
     warnings.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
 }
 
@@ -143,7 +166,8 @@ fn undo_name(request: &Request) -> Result<Option<String>> {
     if request.flag("dry-run")? {
         return Ok(None);
     }
-    if let Some(checked) = request.query.get("checked") {
+    let is_file_cursor = |progress: Progress| progress.file.is_some() && progress.growth == Growth::default();
+    if let Some(checked) = request.query.get("checked").filter(|it| !Progress::decode(it).is_some_and(is_file_cursor)) {
         return Err(Error::invalid_argument("This parameter is valid only in a dry run", "checked", checked));
     }
     chosen_name(request.bucket(), request.required("undo")?).map(Some)
@@ -162,7 +186,7 @@ fn selection(request: &Request, others: &[&str]) -> Result<KeySelection> {
     Ok(KeySelection::Page { prefix: text("prefix").unwrap_or_default(), after: text("after"), limit })
 }
 
-fn encode(ChangedKey { key, before, after }: ChangedKey, key_outcome: Option<KeyOutcome>) -> Change {
+pub(crate) fn encode(ChangedKey { key, before, after }: ChangedKey, key_outcome: Option<KeyOutcome>) -> Change {
     let change = match (&before, &after) {
         (None, _) => ChangeKind::Added,
         (_, None) => ChangeKind::Deleted,
@@ -179,5 +203,5 @@ fn encode(ChangedKey { key, before, after }: ChangedKey, key_outcome: Option<Key
         KeyOutcome::Conflict => Outcome::Conflict,
         KeyOutcome::Skipped => Outcome::Skipped,
     });
-    Change { change, key, before: before.map(side), after: after.map(side), outcome }
+    Change { change, key, before: before.map(side), after: after.map(side), outcome, entry: None }
 }

@@ -11,3 +11,4 @@ pub(crate) mod receive;
 pub(crate) mod replica;
 pub(crate) mod smart_storage;
 pub(crate) mod snapshot;
+pub(crate) mod table_step;

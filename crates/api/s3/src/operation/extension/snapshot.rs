@@ -14,6 +14,7 @@ use store::snapshot::{
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
+use crate::operation::extension::table_step::journal_key;
 use crate::request::Request;
 use crate::response::{self, Response};
 use crate::target::snapshot_name;
@@ -59,7 +60,7 @@ pub(crate) async fn take_snapshot(frontend: &Frontend, request: Request) -> Resu
 
 /// `GET ?stonecrop-snapshots`.
 pub(crate) async fn list_snapshots(frontend: &Frontend, request: Request) -> Result<Response> {
-    request.check_parameters(&["sizes", "undo-key", "undo-prefix"])?;
+    request.check_parameters(&["sizes", "undo-key", "undo-prefix", "undo-table"])?;
     let (snapshots, bucket) = (frontend.store.snapshots(), request.found());
     let listed = if request.flag("sizes")? {
         snapshots
@@ -74,7 +75,8 @@ pub(crate) async fn list_snapshots(frontend: &Frontend, request: Request) -> Res
     let schedule = snapshots.schedule(bucket).await?.map(|schedule| schedule.text().to_owned());
     let text = |name| request.query.get(name).map(str::to_owned);
     let folder = KeySelection::Page { prefix: text("undo-prefix").unwrap_or_default(), after: None, limit: 0 };
-    let undo = snapshots.undo_target(bucket, &text("undo-key").map_or(folder, KeySelection::Key)).await?;
+    let key = text("undo-key").or_else(|| request.query.get("undo-table").map(journal_key));
+    let undo = snapshots.undo_target(bucket, &key.map_or(folder, KeySelection::Key)).await?;
     Ok(response::json(&SnapshotList { snapshots: listed, schedule, undo }))
 }
 

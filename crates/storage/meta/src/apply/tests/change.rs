@@ -87,6 +87,18 @@ fn conditions_test_only_current_objects() {
 }
 
 #[test]
+fn a_prefix_counts_as_empty_if_the_command_deletes_all_its_keys() {
+    let mut fixture = Fixture::new();
+    let creation = fixture.change_keys(&["a/1", "a/2", "b"], &[]);
+    fixture.change(creation).unwrap();
+    for (deletes, holds) in [(["a/1", "b"], false), (["a/1", "a/2"], true)] {
+        let conditions = vec![Condition::EmptyPrefix("a/".into())];
+        let change = ChangeObjects { conditions, ..fixture.change_keys(&[], &deletes) };
+        assert_eq!(fixture.change(change).is_ok(), holds);
+    }
+}
+
+#[test]
 fn a_quota_limits_the_net_growth() {
     let mut fixture = Fixture::new();
     set_quota(&mut fixture, 200);

@@ -132,7 +132,7 @@ fn catalogs_exclude_pairs_bindings_and_shadows() {
 }
 
 #[test]
-fn the_keys_of_a_dropped_table_are_not_restored_one_by_one() {
+fn the_records_of_a_dropped_table_are_not_restored_one_by_one() {
     let mut fixture = with_table();
     let (from, keys) = (snapshot(&mut fixture), [WAREHOUSE_KEY, CLAIM, "data/t/deep/file", "data/tt/file"]);
     let deletion = fixture.change_keys(&[], &keys);
@@ -147,7 +147,7 @@ fn the_keys_of_a_dropped_table_are_not_restored_one_by_one() {
             target: None,
             write_id: fixture.write_id(),
         };
-        let expected = (key != "data/tt/file").then_some(Refusal::TableKey);
+        let expected = (!key.starts_with("data/")).then_some(Refusal::TableKey);
         assert_eq!(fixture.apply(Command::CopyKey(Box::new(copy))).err(), expected, "{key}");
     }
 }

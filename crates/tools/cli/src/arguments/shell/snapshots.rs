@@ -280,13 +280,17 @@ pub(crate) struct MergeArguments {
     /// Bucket that receives the changes, such as the bucket from which the fork was copied.
     pub(crate) target: String,
 
-    /// Choose the winner for keys that both merged buckets have changed differently: source, target, newest, or the
-    /// name of either bucket.
+    /// Choose the winner for keys and tables that both merged buckets have changed differently: source, target, newest,
+    /// or the name of either bucket.
     ///
     /// newest takes the object that was modified last, and prefers an object to a deletion. Without this flag, a
     /// conflict stops the merge before it starts.
     #[arg(long, value_name = "SIDE")]
     pub(crate) conflicts: Option<String>,
+
+    /// Merge only the keys, and the locations of tables, that start with this prefix.
+    #[arg(long)]
+    pub(crate) prefix: Option<String>,
 
     /// Merge objects even if they cannot be read, because their encryption key or too many shards are missing.
     ///

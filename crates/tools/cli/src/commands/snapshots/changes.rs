@@ -4,7 +4,8 @@ use std::path::Path;
 
 use env::UserFiles;
 use http::Method;
-use s3_client::{Tally, printable};
+use s3_client::catalog::Name;
+use s3_client::{Tally, count, printable};
 use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
 
 use super::{Parameters, Snapshots, call_extension};
@@ -20,9 +21,11 @@ pub(super) struct Pages<'a> {
     pub(super) has_ended: bool,
     /// The number of changed keys with each outcome, in the response pages so far.
     pub(super) tally: Tally,
+    /// The number of files that are copied for tables.
+    pub(super) table_files: u64,
     /// The snapshot that undoes the restore or merge, if the server has returned one.
     pub(super) undo: Option<String>,
-    /// The last warning that the server has returned with a page of changes.
+    /// The first warning that the server has returned. The pages of tables come first.
     pub(super) warning: Option<String>,
     /// The versions that an atomic restore would remove, as counted by its dry run.
     pub(super) removed_versions: Option<RemovedVersions>,
@@ -37,6 +40,7 @@ impl<'a> Pages<'a> {
             parameters,
             has_ended: false,
             tally: Tally::default(),
+            table_files: 0,
             undo: None,
             warning: None,
             removed_versions: None,
@@ -59,14 +63,23 @@ impl<'a> Pages<'a> {
     /// Adds a response page to the totals, advances the cursor, and returns the page's changed keys.
     pub(super) fn take(&mut self, page: ChangePage) -> Vec<Change> {
         self.has_ended = page.next.is_none() && page.checked.is_none();
+        self.table_files += page.table_files;
         self.undo = page.undo.or(self.undo.take());
-        self.warning = page.warning.or(self.warning.take());
+        self.warning = self.warning.take().or(page.warning);
         self.removed_versions = page.removed_versions.or(self.removed_versions);
         self.parameters.retain(|(name, _)| !matches!(*name, "after" | "checked"));
         self.parameters.extend(page.checked.map(|checked| ("checked", checked)));
         self.parameters.extend(page.next.map(|after| ("after", after)));
         page.changes.iter().for_each(|change| self.tally.add(change));
         page.changes
+    }
+
+    /// Formats the numbers of changed keys and of the files that are copied for tables.
+    pub(super) fn text(&self) -> String {
+        match self.table_files {
+            0 => self.tally.text(),
+            files => format!("{}, {} copied", self.tally.text(), count(files, "table file")),
+        }
     }
 }
 
@@ -135,6 +148,8 @@ impl Snapshots {
     }
 
     pub(super) fn report_change(&self, change: &Change) -> Result<()> {
-        self.output.report(change, || format!("{:8}  {}", word(change), printable(&change.key)))
+        let name = change.entry.as_ref().map(|entry| format!("{} {}", entry.kind, Name(entry.name.clone())));
+        self.output
+            .report(change, || format!("{:8}  {}", word(change), printable(name.as_ref().unwrap_or(&change.key))))
     }
 }

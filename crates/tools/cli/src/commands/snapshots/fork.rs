@@ -18,6 +18,8 @@ use crate::{Error, Result};
 pub(crate) struct MergeOptions {
     /// The side that wins a conflict: `source`, `target`, `newest`, or one of the two buckets.
     pub(crate) conflicts: Option<String>,
+    /// The prefix of the keys and table locations to merge.
+    pub(crate) prefix: Option<String>,
     /// Whether objects are merged although their encryption key or too many shards are missing.
     pub(crate) allows_unreadable: bool,
     /// Whether this is a dry run.
@@ -72,7 +74,7 @@ impl Snapshots {
     /// Returns [`Error::Conflicts`] if there are conflicts and no winning side was chosen. Also fails if a name is
     /// invalid or a request fails.
     pub(crate) async fn merge(&self, fork: &str, target: &str, options: MergeOptions) -> Result<()> {
-        let MergeOptions { conflicts, allows_unreadable, mode, consent } = options;
+        let MergeOptions { conflicts, prefix, allows_unreadable, mode, consent } = options;
         let (fork, target) = self.buckets_named(fork, target)?;
         let conflicts = match conflicts.as_deref() {
             None | Some("source" | "target" | "newest") => conflicts,
@@ -86,7 +88,12 @@ impl Snapshots {
             let rule = conflicts.clone().map(|rule| ("conflicts", rule));
             let allowance = allows_unreadable.then(|| ("allow-unreadable", String::new()));
             let parameters = [("from", fork.bucket.clone()), last].into_iter().chain(rule).chain(allowance);
-            Pages::new(&target, Method::POST, "merge", parameters.collect())
+            Pages::new(
+                &target,
+                Method::POST,
+                "merge",
+                parameters.chain(prefix.clone().map(|it| ("prefix", it))).collect(),
+            )
         };
         let (what, mut trial) =
             (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
@@ -96,29 +103,30 @@ impl Snapshots {
             self.output.notice(&printable(warning));
         }
         if mode == Mode::DryRun {
-            let event = json!({ "status": "would", "action": "merge", "keys": tally });
+            let event = json!({ "status": "would", "action": "merge", "keys": tally, "tableFiles": trial.table_files });
             return self.output.report(&event, || {
-                format!("would merge {what}: {}, {}", tally.text(), count(tally.conflicts, "conflict"))
+                format!("would merge {what}: {}, {}", trial.text(), count(tally.conflicts, "conflict"))
             });
         }
         if let keys @ 1.. = tally.conflicts {
             return Err(Error::Conflicts { keys });
         }
         if 0 < tally.changed() {
-            consent.confirm(&format!("Merge {what}, with {}?", tally.text()))?;
+            consent.confirm(&format!("Merge {what}, with {}?", trial.text()))?;
         }
         let undo = self.undo_name("merge");
         let mut pages = pages(("undo", undo.clone()));
         let tally = self.report_changes(&mut pages, is_left).await?;
-        let undo = pages.undo.or((0 < tally.changed()).then_some(undo));
-        self.output.report(
-            &json!({ "status": "success", "action": "merge", "undo": undo, "keys": tally, "warning": trial.warning }),
-            || {
-                let mut text = format!("merged {what}: {}, {} kept", tally.text(), number(tally.kept));
-                text.extend(undo.as_deref().map(|undo| undo_advice(&target, undo)));
-                text
-            },
-        )?;
+        let undo = pages.undo.take().or((0 < tally.changed()).then_some(undo));
+        let event = json!({
+            "status": "success", "action": "merge", "undo": undo, "keys": tally, "tableFiles": pages.table_files,
+            "warning": trial.warning,
+        });
+        self.output.report(&event, || {
+            let mut text = format!("merged {what}: {}, {} kept", pages.text(), number(tally.kept));
+            text.extend(undo.as_deref().map(|undo| undo_advice(&target, undo)));
+            text
+        })?;
         check_complete(tally)
     }
 

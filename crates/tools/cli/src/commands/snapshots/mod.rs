@@ -10,6 +10,7 @@ mod renames;
 mod report;
 mod restore;
 mod snapshot;
+mod table;
 
 use std::sync::Arc;
 

@@ -47,13 +47,7 @@ impl Snapshots {
     pub(crate) async fn restore(&self, target: &str, options: &RestoreOptions) -> Result<()> {
         let target = self.keys_named(target)?;
         let snapshot = match &options.to {
-            Some(to) => {
-                let snapshots = snapshots_of(&target).await?.snapshots;
-                // `1d` and `yesterday` are also valid names, which take precedence.
-                let is_name = snapshots.iter().any(|snapshot| snapshot.name == *to);
-                let time = read_day_or_age(to, self.env.clock.now()).filter(|_| !is_name).map(format_time);
-                choose(&target, snapshots, Some(time.as_ref().unwrap_or(to)))?
-            }
+            Some(to) => self.choose_named(&target, to).await?,
             None => self.choose_undo(&target).await?,
         };
         let mut parameters = vec![("to", snapshot.name.clone())];
@@ -94,6 +88,15 @@ impl Snapshots {
             ))?;
         }
         self.restore_to(&target, &snapshot.name, &what, parameters).await
+    }
+
+    /// Returns the snapshot that `--to` selects.
+    pub(super) async fn choose_named(&self, target: &Remote, to: &str) -> Result<Snapshot> {
+        let snapshots = snapshots_of(target).await?.snapshots;
+        // `1d` and `yesterday` are also valid names, which take precedence.
+        let is_name = snapshots.iter().any(|snapshot| snapshot.name == to);
+        let time = read_day_or_age(to, self.env.clock.now()).filter(|_| !is_name).map(format_time);
+        choose(target, snapshots, Some(time.as_deref().unwrap_or(to)))
     }
 
     /// Returns the snapshot from before the last restore or merge that included any of the keys of `target`.
@@ -147,13 +150,13 @@ impl Snapshots {
         pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.report_change(change))?;
         let tally = self.report_changes(&mut pages, is_left).await?;
         let warning = pages.warning.take();
-        let undo = pages.undo.or((atomic || 0 < tally.changed()).then_some(undo));
+        let undo = pages.undo.take().or((atomic || 0 < tally.changed()).then_some(undo));
         let event = json!({
             "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
             "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally), "warning": warning,
         });
         self.output.report(&event, || {
-            let how = if atomic { "objects have their original modification times".to_owned() } else { tally.text() };
+            let how = if atomic { "objects have their original modification times".to_owned() } else { pages.text() };
             let mut text = format!("restored {what}: {how}");
             if lifecycle_disabled {
                 text.push_str(

@@ -1,0 +1,132 @@
+//! Finds the files that the target lacks, and verifies that the source has all (decision 0069, rules 4 and 6).
+
+use iceberg::Metadata;
+use store::snapshot::{ChangedKey, Conflicts};
+
+use super::decision::Decision;
+use super::state::{Sides, State, Table};
+use super::{Transfer, TransferPlan};
+use crate::attempt::Attempt;
+use crate::error::{Error, Result};
+use crate::memory::Reserved;
+use crate::name::dotted;
+use crate::{claim, location, metadata_file, references};
+
+/// The first warning of each kind.
+#[derive(Default)]
+struct Warnings {
+    enclosed: Option<String>,
+    replaced: Option<String>,
+}
+
+/// Adds the next page of files to `plan`.
+pub(super) async fn find(
+    Sides { target, source, .. }: &Sides<'_>,
+    transfer: &Transfer<'_>,
+    decision: &Decision,
+    plan: &mut TransferPlan,
+) -> Result<()> {
+    let (start, mut warnings) = (transfer.after.unwrap_or_default(), Warnings::default());
+    'page: for prefix in prefixes(decision, start) {
+        let mut after = source.has_catalog.then(|| start.to_owned());
+        while after.is_some() {
+            let page = target.store.warehouses().diff_files([&target.bucket, &source.bucket], prefix, after).await?;
+            for (folder, change) in page.files {
+                if !is_needed(transfer, decision, &folder, &change, &mut warnings)? {
+                    continue;
+                }
+                if plan.files.len() == transfer.files_max {
+                    plan.next = plan.files.last().map(|last| last.key.clone());
+                    break 'page;
+                }
+                plan.files.push(change);
+            }
+            after = page.next;
+        }
+    }
+    plan.warnings.extend(warnings.enclosed.into_iter().chain(warnings.replaced));
+    Ok(())
+}
+
+/// Returns the disjoint prefixes that remain to be compared after the key `start`, in order.
+fn prefixes<'a>(decision: &'a Decision, start: &str) -> Vec<&'a str> {
+    let taken = decision.locations.iter().filter_map(|(folder, [_, new])| new.table().map(|_| folder));
+    let mut prefixes: Vec<_> = taken.chain(&decision.repaired).map(String::as_str).collect();
+    prefixes.sort_unstable();
+    prefixes.dedup_by(|later, earlier| later.starts_with(*earlier));
+    prefixes.retain(|prefix| start < *prefix || start.starts_with(prefix));
+    prefixes
+}
+
+/// Returns whether a differing key must be copied. Refuses a merge that would put the target's object at risk.
+fn is_needed(
+    transfer: &Transfer<'_>,
+    decision: &Decision,
+    folder: &str,
+    ChangedKey { key, before, after }: &ChangedKey,
+    warnings: &mut Warnings,
+) -> Result<bool> {
+    if location::is_managed(folder) && *key == claim::last_key(folder) {
+        return Ok(false);
+    }
+    match (before, after, decision.locations.get(folder)) {
+        (Some(_), Some(_), _) if transfer.merge.is_some() => {
+            return Err(Error::Invalid(format!(
+                "The two buckets have different content at {key}, and a merge replaces no file of a table. Delete it \
+                 in a bucket that does not need it"
+            )));
+        }
+        (Some(_), Some(_), _) => {
+            warnings.replaced.get_or_insert_with(|| format!("overwritten files such as {key} get their old content"));
+        }
+        (_, None, Some([State::Unclaimed, State::Used(table)])) if !location::is_generated(folder) => {
+            let risk = warnings.enclosed.get_or_insert_with(|| {
+                let name = dotted(&table.identifier);
+                format!("the location of {name} has other objects such as {key}, which a sweep or a purge would delete")
+            });
+            if transfer.merge.is_some_and(|(_, conflicts)| conflicts != Conflicts::Source) {
+                return Err(Error::Invalid(format!("In the target, {risk}. Move them, or pass --conflicts source")));
+            }
+        }
+        _ => {}
+    }
+    Ok(after.is_some())
+}
+
+/// Checks that the source has each file that its metadata references and the target's does not.
+pub(super) async fn verify(Sides { target, source, .. }: &mut Sides<'_>, decision: &Decision) -> Result<()> {
+    if target.names.differ() && !target.has_catalog {
+        // A path with the target's name has been a path to another bucket so far (decision 0067, rule 1).
+        source.names.present.clone_from(&target.names.present);
+    }
+    for [old, new] in decision.locations.values() {
+        let Some(table) = new.table() else { continue };
+        verify_table(source, table, target, old.table()).await.map_err(|error| match error {
+            Error::Invalid(reason) => Error::Invalid(format!(
+                "Cannot take {} from {}. {reason}",
+                dotted(&table.identifier),
+                source.bucket.name
+            )),
+            error => error,
+        })?;
+    }
+    Ok(())
+}
+
+async fn verify_table(source: &mut Attempt<'_>, new: &Table, target: &Attempt<'_>, old: Option<&Table>) -> Result<()> {
+    let metadata = read(source, new).await?;
+    let base = match old {
+        Some(old) => match read(target, old).await {
+            // A damaged table exempts no file, and can be replaced.
+            Err(Error::Invalid(_)) => None,
+            base => Some(base?),
+        },
+        None => None,
+    };
+    references::verify(source, &metadata.value, base.as_ref().map(|base| &base.value)).await
+}
+
+async fn read(side: &Attempt<'_>, &Table { kind, ref entry, .. }: &Table) -> Result<Reserved<Metadata>> {
+    let json = metadata_file::read_current(side, entry).await?;
+    side.memory.parse(json, move |json| Ok(Metadata::parse(kind, json)?)).await
+}

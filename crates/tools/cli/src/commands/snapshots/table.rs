@@ -1,0 +1,75 @@
+//! The `table restore` command, which returns one table or view to its state in a snapshot.
+
+use http::Method;
+use s3_client::catalog::Name;
+use s3_client::printable;
+use s3_wire::snapshots::{Snapshot, SnapshotList};
+use serde_json::json;
+
+use super::changes::{Pages, check_complete, is_left};
+use super::{RestoreOptions, Snapshots, call_extension, shown_time};
+use crate::bulk::run::Mode;
+use crate::services::place::Remote;
+use crate::{Error, Result};
+
+impl Snapshots {
+    /// Restores a table or a view.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a name is invalid, a request fails, or a client has changed the table meanwhile.
+    pub(crate) async fn restore_table(&self, bucket: &str, name: &Name, options: &RestoreOptions) -> Result<()> {
+        name.split().ok_or(Error::Usage("a table is named as NAMESPACE.NAME"))?;
+        let bucket = self.bucket_named(bucket)?;
+        let snapshot = match &options.to {
+            Some(to) => self.choose_named(&bucket, to).await?,
+            None => choose_undo(&bucket, name).await?,
+        };
+        let pages = |last| {
+            let mut parameters = vec![("to", snapshot.name.clone()), ("table", parameter(name)), last];
+            parameters.extend(options.allows_unreadable.then(|| ("allow-unreadable", String::new())));
+            Pages::new(&bucket, Method::POST, "restore", parameters)
+        };
+        let event = |status: &str, pages: &Pages<'_>| {
+            json!({
+                "status": status, "action": "restore", "table": name.to_string(), "to": snapshot.name,
+                "undo": pages.undo, "keys": pages.tally, "tableFiles": pages.table_files, "warning": pages.warning,
+            })
+        };
+        let what = format!("{name} in {} to {} ({})", bucket.shown(), snapshot.name, shown_time(&snapshot.taken));
+        let (what, mut trial) = (printable(&what), pages(("dry-run", String::new())));
+        // The restore may rename or drop another table, so its changes are listed before the prompt.
+        let tally = self.report_changes(&mut trial, |_| true).await?;
+        if let Some(warning) = &trial.warning {
+            self.output.notice(&printable(warning));
+        }
+        if options.mode == Mode::DryRun {
+            return self.output.report(&event("would", &trial), || format!("would restore {what}: {}", trial.text()));
+        }
+        if 0 < tally.changed() + trial.table_files {
+            options.consent.confirm(&format!("Restore {what}, with {}?", trial.text()))?;
+        }
+        let mut pages = pages(("undo", self.undo_name("restore")));
+        check_complete(self.report_changes(&mut pages, is_left).await?)?;
+        self.output.report(&event("success", &pages), || {
+            let advice = pages
+                .undo
+                .as_ref()
+                .map(|undo| format!("\nto undo it within 7 days, repeat the command with --to {}", printable(undo)));
+            format!("restored {what}: {}{}", pages.text(), advice.unwrap_or_default())
+        })
+    }
+}
+
+/// Returns the snapshot from before the last restore of the table, or the last restore or merge of the whole bucket.
+async fn choose_undo(bucket: &Remote, name: &Name) -> Result<Snapshot> {
+    let SnapshotList { snapshots, undo, .. } =
+        call_extension(bucket, Method::GET, "snapshots", &[("undo-table", parameter(name))]).await?;
+    let wanted = format!("from before a restore or a merge of {name}");
+    let found = snapshots.into_iter().find(|snapshot| Some(&snapshot.name) == undo.as_ref());
+    found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.shown(), wanted })
+}
+
+fn parameter(name: &Name) -> String {
+    name.0.join("\u{1f}")
+}
