@@ -1,10 +1,8 @@
 //! `table list`: a depth-first traversal of namespaces, which holds one page per level.
 
-use s3_client::printable;
-use s3_wire::uri::encode;
-use serde_json::Value;
+use s3_client::{catalog, printable};
 
-use super::{KINDS, Name, elements, event, fetch};
+use super::{KINDS, Name, event, fetch};
 use crate::services::place::Remote;
 use crate::{Result, Shell};
 
@@ -64,21 +62,11 @@ impl Listing {
         while self.names.is_empty()
             && let Some(token) = self.token.take()
         {
-            let page = fetch(bucket, &self.route(&token)).await?;
-            let namespaces = elements(&page["namespaces"]).iter().filter_map(|levels| elements(levels).last());
-            let others = elements(&page["identifiers"]).iter().map(|identifier| &identifier["name"]);
-            self.names = namespaces.chain(others).rev().filter_map(Value::as_str).map(str::to_owned).collect();
-            self.token = page["next-page-token"].as_str().filter(|next| !next.is_empty()).map(str::to_owned);
+            let route = catalog::Listing::route(self.kind, &self.namespace, &token, PAGE_SIZE);
+            let page = catalog::Listing::of(&fetch(bucket, &route).await?);
+            (self.names, self.token) = (page.names, page.next);
+            self.names.reverse();
         }
         Ok(self.names.pop())
-    }
-
-    fn route(&self, token: &str) -> String {
-        let page = format!("pageSize={PAGE_SIZE}&pageToken={}", encode(token));
-        match (self.kind, self.namespace.encoded().as_str()) {
-            ("namespace", "") => format!("namespaces?{page}"),
-            ("namespace", parent) => format!("namespaces?{page}&parent={parent}"),
-            (kind, namespace) => format!("namespaces/{namespace}/{kind}s?{page}"),
-        }
     }
 }

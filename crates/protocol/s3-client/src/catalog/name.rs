@@ -6,11 +6,15 @@ use s3_wire::uri::encode;
 
 /// The levels of a name. The root namespace has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Name(pub(super) Vec<String>);
+pub struct Name(pub Vec<String>);
 
 impl Name {
     /// Parses levels that are separated by dots. As in SQL, double quotes protect dots, and `""` in them is a quote.
-    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
+    ///
+    /// # Errors
+    ///
+    /// The reason, if a level is empty or a quote is not closed.
+    pub fn parse(text: &str) -> Result<Self, &'static str> {
         let (mut levels, mut level, mut is_quoted) = (Vec::new(), String::new(), false);
         let mut characters = text.chars().peekable();
         while let Some(character) = characters.next() {
@@ -31,18 +35,19 @@ impl Name {
         }
     }
 
-    pub(super) fn child(&self, level: &str) -> Self {
+    /// Returns the name of the entry `level` in this namespace.
+    pub fn child(&self, level: &str) -> Self {
         Self([self.0.as_slice(), &[level.to_owned()]].concat())
     }
 
     /// Returns the namespace and the last level, if there are both.
-    pub(super) fn split(&self) -> Option<(Self, &str)> {
+    pub fn split(&self) -> Option<(Self, &str)> {
         let (last, namespace) = self.0.split_last()?;
         (!namespace.is_empty()).then(|| (Self(namespace.to_vec()), last.as_str()))
     }
 
     /// Returns the form of a namespace in a URL.
-    pub(super) fn encoded(&self) -> String {
+    pub fn encoded(&self) -> String {
         encode(&self.0.join("\u{1f}")).to_string()
     }
 }
