@@ -40,6 +40,10 @@ pub fn states(input: &[u8]) -> Vec<Metadata> {
             }
             states.push(std::mem::replace(&mut base, next));
         }
+        if let Ok(Some(expiry)) = base.expired("s3://b/t/last", NOW_MILLIS << 20) {
+            check_round_trip(kind, &expiry.metadata);
+            assert_eq!(expiry.metadata.current_snapshot(), base.current_snapshot());
+        }
         states.push(base);
     }
     states
@@ -53,6 +57,9 @@ pub fn manifest(input: &[u8]) {
         assert_eq!(read(input, size), Err(Error::MemoryExceeded));
         assert!(read(&input[..input.len() - 1], MEMORY_SIZE).is_err());
         assert_eq!(read(input, 2 * MEMORY_SIZE), Ok(paths));
+    }
+    if let (Ok(sizes), Ok(paths)) = (crate::file_sizes(input, MEMORY_SIZE), crate::live_files(input, MEMORY_SIZE)) {
+        assert_eq!(sizes.len(), paths.len());
     }
     if let Ok(plain) = crate::decompress_metadata(input, MEMORY_SIZE) {
         assert!(plain.len() <= MEMORY_SIZE.max(input.len()));

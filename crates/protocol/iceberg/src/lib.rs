@@ -25,10 +25,11 @@ mod table;
 mod tests;
 mod view;
 
-pub use avro::{live_files, manifest_paths};
+pub use avro::{FileSize, file_sizes, live_files, manifest_paths};
 pub use commit::{Commit, Identifier};
 pub use compression::decompress_metadata;
 pub use creation::{Creation, Fresh};
 pub use error::{Error, Result};
 pub use json::memory_to_parse;
 pub use metadata::{Kind, Metadata, SnapshotFiles};
+pub use table::Expiry;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::Result;
 use crate::header::Header;
 use crate::json::Object;
-use crate::table::Table;
+use crate::table::{Expiry, Table};
 use crate::view::View;
 
 /// The kind of a catalog entry.
@@ -116,6 +116,29 @@ impl Metadata {
             manifests: &snapshot.manifests,
         });
         files.collect()
+    }
+
+    /// Returns the snapshot of the main branch.
+    pub fn current_snapshot(&self) -> Option<SnapshotFiles<'_>> {
+        let Content::Table(table) = &self.0 else { return None };
+        let id = table.current_snapshot_id()?;
+        self.snapshots().into_iter().find(|snapshot| snapshot.id == id)
+    }
+
+    /// Returns whether `gc.enabled` is absent or true. If not, other tables may share the files.
+    pub fn allows_deletion(&self) -> bool {
+        self.property("gc.enabled").is_none_or(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// Removes the snapshots, branches and tags that have expired by `now_millis`. Returns `None` if there are none.
+    /// `path` enters the metadata log.
+    ///
+    /// # Errors
+    ///
+    /// [`crate::Error::Invalid`] if a property `history.expire.*` is not a non-negative integer.
+    pub fn expired(&self, path: &str, now_millis: u64) -> Result<Option<Expiry>> {
+        let Content::Table(table) = &self.0 else { return Ok(None) };
+        table.expired(path, now_millis.cast_signed())
     }
 
     fn header(&self) -> &Header {

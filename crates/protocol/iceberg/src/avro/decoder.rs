@@ -12,6 +12,8 @@ const VALUES_PER_BYTE_MAX: usize = 4;
 pub(super) struct Row<'a> {
     pub(super) status: i64,
     pub(super) path: &'a [u8],
+    pub(super) size: i64,
+    pub(super) content: i64,
 }
 
 pub(super) struct Decoder<'a> {
@@ -41,6 +43,8 @@ impl<'a> Decoder<'a> {
             Node::Bytes => _ = self.bytes()?,
             Node::Selected(Role::Status) => row.status = self.long()?,
             Node::Selected(Role::Path) => row.path = self.bytes()?,
+            Node::Selected(Role::Size) => row.size = self.long()?,
+            Node::Selected(Role::Content) => row.content = self.long()?,
             Node::Forbidden => return Err(invalid!("a required field of an Avro record is null")),
             Node::Record(fields) => fields.iter().try_for_each(|field| self.value(schema, field.node, row))?,
             Node::Union(branches) => {

@@ -23,7 +23,19 @@ const MANIFEST_PATH: i64 = 500;
 const STATUS: i64 = 0;
 const DATA_FILE: i64 = 2;
 const FILE_PATH: i64 = 100;
+const FILE_SIZE: i64 = 104;
+const CONTENT: i64 = 134;
 const STATUS_DELETED: i64 = 2;
+const CONTENT_DATA: i64 = 0;
+
+/// The size and the kind of a file in a manifest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileSize {
+    /// The size that the manifest states.
+    pub size: u64,
+    /// Whether the file has rows, and not deletes.
+    pub is_data: bool,
+}
 
 /// Returns the paths of the manifests in a manifest list.
 ///
@@ -44,7 +56,39 @@ pub fn live_files(manifest: &[u8], memory_max: usize) -> Result<Vec<String>> {
     read_paths(manifest, &[(&[STATUS], Role::Status), (&[DATA_FILE, FILE_PATH], Role::Path)], memory_max)
 }
 
+/// Returns the sizes of the files that [`live_files`] lists.
+///
+/// # Errors
+///
+/// The same as for [`manifest_paths`].
+pub fn file_sizes(manifest: &[u8], memory_max: usize) -> Result<Vec<FileSize>> {
+    let wanted: [(&[i64], Role); 3] =
+        [(&[STATUS], Role::Status), (&[DATA_FILE, FILE_SIZE], Role::Size), (&[DATA_FILE, CONTENT], Role::Content)];
+    let mut files = Vec::new();
+    read_rows(manifest, &wanted, memory_max, &mut |row| {
+        let size = row.size.try_into().map_err(|_| invalid!("a file has a negative size"))?;
+        files.push(FileSize { size, is_data: row.content == CONTENT_DATA });
+        Ok(())
+    })?;
+    Ok(files)
+}
+
 fn read_paths(file: &[u8], wanted: &[(&[i64], Role)], memory_max: usize) -> Result<Vec<String>> {
+    let mut paths = Vec::new();
+    read_rows(file, wanted, memory_max, &mut |row| {
+        paths.push(str::from_utf8(row.path).map_err(|_| invalid!("a path is not UTF-8"))?.to_owned());
+        Ok(())
+    })?;
+    Ok(paths)
+}
+
+/// Calls `keep` for each record that is not `DELETED`.
+fn read_rows(
+    file: &[u8],
+    wanted: &[(&[i64], Role)],
+    memory_max: usize,
+    keep: &mut dyn FnMut(&Row<'_>) -> Result<()>,
+) -> Result<()> {
     let mut limits = Limits { size: DECOMPRESSED_SIZE_MAX, memory: memory_max };
     let mut file = Decoder::new(file.strip_prefix(MAGIC).ok_or_else(|| invalid!("the file is not in Avro format"))?);
     let (schema, codec) = read_header(&mut file)?;
@@ -54,7 +98,6 @@ fn read_paths(file: &[u8], wanted: &[(&[i64], Role)], memory_max: usize) -> Resu
     for (ids, role) in wanted {
         schema.root = schema.select(schema.root, ids, *role)?;
     }
-    let mut paths = Vec::new();
     while !file.is_empty() {
         let (count, block) = (file.size()?, file.bytes()?);
         ensure!(file.take(SYNC_SIZE)? == sync, "an Avro block has a wrong sync marker");
@@ -69,13 +112,13 @@ fn read_paths(file: &[u8], wanted: &[(&[i64], Role)], memory_max: usize) -> Resu
             ensure!((0..=STATUS_DELETED).contains(&row.status), "unknown status of a manifest entry: {}", row.status);
             if row.status != STATUS_DELETED {
                 limits.take_memory(row.path.len() + PATH_OVERHEAD)?;
-                paths.push(str::from_utf8(row.path).map_err(|_| invalid!("a path is not UTF-8"))?.to_owned());
+                keep(&row)?;
             }
         }
         ensure!(rows.is_empty(), "an Avro block has bytes after its last record");
         limits.memory += block_memory;
     }
-    Ok(paths)
+    Ok(())
 }
 
 /// Returns the schema and the codec.

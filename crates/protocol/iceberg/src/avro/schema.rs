@@ -38,6 +38,9 @@ pub(super) struct Field {
 pub(super) enum Role {
     Status,
     Path,
+    Size,
+    /// This field may be absent or null. Format version 1 has only data files.
+    Content,
 }
 
 /// The nodes of the complete named types, by namespace and name. A recursive type does not find itself here.
@@ -53,7 +56,13 @@ impl Schema {
     /// Returns a copy of `node` in which the field at the path `ids` has a role. Other fields may share the original.
     pub(super) fn select(&mut self, node: usize, ids: &[i64], role: Role) -> Result<usize> {
         let selected = match (self.nodes[node].clone(), ids, role) {
-            (Node::Integer, [], Role::Status) | (Node::Bytes, [], Role::Path) => Node::Selected(role),
+            (Node::Integer, [], Role::Status | Role::Size | Role::Content) | (Node::Bytes, [], Role::Path) => {
+                Node::Selected(role)
+            }
+            (Node::Record(fields), [id], Role::Content) if fields.iter().all(|it| it.id != Some(*id)) => {
+                return Ok(node);
+            }
+            (Node::Fixed(0), [], Role::Content) | (Node::Forbidden, ..) => return Ok(node),
             (Node::Record(mut fields), [id, rest @ ..], _) => {
                 let mut matching = fields.iter_mut().filter(|field| field.id == Some(*id));
                 let (Some(field), None) = (matching.next(), matching.next()) else {
@@ -65,12 +74,13 @@ impl Schema {
             // Some writers declare every field as optional.
             (Node::Union(mut branches), ..) if branches.len() <= 2 => {
                 for branch in &mut branches {
-                    let is_null = matches!(self.nodes[*branch], Node::Fixed(0));
-                    *branch = if is_null { self.push(Node::Forbidden) } else { self.select(*branch, ids, role)? };
+                    let is_optional = matches!((ids, role), ([], Role::Content));
+                    let is_forbidden = matches!(self.nodes[*branch], Node::Fixed(0)) && !is_optional;
+                    *branch = if is_forbidden { self.push(Node::Forbidden) } else { self.select(*branch, ids, role)? };
                 }
                 Node::Union(branches)
             }
-            _ => return Err(invalid!("a path or a status has the wrong type in the Avro schema")),
+            _ => return Err(invalid!("a field has the wrong type in the Avro schema")),
         };
         Ok(self.push(selected))
     }

@@ -4,6 +4,7 @@ mod create;
 mod document;
 mod editor;
 mod entries;
+mod expiry;
 mod layout;
 mod repetition;
 mod snapshot_updates;
@@ -12,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use entries::{PreviousFile, Reference, Snapshot, Statistics};
+pub use expiry::Expiry;
 
 use crate::definitions::Definitions;
 use crate::error::{Result, ensure};
@@ -82,7 +84,7 @@ impl Table {
         self.snapshots.retain(|snapshot| referenced.contains(&snapshot.id));
     }
 
-    fn current_snapshot_id(&self) -> Option<i64> {
+    pub(crate) fn current_snapshot_id(&self) -> Option<i64> {
         self.references.get(MAIN).map(|main| main.snapshot_id)
     }
 

@@ -44,15 +44,18 @@ impl Editor<'_> {
 
     pub(super) fn remove_snapshots(&mut self, update: &Object<'_>) -> Result<()> {
         for id in update.array("snapshot-ids")? {
-            let id = id.as_long("snapshot-ids")?;
-            if self.snapshots.remove(&id).is_some() {
-                self.removed_snapshots.insert(id);
-                for list in STATISTICS_LISTS {
-                    self.table.statistics.remove(&(list, id));
-                }
-            }
+            self.remove_snapshot(id.as_long("snapshot-ids")?);
         }
         Ok(())
+    }
+
+    pub(super) fn remove_snapshot(&mut self, id: i64) {
+        if self.snapshots.remove(&id).is_some() {
+            self.removed_snapshots.insert(id);
+            for list in STATISTICS_LISTS {
+                self.table.statistics.remove(&(list, id));
+            }
+        }
     }
 
     pub(super) fn set_reference(&mut self, update: Object<'_>) -> Result<()> {

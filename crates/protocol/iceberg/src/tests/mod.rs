@@ -1,6 +1,7 @@
 //! Tests through the crate's interface. `serde_json` writes the requests and reads the results.
 
 mod definitions;
+mod expiry;
 mod files;
 mod manifests;
 mod seeded;
