@@ -107,6 +107,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Event delivery to {{ $labels.target }} is more than 15 minutes behind: see stonecrop admin notify status"
+      - alert: StonecropTableMaintenanceFailing
+        expr: stonecrop_catalog_maintenance_failing_buckets > 0
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: "Table maintenance has been failing for 3 hours"
+          description: "The log of {{ $labels.instance }} names the bucket. `stonecrop table maintain BUCKET` lists the tables."
       - alert: StonecropAuditEventsDropped
         expr: increase(stonecrop_audit_events_total{outcome="dropped"}[10m]) > 0
         labels: {severity: warning}

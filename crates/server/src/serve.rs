@@ -304,6 +304,8 @@ async fn run_node(
     tasks.start("sites", sites.run());
     #[cfg(feature = "tables")]
     tasks.start("table purges", s3::run_purges(frontend.clone()));
+    #[cfg(feature = "tables")]
+    tasks.start("table maintenance", s3::run_table_maintenance(frontend.clone()));
     tasks.start("inventories", async move { frontend.deliver_inventories().await });
     let store = stack.store.clone();
     tasks.start("shadows", async move { store.shadows().sweep().await });

@@ -38,6 +38,10 @@ pub enum Action {
     GetTableData,
     /// Write and delete a table's files.
     PutTableData,
+    /// Read the maintenance settings and results of a warehouse.
+    GetMaintenance,
+    /// Change those settings, request a run, or list a dry run.
+    PutMaintenance,
 }
 
 impl Action {
@@ -58,6 +62,8 @@ impl Action {
             Self::UpdateTableMetadataLocation => "s3tables:UpdateTableMetadataLocation",
             Self::GetTableData => "s3tables:GetTableData",
             Self::PutTableData => "s3tables:PutTableData",
+            Self::GetMaintenance => "s3tables:GetTableBucketMaintenanceConfiguration",
+            Self::PutMaintenance => "s3tables:PutTableBucketMaintenanceConfiguration",
         }
     }
 }

@@ -9,14 +9,15 @@ use env::Env;
 use http::HeaderMap;
 use store::Store;
 use store::bucket::Bucket;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::attempt::Attempt;
 use crate::caller::{Caller, Grant, Resource};
 use crate::claim;
 use crate::error::{Error, Result};
+use crate::maintenance::{schedule, state};
 use crate::memory::{BUDGET, Memory};
-use crate::operation::Request;
+use crate::operation::{self, Request};
 use crate::purge::{self, PurgeQueue};
 use crate::reply::Reply;
 use crate::route::{Operation, Route};
@@ -25,15 +26,17 @@ use crate::table_locks::TableLocks;
 pub(crate) const ATTEMPTS_MAX: u32 = 10;
 
 /// The maximum wait for earlier changes of the same tables.
-const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The catalogs of all buckets, as one node serves them.
 pub struct Catalog {
     pub(crate) env: Env,
     pub(crate) store: Store,
     pub(crate) purges: PurgeQueue,
+    /// Wakes the schedule after this node has accepted a setting or a run.
+    pub(crate) maintenance_requests: Notify,
     memory: Arc<Semaphore>,
-    locks: TableLocks,
+    pub(crate) locks: TableLocks,
 }
 
 /// An authenticated request.
@@ -51,10 +54,10 @@ pub struct Call<'a> {
 }
 
 impl Catalog {
-    /// Creates the service. Its owner runs [`Catalog::run_purges`].
+    /// Creates the service. Its owner runs [`Catalog::run_purges`] and [`Catalog::run_maintenance`].
     pub fn new(env: Env, store: Store) -> Self {
-        let (purges, locks) = Default::default();
-        Self { env, store, purges, memory: Arc::new(Semaphore::new(BUDGET)), locks }
+        let (purges, maintenance_requests, locks) = Default::default();
+        Self { env, store, purges, maintenance_requests, memory: Arc::new(Semaphore::new(BUDGET)), locks }
     }
 
     /// Authorizes and runs a request. If the future is dropped, the change takes effect completely or not at all.
@@ -70,6 +73,9 @@ impl Catalog {
         Box::pin(async move {
             let memory = self.memory();
             let request = Request::new(&memory, route, &call).await?;
+            if let Operation::Maintenance(operation) = route.operation {
+                return Box::pin(operation::maintenance::handle(self, &memory, &request, operation)).await;
+            }
             let _guards = tokio::select! {
                 biased;
                 guards = self.locks.lock(call.bucket.id, request.changed_entries()) => guards,
@@ -97,6 +103,13 @@ impl Catalog {
         purge::run(self).await;
     }
 
+    /// Maintains tables while this node is the leader. Never returns, and may be cancelled at any time.
+    ///
+    /// `pass_size` is [`crate::SWEEP_PASS_SIZE`], except in tests.
+    pub fn run_maintenance(&self, pass_size: usize) -> futures_util::future::BoxFuture<'_, ()> {
+        Box::pin(schedule::run(self, pass_size))
+    }
+
     pub(crate) fn memory(&self) -> Memory {
         Memory::new(self.env.clone(), self.memory.clone())
     }
@@ -113,10 +126,16 @@ impl Catalog {
     async fn run(&self, memory: &Memory, request: &Request<'_>) -> Result<Reply> {
         let mut bucket = request.call.bucket.clone();
         for number in 0..ATTEMPTS_MAX {
+            let started = self.env.clock.monotonic();
             if let Some(reply) = self.attempt(memory, request, &bucket).await? {
                 return Ok(reply);
             }
             metrics::counter!("stonecrop_catalog_retries_total").increment(1);
+            if 2 <= number && request.route.writes() {
+                // The job may invalidate one more attempt before it sees the request.
+                let cycle = self.env.clock.monotonic().saturating_sub(started) + Duration::from_millis(1 << number);
+                Box::pin(state::request_pause(self, &bucket, 3 * cycle)).await;
+            }
             let jitter = u64::try_from(self.env.random_u128() % (1 << number)).unwrap_or_default();
             self.env.clock.sleep(Duration::from_millis(jitter)).await;
             bucket = self.refresh(&bucket).await?;

@@ -5,6 +5,9 @@
 //! `operation` do the planning. `references` verifies the files that new metadata references, `claim` keeps locations
 //! disjoint, and `purge` deletes the files of dropped tables. Decision 0067 has the safety rules.
 //!
+//! A [`Transfer`] restores or merges tables from a related bucket (decision 0069).
+//! `maintenance` expires snapshots, and deletes the files that no metadata references.
+//!
 //! This crate knows nothing of signatures or policies. It asks the [`Caller`].
 //!
 //! Invariants:
@@ -18,7 +21,9 @@ mod reply;
 mod route;
 
 mod attempt;
+mod maintenance;
 mod operation;
+mod transfer;
 
 mod claim;
 mod location;
@@ -35,5 +40,7 @@ mod table_locks;
 pub use caller::{Action, Caller, Grant, Resource};
 pub use catalog::{Call, Catalog};
 pub use error::{Error, Result};
+pub use maintenance::SWEEP_PASS_SIZE;
 pub use reply::Reply;
 pub use route::Route;
+pub use transfer::{Scope, Transfer, TransferPlan};

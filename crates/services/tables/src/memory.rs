@@ -24,6 +24,7 @@ pub(crate) struct Memory {
     node: Arc<Semaphore>,
     /// The budget that would remain if the request were alone. Beyond it, a retry cannot help.
     request: Arc<Semaphore>,
+    is_background: bool,
 }
 
 /// Memory that returns to the budget on drop.
@@ -51,14 +52,26 @@ impl AsRef<[u8]> for Reserved<Vec<u8>> {
 
 impl Memory {
     pub(crate) fn new(env: Env, node: Arc<Semaphore>) -> Self {
-        Self { env, node, request: Arc::new(Semaphore::new(BUDGET)) }
+        Self { env, node, request: Arc::new(Semaphore::new(BUDGET)), is_background: false }
+    }
+
+    /// Returns memory for the node's one background job. The job grows only while it fits into the budget together with
+    /// all requests. Requests do not see its use, so it cannot make them fail.
+    pub(crate) fn in_background(self) -> Self {
+        Self { is_background: true, ..self }
     }
 
     pub(crate) fn reserve(&self, size: usize) -> Result<Reservation> {
-        let take = |pool: &Arc<Semaphore>| pool.clone().try_acquire_many_owned(size.try_into().ok()?).ok();
+        let take = |pool: &Arc<Semaphore>, size: usize| pool.clone().try_acquire_many_owned(size.try_into().ok()?).ok();
         let too_large = || Error::Invalid(format!("The request needs more than {} MiB of memory", BUDGET >> 20));
         let busy = || Error::Unavailable("Other requests are using the catalog's memory. Please retry".to_owned());
-        Ok(Reservation { _permits: [take(&self.request).ok_or_else(too_large)?, take(&self.node).ok_or_else(busy)?] })
+        let own = take(&self.request, size).ok_or_else(too_large)?;
+        let shared = if self.is_background {
+            take(&self.node, 0).filter(|_| BUDGET <= self.request.available_permits() + self.node.available_permits())
+        } else {
+            take(&self.node, size)
+        };
+        Ok(Reservation { _permits: [own, shared.ok_or_else(busy)?] })
     }
 
     /// Counts `bytes` against the budget for as long as the result exists.
@@ -120,5 +133,16 @@ mod tests {
         assert!(matches!(second.reserve(BUDGET), Err(Error::Unavailable(_))));
         drop(kept);
         assert!(second.reserve(BUDGET).is_ok());
+    }
+
+    #[test]
+    fn background_work_yields_to_requests() {
+        let node = Arc::new(Semaphore::new(BUDGET));
+        let (request, job) = (Memory::new(Env::real(), node.clone()), Memory::new(Env::real(), node).in_background());
+        let _held = job.reserve(10).unwrap();
+        let taken = request.reserve(BUDGET - 5).unwrap();
+        assert!(matches!(job.reserve(1), Err(Error::Unavailable(_))));
+        drop(taken);
+        assert!(job.reserve(BUDGET - 10).is_ok());
     }
 }

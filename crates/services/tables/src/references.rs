@@ -7,7 +7,7 @@ use store::change::Condition;
 
 use crate::attempt::Attempt;
 use crate::error::{Error, Result};
-use crate::memory::{BUDGET, Reservation, Reserved};
+use crate::memory::{BUDGET, Memory, Reservation, Reserved};
 
 /// The properties that choose where writers put files.
 const PATH_PROPERTIES: [&str; 4] =
@@ -32,7 +32,7 @@ pub(crate) async fn verify(attempt: &mut Attempt<'_>, metadata: &Metadata, base:
             return Err(attempt.names.outside(&folder, path));
         }
     }
-    let mut walk = Walk { attempt, folder: &folder, visited: BTreeSet::new(), reservations: Vec::new() };
+    let mut walk = Walk { attempt, folder: &folder, visited: Visited::default() };
     let old: BTreeSet<_> = base.map(Metadata::statistics_files).into_iter().flatten().collect();
     let statistics: Vec<_> =
         metadata.statistics_files().into_iter().filter(|path| !old.contains(path)).map(str::to_owned).collect();
@@ -56,7 +56,7 @@ pub(crate) async fn verify(attempt: &mut Attempt<'_>, metadata: &Metadata, base:
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Role {
+pub(crate) enum Role {
     ParentList,
     List,
     Manifest,
@@ -66,8 +66,7 @@ enum Role {
 struct Walk<'a> {
     attempt: &'a Attempt<'a>,
     folder: &'a str,
-    visited: BTreeSet<(Role, [u8; 32])>,
-    reservations: Vec<Reservation>,
+    visited: Visited,
 }
 
 impl Walk<'_> {
@@ -113,22 +112,50 @@ impl Walk<'_> {
 
     /// Returns the paths in a manifest or a manifest list, or none if it has been visited.
     async fn read_once(&mut self, role: Role, path: &str) -> Result<Reserved<Vec<String>>> {
-        let mut paths = Vec::new();
         if self.visit(role, path)? {
-            let key = self.attempt.names.required_key_in(self.folder, path)?;
-            let decode = if role == Role::Manifest { iceberg::live_files } else { iceberg::manifest_paths };
-            let file = self.attempt.read_file(key, BUDGET).await?;
-            paths = self.attempt.memory.decode(file, decode).await.map_err(|error| error.in_file(key))?.value;
+            read_paths(self.attempt, self.folder, role, path).await
+        } else {
+            Ok(self.attempt.memory.reserve(0)?.hold(Vec::new()))
         }
-        let size = paths.iter().map(|path| path.len() + 2 * size_of::<String>()).sum();
-        Ok(self.attempt.memory.reserve(size)?.hold(paths))
+    }
+
+    fn visit(&mut self, role: Role, path: &str) -> Result<bool> {
+        self.visited.insert(self.attempt.memory, role, path)
+    }
+}
+
+/// The files that were read, with their roles.
+#[derive(Default)]
+pub(crate) struct Visited {
+    hashes: BTreeSet<(Role, [u8; 32])>,
+    reservations: Vec<Reservation>,
+}
+
+impl Visited {
+    pub(crate) fn contains(&self, role: Role, path: &str) -> bool {
+        self.hashes.contains(&(role, blake3::hash(path.as_bytes()).into()))
     }
 
     /// Returns whether this is the first visit.
-    fn visit(&mut self, role: Role, path: &str) -> Result<bool> {
-        if self.visited.len() == self.reservations.len() * VISITS_PER_RESERVATION {
-            self.reservations.push(self.attempt.memory.reserve(VISITS_PER_RESERVATION * VISIT_SIZE)?);
+    pub(crate) fn insert(&mut self, memory: &Memory, role: Role, path: &str) -> Result<bool> {
+        if self.hashes.len() == self.reservations.len() * VISITS_PER_RESERVATION {
+            self.reservations.push(memory.reserve(VISITS_PER_RESERVATION * VISIT_SIZE)?);
         }
-        Ok(self.visited.insert((role, blake3::hash(path.as_bytes()).into())))
+        Ok(self.hashes.insert((role, blake3::hash(path.as_bytes()).into())))
     }
+}
+
+/// Returns the paths in a manifest or a manifest list, which must be in `folder`.
+pub(crate) async fn read_paths(
+    attempt: &Attempt<'_>,
+    folder: &str,
+    role: Role,
+    path: &str,
+) -> Result<Reserved<Vec<String>>> {
+    let key = attempt.names.required_key_in(folder, path)?;
+    let decode = if role == Role::Manifest { iceberg::live_files } else { iceberg::manifest_paths };
+    let file = attempt.read_file(key, BUDGET).await?;
+    let paths = attempt.memory.decode(file, decode).await.map_err(|error| error.in_file(key))?.value;
+    let size = paths.iter().map(|path| path.len() + 2 * size_of::<String>()).sum();
+    Ok(attempt.memory.reserve(size)?.hold(paths))
 }

@@ -28,6 +28,16 @@ pub(crate) enum Operation {
     CommitTransaction,
     LoadCredentials,
     Sign,
+    CountFiles,
+    Maintenance(Maintenance),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Maintenance {
+    Status,
+    Configure,
+    Run,
+    Plan,
 }
 
 /// The method, the path after the warehouse, the name in logs and metrics, and the operation of each endpoint.
@@ -57,6 +67,15 @@ const ENDPOINTS: [(&str, &str, &str, Operation); 25] = [
     ("POST", "namespaces/{namespace}/views/{view}", "ReplaceView", Operation::Commit(View)),
     ("DELETE", "namespaces/{namespace}/views/{view}", "DropView", Operation::Drop(View)),
     ("POST", "views/rename", "RenameView", Operation::Rename(View)),
+];
+
+/// The endpoints that are not part of the Iceberg protocol.
+const EXTENSIONS: [(&str, &str, &str, Operation); 5] = [
+    ("GET", "namespaces/{namespace}/tables/{table}/files", "CountTableFiles", Operation::CountFiles),
+    ("GET", "maintenance", "GetTableMaintenance", Operation::Maintenance(Maintenance::Status)),
+    ("POST", "maintenance", "UpdateTableMaintenance", Operation::Maintenance(Maintenance::Configure)),
+    ("POST", "maintenance/runs", "RunTableMaintenance", Operation::Maintenance(Maintenance::Run)),
+    ("GET", "maintenance/plan", "PlanTableMaintenance", Operation::Maintenance(Maintenance::Plan)),
 ];
 
 /// The parsed URL of a request.
@@ -92,7 +111,7 @@ impl Route {
                     .zip(&levels)
                     .all(|(expected, level)| expected == *level || expected.ends_with('}'))
         };
-        let endpoint = ENDPOINTS.iter().find(|(verb, pattern, ..)| method == verb && fits(pattern));
+        let endpoint = ENDPOINTS.iter().chain(&EXTENSIONS).find(|(verb, pattern, ..)| method == verb && fits(pattern));
         let unknown = || Error::Unsupported(format!("The catalog has no endpoint {method} /v1/{path}"));
         let &(_, pattern, name, operation) = endpoint.ok_or_else(unknown)?;
         for (expected, level) in pattern.split('/').zip(levels) {
@@ -120,7 +139,8 @@ impl Route {
         use Operation::*;
         match self.operation {
             Config | ListNamespaces | LoadNamespace | NamespaceExists => false,
-            List(_) | Load(_) | Exists(_) | LoadCredentials | Sign => false,
+            List(_) | Load(_) | Exists(_) | LoadCredentials | Sign | CountFiles => false,
+            Maintenance(operation) => matches!(operation, self::Maintenance::Configure | self::Maintenance::Run),
             CreateNamespace | UpdateNamespace | DropNamespace => true,
             Create(_) | Register(_) | Commit(_) | Rename(_) | Drop(_) | CommitTransaction => true,
         }

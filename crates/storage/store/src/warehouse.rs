@@ -23,6 +23,11 @@ impl Store {
 }
 
 impl Warehouses<'_> {
+    /// Returns the confirmed time, which has certainly passed. It is 0 while it is unknown.
+    pub fn confirmed_time(self) -> env::UnixMillis {
+        self.store.cluster().confirmed_time()
+    }
+
     /// Returns whether the bucket has a table catalog.
     ///
     /// # Errors

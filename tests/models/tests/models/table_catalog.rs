@@ -1,6 +1,6 @@
 //! Models the rules of decision 0067: commits, sweeps, drops and purges at one table location, and bucket restores.
 //!
-//! `tables/src/attempt.rs` and `meta/src/apply/change.rs` implement the steps. The catalog has no sweep yet.
+//! `tables/src/attempt.rs` and `meta/src/apply/change.rs` implement the steps. `tables/src/maintenance/` sweeps.
 //!
 //! | step | meaning |
 //! |---|---|
@@ -9,6 +9,9 @@
 //! | [`Action::Plan`] | it checks or lists files in a later state, and proposes its command (rules 3 and 7) |
 //! | [`Action::Apply`] | the state machine checks the command's conditions and applies it (rules 4 to 6) |
 //! | [`Action::Snapshot`], [`Action::Restore`] | a restore saves the state that it replaces, so the next one undoes it |
+//!
+//! A sweep lists and marks files long before its attempts, so it may propose any unreferenced files, or none. Snapshot
+//! expiry is a commit that references fewer files.
 //!
 //! The record and the claim of the location are one value. Paths, namespaces and responses are not modeled.
 
@@ -54,6 +57,7 @@ enum Attempt {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct State {
+    first: Record,
     bucket: Bucket,
     snapshot: Option<Bucket>,
     epoch: u8,
@@ -85,6 +89,8 @@ enum Mutation {
     SweepUnconditionally,
     PurgeUnconditionally,
     SweepKeepsNonce,
+    /// A sweep does not mark the files of the commits that followed its start.
+    SweepKeepsOldMarks,
     RestoreKeepsEpoch,
     /// The removal of a claim does not increment the epoch.
     RemovalKeepsEpoch,
@@ -105,13 +111,17 @@ impl Record {
 
 impl Catalog {
     /// Returns the changes that an attempt may propose, if it has read `record` and now finds the files `present`.
-    fn plans(&self, record: Record, present: Files) -> Vec<Change> {
+    /// `first` is the initial record.
+    fn plans(&self, first: Record, record: Record, present: Files) -> Vec<Change> {
         let accepted = if self.mutation == Mutation::TrustFiles { self.files } else { present | record.referenced() };
         let commits = (0..=self.files).filter(|files| files & !accepted == 0).map(Change::Commit);
         match record {
             Record::Absent => commits.collect(),
             Record::Table { referenced, .. } => {
-                commits.chain([Change::Sweep(present & !referenced), Change::Drop, Change::MarkForPurge]).collect()
+                let marked =
+                    if self.mutation == Mutation::SweepKeepsOldMarks { first.referenced() } else { referenced };
+                let sweeps = (0..=self.files).filter(|files| files & marked == 0).map(Change::Sweep);
+                commits.chain(sweeps).chain([Change::Drop, Change::MarkForPurge]).collect()
             }
             Record::Purging { .. } => vec![Change::Purge(present), Change::Drop],
         }
@@ -160,6 +170,7 @@ impl Model for Catalog {
 
     fn init_states(&self) -> Vec<State> {
         let start = |record: Record| State {
+            first: record,
             bucket: Bucket { files: record.referenced(), record },
             snapshot: None,
             epoch: 0,
@@ -180,7 +191,7 @@ impl Model for Catalog {
             match attempt {
                 Attempt::Idle => actions.extend((0 < state.attempts_left).then_some(Action::Read(index))),
                 Attempt::Reading(condition) => {
-                    let changes = self.plans(condition.0, state.bucket.files);
+                    let changes = self.plans(state.first, condition.0, state.bucket.files);
                     actions.extend(changes.into_iter().map(|change| Action::Plan(index, condition, change)));
                 }
                 Attempt::Proposed(condition, change) => actions.push(Action::Apply(index, condition, change)),
@@ -244,6 +255,7 @@ fn every_modeled_rule_of_the_catalog_is_needed() {
         (Mutation::SweepUnconditionally, COMPLETE),
         (Mutation::PurgeUnconditionally, COMPLETE),
         (Mutation::SweepKeepsNonce, COMPLETE),
+        (Mutation::SweepKeepsOldMarks, COMPLETE),
         (Mutation::RestoreKeepsEpoch, COMPLETE),
         (Mutation::RemovalKeepsEpoch, COMPLETE),
     ] {

@@ -167,13 +167,14 @@ fn settings(pairs: &[(&str, &str)]) -> Settings {
     pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }
 
-fn policy_action(action: tables::Action) -> Action {
+pub(super) fn policy_action(action: tables::Action) -> Action {
     use tables::Action as A;
     match action {
         A::CreateNamespace => Action::CreateNamespace,
         A::CreateTable => Action::CreateTable,
         A::DeleteNamespace => Action::DeleteNamespace,
         A::DeleteTable => Action::DeleteTable,
+        A::GetMaintenance => Action::GetTableBucketMaintenanceConfiguration,
         A::GetNamespace => Action::GetNamespace,
         A::GetTable => Action::GetTable,
         A::GetTableBucket => Action::GetTableBucket,
@@ -181,6 +182,7 @@ fn policy_action(action: tables::Action) -> Action {
         A::GetTableMetadataLocation => Action::GetTableMetadataLocation,
         A::ListNamespaces => Action::ListNamespaces,
         A::ListTables => Action::ListTables,
+        A::PutMaintenance => Action::PutTableBucketMaintenanceConfiguration,
         A::PutTableData => Action::PutTableData,
         A::RenameTable => Action::RenameTable,
         A::UpdateTableMetadataLocation => Action::UpdateTableMetadataLocation,

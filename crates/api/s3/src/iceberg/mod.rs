@@ -2,7 +2,7 @@
 //!
 //! `login` authenticates a request, and `oauth` issues bearer tokens. `rights` evaluates policies. `client` answers
 //! the catalog's questions about its caller, and issues table credentials. `signer` signs S3 requests with such
-//! credentials, and `files` prepares the S3 requests that have them.
+//! credentials, and `files` prepares the S3 requests that have them. `transfer` restores and merges tables.
 
 mod client;
 mod files;
@@ -10,6 +10,7 @@ mod login;
 mod oauth;
 mod rights;
 mod signer;
+mod transfer;
 
 use std::sync::Arc;
 
@@ -27,6 +28,7 @@ use store::events::{Cause, Transfer};
 use tables::{Call, Catalog, Error, Result, Route};
 
 pub(crate) use files::perform_on_files;
+pub(crate) use transfer::transfer_tables;
 
 use crate::access::BucketAccess;
 use crate::access_log::AccessLog;
@@ -114,6 +116,11 @@ pub fn run_purges(frontend: Arc<Frontend>) -> BoxFuture<'static, ()> {
     Box::pin(async move { frontend.iceberg.catalog.run_purges().await })
 }
 
+/// Expires the snapshots of tables, and deletes their unreferenced files. The future never resolves.
+pub fn run_table_maintenance(frontend: Arc<Frontend>) -> BoxFuture<'static, ()> {
+    Box::pin(async move { frontend.iceberg.catalog.run_maintenance(tables::SWEEP_PASS_SIZE).await })
+}
+
 /// Returns whether a request addresses the catalog. On the host of a bucket, the same path is a key.
 pub(crate) fn is_call(frontend: &Frontend, head: &Parts) -> bool {
     head.uri.path().starts_with("/_iceberg/") && bucket_of_host(head, &frontend.config.domains).is_none()
@@ -161,7 +168,8 @@ async fn perform(
     let endpoint = endpoint?;
 
     let (key, account, direction) = (caller.tenant(), caller.account.display_name(), endpoint.direction());
-    let arrival = Arrival { key, account, direction, body_size: content.size(), connection: remote.connection };
+    let (body_size, expects_continue) = (content.size(), head.headers.contains_key(http::header::EXPECT));
+    let arrival = Arrival { key, account, direction, body_size, expects_continue, connection: remote.connection };
     let ticket = frontend.gate.enter(arrival).await.map_err(s3::Error::from)?;
     log.context().set_ticket(ticket.clone());
     if let (Content::Pending(body), Direction::Write) = (&mut content, direction) {

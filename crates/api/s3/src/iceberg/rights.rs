@@ -85,7 +85,7 @@ impl<'a> Rights<'a> {
             A::CreateNamespace | A::CreateTable | A::RenameTable | A::UpdateTableMetadataLocation | A::PutTableData => {
                 &[A::PutObject]
             }
-            A::DeleteNamespace | A::DeleteTable => &[A::DeleteObject],
+            A::DeleteNamespace | A::DeleteTable | A::PutTableBucketMaintenanceConfiguration => &[A::DeleteObject],
             _ if bucket.snapshot_of.is_some() => &[A::GetObject, A::GetObjectVersion],
             _ => &[A::GetObject],
         };

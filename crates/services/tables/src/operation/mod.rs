@@ -3,8 +3,10 @@
 mod commit;
 mod create;
 mod entry;
+mod file_counts;
 mod list;
 mod load;
+pub(crate) mod maintenance;
 mod namespace;
 
 use std::collections::BTreeSet;
@@ -15,6 +17,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use self::commit::EntryCommit;
+pub(crate) use self::entry::allows_deletion;
+pub(crate) use self::namespace::create_catalog;
 use crate::attempt::Attempt;
 use crate::caller::{Action, Resource};
 use crate::catalog::Call;
@@ -73,6 +77,8 @@ impl<'a> Request<'a> {
             Operation::Exists(kind) => Box::pin(entry::exists(self, attempt, kind)),
             Operation::Rename(kind) => Box::pin(entry::rename(self, attempt, kind)),
             Operation::Drop(kind) => Box::pin(entry::drop(self, attempt, kind)),
+            Operation::CountFiles => Box::pin(file_counts::count(self, attempt)),
+            Operation::Maintenance(_) => unreachable!("maintenance requests run outside attempts"),
         }
     }
 
