@@ -23,7 +23,7 @@ pub(crate) enum Command {
     Shell(Box<ShellCommand>),
     #[command(flatten)]
     Settings(Box<SettingsCommand>),
-    /// List and inspect the Apache Iceberg tables of a bucket.
+    /// List, inspect, maintain and restore the Apache Iceberg tables of a bucket.
     #[command(subcommand)]
     Table(Box<TableCommand>),
     /// Manage sites: the other Stonecrop clusters or S3 services to which buckets are replicated.

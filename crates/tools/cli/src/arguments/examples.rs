@@ -209,6 +209,8 @@ pub const EXAMPLES: &[(&str, &[&str])] = &[
     ("merge", &["merge staging photos --dry-run", "merge staging photos --conflicts newest"]),
     ("table", &["table ls lake", "table show lake shop.orders"]),
     ("table list", &["table list lake", "table list lake--at-monday shop --json"]),
+    ("table restore", &["table restore lake shop.orders --to monday", "table restore lake shop.orders --undo"]),
+    ("table maintain", &["table maintain lake --dry-run", "table maintain lake on", "table maintain lake run"]),
     ("table show", &["table show lake shop.orders", "table show prod/lake shop.europe.orders --json"]),
     ("site", &["site create tokyo https://s3.tokyo.example.com", "site list"]),
     ("site create", &["site create tokyo https://s3.tokyo.example.com --limit 200MiB/s"]),

@@ -53,7 +53,7 @@ pub(crate) use shell::{
     ReplicateArguments, ReplicateCommand, Repository, ShellCommand, SiteCommand, SnapshotCommand, SyncArguments, With,
 };
 pub(crate) use signing::{Signing, variable};
-pub(crate) use tables::TableCommand;
+pub(crate) use tables::{MaintainAction, MaintainArguments, TableCommand};
 pub(crate) use targets::NotifyAction;
 
 /// The help heading for the endpoint and credential flags.

@@ -2,13 +2,19 @@
 
 mod description;
 mod list;
-mod name;
+mod maintain;
 
+use s3_client::catalog::Description;
+pub(crate) use s3_client::catalog::Name;
+use s3_client::{number, size};
+use s3_wire::table_maintenance::FileCounts;
 use s3_wire::uri::encode;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 pub(crate) use self::list::list;
-pub(crate) use self::name::Name;
+pub(crate) use self::maintain::maintain;
 use crate::services::place::Remote;
 use crate::{Error, Result, Shell, terminal};
 
@@ -25,17 +31,34 @@ pub(crate) async fn show(shell: &Shell, bucket: &str, name: &Name) -> Result<()>
             Err(error) if error.has_code(&["NoSuchTableException", "NoSuchViewException"]) => continue,
             loaded => loaded?,
         };
+        let counts = if kind == "table" { file_counts(shell, &bucket, &route).await } else { None };
         if !shell.output.is_json() {
-            terminal::print(&description::text(kind, name, &loaded));
+            let invalid = s3_client::Error::InvalidResponse { operation: "a catalog request", what: "metadata" };
+            let entry = Description::deserialize(&loaded).map_err(|_| bucket.error()(invalid))?;
+            terminal::print(&description::text(kind, name, &entry, &counts.map(count_facts).unwrap_or_default()));
             return Ok(());
         }
         // The other members of the response can hold credentials.
         let mut event = event(kind, &namespace, last);
         event["metadataLocation"] = loaded["metadata-location"].clone();
         event["metadata"] = loaded["metadata"].clone();
+        if let Some(counts) = counts {
+            event["files"] = json!(counts);
+        }
         return shell.output.report(&event, String::new);
     }
     Err(Error::Refused { place: bucket.shown(), message: format!("no such table or view: {name}") })
+}
+
+/// Warns if the files cannot be counted, so that a table with a damaged manifest can still be shown.
+async fn file_counts(shell: &Shell, bucket: &Remote, table_route: &str) -> Option<FileCounts> {
+    let counts = fetch(bucket, &format!("{table_route}/files")).await.and_then(|counts| typed(bucket, counts));
+    counts.inspect_err(|error| shell.output.warn(error)).ok()
+}
+
+fn count_facts(counts: FileCounts) -> Vec<(&'static str, String)> {
+    let small = format!("{} (below {})", number(counts.small_files), size(counts.small_below_bytes));
+    vec![("small files", small), ("delete files", number(counts.delete_files))]
 }
 
 /// Returns the folder of the catalog's records, if `bucket` has a catalog that the caller can see.
@@ -47,23 +70,29 @@ pub(crate) async fn catalog_folder(bucket: &Remote) -> Option<Remote> {
 }
 
 async fn fetch(bucket: &Remote, route: &str) -> Result<Value> {
-    s3_client::catalog::document(&bucket.service, &bucket.bucket, route).await.map_err(|error| {
-        // A service without a catalog takes the first part of the path for a bucket.
-        if error.has_code(&["InvalidBucketName", "NoSuchBucket", "NotFound"]) {
-            Error::Refused { place: bucket.shown(), message: "this service has no Iceberg catalog".to_owned() }
-        } else {
-            bucket.error()(error)
-        }
-    })
+    s3_client::catalog::document(&bucket.service, &bucket.bucket, route).await.map_err(|error| refusal(bucket, error))
+}
+
+async fn post(bucket: &Remote, route: &str, body: &Value) -> Result<Value> {
+    s3_client::catalog::post(&bucket.service, &bucket.bucket, route, body).await.map_err(|error| refusal(bucket, error))
+}
+
+fn typed<T: DeserializeOwned>(bucket: &Remote, response: Value) -> Result<T> {
+    let invalid = s3_client::Error::InvalidResponse { operation: "a catalog request", what: "JSON" };
+    serde_json::from_value(response).map_err(|_| bucket.error()(invalid))
+}
+
+fn refusal(bucket: &Remote, error: s3_client::Error) -> Error {
+    // A service without a catalog takes the first part of the path for a bucket.
+    if error.has_code(&["InvalidBucketName", "NoSuchBucket", "NotFound"]) {
+        Error::Refused { place: bucket.shown(), message: "this service has no Iceberg catalog".to_owned() }
+    } else {
+        bucket.error()(error)
+    }
 }
 
 /// Returns the JSON output for the entry `name` of `namespace`.
 fn event(kind: &str, namespace: &Name, name: &str) -> Value {
     let identifier = namespace.child(name).to_string();
     json!({ "status": "success", "type": kind, "identifier": identifier, "namespace": namespace.0, "name": name })
-}
-
-/// Returns the elements of an optional array.
-fn elements(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
 }
