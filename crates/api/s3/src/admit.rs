@@ -25,6 +25,7 @@ pub(crate) async fn caller(frontend: &Frontend, request: &mut Request, method: &
         account: request.caller.account.display_name(),
         direction: if reads { Direction::Read } else { Direction::Write },
         body_size: request.body.declared_size(),
+        expects_continue: !reads && request.headers.contains_key(http::header::EXPECT),
         connection: request.remote.connection,
     };
     let ticket = frontend.gate.enter(arrival).await?;

@@ -36,6 +36,8 @@ pub struct Arrival<'a> {
     pub direction: Direction,
     /// The size of the request body, if it is known.
     pub body_size: Option<u64>,
+    /// Whether the client holds back the body until the server asks for it.
+    pub expects_continue: bool,
     /// A number that differs between connections, such as the peer's port.
     pub connection: u16,
 }
@@ -85,7 +87,7 @@ impl Gate {
                 survey_due = now + SURVEY_PERIOD;
                 let active = self.survey(now);
                 if is_fair && 1 < active.len() {
-                    active.iter().for_each(|tenant| regulator.consider(&tenant.lanes, now));
+                    regulator.survey(active.iter().map(|tenant| tenant.lanes.as_slice()), now);
                 } else {
                     regulator.release();
                 }

@@ -17,7 +17,15 @@ const USAGE_PERIOD: Duration = Duration::from_secs(10);
 /// much CPU time as it did without a limit.
 const REJECTION_INTERVAL: Duration = Duration::from_millis(10);
 const REJECTION_BURST: u32 = 50;
-const REJECTION_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// The longest wait for that spacing. Clients of the AWS SDK for C++, such as Apache Arrow, may time out after 3 s.
+const REJECTION_DELAY_MAX: Duration = Duration::from_millis(2500);
+
+/// The longest wait of a client that expects `100 Continue`. After a second, boto3 sends the body without it.
+///
+/// It also applies to rejections that find no place in the spacing. Each waiting rejection occupies a connection, and
+/// independent clients do not slow down.
+const SHORT_DELAY_MAX: Duration = Duration::from_millis(950);
 
 /// The activity of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -79,7 +87,7 @@ struct History {
     active_at: Duration,
     /// The theoretical arrival time of the next rejection, as in the generic cell rate algorithm.
     rejection_due: Duration,
-    /// A Weyl sequence that advances with each rejection.
+    /// A Weyl sequence that advances with each rejection beyond the spacing.
     jitter: u8,
 }
 
@@ -104,15 +112,18 @@ impl Tenant {
     }
 
     /// Counts a rejection, and returns how long its response must wait.
-    pub(crate) fn reject(&self, now: Duration) -> Duration {
+    pub(crate) fn reject(&self, now: Duration, expects_continue: bool) -> Duration {
         self.count(|usage| usage.rejected += 1.0);
         let (mut history, free_until) = (self.history.lock(), now + REJECTION_BURST * REJECTION_INTERVAL);
         let due = history.rejection_due.max(now) + REJECTION_INTERVAL;
-        history.rejection_due = due.min(free_until + REJECTION_DELAY_MAX);
-        // Clients that all waited for the maximum would keep returning in one burst.
+        let delay_max = if expects_continue { SHORT_DELAY_MAX } else { REJECTION_DELAY_MAX };
+        if due <= free_until + delay_max {
+            history.rejection_due = due;
+            return due.saturating_sub(free_until);
+        }
+        // Clients that all waited equally long would keep returning in one burst.
         history.jitter = history.jitter.wrapping_add(159);
-        let delay_max = REJECTION_DELAY_MAX - Duration::from_millis(history.jitter.into());
-        history.rejection_due.saturating_sub(free_until).min(delay_max)
+        SHORT_DELAY_MAX - Duration::from_millis(history.jitter.into())
     }
 
     /// Returns `Low` while the key's rejections are being delayed. Its limit then bounds its rate, not its latency.

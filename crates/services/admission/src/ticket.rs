@@ -24,6 +24,7 @@ pub struct Ticket {
     bucket: OnceLock<String>,
     is_authorized: AtomicBool,
     direction: Direction,
+    expects_continue: bool,
     connection: u16,
     turn: Mutex<Option<Turn>>,
 }
@@ -34,13 +35,23 @@ impl Ticket {
         tenant: Arc<Tenant>,
         arrival: Arrival<'_>,
     ) -> Result<Arc<Self>, Throttled> {
-        let Arrival { key, account, direction, body_size, connection } = arrival;
+        let Arrival { key, account, direction, body_size, expects_continue, connection } = arrival;
         tenant.count(|usage| match direction {
             Direction::Read => usage.read_requests += 1.0,
             Direction::Write => usage.write_requests += 1.0,
         });
         let (account, (bucket, is_authorized, turn)) = (account.to_owned(), Default::default());
-        let ticket = Arc::new(Self { gate, tenant, account, bucket, is_authorized, direction, connection, turn });
+        let ticket = Arc::new(Self {
+            gate,
+            tenant,
+            account,
+            bucket,
+            is_authorized,
+            direction,
+            expects_continue,
+            connection,
+            turn,
+        });
         if let Err(throttled) = ticket.gate.limiter().check((Scope::Key, key), direction) {
             return Err(ticket.reject(throttled).await);
         }
@@ -134,7 +145,7 @@ impl Ticket {
 
     async fn reject(&self, throttled: Throttled) -> Throttled {
         self.end_turn();
-        let delay = self.tenant.reject(self.gate.clock.monotonic());
+        let delay = self.tenant.reject(self.gate.clock.monotonic(), self.expects_continue);
         if !delay.is_zero() {
             self.gate.clock.sleep(delay).await;
         }

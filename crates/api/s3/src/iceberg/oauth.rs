@@ -98,8 +98,8 @@ async fn issue(
     let caller = login::caller(&delegator);
     log.set_operation(OPERATION, &caller);
     let (key, account) = (caller.tenant(), caller.account.display_name());
-    let arrival =
-        Arrival { key, account, direction: Direction::Read, body_size: Some(0), connection: remote.connection };
+    let (direction, connection) = (Direction::Read, remote.connection);
+    let arrival = Arrival { key, account, direction, body_size: Some(0), expects_continue: false, connection };
     log.context().set_ticket(frontend.gate.enter(arrival).await.map_err(s3::Error::from)?);
     let (token, expires) = Tokens::create(&frontend.directory).await.map_err(s3::Error::from)?.issue_bearer(&delegator);
     Ok(json!({

@@ -15,7 +15,10 @@ use super::window::{Interference, SIZE_INITIAL, Window};
 /// A lane with at most this many concurrent requests gets no window.
 const DEMAND_FREE: usize = 8;
 
-/// A request starts after this wait regardless of the window. The time is well below the timeouts of clients.
+/// A lane with this many requests between two surveys is busy, even if no turn runs during a survey.
+const BUSY_ARRIVALS_MIN: usize = 8;
+
+/// A request starts after this wait regardless of the window. The time is well below the timeouts of most clients.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The shortest time without an ended turn that counts as a stall.
@@ -31,7 +34,7 @@ const HEADROOM: f64 = 1.25;
 const REST_CYCLES: u32 = 10;
 const REST_MAX: Duration = Duration::from_secs(60);
 
-/// A rest ends early if the running turns exceed the last window by this factor.
+/// A rest ends early if the running turns or the connections grow by this factor.
 const REST_GROWTH_MAX: f64 = 2.0;
 
 pub(crate) struct Lane {
@@ -45,8 +48,9 @@ struct State {
     /// The waiting turns by their numbers, each with its time of arrival.
     waiting: BTreeMap<u64, (Duration, Waker)>,
     arrivals: u64,
-    /// One bit for each recent connection. Requests that never block do not overlap, however many connections wait.
-    connections: u64,
+    load: Load,
+    /// The number of connections when the last window was created.
+    last_connections: usize,
     /// The present phase, while the lane has a window or is a bystander.
     phase: Option<Phase>,
     timings: Timings,
@@ -55,11 +59,22 @@ struct State {
     last_size: f64,
     rests_until: Duration,
     cycle_started: Duration,
+    /// Whether the window was created after the full phase of this cycle.
+    is_cycle_partial: bool,
     /// The highest number of running and waiting turns in this cycle.
     demand: usize,
     progressed_at: Duration,
     /// A moving average of the durations of turns.
     turn_duration: Duration,
+}
+
+/// The requests of a lane since the last survey.
+#[derive(Default)]
+struct Load {
+    arrivals: usize,
+    /// One bit for each connection. Requests that never block do not overlap, however many connections wait.
+    connections: u64,
+    running_max: usize,
 }
 
 /// A place in a lane, waiting or running. It ends on drop.
@@ -96,6 +111,11 @@ impl State {
         self.timings = Timings::default();
     }
 
+    fn rest(&mut self, now: Duration) {
+        self.rests_until = now + REST_MAX.min(REST_CYCLES * now.saturating_sub(self.cycle_started));
+        self.release();
+    }
+
     fn release(&mut self) {
         self.phase = None;
         self.last_size = self.window.take().map_or(self.last_size, |window| window.size);
@@ -113,7 +133,8 @@ impl Lane {
         let mut turn = {
             let mut state = self.state.lock();
             state.arrivals += 1;
-            state.connections |= 1 << (connection % 61);
+            state.load.arrivals += 1;
+            state.load.connections |= 1 << (connection % 61);
             let mut turn =
                 Turn { lane: self.clone(), number: state.arrivals, started: None, has_waited: !state.has_room() };
             if turn.has_waited {
@@ -123,6 +144,7 @@ impl Lane {
             }
             state.demand = state.demand.max(state.running + state.waiting.len());
             if state.window.is_none() {
+                state.load.running_max = state.load.running_max.max(state.running);
                 turn.started = state.phase.map(|phase| (phase, self.clock.monotonic()));
                 return turn;
             }
@@ -144,16 +166,28 @@ impl Lane {
         turn
     }
 
+    /// Returns whether the lane has had more than occasional requests since the last call of [`Lane::regulate`].
+    pub(super) fn is_busy(&self) -> bool {
+        let state = self.state.lock();
+        0 < state.running || BUSY_ARRIVALS_MIN <= state.load.arrivals
+    }
+
     /// Creates a window if the lane has many connections and does not rest. Returns whether that starts its timing.
     pub(super) fn regulate(&self, phase: Phase, now: Duration) -> bool {
         let mut state = self.state.lock();
-        let demand = state.running.max(std::mem::take(&mut state.connections).count_ones() as usize);
-        let rests = now < state.rests_until && state.running as f64 <= REST_GROWTH_MAX * state.last_size;
-        if state.window.is_some() || rests || demand <= DEMAND_FREE {
+        let load = std::mem::take(&mut state.load);
+        let (running, connections) = (state.running.max(load.running_max), load.connections.count_ones() as usize);
+        let has_grown = REST_GROWTH_MAX * state.last_size < state.running as f64
+            || REST_GROWTH_MAX * state.last_size.max(state.last_connections as f64) < connections as f64;
+        let rests = now < state.rests_until && !has_grown;
+        if state.window.is_some() || rests || state.running.max(connections) <= DEMAND_FREE {
             return false;
         }
-        // Halving a window that exceeds the demand would change too little to reveal an overload.
-        state.window = Some(Window { size: state.last_size.max(SIZE_INITIAL).min(demand as f64) });
+        // Halving a window that exceeds the running turns would change too little to reveal an overload. The number of
+        // connections is too high for this purpose, because many of them wait for a CPU before their turn.
+        let size = state.last_size.max(SIZE_INITIAL).min(running.max(DEMAND_FREE) as f64);
+        (state.window, state.last_connections) = (Some(Window { size }), connections);
+        state.is_cycle_partial = phase == Phase::Half;
         state.progressed_at = now + BACKLOG_TIME;
         state.start_cycle(now);
         state.phase.replace(phase).is_none()
@@ -221,18 +255,22 @@ impl Lane {
     pub(super) fn start_phase(&self, phase: Phase, interference: Option<Interference>, now: Duration) -> bool {
         let state = &mut *self.state.lock();
         state.phase = Some(phase);
+        if state.window.is_some() && state.demand <= DEMAND_FREE {
+            state.rest(now);
+            return false;
+        }
         if phase == Phase::Full {
             state.trend = state.trend.with(&state.timings);
             let interference = interference.filter(|_| state.trend.is_significant());
-            let mut is_done = state.demand == 0;
-            if let Some(window) = &mut state.window {
+            let is_measured = !std::mem::take(&mut state.is_cycle_partial);
+            if let Some(window) = state.window.as_mut().filter(|_| is_measured) {
                 window.adjust(state.timings.slowdown(), state.demand, interference);
-                if state.demand <= DEMAND_FREE || HEADROOM * state.demand as f64 <= window.size {
-                    state.rests_until = now + REST_MAX.min(REST_CYCLES * now.saturating_sub(state.cycle_started));
-                    is_done = true;
+                if HEADROOM * state.demand as f64 <= window.size {
+                    state.rest(now);
+                    return false;
                 }
             }
-            if is_done {
+            if state.demand == 0 {
                 state.release();
                 return false;
             }

@@ -29,6 +29,8 @@ pub(crate) struct Regulator {
     lanes: Vec<Arc<Lane>>,
     phase: Phase,
     phase_started: Duration,
+    /// Whether the last survey found a busy key without a window. Only such a key justifies [`LONG_HALF`].
+    has_busy_bystander: bool,
 }
 
 impl Regulator {
@@ -36,8 +38,18 @@ impl Regulator {
         self.lanes.is_empty()
     }
 
+    /// Examines the lanes of each active key.
+    pub(crate) fn survey<'a>(&mut self, keys: impl Iterator<Item = &'a [Arc<Lane>]>, now: Duration) {
+        self.has_busy_bystander = false;
+        for lanes in keys {
+            self.has_busy_bystander |=
+                lanes.iter().any(|lane| lane.is_busy()) && !lanes.iter().any(|lane| lane.has_window());
+            self.consider(lanes, now);
+        }
+    }
+
     /// Gives a window to each lane of one key that needs it. The busy lanes of a key without windows are bystanders.
-    pub(crate) fn consider(&mut self, lanes: &[Arc<Lane>], now: Duration) {
+    fn consider(&mut self, lanes: &[Arc<Lane>], now: Duration) {
         if self.is_idle() {
             (self.phase, self.phase_started) = (Phase::Full, now);
         }
@@ -63,7 +75,7 @@ impl Regulator {
         self.lanes.iter().for_each(|lane| lane.unblock(now));
         if self.phase_started + PHASE_MAX <= now || !self.lanes.iter().any(|lane| lane.needs_samples(self.phase, now)) {
             let may_extend = self.phase == Phase::Half && now < self.phase_started + LONG_HALF;
-            if may_extend && self.lanes.iter().all(|lane| lane.accepts_long_half()) {
+            if may_extend && self.has_busy_bystander && self.lanes.iter().all(|lane| lane.accepts_long_half()) {
                 return;
             }
             (self.phase, self.phase_started) = (self.phase.next(), now);

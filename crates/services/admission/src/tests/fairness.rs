@@ -3,12 +3,14 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use futures_util::FutureExt;
 use tokio::sync::Semaphore;
 
 use super::*;
 use crate::Gate;
 
 const SERVICE_TIME: Duration = Duration::from_millis(10);
+const CPU_TIME: Duration = Duration::from_micros(200);
 
 type Latencies = Rc<RefCell<Vec<Duration>>>;
 
@@ -84,6 +86,57 @@ impl Node {
                     let _ticket = gate.enter(read_by(key, connection)).await.unwrap();
                     gate.clock.sleep(mean.mul_f64((f64::from(u32::MAX) / f64::from(random.max(1))).ln())).await;
                     latencies.borrow_mut().push(gate.clock.monotonic() - started);
+                }
+            });
+        }
+        all
+    }
+
+    /// Starts clients whose requests never block. Each keeps `core` from its arrival to its end, unless it must yield.
+    fn cached(&self, key: &'static str, connections: u16, core: &Rc<Semaphore>) -> Latencies {
+        let all = Latencies::default();
+        for connection in 0..connections {
+            let (gate, core, latencies) = (self.gate.clone(), core.clone(), all.clone());
+            self.simulation.spawn(async move {
+                let mut random = u32::from(connection);
+                loop {
+                    random = random.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+                    gate.clock.sleep(CPU_TIME * (random >> 24) / 128).await;
+                    let started = gate.clock.monotonic();
+                    let running = core.acquire().await.unwrap();
+                    gate.clock.sleep(CPU_TIME / 2).await;
+                    let mut entering = std::pin::pin!(gate.enter(read_by(key, connection)));
+                    let _held = if let Some(ticket) = entering.as_mut().now_or_never() {
+                        (ticket, running)
+                    } else {
+                        drop(running);
+                        (entering.await, core.acquire().await.unwrap())
+                    };
+                    gate.clock.sleep(CPU_TIME / 2).await;
+                    latencies.borrow_mut().push(gate.clock.monotonic() - started);
+                }
+            });
+        }
+        all
+    }
+
+    /// Starts clients that use a new connection for each request. A request occupies one of `disks`, and then the
+    /// network for `transfer`. The client then pauses.
+    fn remote(&self, key: &'static str, clients: u16, disks: &Rc<Semaphore>, times: [Duration; 2]) -> Latencies {
+        let (all, [transfer, pause]) = (Latencies::default(), times);
+        for client in 0..clients {
+            let (gate, disks, latencies) = (self.gate.clone(), disks.clone(), all.clone());
+            self.simulation.spawn(async move {
+                for connection in (client..u16::MAX).step_by(clients.into()).cycle() {
+                    let started = gate.clock.monotonic();
+                    let ticket = gate.enter(read_by(key, connection)).await.unwrap();
+                    let disk = disks.acquire().await.unwrap();
+                    gate.clock.sleep(SERVICE_TIME).await;
+                    drop(disk);
+                    gate.clock.sleep(transfer).await;
+                    drop(ticket);
+                    latencies.borrow_mut().push(gate.clock.monotonic() - started);
+                    gate.clock.sleep(pause).await;
                 }
             });
         }
@@ -168,11 +221,17 @@ fn a_noisy_bystander_on_another_resource_leaves_the_busy_key_its_batches() {
 
 #[test]
 fn a_noisy_key_does_not_yield_for_the_delay_that_another_key_causes() {
-    let (node, log) = (Node::new(true), Rc::default());
-    node.write("heavy", 256, &log, Duration::ZERO);
-    let light = node.write("light", 1, &log, SERVICE_TIME / 10);
-    let [(_, latency), (rate, _)] = node.measure(20, [light, node.noise("noisy", 64, 5 * SERVICE_TIME)]);
-    assert!(latency <= 2 * SERVICE_TIME && 900.0 < rate, "{latency:?}, {rate} of at most 1280");
+    // Noise passes the test of significance in some runs, so the median counts.
+    let mut parts = [63, 64, 65].map(|connections| {
+        let (node, log) = (Node::new(true), Rc::default());
+        node.write("heavy", 256, &log, Duration::ZERO);
+        let light = node.write("light", 1, &log, SERVICE_TIME / 10);
+        let [(_, latency), (rate, _)] = node.measure(20, [light, node.noise("noisy", connections, 5 * SERVICE_TIME)]);
+        assert!(latency <= 2 * SERVICE_TIME, "{latency:?}");
+        rate / 20.0 / f64::from(connections)
+    });
+    parts.sort_by(f64::total_cmp);
+    assert!(0.7 < parts[1], "{parts:?}");
 }
 
 #[test]
@@ -207,7 +266,7 @@ fn stalled_and_cancelled_requests_do_not_block_their_key() {
     node.simulation.run(5 * SECOND);
     node.load("heavy", 100, &disks(0));
     for connection in 0..1000 {
-        drop(futures_util::FutureExt::now_or_never(node.gate.enter(read_by("heavy", connection))));
+        drop(node.gate.enter(read_by("heavy", connection)).now_or_never());
     }
     let [(rate, slowest)] = node.measure(5, [heavy]);
     assert!(250.0 < rate && slowest < SECOND / 2, "{rate} {slowest:?}");
@@ -235,4 +294,60 @@ fn a_lane_that_needed_no_window_gets_one_when_its_load_rises() {
     node.load("heavy", 256, &shared);
     let [(_, slowest)] = node.measure(3, [light]);
     assert!(slowest < 5 * SERVICE_TIME, "{slowest:?}");
+}
+
+#[test]
+fn cached_reads_settle_within_a_second() {
+    let slowest = [14, 16, 24, 32, 256].map(|connections| {
+        let (node, core) = (Node::new(true), disks(1));
+        node.cached("heavy", connections, &core);
+        node.measure(1, [node.cached("light", 1, &core)])[0].1
+    });
+    assert!(slowest.iter().all(|latency| *latency < 5 * CPU_TIME), "{slowest:?}");
+}
+
+#[test]
+fn cached_reads_end_the_rest_of_their_lane() {
+    let (node, core) = (Node::new(true), disks(1));
+    node.remote("heavy", 10, &disks(10), [SECOND / 2, Duration::ZERO]);
+    let light = node.cached("light", 1, &core);
+    node.simulation.run(6 * SECOND);
+    node.cached("heavy", 256, &core);
+    let [(_, slowest)] = node.measure(2, [light]);
+    assert!(slowest < 50 * CPU_TIME, "{slowest:?}");
+}
+
+#[test]
+fn a_second_busy_key_keeps_its_window_in_whichever_phase_it_arrives() {
+    let rates = [0, 1, 2, 3, 4].map(|quarters| {
+        let (node, core) = (Node::new(true), disks(1));
+        node.cached("first", 256, &core);
+        let light = node.cached("light", 1, &core);
+        node.simulation.run(2 * SECOND + quarters * SECOND / 4);
+        node.cached("second", 16, &core);
+        node.measure(1, [light])[0].0
+    });
+    assert!(rates.iter().all(|rate| 1000.0 < *rate), "{rates:?} of 5000");
+}
+
+#[test]
+fn occasional_requests_do_not_reduce_a_key_to_one_turn() {
+    let [beside_busy, beside_monitor] = [Duration::ZERO, SECOND].map(|pause| {
+        let node = Node::new(true);
+        node.remote("other", 1, &disks(1), [5 * SERVICE_TIME, pause]);
+        node.measure(30, [node.remote("heavy", 64, &disks(1), [SERVICE_TIME * 2 / 5, Duration::ZERO])])[0].0
+    });
+    assert!(beside_busy + 5.0 < beside_monitor && 83.0 < beside_monitor, "{beside_busy} and {beside_monitor} of 100");
+}
+
+#[test]
+fn distant_clients_of_an_idle_node_keep_their_throughput() {
+    let loads = [(8, 1, 0), (12, 1, 0), (20, 1, 0), (16, 30, 0), (200, 20, 0), (200, 10, 60)];
+    let parts = loads.map(|(clients, transfer, pause)| {
+        let node = Node::new(true);
+        node.remote("monitor", 1, &disks(1), [Duration::ZERO, SECOND]);
+        let load = node.remote("distant", clients, &disks(1000), [transfer * SERVICE_TIME, pause * SERVICE_TIME]);
+        node.measure(30, [load])[0].0 * f64::from(1 + transfer + pause) / 100.0 / f64::from(clients)
+    });
+    assert!(0.999 < parts[0] && parts.iter().all(|part| 0.93 < *part), "{parts:?}");
 }

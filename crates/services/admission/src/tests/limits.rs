@@ -157,9 +157,33 @@ fn transfers_that_would_time_out_are_refused() {
 fn only_a_flood_of_rejections_is_delayed() {
     let clock: Arc<dyn Clock> = Arc::new(VirtualClock::default());
     let tenant = crate::tenant::Tenant::new("job", "team", &clock);
-    let delays: Vec<_> = (0..500).map(|_| tenant.reject(SECOND)).collect();
-    assert_eq!([tenant.priority(SECOND), tenant.priority(2 * SECOND)], [env::Priority::Low, env::Priority::Normal]);
-    assert_eq!([delays[49], tenant.reject(3 * SECOND)], [Duration::ZERO; 2]);
-    let longest: std::collections::BTreeSet<_> = delays[300..].iter().collect();
-    assert!(longest.len() == 200 && longest.iter().all(|delay| (SECOND / 2..=SECOND).contains(*delay)), "{longest:?}");
+    let delays: Vec<_> = (0..500).map(|_| tenant.reject(SECOND, false)).collect();
+    assert_eq!([tenant.priority(SECOND), tenant.priority(4 * SECOND)], [env::Priority::Low, env::Priority::Normal]);
+    assert_eq!([delays[49], tenant.reject(4 * SECOND, false)], [Duration::ZERO; 2]);
+    assert_eq!(delays.iter().max(), Some(&(5 * SECOND / 2)));
+    let excess: std::collections::BTreeSet<_> = delays[300..].iter().collect();
+    assert!(excess.len() == 200 && excess.iter().all(|delay| (SECOND / 2..=SECOND).contains(*delay)), "{excess:?}");
+    assert!((0..500).all(|_| tenant.reject(10 * SECOND, true) < SECOND), "boto3 would send its body");
+}
+
+#[test]
+fn clients_that_retry_at_once_get_their_limit_and_few_rejections() {
+    for (limit, latency) in [(50, SECOND / 1000), (1000, SECOND / 1000), (1000, SECOND / 10)] {
+        let cluster = Cluster::new(1);
+        cluster.limit(&[(Scope::Key, "job", Measure::ReadRequests, limit)]);
+        for connection in 0..256 {
+            let (gate, served) = (cluster.gates[0].clone(), cluster.served.clone());
+            cluster.simulation.spawn(async move {
+                loop {
+                    if gate.enter(read_by("job", connection)).await.is_ok() {
+                        served.set(served.get() + 1);
+                        gate.clock.sleep(latency).await;
+                    }
+                }
+            });
+        }
+        assert_near(cluster.rate(20), limit as f64, 0.06);
+        let rejected = cluster.gates[0].usage()[0].per_second.rejected;
+        assert!(rejected < 130.0, "{limit}: {rejected}");
+    }
 }

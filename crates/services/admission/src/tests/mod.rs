@@ -76,7 +76,14 @@ impl Simulation {
 }
 
 fn read_by(key: &'static str, connection: u16) -> Arrival<'static> {
-    Arrival { key, account: "team", direction: Direction::Read, body_size: Some(0), connection }
+    Arrival {
+        key,
+        account: "team",
+        direction: Direction::Read,
+        body_size: Some(0),
+        expects_continue: false,
+        connection,
+    }
 }
 
 #[track_caller]
