@@ -92,6 +92,26 @@ def test_a_write_over_the_limit_is_refused_before_its_body_also_after_a_restart(
     assert {status(store.client().put_object, Bucket="data", Key="b") for _ in range(10)} == {200}
 
 
+def test_a_small_rejected_write_keeps_its_connection_and_its_body_is_not_a_request(store):
+    limit(store, "set", "--bucket", "data", "--write-requests", "1")
+    url = store.client(signature_version="s3v4").generate_presigned_url("put_object", {"Bucket": "data", "Key": "a"})
+    content = b"GET / HTTP/1.1\r\nhost: a\r\n\r\n"
+
+    def put(missing=0):
+        head = f"PUT {url.removeprefix(store.endpoint)} HTTP/1.1\r\nhost: {store.host}\r\ncontent-length: {len(content) + missing}\r\n"
+        connection.sendall(head.encode() + b"x-amz-meta-unsigned: a\r\n" * missing + b"\r\n" + content)
+        response = http.client.HTTPResponse(connection)
+        response.begin()
+        response.read()
+        assert response.will_close == bool(missing)
+        return response.status
+
+    with socket.create_connection(store.address, timeout=60) as connection:
+        wait_until(lambda: put() == 503)
+        assert {put() for _ in range(10)} <= {200, 503}
+        assert put(missing=1) == 403
+
+
 def test_sessions_count_against_the_key_that_started_them(store):
     key, trust = new_key(store, ["s3:*", "sts:*"]), policy(Action="sts:AssumeRole", Principal={"AWS": "*"})
     role = client(store, "iam").create_role(RoleName="job", AssumeRolePolicyDocument=trust)["Role"]["Arn"]

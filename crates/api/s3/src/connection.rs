@@ -5,7 +5,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -118,6 +118,20 @@ impl TrackedBody {
     }
 }
 
+impl Drop for TrackedBody {
+    /// Discards the data that hyper has already received. If that ends the body, the connection stays open, which saves
+    /// a client with small rejected writes a TCP and a TLS handshake for each.
+    fn drop(&mut self) {
+        if self.body.is_end_stream() {
+            return;
+        }
+        drop(Pin::new(&mut self.body).poll_frame(&mut Context::from_waker(Waker::noop())));
+        if self.body.is_end_stream() {
+            self.unread.store(false, Ordering::Relaxed);
+        }
+    }
+}
+
 impl Body for TrackedBody {
     type Data = Bytes;
     type Error = hyper::Error;
@@ -163,7 +177,7 @@ pub(crate) async fn linger(
         return;
     }
     let read_rest = async {
-        let mut buffer = vec![0; 8192];
+        let mut buffer = vec![0; 32 * 1024];
         let mut size = 0;
         while size < LINGER_SIZE_MAX {
             tokio::select! {
