@@ -9,6 +9,7 @@ import pytest
 import urllib3
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, Server
+from warehouse import Warehouse
 
 HTTP = urllib3.PoolManager(retries=False)
 PAGES = pathlib.Path(__file__).parents[2] / "crates/api/console/src/pages"
@@ -91,11 +92,43 @@ def test_no_page_fails_at_odd_parameters(own):
     visitor = Visitor(own).log_in()
     own.client().create_bucket(Bucket="odd")
     pages = [page for table in PAGES.glob("*/routes.rs") for page in re.findall(r'(?m)^    "([a-z-]*)" =>', table.read_text())]
-    assert {"merge", "zip", "site", "role", "disk"} < set(pages)
+    assert {"merge", "zip", "site", "role", "disk", "table-restore"} < set(pages)
     names = "key prefix search after version snapshot setting user group role arn node disk".split()
-    names += "age class conflicts encoding from inline name rule site sort unit view with".split()
+    names += "age class conflicts encoding from inline name namespace rule site sort unit view with".split()
     for page in pages:
         for value in ["", "%00", "%FF", "..%2F..", "9" * 30, "%C3%A9" * 130]:
             for bucket in ["odd", value]:
                 query = "&".join([f"bucket={bucket}", *(f"{name}={value}" for name in names)])
                 assert visitor.ask("GET", f"{page}?{query}").status < 431, (page, bucket, value)  # 431 would reach no page.
+
+
+def test_the_pages_of_tables_survive_each_odd_parameter_and_guard_their_forms(own):
+    visitor, lake = Visitor(own).log_in(), Warehouse(own, "lake")
+    own.client().create_bucket(Bucket="lake")
+    lake.create_namespace("db")
+    lake.create_table("db.t")
+    lake.create_view("db.v")
+    own.client().create_bucket(Bucket="lake--at-monday")
+    for page, valid in {
+        "tables": {"namespace": "db", "after": "table."},
+        "table": {"name": "db.t", "list": "schema", "after": "0"},
+        "view": {"name": "db.v"},
+        "table-maintenance": {"dry-run": "true", "after": ""},
+        "table-restore": {"name": "db.t", "snapshot": "monday", "kind": "table"},
+    }.items():
+        valid["bucket"] = "lake"
+        assert visitor.ask("GET", f"{page}?{urllib.parse.urlencode(valid)}").status == 200, page
+        for name in valid:
+            for value in ["", "db", '"', 'db.".."', "db.\0", "db\x1ft", "table.ff", "s3://lake", "9" * 19, "a." * 500 + "a"]:
+                answer = visitor.ask("GET", f"{page}?{urllib.parse.urlencode(valid | {name: value})}")
+                assert answer.status in (200, 400, 403, 404, 409) and len(answer.data) < 30_000, (page, name, value)
+
+    lake.drop("db.t")
+    before = lake.call("GET", "maintenance")
+    for page, action in [("table-restore", "restore"), ("table-maintenance", "save"), ("table-maintenance", "run")]:
+        address, form = f"{page}?bucket=lake&name=db.t&snapshot=monday", {"do": action, "enabled": "true", "age": 1, "interval": 1}
+        assert visitor.ask("POST", address, **form).status == 428
+        assert visitor.ask("POST", address, token="", confirmed="yes", **form).status == 403
+    # Without a name, the API would restore the whole bucket.
+    assert visitor.ask("POST", "table-restore?bucket=lake&snapshot=monday", do="restore", confirmed="yes").status == 400
+    assert lake.call("GET", "maintenance") == before and lake.call("GET", "namespaces/db/tables")["identifiers"] == []

@@ -53,6 +53,7 @@ pub(crate) fn with_console(
         public_url: config.addresses.public_url.clone(),
         oidc: logins.oidc,
         has_website_domain: !config.s3.website_domains.is_empty(),
+        has_tables: cfg!(feature = "tables"),
         has_ldap: logins.ldap.is_some(),
     };
     let console = Arc::new(Console::new(env.clone(), apis));

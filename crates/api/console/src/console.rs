@@ -46,6 +46,8 @@ pub struct Config {
     pub has_ldap: bool,
     /// Whether the server serves buckets as websites.
     pub has_website_domain: bool,
+    /// Whether the server was built with the Iceberg catalog.
+    pub has_tables: bool,
 }
 
 /// Connection details of the browser that sent a request.
@@ -65,13 +67,16 @@ pub struct Console {
     pub(crate) grants: Grants,
     /// The memory that zip files may still reserve, in bytes.
     pub(crate) zip_memory: Arc<Semaphore>,
+    /// The permits to parse the metadata of a table.
+    pub(crate) table_parsers: Arc<Semaphore>,
 }
 
 impl Console {
     /// Creates a web console with no login sessions yet.
     pub fn new(env: Env, config: Config) -> Self {
         let zip_memory = Arc::new(Semaphore::new(pages::zip::MEMORY_MAX));
-        Self { env, config, zip_memory, sessions: Sessions::default(), grants: Grants::default() }
+        let table_parsers = Arc::new(Semaphore::new(pages::tables::PARSERS_MAX));
+        Self { env, config, zip_memory, table_parsers, sessions: Sessions::default(), grants: Grants::default() }
     }
 
     /// Handles a request for `/console` or a path under it. Errors are converted into responses.

@@ -39,7 +39,7 @@ impl Failure {
 
     /// Returns whether the error means that the credentials are valid but lack the permission.
     pub(crate) fn is_denied(&self) -> bool {
-        self.code == "AccessDenied"
+        matches!(self.code.as_str(), "AccessDenied" | "ForbiddenException")
     }
 
     pub(crate) fn is_logged_out(&self) -> bool {
@@ -89,7 +89,7 @@ pub(crate) fn optional<T>(result: Result<T>) -> Result<Option<T>> {
     }
 }
 
-/// Maps `AccessDenied` to `None`.
+/// Maps a denial to `None`.
 pub(crate) fn permitted<T>(result: Result<T>) -> Result<Option<T>> {
     match result {
         Err(failure) if failure.is_denied() => Ok(None),

@@ -145,10 +145,14 @@ async fn read(response: Response) -> Result<Bytes> {
     axum::body::to_bytes(response.into_body(), RESPONSE_SIZE_MAX).await.map_err(|_| Failure::unreadable())
 }
 
-/// Parses an error response of the admin, S3 or IAM API.
+/// Parses an error response of the admin, S3 or IAM API, or of the Iceberg catalog.
 fn refusal(status: StatusCode, body: &[u8]) -> Failure {
     let (code, message) = if let Ok(Refusal { code, message }) = serde_json::from_slice(body) {
         (code.into(), message)
+    } else if let Ok(document) = serde_json::from_slice::<serde_json::Value>(body)
+        && let [Some(code), Some(message)] = ["type", "message"].map(|name| document["error"][name].as_str())
+    {
+        (code.to_owned(), message.to_owned())
     } else if let Ok(error) = Element::parse(body, "Error") {
         (error.at("Code").to_owned(), error.at("Message").to_owned())
     } else if let Ok(error) = Element::parse(body, "ErrorResponse") {

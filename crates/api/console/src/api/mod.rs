@@ -37,6 +37,11 @@ impl<'a> Api<'a> {
         Call::new(self, &self.request.console.config.s3, method, format!("/{}/{}", encode(bucket), encode_path(key)))
     }
 
+    /// Starts a request to the Iceberg catalog. `route` is an escaped path and query below the warehouse `bucket`.
+    pub(crate) fn catalog(self, method: Method, bucket: &str, route: &str) -> Call<'a> {
+        Call::new(self, &self.request.console.config.s3, method, format!("/_iceberg/v1/{}/{route}", encode(bucket)))
+    }
+
     /// Starts a request for the path with these segments under `/admin/v2`.
     pub(crate) fn admin(self, method: Method, segments: &[&str]) -> Call<'a> {
         let path: String = segments.iter().map(|segment| format!("/{}", encode(segment))).collect();

@@ -9,6 +9,7 @@ mod object;
 mod overview;
 mod policy;
 mod services;
+pub(crate) mod tables;
 mod tags;
 
 use axum::response::Response;
@@ -59,7 +60,7 @@ use pages;
 /// Handles a GET request for a console page that requires a login.
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     request.session()?;
-    AREAS.iter().find_map(|area| (area.page)(request)).ok_or_else(|| missing("page"))?.await
+    areas(request).find_map(|area| (area.page)(request)).ok_or_else(|| missing("page"))?.await
 }
 
 /// Handles a POST request whose origin and CSRF token have been checked.
@@ -67,7 +68,11 @@ pub(crate) async fn act(request: &PageRequest) -> Result<Response> {
     if request.field("do") == "log-out" {
         return login::log_out(request).await;
     }
-    AREAS.iter().find_map(|area| (area.action)(request)).ok_or_else(|| missing("form"))?.await
+    areas(request).find_map(|area| (area.action)(request)).ok_or_else(|| missing("form"))?.await
+}
+
+fn areas(request: &PageRequest) -> impl Iterator<Item = Routes> {
+    AREAS.into_iter().chain(request.console.config.has_tables.then_some(tables::routes::ROUTES))
 }
 
 fn missing(what: &str) -> Failure {

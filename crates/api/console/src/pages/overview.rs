@@ -12,7 +12,7 @@ use super::cluster::{class, grid, health_status, nodes};
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::text::{milliseconds, span};
-use crate::view::{Page, card, hint};
+use crate::view::{Page, card, figure, hint};
 
 const BUCKETS: usize = 25;
 
@@ -55,10 +55,6 @@ fn connect() -> Markup {
             a.button.primary href="/console/connect" { "Create access key" }
         }
     }
-}
-
-fn figure(title: &str, value: &str, below: Markup) -> Markup {
-    html! { .figure { h2 { (title) } strong { (value) } (below) } }
 }
 
 fn space(request: &PageRequest, cluster: &Overview, capacity: Capacity, growth: Option<Growth>) -> Markup {

@@ -23,6 +23,11 @@ pub(crate) const BUCKET_PAGES: &[&str] = &[
     "search",
     "unfinished",
     "share-folder",
+    "tables",
+    "table",
+    "view",
+    "table-maintenance",
+    "table-restore",
     "time",
     "changes",
     "forks",
@@ -84,7 +89,9 @@ impl PageRequest {
         match needs {
             Needs::All(actions) => actions.iter().all(|action| self.may(*action)),
             Needs::Any(actions) => actions.iter().any(|action| self.may(*action)),
-            Needs::Snapshots => self.permissions.actions.iter().any(|name| name == "ListSnapshots"),
+            Needs::SnapshotsAnd(actions) => {
+                self.permissions.actions.iter().any(|name| name == "ListSnapshots") && self.meets(Needs::All(actions))
+            }
             Needs::Root => self.permissions.root,
             Needs::RootOr(actions) => self.permissions.root || self.meets(Needs::All(actions)),
         }

@@ -5,7 +5,7 @@
 
 use iam::Action as A;
 
-use self::Needs::{All, Any, Root, RootOr, Snapshots};
+use self::Needs::{All, Any, Root, RootOr, SnapshotsAnd};
 use crate::page_request::PageRequest;
 
 /// The permissions that make a page or form visible.
@@ -17,8 +17,8 @@ pub(super) enum Needs {
     Root,
     /// All of the actions, except for the root user of the cluster, who needs none.
     RootOr(&'static [A]),
-    /// The user must be able to list the versions of the whole bucket, not only those of a folder.
-    Snapshots,
+    /// All of the actions, and listing the versions of the whole bucket, not only those of a folder.
+    SnapshotsAnd(&'static [A]),
 }
 
 const NOTHING: Needs = All(&[]);
@@ -47,7 +47,11 @@ pub(super) fn of_page(page: &str) -> Needs {
         "search" => All(&[A::ListBucket]),
         "unfinished" => All(&[A::ListBucketMultipartUploads]),
         "share-folder" => All(&[A::GetBucketPolicy]),
-        "time" | "changes" | "forks" => Snapshots,
+        "time" | "changes" | "forks" => SnapshotsAnd(&[]),
+        "tables" => Any(&[A::ListNamespaces, A::ListTables]),
+        "table" | "view" => All(&[A::GetTableMetadataLocation, A::GetTableData]),
+        "table-maintenance" => All(&[A::GetTableBucketMaintenanceConfiguration]),
+        "table-restore" => SnapshotsAnd(&[A::RestoreBucket, A::PutTableData]),
         "merge" => All(&[A::MergeBucket]),
         "bucket-replication" => RootOr(&[A::GetReplicationConfiguration]),
         "events" => All(&[A::GetBucketNotification]),
@@ -118,6 +122,7 @@ fn of_objects(page: &str, form: &str) -> Option<Needs> {
 fn of_bucket(page: &str, form: &str) -> Option<Needs> {
     Some(match (page, form) {
         ("" | "buckets", "create") => All(&[A::CreateBucket]),
+        ("table-maintenance", _) => All(&[A::PutTableBucketMaintenanceConfiguration]),
         ("time", "take") => All(&[A::CreateSnapshot]),
         ("time", "schedule") => All(&[A::PutSnapshotSchedule]),
         ("time" | "changes", "restore") => All(&[A::RestoreBucket]),

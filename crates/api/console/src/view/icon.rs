@@ -8,8 +8,8 @@ const FILE_TYPES: [(&str, &str); 7] = [
     ("mp4 m4v mov webm ogv mkv avi", "M3 5h18v14H3zM10 9l5 3-5 3z"),
     ("mp3 m4a aac wav flac ogg opus weba", "M13 17a3 3 0 1 1-3-3h3v3V4l6 3"),
     ("zip tar gz tgz bz2 xz zst 7z rar jar whl", Icon::ARCHIVE.0),
-    ("csv tsv parquet orc avro xls xlsx ods", "M3 5h18v14H3zM3 10h18M9 5v14"),
-    ("json jsonl xml yaml yml toml html css js py rs go java sh sql", "M8 7l-5 5 5 5M16 7l5 5-5 5"),
+    ("csv tsv parquet orc avro xls xlsx ods", Icon::TABLE.0),
+    ("json jsonl xml yaml yml toml html css js py rs go java sh sql", Icon::CODE.0),
     ("pdf txt md log doc docx odt rtf", "M6 3h13v18H6zM9 8h7M9 12h7M9 16h4"),
 ];
 
@@ -40,6 +40,8 @@ impl Icon {
     pub(crate) const ARCHIVE: Self = Self("M3 4h18v5H3zM5 9v11h14V9M10 13h4");
     pub(crate) const IMPORT: Self = Self("M12 4v11M8 11l4 4 4-4M4 15v5h16v-5");
     pub(crate) const FOLDER: Self = Self("M3 5h7l2 3h9v11H3z");
+    pub(crate) const TABLE: Self = Self("M3 5h18v14H3zM3 10h18M9 5v14");
+    pub(crate) const CODE: Self = Self("M8 7l-5 5 5 5M16 7l5 5-5 5");
     pub(crate) const FILE: Self = Self("M6 3h8l5 5v13H6zM13 3v6h6");
 
     /// Returns the icon for the extension of `key`. Listings do not contain content types.

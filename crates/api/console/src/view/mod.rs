@@ -51,6 +51,11 @@ pub(crate) fn card(title: &str, body: Markup) -> Markup {
     html! { section.card { h2 { (title) } (body) } }
 }
 
+/// Renders a large number for a card with the class `figures`.
+pub(crate) fn figure(title: &str, value: &str, below: Markup) -> Markup {
+    html! { .figure { h2 { (title) } strong { (value) } (below) } }
+}
+
 pub(crate) fn hint(text: &str) -> Markup {
     html! { p.hint { (self::text::short(text, 1000)) } }
 }

@@ -13,26 +13,32 @@ use crate::page_request::PageRequest;
 
 /// The cursor and the totals of a paginated operation.
 #[derive(Default)]
-pub(super) struct ChangePages {
+pub(crate) struct ChangePages {
     /// The key after which the next page starts.
-    pub(super) after: String,
+    pub(crate) after: String,
     checked: String,
-    pub(super) has_ended: bool,
-    pub(super) tally: Tally,
-    pub(super) is_atomic: bool,
-    pub(super) is_lifecycle_disabled: bool,
+    pub(crate) has_ended: bool,
+    pub(crate) tally: Tally,
+    /// The part of `tally` that counts tables, views and namespaces.
+    pub(crate) entries: Tally,
+    /// The number of copied files of tables, which `tally` omits.
+    pub(crate) table_files: u64,
+    pub(crate) is_atomic: bool,
+    pub(crate) is_lifecycle_disabled: bool,
     undo: Option<String>,
-    pub(super) warning: Option<String>,
-    pub(super) removed_versions: Option<RemovedVersions>,
+    /// Whether only one table is restored. Restoring its whole undo snapshot would also revert the others.
+    is_of_table: bool,
+    pub(crate) warning: Option<String>,
+    pub(crate) removed_versions: Option<RemovedVersions>,
 }
 
 impl ChangePages {
-    pub(super) fn starting_after(key: &str) -> Self {
+    pub(crate) fn starting_after(key: &str) -> Self {
         Self { after: key.to_owned(), ..Self::default() }
     }
 
     /// Requests pages with `call` until the last one, or until `time_max` has passed. `visit` receives each key.
-    pub(super) async fn run<'a>(
+    pub(crate) async fn run<'a>(
         &mut self,
         request: &PageRequest,
         time_max: Duration,
@@ -50,7 +56,11 @@ impl ChangePages {
             self.undo = page.undo.or(self.undo.take());
             self.warning = self.warning.take().or(page.warning);
             self.removed_versions = self.removed_versions.or(page.removed_versions);
+            self.table_files += page.table_files;
             for change in page.changes {
+                if change.entry.is_some() {
+                    self.entries.add(&change);
+                }
                 self.tally.add(&change);
                 visit(change);
             }
@@ -62,15 +72,16 @@ impl ChangePages {
 
     /// Runs the `operation`, which is "merge" or "restore". Fails unless it is complete. The error then says whether
     /// the bucket has changed, and how to continue or undo the operation.
-    pub(super) async fn apply<'a>(
+    pub(crate) async fn apply<'a>(
         request: &PageRequest,
         operation: &str,
         time_max: Duration,
         call: impl Fn() -> Result<Call<'a>>,
     ) -> Result<Self> {
         let (undo, mut pages) = (format!("before-{operation}-{:.12}", request.console.random_token()), Self::default());
+        pages.is_of_table = request.page() == "table-restore";
         let outcome = pages.run(request, time_max, || Ok(call()?.with(&[("undo", &undo)])), drop).await;
-        if pages.is_atomic || 0 < pages.tally.changed() {
+        if pages.is_atomic || 0 < pages.tally.changed() + pages.table_files {
             pages.undo.get_or_insert_with(|| undo.clone());
         }
         let reason = match (outcome, pages.tally.skipped + pages.tally.conflicts) {
@@ -96,17 +107,18 @@ impl ChangePages {
     }
 
     /// Returns how to undo the operation as a sentence with a leading space, or an empty string.
-    pub(super) fn undo_text(&self) -> String {
-        self.undo.as_ref().map(|undo| format!(" To undo this, restore the snapshot {undo}.")).unwrap_or_default()
+    pub(crate) fn undo_text(&self) -> String {
+        let part = if self.is_of_table { "the same name from " } else { "" };
+        self.undo.as_ref().map(|undo| format!(" To undo this, restore {part}the snapshot {undo}.")).unwrap_or_default()
     }
 
     /// Formats the numbers of added, replaced and deleted keys.
-    pub(super) fn counts(&self) -> String {
+    pub(crate) fn counts(&self) -> String {
         format!("{}{}", if self.has_ended { "" } else { "at least " }, self.tally.text())
     }
 
     /// Returns the server's warning as a sentence with a leading space, or an empty string.
-    pub(super) fn warning_text(&self) -> String {
+    pub(crate) fn warning_text(&self) -> String {
         self.warning.as_ref().map(|text| format!(" Warning: {}.", text.trim_end_matches('.'))).unwrap_or_default()
     }
 }

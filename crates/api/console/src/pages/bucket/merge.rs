@@ -7,8 +7,9 @@ use std::time::Duration;
 use axum::response::Response;
 use http::{Method, StatusCode};
 use maud::{Markup, html};
-use s3_client::{count, size};
-use s3_wire::snapshots::{Change, ChangeKind, Outcome, Side};
+use s3_client::catalog::Name;
+use s3_client::{count, number, size};
+use s3_wire::snapshots::{CatalogEntry, Change, ChangeKind, Outcome, Side};
 
 use super::change_pages::ChangePages;
 use crate::api::Call;
@@ -65,22 +66,36 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
+/// The parameter `after` is a dot and a key, or the number of listed catalog entries. These precede all keys.
 async fn preview(request: &PageRequest) -> Result<Markup> {
-    let (mut pages, mut listed) = (ChangePages::starting_after(request.parameter("after")), Vec::new());
+    let position = request.parameter("after");
+    let (key, offset) = (position.strip_prefix('.').unwrap_or_default(), position.parse::<usize>().unwrap_or(0));
+    let (mut pages, mut listed, mut earlier) = (ChangePages::starting_after(key), Vec::new(), 0..offset);
     let lists_all = request.parameter("only-conflicts") != "true";
     let keep = |change: Change| {
-        if listed.len() <= ROWS_MAX && (lists_all || change.outcome != Some(Outcome::Applied)) {
+        let is_wanted = lists_all || change.outcome != Some(Outcome::Applied);
+        if is_wanted && earlier.next().is_none() && listed.len() <= ROWS_MAX {
             listed.push(change);
         }
     };
     pages.run(request, PREVIEW_TIME_MAX, || Ok(call(request)?.flag("dry-run")), keep).await?;
     let rows = fitting(listed.iter().take(ROWS_MAX).map(|change| row(request, change)), ROWS_SIZE_MAX * 3 / 4);
-    let last = if rows.len() < listed.len() { &listed[rows.len() - 1].key } else { &pages.after };
-    let (tally, is_first) = (pages.tally, request.parameter("after").is_empty());
+    let next = match listed[..rows.len()].last().filter(|_| rows.len() < listed.len()) {
+        Some(last) if last.entry.is_some() => Some((offset + rows.len()).to_string()),
+        Some(last) => Some(format!(".{}", last.key)),
+        None => (!pages.after.is_empty()).then(|| format!(".{}", pages.after)),
+    };
+    let (tally, is_first) = (pages.tally, key.is_empty());
     let is_empty = is_first && pages.has_ended && tally.changed() + tally.kept + tally.conflicts == 0;
     Ok(html! {
         @if pages.warning.is_some() { p.notice.fair { (short(&pages.warning_text(), 1000)) } }
         @if 0 < tally.conflicts { p.notice.bad { (conflict_text(&pages)) } }
+        @if !pages.has_ended && pages.after.is_empty() {
+            p.notice.fair {
+                "The tables differ in at least " (count(pages.table_files, "file")) ", too many for this preview. "
+                "Enter a prefix, or use “stonecrop merge --dry-run”."
+            }
+        }
         @if !is_empty {
             .split {
                 div {
@@ -93,19 +108,29 @@ async fn preview(request: &PageRequest) -> Result<Markup> {
             }
         }
         (table(&COLUMNS, &rows, if is_empty { "There is nothing to merge." } else { "No keys to list on this page." }))
-        (pager(request, Some(last)))
+        (pager(request, next.as_deref()))
     })
 }
 
 fn summary(pages: &ChangePages) -> String {
-    format!("{}, {} kept", pages.counts(), s3_client::number(pages.tally.kept))
+    let mut text = format!("{}, {} kept", pages.counts(), number(pages.tally.kept));
+    if 0 < pages.entries.changed() {
+        let (changes, files) = (count(pages.entries.changed(), "change"), count(pages.table_files, "file"));
+        text += &format!(" (including {changes} of tables, views or namespaces, with {files})");
+    }
+    text
 }
 
 fn conflict_text(pages: &ChangePages) -> String {
+    let (noun, remark) = match pages.entries.conflicts {
+        0 => ("key", ""),
+        _ => ("item", " A table is taken whole from the winner. Its rows are not combined."),
+    };
     format!(
-        "Both buckets have changed {}{} in different ways. Choose which side wins a conflict, and update the preview.",
+        "Both buckets have changed {}{} in different ways. Choose which side wins a conflict, and update the \
+         preview.{remark}",
         if pages.has_ended { "" } else { "at least " },
-        count(pages.tally.conflicts, "key")
+        count(pages.tally.conflicts, noun)
     )
 }
 
@@ -117,6 +142,9 @@ fn row(request: &PageRequest, change: &Change) -> Markup {
         (_, ChangeKind::Replaced) => (Tone::Fair, "Replace"),
         (_, ChangeKind::Deleted) => (Tone::Fair, "Delete"),
     };
+    if let Some(entry) = &change.entry {
+        return entry_row(request, change, entry, tone.badge(word));
+    }
     let side = |bucket: &str, side: &Option<Side>| {
         let address = url("object", &[("bucket", request.parameter(bucket)), ("key", &change.key)]);
         html! {
@@ -130,6 +158,24 @@ fn row(request: &PageRequest, change: &Change) -> Markup {
     html! {
         td { (short(&change.key, 200)) } td { (tone.badge(word)) }
         (side("from", &change.after)) (side("bucket", &change.before))
+    }
+}
+
+/// The key and the size of an entry's record mean nothing to users.
+fn entry_row(request: &PageRequest, change: &Change, entry: &CatalogEntry, result: Markup) -> Markup {
+    let name = Name(entry.name.clone()).to_string();
+    let (page, parameter) = if entry.kind == "namespace" { ("tables", "namespace") } else { (&*entry.kind, "name") };
+    html! {
+        td { (short(&name, 200)) " " (Tone::Plain.badge(&entry.kind)) } td { (result) }
+        @for (bucket, side) in [("from", &change.after), ("bucket", &change.before)] {
+            @let address = url(page, &[("bucket", request.parameter(bucket)), (parameter, &name)]);
+            td.number {
+                @if let Some(side) = side {
+                    @if request.may_open(page) { a href=(address) { "Open" } } @else { "Exists" }
+                    small.extra { (date(&side.modified)) }
+                } @else { "–" }
+            }
+        }
     }
 }
 

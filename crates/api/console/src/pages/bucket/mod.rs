@@ -1,7 +1,7 @@
 //! The bucket pages, and their shared tabs and breadcrumbs.
 
 pub(super) mod access;
-mod change_pages;
+pub(super) mod change_pages;
 pub(super) mod changes;
 pub(super) mod document;
 mod forks;
@@ -21,9 +21,11 @@ use crate::page_request::PageRequest;
 use crate::view::text::short;
 use crate::view::{Page, Tone, url};
 
+const TABLE_PAGES: &[&str] = &["tables", "table", "view", "table-maintenance", "table-restore"];
 /// The label of each tab of a bucket, and the pages that belong to it.
-const TABS: [(&str, &[&str]); 7] = [
+const TABS: [(&str, &[&str]); 8] = [
     ("Objects", &["objects", "object", "search", "unfinished", "share-folder"]),
+    ("Tables", TABLE_PAGES),
     ("Snapshots", &["time", "changes"]),
     ("Forks", &["forks", "merge"]),
     ("Replication", &["bucket-replication"]),
@@ -32,7 +34,7 @@ const TABS: [(&str, &[&str]); 7] = [
     ("Settings", &["settings", "document", "lifecycle", "cors"]),
 ];
 /// The separator between a bucket name and a snapshot name.
-const AT: &str = "--at-";
+pub(super) const AT: &str = "--at-";
 /// Maximum number of breadcrumb links. `CRUMBS_SIZE_MAX` limits the total bytes of their prefixes.
 const CRUMBS_MAX: usize = 5;
 const CRUMBS_SIZE_MAX: usize = 1024;
@@ -46,7 +48,8 @@ pub(super) fn snapshot_of(request: &PageRequest) -> Option<(&str, &str)> {
 pub(super) fn page(request: &PageRequest) -> Page<'_> {
     let snapshot = snapshot_of(request);
     let bucket = snapshot.map_or(request.parameter("bucket"), |(bucket, _)| bucket);
-    let current = if snapshot.is_some() { "time" } else { request.page() };
+    let is_of_tables = TABLE_PAGES.contains(&request.page());
+    let current = if snapshot.is_some() && !is_of_tables { "time" } else { request.page() };
     Page::new(request, bucket).tabs(html! {
         nav.tabs aria-label="Bucket" {
             @for (label, pages) in TABS.into_iter().filter(|(_, pages)| request.may_open(pages[0])) {
@@ -58,9 +61,12 @@ pub(super) fn page(request: &PageRequest) -> Page<'_> {
             @let scope = ["prefix", "key"].map(|name| (name, request.parameter(name)));
             p.notice.fair {
                 "You are viewing " strong { (short(&time::in_words(name), 80)) } ", which is read-only. "
-                @if request.may_open("changes") {
+                @if !is_of_tables && request.may_open("changes") {
                     a href=(url("changes", &[("bucket", bucket), ("snapshot", name), scope[0], scope[1]])) {
                         "Compare and restore"
+                    }
+                    @if request.may_open("tables") {
+                        " · " a href=(url("tables", &[("bucket", request.parameter("bucket"))])) { "Show its tables" }
                     }
                 }
             }

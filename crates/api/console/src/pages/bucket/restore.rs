@@ -34,7 +34,7 @@ pub(crate) async fn run(request: &PageRequest) -> Result<Response> {
     } else {
         ""
     };
-    let notice = if pages.is_atomic || 0 < pages.tally.changed() {
+    let notice = if pages.is_atomic || 0 < pages.tally.changed() + pages.table_files {
         format!("Restored {what}.{}{rules}{}", pages.undo_text(), pages.warning_text())
     } else {
         "There were no changes to restore.".to_owned()

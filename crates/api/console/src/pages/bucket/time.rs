@@ -21,7 +21,7 @@ const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
 const SUGGESTED_SCHEDULE: &str = "hourly:24 daily:30";
 
 /// Returns the bucket's snapshots, newest first.
-pub(super) async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
+pub(crate) async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
     let mut list: SnapshotList = request.bucket(Method::GET, "stonecrop-snapshots")?.json().await?;
     list.snapshots.reverse();
     Ok(list)
@@ -123,16 +123,20 @@ pub(super) fn title(snapshot: &Snapshot) -> &str {
 }
 
 /// Refers to the snapshot `name` in a sentence.
-pub(super) fn in_words(name: &str) -> String {
+pub(crate) fn in_words(name: &str) -> String {
     if SnapshotPin::is_name(name) { "the pinned snapshot".to_owned() } else { format!("the snapshot {name}") }
 }
 
+/// Returns the text of a snapshot in a drop-down list.
+pub(crate) fn label(snapshot: &Snapshot) -> String {
+    format!("{} ({:.16} UTC)", title(snapshot), snapshot.taken.replace('T', " "))
+}
+
 /// Renders a choice between the current state and `snapshots`. Its value is the full name of the snapshot.
-pub(super) fn select(label: &str, name: &str, chosen: &str, snapshots: &[Snapshot]) -> Markup {
-    let text = |snapshot: &Snapshot| format!("{} ({:.16} UTC)", title(snapshot), snapshot.taken.replace('T', " "));
-    let texts = Vec::from_iter(snapshots.iter().map(text));
+pub(super) fn select(title: &str, name: &str, chosen: &str, snapshots: &[Snapshot]) -> Markup {
+    let texts = Vec::from_iter(snapshots.iter().map(label));
     let options = snapshots.iter().zip(&texts).map(|(snapshot, text)| (snapshot.bucket.as_str(), text.as_str()));
-    form::select(label, name, chosen, &Vec::from_iter([("", "Now")].into_iter().chain(options)))
+    form::select(title, name, chosen, &Vec::from_iter([("", "Now")].into_iter().chain(options)))
 }
 
 /// Renders one snapshot of the timeline. `undo` names the snapshot from before the last restore or merge.

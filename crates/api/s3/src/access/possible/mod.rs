@@ -2,6 +2,7 @@
 //! request.
 
 mod folders;
+mod tables;
 
 use std::sync::Arc;
 
@@ -153,6 +154,9 @@ async fn actions(frontend: &Frontend, mut head: Parts) -> Result<Value> {
     let mut actions = frontend.iam_api.possible_actions(request).await;
     let of_s3 = Action::ALL.iter().copied().filter(|action| action.resource() != ActionResource::Other);
     actions.extend(of_s3.chain([Action::ListAllMyBuckets]).filter(|action| viewer.may(access.as_ref(), *action)));
+    if let Some(access) = &access {
+        actions.extend(tables::actions(&viewer, access).await);
+    }
     let snapshots = viewer.may_list_snapshots(access.as_ref()).then_some("ListSnapshots");
     Ok(actions.into_iter().map(Action::name).chain(snapshots).collect())
 }
