@@ -2,7 +2,9 @@
 
 import itertools
 import json
+import threading
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote, urlencode
 
 import pytest
@@ -277,3 +279,52 @@ def test_pyiceberg_continues_after_a_merge_and_a_restore(side):
     side.run("table", "restore", lake.bucket, "db.t", "--undo", "--yes")
     insert(catalog.load_table("db.t"), (4,))
     assert scan(catalog.load_table("db.t")) == [(1,), (4,)]
+
+
+@pytest.mark.nightly
+@pytest.mark.timeout(600)
+def test_a_table_with_many_files_is_restored_right_after_its_purge(side):
+    lake = new_lake(side, "t")
+    table = lake.load("db.t")
+    keys = [f"{table.folder}data/{number}" for number in range(5000)]
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda key: side.s3.put_object(Bucket=lake.bucket, Key=key, Body=b"x"), keys))
+    table.commit(table.stage_files([f"s3://{lake.bucket}/{key}" for key in keys]))
+    side.s3.create_bucket(Bucket=f"{lake.bucket}--at-many")
+    lake.drop("db.t", purge=True)
+
+    def is_accepted():
+        status, text = call(side.server, "POST", f"{lake.bucket}?stonecrop-restore&to=many&table=db%1Ft&undo=first")
+        assert status == 200 or b"being purged" in text
+        return status == 200
+
+    wait_until(is_accepted, 60)
+    assert side.run.json("table", "restore", lake.bucket, "db.t", "--to", "many", "--yes")[-1]["tableFiles"] == 4008
+    assert lake.load("db.t").metadata == table.metadata
+    found = side.s3.get_paginator("list_objects_v2").paginate(Bucket=lake.bucket, Prefix=table.folder)
+    assert set(map(key_of, table.data_files())) <= set(found.search("Contents[].Key"))
+
+
+@pytest.mark.nightly
+def test_a_busy_table_is_restored_and_each_commit_is_in_the_undo_snapshot_or_after_it(side):
+    lake, stop, acknowledged, found = new_lake(side, "t"), threading.Event(), set(), set()
+
+    def commit():
+        while not stop.is_set():
+            update = {"action": "set-properties", "updates": {(name := uuid.uuid4().hex): ""}}
+            lake.call("POST", table_path("db.t"), {"requirements": [], "updates": [update]})
+            acknowledged.add(name)
+
+    with ThreadPoolExecutor(3) as pool:
+        writers = [pool.submit(commit) for _ in range(3)]
+        try:
+            for _ in range(5):
+                wait_until(lambda: acknowledged & lake.load("db.t").metadata["properties"].keys())
+                [page] = pages(lake, "restore", {"to": "one", "table": "db\x1ft"})
+                assert outcomes([page]) == {"db.t": "applied"}
+                undo = Warehouse(side.server, f"{lake.bucket}--at-{page['undo']}", vended=True)
+                found |= undo.load("db.t").metadata["properties"].keys()
+        finally:
+            stop.set()
+    assert not any(writer.exception() for writer in writers)
+    assert acknowledged <= found | lake.load("db.t").metadata["properties"].keys()

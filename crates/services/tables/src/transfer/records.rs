@@ -139,7 +139,7 @@ async fn set_namespaces(sides: &mut Sides<'_>, decision: &Decision, plan: &mut T
     let mut needed: BTreeSet<Vec<String>> =
         decision.locations.values().filter_map(|[_, new]| Some(new.table()?.identifier.namespace.clone())).collect();
     let mut pending = &needed | &decision.namespaces;
-    // A namespace sorts after its parent, so its fate is known when the parent is examined.
+    // A namespace sorts after its parent, so its outcome is known when the parent is examined.
     while let Some(name) = pending.pop_last() {
         let key = namespace_key(&name)?;
         if !decision.namespaces.contains(&name) && target.read::<Namespace>(&key).await?.is_some() {
