@@ -1,0 +1,311 @@
+"""Snapshot expiry and sweeps, through `stonecrop table maintain` and the catalog's routes."""
+
+import contextlib
+import json
+import re
+import threading
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import measure
+from cluster import AllNodes
+from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
+from support import manifests
+from support.signed import send
+from support.table_files import referenced_keys, stored_keys
+from test_identities import Identity, admin, allow, deny
+from test_sites import Side
+from two_sites import add_site
+from warehouse import Warehouse, duckdb, insert, key_of, pyiceberg, scan
+
+pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
+
+BRIEF = {"history.expire.max-snapshot-age-ms": "0", "write.metadata.previous-versions-max": "1"}
+AT_ONCE = ["--orphan-age", "0s"]
+
+
+@pytest.fixture
+def lake(server, bucket):
+    return new_lake(server, bucket)
+
+
+def new_lake(server, bucket):
+    lake = Warehouse(server, bucket)
+    lake.create_namespace("db")
+    return lake
+
+
+def overwrite(table):
+    """Commits a snapshot with one new data file. Its timestamp is a minute old."""
+    change = table.stage_files([table.write(f"data/{uuid.uuid4()}", b"x")], replace=True)
+    change["updates"][0]["snapshot"]["timestamp-ms"] -= 60_000
+    return table.commit(change)
+
+
+def untidy(lake, name="db.t", **properties):
+    """Returns a table with one expired snapshot, and the orphan file `data/orphan`."""
+    table = lake.create_table(name, properties=BRIEF | properties)
+    table.write("data/orphan", b"12345")
+    return overwrite(overwrite(table))
+
+
+def result(lake):
+    def finished():
+        status = lake.call("GET", "maintenance")
+        return not status["queued"] and not status["running"] and status["lastRun"]
+
+    return wait_until(finished, 120)
+
+
+def maintain(lake):
+    lake.call("POST", "maintenance/runs", {"orphanAgeSeconds": 0})
+    return result(lake)
+
+
+def test_a_run_removes_what_the_dry_run_lists(lake, s3, bucket, run):
+    lake.create_namespace(("db", "a.b"))
+    tables = [untidy(lake), untidy(lake, ("db", "a.b", "größe"))]
+    first = [table.metadata["snapshots"][0]["snapshot-id"] for table in tables]
+    tag = {"action": "set-snapshot-ref", "ref-name": "old", "type": "tag", "snapshot-id": first[0], "max-ref-age-ms": 1}
+    tables[0].commit({"updates": [tag]})
+    lake.create_view("db.v")
+    lake.call("POST", "namespaces/db/views/v", {"updates": [{"action": "set-properties", "updates": {"a": "b"}}]})
+    folder = tables[0].folder
+    others = {"notes.txt", folder[:-1] + "x/file", folder + ".dropped", folder + "metadata/version-hint.text"}
+    for key in others:
+        s3.put_object(Bucket=bucket, Key=key, Body=b"")
+    before = stored_keys(s3, bucket)
+
+    assert run("table", "maintain", bucket, "--dry-run").splitlines()[-1].startswith("would expire 2 snapshots and delete 0 files")
+    *lines, total = run.json("table", "maintain", bucket, "--dry-run", *AT_ONCE)
+    listed = lambda member: [line[member] for line in lines if member in line]
+    assert set(listed("snapshotId")) == set(first) and listed("name") == ["old"]
+    paged, token = [], ""
+    while token is not None:
+        page = lake.call("GET", "maintenance/plan", orphanAgeSeconds=0, pageSize=2, pageToken=token)
+        paged, token = paged + page["tables"], page["nextPageToken"]
+    assert [file["key"] for table in paged for file in table["files"]] == listed("key")
+    assert [number for table in paged for number in table["snapshots"]] == listed("snapshotId")
+    assert stored_keys(s3, bucket) == before
+
+    [done] = run.json("table", "maintain", bucket, "run", *AT_ONCE)
+    assert (done["tables"], done["expiredSnapshots"], done["expiredReferences"]) == (3, 2, 1)
+    assert (done["deletedFiles"], done["deletedBytes"]) == (total["files"], total["bytes"])
+    assert before - stored_keys(s3, bucket) == set(listed("key"))
+    assert stored_keys(s3, bucket) == referenced_keys(s3, bucket) | others
+    assert lake.call("GET", "maintenance")["settings"] == {"enabled": False, "orphanAgeSeconds": 259200, "intervalSeconds": 86400}
+
+
+def test_young_orphans_remain_and_a_commit_of_swept_files_is_refused(lake, bucket, run):
+    table = lake.create_table("db.t")
+    slow = table.stage_files([table.write("data/slow", b"x")])
+    assert "deleted 0 files" in run("table", "maintain", bucket, "run")
+    assert maintain(lake)["deletedFiles"] == 3
+    assert lake.request("POST", table.path, slow).status == 400
+
+
+def test_expiry_is_not_a_commit_by_a_client(lake, s3, bucket):
+    untidy(lake)
+    record = lambda: json.load(s3.get_object(Bucket=bucket, Key=".stonecrop/catalog/tables/db/t.json")["Body"])
+    before, _, after = record(), maintain(lake), record()
+    assert {name for name in after if before[name] != after[name]} == {"nonce", "metadata", "digest"}
+
+
+def test_a_table_in_doubt_keeps_all_files_and_is_reported(lake, s3, bucket, run):
+    tables = {name: untidy(lake, f"db.{name}") for name in ["encrypted", "missing", "relative", "unclaimed", "whole"]}
+    untidy(lake, "db.exempt", **{"gc.enabled": "false"})
+    untidy(lake, "db.negative", **{"history.expire.max-ref-age-ms": "-1"})
+    s3.put_object(Bucket=bucket, Key=key_of(tables["encrypted"].manifests()[0]["manifest_path"]), Body=b"AGS1" + bytes(99))
+    s3.delete_object(Bucket=bucket, Key=key_of(tables["missing"].snapshot["manifest-list"]))
+    s3.delete_object(Bucket=bucket, Key=f".stonecrop/catalog/locations/{tables['unclaimed'].folder}.claim")
+    tables["relative"].commit(tables["relative"].stage_files(["data/orphan"]))
+    before = stored_keys(s3, bucket)
+    run("table", "maintain", bucket, "--dry-run", *AT_ONCE, code=1, said="db.relative: The path is ambiguous")
+    assert "1 table skipped; 5 tables failed" in run("table", "maintain", bucket, "run", *AT_ONCE, code=1, said="not in Avro format")
+    assert {key.split("-")[0] for key in before - stored_keys(s3, bucket)} == {"tables/whole"}
+    failed = re.findall(r"^failed +db\.(\w+): ", run("table", "maintain", bucket), re.MULTILINE)
+    assert failed == ["encrypted", "missing", "negative", "relative", "unclaimed"]
+    assert len(lake.load("db.exempt").metadata["snapshots"]) == 2
+
+
+def test_every_kind_of_reference_keeps_its_file(lake, s3, bucket, run):
+    table = lake.create_table("db.t", properties={"format-version": "1", "write.target-file-size-bytes": "100"})
+
+    def entry(name, scheme="s3", status=manifests.EXISTING, content=0, size=75):
+        file = {"content": content, "file_format": "PARQUET", "partition": {}, "record_count": 1, "file_size_in_bytes": size}
+        return {"status": status, "data_file": file | {"file_path": scheme + table.write(name, b"x").removeprefix("s3")}}
+
+    entries = [entry("a%20b c", "s3a"), entry("alias", "oss", size=74), entry("vector.puffin", content=1, size=1)]
+    manifest = table.write("m.avro", manifests.encode(manifests.ENTRY, [*entries, entry("removed", status=manifests.DELETED)]))
+    file = {"snapshot-id": 1, "file-size-in-bytes": 1, "file-footer-size-in-bytes": 1, "blob-metadata": []}
+    metadata = table.metadata | {name: [file | {"statistics-path": table.write(name, b"x")}] for name in ["statistics", "partition-statistics"]}
+    metadata |= {"snapshots": [{"snapshot-id": 1, "timestamp-ms": 1, "manifests": [manifest]}], "current-snapshot-id": 1}
+    metadata["refs"] = {"main": {"snapshot-id": 1, "type": "branch"}}
+    path = table.write("v1.metadata.json", json.dumps(metadata).encode())
+    lake.call("POST", "namespaces/db/register", {"name": "t", "metadata-location": path, "overwrite": True})
+    before = stored_keys(s3, bucket)
+    assert maintain(lake)["failures"] == []
+    assert before - stored_keys(s3, bucket) == {table.folder + "removed", key_of(table.loaded["metadata-location"])}
+    assert run.json("table", "show", bucket, "db.t")[0]["files"] == {"dataFiles": 2, "smallFiles": 1, "smallBelowBytes": 75, "deleteFiles": 1}
+    assert re.findall(r"(small|delete) files +(\d+)", run("table", "show", bucket, "db.t")) == [("small", "1"), ("delete", "1")]
+
+
+def test_a_full_locked_and_encrypted_bucket_is_maintained(server, s3, bucket):
+    s3.create_bucket(Bucket=(bucket := f"{bucket}-locked"), ObjectLockEnabledForBucket=True)
+    lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 1}}}
+    encryption = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=encryption)
+    table = untidy(lake := new_lake(server, bucket))
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration=lock)
+    s3.put_object(Bucket=bucket, Key=table.folder + "locked", Body=b"x")
+    assert admin(server, "bucket", "quota", bucket, "--bytes", "1").returncode == 0
+    versions = lambda: {version["VersionId"] for version in s3.list_object_versions(Bucket=bucket)["Versions"]}
+    before = versions()
+    assert maintain(lake)["expiredSnapshots"] == 1
+    assert stored_keys(s3, bucket) == referenced_keys(s3, bucket) and before < versions()
+    assert s3.head_object(Bucket=bucket, Key=key_of(lake.load("db.t").loaded["metadata-location"]))["ServerSideEncryption"] == "AES256"
+
+
+def test_a_fork_is_maintained_on_its_own_and_a_snapshot_never(server, lake, s3, bucket, run):
+    run("table", "maintain", bucket, "on")
+    result(lake)
+    untidy(lake)
+    before, fork = stored_keys(s3, bucket), Warehouse(server, f"{bucket}-fork")
+    assert send(server, "POST", f"/{bucket}?stonecrop-fork&to={fork.bucket}").status < 300
+    assert not fork.call("GET", "maintenance")["settings"]["enabled"]
+    assert maintain(fork)["expiredSnapshots"] == 1
+    assert stored_keys(s3, fork.bucket) == referenced_keys(s3, fork.bucket) and stored_keys(s3, bucket) == before
+    s3.create_bucket(Bucket=f"{bucket}--at-now")
+    for word in ["on", "run", "--dry-run"]:
+        run("table", "maintain", f"{bucket}--at-now", word, code=1, said="read-only")
+
+
+def test_the_schedule_survives_a_crash_and_does_not_reach_a_replica(make_server):
+    side = Side(server := make_server().start())
+    table = untidy(lake := new_lake(server, side.bucket(name="lake", is_versioned=True)))
+    untidy(lake, "db.bad", **{"history.expire.min-snapshots-to-keep": "x"})
+    side.run("table", "maintain", "lake", "on", "--interval", "1s", *AT_ONCE)
+    server.kill()
+    server.start()
+    wait_until(lambda: server.metrics().get("stonecrop_catalog_maintenance_failing_buckets") == 1)
+    late = key_of(table.write("late", b"x"))
+    wait_until(lambda: late not in stored_keys(side.s3, "lake") and server.metrics().get("stonecrop_catalog_swept_files_total"))
+    add_site(side.run, "self", server.endpoint)
+    side.run("replicate", "lake", "self", "--to", "copy")
+    side.wait("lake")
+    side.run("table", "maintain", "copy", "on", code=1, said="read-only")
+    side.run("replicate", "promote", "copy", "--yes")
+    assert not side.run.json("table", "maintain", "copy")[0]["settings"]["enabled"]
+    assert side.run.json("table", "maintain", "lake", "off")[0]["running"] is None
+    wait_until(lambda: server.metrics()["stonecrop_catalog_maintenance_failing_buckets"] == 0)
+
+
+def test_maintenance_needs_its_permissions(server, lake, bucket):
+    root = Identity(server, ACCESS_KEY, SECRET_KEY)
+    requests = [("GET", "maintenance"), ("POST", "maintenance", {}), ("POST", "maintenance/runs", {}), ("GET", "maintenance/plan")]
+    cases = [
+        ([allow("s3:*"), allow("s3tables:*TableData")], [403, 403, 403, 403]),
+        ([allow("s3tables:Get*")], [200, 403, 403, 403]),
+        ([allow("s3tables:*"), deny("s3:DeleteObject", [f"arn:aws:s3:::{bucket}/tables/*.parquet"])], [200, 403, 403, 403]),
+        ([allow("s3tables:PutTableBucketMaintenanceConfiguration")], [403, 200, 200, 200]),
+    ]
+    for number, (statements, expected) in enumerate(cases):
+        client = Warehouse(server, bucket, root.user(f"{bucket}-{number}", *statements))
+        assert [client.request(*request).status for request in requests] == expected
+
+
+def test_bad_settings_change_nothing(lake, bucket, run):
+    before = lake.call("GET", "maintenance")
+    for body in [{"enabled": True, "intervalSeconds": 0}, {"orphanAgeSeconds": -1}, {"enable": True}, [True]]:
+        assert lake.request("POST", "maintenance", body).status == 400
+    for query in [{"pageSize": 0}, {"pageToken": "00"}, {"orphanAgeSeconds": "1d"}]:
+        assert lake.request("GET", "maintenance/plan", **query).status == 400
+    for words in [["on", "--dry-run"], ["run", "--interval", "1h"], AT_ONCE]:
+        run("table", "maintain", bucket, *words, code=2)
+    assert lake.call("GET", "maintenance") == before
+    untidy(lake)
+    lake.call("POST", "maintenance", {"enabled": True, "orphanAgeSeconds": 2**64 - 1, "intervalSeconds": 2**64 - 1})
+    assert result(lake)["deletedFiles"] == 0
+
+
+@pytest.mark.parametrize("version", [1, 2, 3])
+def test_real_clients_read_their_tables_after_maintenance(server, lake, s3, bucket, version):
+    table = lake.create_table("db.t", properties=BRIEF | {"format-version": str(version)})
+    load = lambda: pyiceberg(server, bucket).load_table("db.t")
+    if version == 1:
+        insert(load(), (1,), (2,), (3,))
+        load().delete("amount < 3")
+    else:
+        with duckdb(server, bucket) as session:
+            session.execute("INSERT INTO lake.db.t VALUES (1), (2), (3)")
+            session.execute("DELETE FROM lake.db.t WHERE amount = 1").execute("DELETE FROM lake.db.t WHERE amount = 2")
+    assert maintain(lake)["expiredSnapshots"] and stored_keys(s3, bucket) == referenced_keys(s3, bucket)
+    counts = lake.call("GET", f"{table.path}/files")
+    assert counts["smallFiles"] == 1 and (counts["deleteFiles"] > 0) == (version > 1)
+    with duckdb(server, bucket) as session:
+        assert session.sql("SELECT * FROM lake.db.t").fetchall() == [(3,)]
+    assert version == 3 or scan(load()) == [(3,)]
+
+
+def upload(table, folder, count):
+    flags = ["--bucket", table.warehouse.bucket, "--prefix", table.folder + folder, "--size", 1, "--count", count, "--concurrency", 128]
+    measure.load(table.warehouse.server.endpoint, "put", *flags)
+    return [f"{table.location}/{folder}/{number:08}" for number in range(count)]
+
+
+def on_follower(cluster, bucket):
+    follower, leader = AllNodes(cluster), cluster.leader()
+    follower.node = next(node for node in cluster.nodes if node != leader)
+    cluster.client(leader).create_bucket(Bucket=bucket)
+    return new_lake(follower, bucket)
+
+
+@contextlib.contextmanager
+def constant_commits(table):
+    stop = threading.Event()
+
+    def commit():
+        while not stop.is_set():
+            table.warehouse.call("POST", table.path, {"updates": [{"action": "set-properties", "updates": {"a": str(uuid.uuid4())}}]})
+
+    with ThreadPoolExecutor(4) as pool:
+        writers = [pool.submit(commit) for _ in range(4)]
+        try:
+            yield
+        finally:
+            stop.set()
+    for writer in writers:
+        writer.result()
+
+
+@pytest.mark.nightly
+def test_a_queue_of_commits_on_another_node_does_not_starve_a_run(cluster):
+    table = untidy(lake := on_follower(cluster, "busy"))
+    upload(table, "orphans", 3000)
+    with constant_commits(table):
+        done = maintain(lake)
+    assert done["failures"] == [] and done["expiredSnapshots"] == 1 and done["deletedFiles"] > 3000
+
+
+@pytest.mark.nightly
+def test_a_slow_commit_on_another_node_interrupts_a_sweep_and_keeps_its_files(cluster):
+    table = (lake := on_follower(cluster, "slow")).create_table("db.t")
+    orphans = upload(table, "a", 20_000)
+    change = table.stage_files(upload(table, "b", 100) * 300)
+    lake.call("POST", "maintenance/runs", {"orphanAgeSeconds": 0})
+    wait_until(lambda: table.file_request("GET", orphans[0]).status == 404)
+    table.commit(change)
+    assert result(lake)["deletedFiles"] == len(orphans)
+    assert stored_keys(lake.server.client(), "slow") == referenced_keys(lake.server.client(), "slow")
+
+
+@pytest.mark.nightly
+def test_nothing_is_deleted_after_off(lake, s3, bucket):
+    orphans = upload(table := lake.create_table("db.t"), "a", 10_000)
+    lake.call("POST", "maintenance", {"enabled": True, "orphanAgeSeconds": 0})
+    wait_until(lambda: table.file_request("GET", orphans[0]).status == 404)
+    lake.call("POST", "maintenance", {"enabled": False})
+    left = stored_keys(s3, bucket) - referenced_keys(s3, bucket)
+    assert maintain(lake)["deletedFiles"] == len(left)
