@@ -61,6 +61,8 @@ pub(super) struct Machine {
     pub(super) door: Door,
     /// The migration source, in runs with a shadow.
     pub(super) migration_source: OnceLock<MigrationSource>,
+    /// The number of files in one pass of a sweep, if the machine maintains tables.
+    pub(super) sweep_pass_size: OnceLock<usize>,
     /// The S3 endpoint for other sites, in runs with replication.
     pub(super) front: OnceLock<Arc<Front>>,
     /// The remote buckets of tiers, in runs with storage classes.
@@ -108,6 +110,7 @@ impl Machine {
             name: format!("node-{number}"),
             door: Door::default(),
             migration_source: OnceLock::new(),
+            sweep_pass_size: OnceLock::new(),
             front: OnceLock::new(),
             tier: OnceLock::new(),
             rack: OnceLock::new(),
@@ -333,6 +336,12 @@ impl Machine {
             old.serve(&env, store.clone());
         }
         let catalog = Arc::new(tables::Catalog::new(env.clone(), store.clone()));
+        if let Some(&pass_size) = self.sweep_pass_size.get() {
+            let catalog = catalog.clone();
+            drop(
+                env.spawn.task("table maintenance", Box::pin(async move { catalog.run_maintenance(pass_size).await })),
+            );
+        }
         let node = Node { cluster, store, maintenance, catalog };
         if let Some(front) = self.front.get()
             && let Err(error) = front.clone().serve(&env, &node).await

@@ -5,6 +5,7 @@
 //! got 4xx or 503 must never become known.
 
 mod rest;
+mod sweeps;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,6 +53,7 @@ pub(super) fn run(
     let (rng, upgrading) = (Rng::new(simulation.seed), Arc::new(Upgrading::finished()));
     let machines = simulation.new_machines(&rng, &upgrading);
     for machine in machines.iter() {
+        machine.sweep_pass_size.get_or_init(|| rng.pick(&[1, 3, tables::SWEEP_PASS_SIZE]));
         let serving = machine.clone();
         sim.host(machine.name.as_str(), move || serving.clone().serve());
     }
@@ -92,7 +94,7 @@ impl Workload {
             let table = json!({ "name": name, "schema": schema, "properties": properties });
             self.create("namespaces/db/tables", table).await?;
         }
-        Ok(())
+        self.create("maintenance", json!({ "enabled": true, "orphanAgeSeconds": 0, "intervalSeconds": 1 })).await
     }
 
     async fn create(&self, path: &str, request: Value) -> Result<(), Violation> {
@@ -111,6 +113,8 @@ impl Workload {
             if self.rng.below(3) == 0 {
                 self.load(self.rng.pick(&TABLES)).await?;
                 self.load(self.rng.pick(&TABLES)).await?;
+            } else if self.rng.below(3) == 0 {
+                self.append(self.rng.pick(&TABLES)).await?;
             } else {
                 self.transact().await?;
             }
@@ -124,6 +128,7 @@ impl Workload {
         while !self.transact().await? {
             sleep(LOOK_PERIOD).await;
         }
+        self.await_sweep().await?;
         for table in TABLES.repeat(2) {
             while !self.load(table).await? {
                 sleep(LOOK_PERIOD).await;
@@ -186,7 +191,10 @@ impl Workload {
 
     async fn send(&self, method: Method, path: &str, body: &Value) -> (StatusCode, Value) {
         self.history.lock().others += 1;
-        let machine = self.rng.pick(&Vec::from_iter(self.machines.iter()));
-        rest::send(machine, method, path, body).await
+        rest::send(self.any_machine(), method, path, body).await
+    }
+
+    fn any_machine(&self) -> &Arc<Machine> {
+        self.rng.pick(&Vec::from_iter(self.machines.iter()))
     }
 }
