@@ -13,7 +13,7 @@ from test_console_access import forms, place, tabs
 from test_console_buckets import question
 from test_console_guards import Visitor
 from two_sites import add_site
-from warehouse import Warehouse, duckdb_session, key_of, scan, table_path
+from warehouse import Warehouse, duckdb, duckdb_session, key_of, scan, table_path
 
 
 @pytest.fixture(scope="module")
@@ -240,6 +240,23 @@ def test_a_damaged_table_shows_the_reason_and_is_restored(tab, lake, s3):
     tab.submit("Preview")
     tab.submit("Restore", confirm=True)
     assert lake.load("shop.orders").amounts() == [1]
+
+
+@pytest.mark.nightly
+def test_a_view_is_restored_and_delete_files_are_counted(own, tab, lake, s3):
+    lake.create_view("shop.large", "SELECT 1")
+    s3.create_bucket(Bucket=f"{lake.bucket}--at-monday")
+    lake.call("DELETE", table_path("shop.large", "views"))
+    with duckdb(own, lake.bucket) as session:
+        session.execute("CREATE TABLE lake.shop.large AS FROM range(3)").execute("DELETE FROM lake.shop.large WHERE range = 1")
+    tab.go("table", bucket=lake.bucket, name="shop.large")
+    assert {"Rows": "3", "Data files": "1", "Delete files": "1"}.items() < figures(tab).items()
+    tab.sees("Includes deleted rows")
+    tab.go("view", bucket=f"{lake.bucket}--at-monday", name="shop.large")
+    tab.follow("Restore view")
+    assert "drops the table shop.large and recreates the view shop.large" in question(tab, "Restore")
+    tab.submit("Restore", confirm=True)
+    assert tab.snippet("SQL (spark)") == "SELECT 1"
 
 
 def test_maintenance_is_previewed_run_and_scheduled(tab, lake):

@@ -81,7 +81,7 @@ impl<'a> Attempt<'a> {
     /// Returns the error for a file that does not exist.
     pub(crate) fn missing(&self, key: &str) -> Error {
         let advice = if self.names.differ() { ". Write files with the credentials that the catalog vends" } else { "" };
-        Error::Invalid(format!("The file {key} does not exist in the bucket {}{advice}", self.names.present))
+        Error::Invalid(format!("The file {key} does not exist in the bucket {}{advice}", self.bucket.name))
     }
 
     /// Lists the first keys below `prefix`. It adds no condition.

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use http::HeaderMap;
 use iam::Action;
 use s3_wire::snapshots::{Change, ChangePage};
-use store::snapshot::{Attempt, ChangedKey, Growth, KeyOutcome, KeySelection, Plan, SettledRecords};
+use store::bucket::Bucket;
+use store::snapshot::{Attempt, ChangedKey, Growth, KeyOutcome, KeySelection, Plan, SettledRecords, SnapshotKind};
 use tables::{Scope, Transfer, TransferPlan};
 
 use super::client::policy_action;
@@ -17,7 +18,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::operation::extension::change_checks::{Progress, check_page, check_quota, encryption_warning};
 use crate::operation::extension::changes::{PAGE_SIZE, encode, joined};
-use crate::operation::extension::table_step::{Presence, TableStep};
+use crate::operation::extension::table_step::{Presence, TableStep, journal_key, levels};
 use crate::request::Request;
 use crate::settings::protection;
 
@@ -60,7 +61,9 @@ pub(crate) async fn transfer_tables(
     let mut run = Run { frontend, transfer, page: ChangePage::default(), growth };
     let (catalog, mut pause) = (&frontend.iceberg.catalog, None);
     for _ in 0..ATTEMPTS_MAX {
-        let Some(plan) = catalog.plan_transfer(transfer).await.map_err(|error| run.convert(error))? else { continue };
+        let Some(plan) = catalog.plan_transfer(transfer).await.map_err(|error| convert(error, step.source))? else {
+            continue;
+        };
         authorize(frontend, request, &plan).map_err(|reason| Error::with_message(ErrorCode::AccessDenied, reason))?;
         if step.attempt.is_some() && run.is_last(&plan) && !plan.record_keys().is_empty() && pause.is_none() {
             // Busy tables would invalidate each attempt.
@@ -70,6 +73,23 @@ pub(crate) async fn transfer_tables(
         }
     }
     Err(Error::with_message(ErrorCode::ServiceUnavailable, "The tables have too many concurrent changes. Please retry"))
+}
+
+/// Returns the undo snapshot of the last restore or merge that has selected `table`, by its name or by its location.
+pub(crate) async fn table_undo_target(frontend: &Frontend, bucket: &Bucket, table: &str) -> Result<Option<String>> {
+    let (snapshots, catalog) = (frontend.store.snapshots(), &frontend.iceberg.catalog);
+    let mut undos = snapshots.list(bucket).await?;
+    undos.retain(|snapshot| snapshot.kind == SnapshotKind::Undo);
+    let mut names = Vec::from_iter(snapshots.undo_target(bucket, &KeySelection::Key(journal_key(table))).await?);
+    // Only a snapshot has the location of a dropped table.
+    let sides = Vec::from_iter(undos.iter().map(|undo| &undo.bucket).chain([bucket]).rev());
+    for side in sides {
+        if let Some(prefix) = catalog.locate(side, levels(table)).await.map_err(|error| convert(error, side))? {
+            names.extend(snapshots.undo_target(bucket, &KeySelection::Page { prefix, after: None, limit: 0 }).await?);
+            break;
+        }
+    }
+    Ok(undos.iter().map(|undo| undo.name().to_owned()).rfind(|name| names.contains(name)))
 }
 
 impl Run<'_> {
@@ -85,6 +105,11 @@ impl Run<'_> {
         attempt: Option<&Attempt>,
     ) -> Result<bool> {
         let has_ended = if attempt.is_some() { self.is_last(&plan) } else { plan.next.is_none() };
+        if attempt.is_none() && !has_ended && request.query.has("after") && self.transfer.after.is_none() {
+            // The command line of release 0.6 drops the cursor, and would request this page forever.
+            let message = "A dry run with tables needs 'checked' from the previous response. Upgrade the client";
+            return Err(Error::with_message(ErrorCode::InvalidArgument, message));
+        }
         let records = if has_ended { self.diff_records(&plan).await? } else { Vec::new() };
         let (files, growth) = self.check(request, &mut plan, &records).await?;
         if let Some(attempt) = attempt {
@@ -144,7 +169,7 @@ impl Run<'_> {
     async fn execute(&mut self, plan: &mut TransferPlan, mut files: Plan, attempt: &Attempt) -> Result<bool> {
         let &Transfer { target, source, merge, scope, .. } = self.transfer;
         let (store, catalog) = (&self.frontend.store, &self.frontend.iceberg.catalog);
-        let mut is_skipped = plan.has(KeyOutcome::Conflict);
+        let (mut is_skipped, mut own_undo) = (plan.has(KeyOutcome::Conflict), None);
         let is_empty = plan.entries.is_empty() && files.keys.is_empty();
         if !is_skipped && !is_empty {
             let undo = store.warehouses().undo_snapshot(target, attempt).await?;
@@ -152,12 +177,13 @@ impl Run<'_> {
             let copied = files.keys.iter().filter(|(_, outcome)| *outcome == KeyOutcome::Copied).count();
             self.page.table_files += copied as u64;
             if self.is_last(plan) {
-                is_skipped = !catalog.can_undo(plan, &undo).await.map_err(|error| self.convert(error))?;
+                is_skipped = !catalog.can_undo(plan, &undo).await.map_err(|error| convert(error, source))?;
                 let is_invalid = copied < files.keys.len()
-                    || !is_skipped && !catalog.commit_transfer(plan).await.map_err(|error| self.convert(error))?;
+                    || !is_skipped && !catalog.commit_transfer(plan).await.map_err(|error| convert(error, source))?;
                 if is_invalid {
                     return Ok(false);
                 }
+                own_undo = (!is_skipped).then_some(undo);
             }
         }
         if is_skipped {
@@ -167,25 +193,46 @@ impl Run<'_> {
             }
         }
         if self.is_last(plan) {
-            let is_last = !matches!(scope, Scope::Prefix(_));
+            let is_last = match scope {
+                Scope::Prefix(_) => false,
+                Scope::Existing(_) => true,
+                // The next `--undo` repeats an unfinished undo, but would revert a finished one.
+                Scope::Any(_) => !is_skipped,
+            };
             let settled = SettledRecords { prefixes: std::mem::take(&mut plan.settled), is_last };
             let bases = merge.map(|(bases, _)| bases);
             self.page.undo = store.warehouses().settle([target, source], bases, &settled, attempt).await?;
         }
+        if let Some(own_undo) = own_undo {
+            self.warn_of_older_undo(plan, &own_undo).await?;
+        }
         Ok(true)
     }
 
-    fn convert(&self, error: tables::Error) -> Error {
-        let (code, message) = match error {
-            tables::Error::NoSuchEntry(..) => {
-                (ErrorCode::InvalidArgument, format!("{error} in {}", self.transfer.source.name))
-            }
-            tables::Error::NoSuchWarehouse(message) => (ErrorCode::NoSuchBucket, message),
-            _ if error.status().is_server_error() => (ErrorCode::ServiceUnavailable, error.to_string()),
-            _ => (ErrorCode::InvalidBucketState, error.to_string()),
-        };
-        Error::with_message(code, message)
+    /// A repeated operation reports the undo snapshot of its first attempt. Warns if only `own` has a replaced commit.
+    async fn warn_of_older_undo(&mut self, plan: &TransferPlan, own: &Bucket) -> Result<()> {
+        let Some(name) = &self.page.undo else { return Ok(()) };
+        let first = self.frontend.store.snapshots().find(self.transfer.target, name).await?.bucket;
+        if first.id != own.id && self.frontend.iceberg.catalog.can_undo(plan, &first).await != Ok(true) {
+            let warning = format!(
+                "clients have changed tables since the first attempt, so an undo does not bring back their commits. \
+                 They are in the snapshot {}",
+                own.name
+            );
+            self.page.warning = joined([self.page.warning.take(), Some(warning)]);
+        }
+        Ok(())
     }
+}
+
+fn convert(error: tables::Error, source: &Bucket) -> Error {
+    let (code, message) = match error {
+        tables::Error::NoSuchEntry(..) => (ErrorCode::InvalidArgument, format!("{error} in {}", source.name)),
+        tables::Error::NoSuchWarehouse(message) => (ErrorCode::NoSuchBucket, message),
+        _ if error.status().is_server_error() => (ErrorCode::ServiceUnavailable, error.to_string()),
+        _ => (ErrorCode::InvalidBucketState, error.to_string()),
+    };
+    Error::with_message(code, message)
 }
 
 /// Requires the permissions that a client of the catalog would need for the same changes.

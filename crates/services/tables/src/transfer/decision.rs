@@ -53,11 +53,12 @@ impl Decision {
 impl Decider<'_, '_> {
     async fn visit_name(&mut self, name: &Identifier) -> Result<()> {
         let wanted = state::locate(&mut self.sides.source, name).await?;
-        if wanted.is_none() && matches!(self.transfer.scope, Scope::Existing(_)) {
+        let present = state::locate(&mut self.sides.target, name).await?;
+        if wanted.is_none() && (present.is_none() || matches!(self.transfer.scope, Scope::Existing(_))) {
             return Err(Error::NoSuchEntry(Kind::Table, name.clone()));
         }
         self.decision.repaired.clone_from(&wanted);
-        for folder in wanted.into_iter().chain(state::locate(&mut self.sides.target, name).await?) {
+        for folder in wanted.into_iter().chain(present) {
             self.visit_location(&folder).await?;
             self.plan.settled.insert(claim_key(&folder));
         }
@@ -237,6 +238,6 @@ pub(super) fn too_many() -> Error {
     ))
 }
 
-fn identifier(mut levels: Vec<String>) -> Identifier {
+pub(super) fn identifier(mut levels: Vec<String>) -> Identifier {
     Identifier { name: levels.pop().unwrap_or_default(), namespace: levels }
 }

@@ -79,10 +79,13 @@ fn is_needed(
         (Some(_), Some(_), _) => {
             warnings.replaced.get_or_insert_with(|| format!("overwritten files such as {key} get their old content"));
         }
-        (_, None, Some([State::Unclaimed, State::Used(table)])) if !location::is_generated(folder) => {
+        (_, None, Some([old, State::Used(table)])) if !old.belongs_to(table) && !location::is_generated(folder) => {
             let risk = warnings.enclosed.get_or_insert_with(|| {
                 let name = dotted(&table.identifier);
-                format!("the location of {name} has other objects such as {key}, which a sweep or a purge would delete")
+                format!(
+                    "the location of {name} has other objects such as {key}, which the table's users could read and \
+                     a sweep or a purge would delete"
+                )
             });
             if transfer.merge.is_some_and(|(_, conflicts)| conflicts != Conflicts::Source) {
                 return Err(Error::Invalid(format!("In the target, {risk}. Move them, or pass --conflicts source")));
@@ -95,7 +98,7 @@ fn is_needed(
 
 /// Checks that the source has each file that its metadata references and the target's does not.
 pub(super) async fn verify(Sides { target, source, .. }: &mut Sides<'_>, decision: &Decision) -> Result<()> {
-    if target.names.differ() && !target.has_catalog {
+    if target.names.differ() {
         // A path with the target's name has been a path to another bucket so far (decision 0067, rule 1).
         source.names.present.clone_from(&target.names.present);
     }

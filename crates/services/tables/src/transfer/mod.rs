@@ -51,7 +51,7 @@ pub enum Scope<'a> {
     Prefix(&'a str),
     /// The one with this name, which the source must have.
     Existing(&'a [String]),
-    /// The one with this name. It is dropped if the source lacks it.
+    /// The one with this name. It is dropped if the source, an undo snapshot, lacks it.
     Any(&'a [String]),
 }
 
@@ -137,6 +137,17 @@ impl Catalog {
             }
         }
         Ok(true)
+    }
+
+    /// Returns the key prefix of the location of a table or a view, if `bucket` has one with this name.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the name is invalid or a record cannot be read.
+    pub async fn locate(&self, bucket: &Bucket, name: Vec<String>) -> Result<Option<String>> {
+        let memory = self.memory();
+        let mut side = state::open(self, &memory, bucket.clone()).await?;
+        state::locate(&mut side, &decision::identifier(name)).await
     }
 
     /// Sets all records of a plan whose files the caller has copied. Returns `false`, without an effect, if another

@@ -35,6 +35,10 @@ pub(super) async fn plan(
         }
     }
     sides.target.protection.clone_from(&transfer.protection);
+    // The list of changes shows a table that loses its name to the restored one only as replaced.
+    if let Some(purged) = plan.purged.first().filter(|_| transfer.merge.is_none()) {
+        plan.warnings.push(format!("tables and views that the snapshot lacks are purged, such as the one in {purged}"));
+    }
     let freeing_count = sides.target.change.puts.len();
     if !sides.target.has_catalog && plan.has(KeyOutcome::Copied) {
         adopt_catalog(sides, plan).await?;
@@ -73,7 +77,8 @@ fn require_permissions(transfer: &Transfer<'_>, folder: &str, [old, new]: &State
     }
     // A policy may limit the caller to the selected prefix.
     let is_outside = matches!(transfer.scope, Scope::Prefix(prefix) if !folder.starts_with(prefix));
-    if is_outside || old.table().is_none() && !location::is_generated(folder) {
+    let has_new_owner = new.table().is_some_and(|table| !old.belongs_to(table));
+    if is_outside || has_new_owner && !location::is_generated(folder) {
         plan.folders.push(folder.to_owned());
     }
 }

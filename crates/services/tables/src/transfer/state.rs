@@ -86,6 +86,11 @@ impl State {
         if let Self::Used(table) = self { Some(table) } else { None }
     }
 
+    /// Returns whether the location belongs to `table`, under any name and at any commit.
+    pub(super) fn belongs_to(&self, table: &Table) -> bool {
+        self.table().is_some_and(|own| own.entry.uuid == table.entry.uuid)
+    }
+
     pub(super) fn version(&self) -> Option<Version> {
         self.table().map(|it| Version { identifier: it.identifier.clone(), digest: it.entry.commit.digest.clone() })
     }

@@ -54,7 +54,12 @@ impl ChangePages {
             self.is_atomic |= page.atomic;
             self.is_lifecycle_disabled |= page.lifecycle_disabled;
             self.undo = page.undo.or(self.undo.take());
-            self.warning = self.warning.take().or(page.warning);
+            self.warning = match (self.warning.take(), page.warning) {
+                (Some(first), Some(new)) if new != first && page.changes.iter().any(|it| it.entry.is_some()) => {
+                    Some(format!("{first}; {new}"))
+                }
+                (first, new) => first.or(new),
+            };
             self.removed_versions = self.removed_versions.or(page.removed_versions);
             self.table_files += page.table_files;
             for change in page.changes {

@@ -12,7 +12,7 @@ use crate::error::{Error, Result};
 use crate::frontend::Frontend;
 use crate::operation::extension::change_checks::{Progress, Whole, check_page, check_whole, encryption_warning};
 use crate::operation::extension::snapshot::{chosen_name, taken};
-use crate::operation::extension::table_step::{Presence, TableStep, journal_key, transfer_tables};
+use crate::operation::extension::table_step::{Presence, TableStep, journal_key, levels, transfer_tables};
 use crate::request::Request;
 use crate::response::{self, Response};
 
@@ -96,7 +96,7 @@ async fn restore_table(frontend: &Frontend, mut request: Request) -> Result<Resp
     let snapshot = snapshots.find(&bucket, &to).await?;
     snapshots.check_writable(&bucket).await?;
     let presence = if snapshot.kind == SnapshotKind::Undo { Presence::Optional } else { Presence::Required };
-    let table = Some((name.split('\u{1f}').map(str::to_owned).collect(), presence));
+    let table = Some((levels(&name), presence));
     let (source, selection) = (&snapshot.bucket, &KeySelection::Key(journal_key(&name)));
     let attempt = undo.map(|undo| Attempt::new(source, selection, undo));
     let step = TableStep { source, selection, table, merge: None, attempt: attempt.as_ref() };

@@ -14,7 +14,7 @@ use store::snapshot::{
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
-use crate::operation::extension::table_step::journal_key;
+use crate::operation::extension::table_step::table_undo_target;
 use crate::request::Request;
 use crate::response::{self, Response};
 use crate::target::snapshot_name;
@@ -75,8 +75,10 @@ pub(crate) async fn list_snapshots(frontend: &Frontend, request: Request) -> Res
     let schedule = snapshots.schedule(bucket).await?.map(|schedule| schedule.text().to_owned());
     let text = |name| request.query.get(name).map(str::to_owned);
     let folder = KeySelection::Page { prefix: text("undo-prefix").unwrap_or_default(), after: None, limit: 0 };
-    let key = text("undo-key").or_else(|| request.query.get("undo-table").map(journal_key));
-    let undo = snapshots.undo_target(bucket, &key.map_or(folder, KeySelection::Key)).await?;
+    let undo = match text("undo-table") {
+        Some(table) => Box::pin(table_undo_target(frontend, bucket, &table)).await?,
+        None => snapshots.undo_target(bucket, &text("undo-key").map_or(folder, KeySelection::Key)).await?,
+    };
     Ok(response::json(&SnapshotList { snapshots: listed, schedule, undo }))
 }
 

@@ -9,7 +9,7 @@ use super::change_checks::Progress;
 use crate::error::Result;
 use crate::frontend::Frontend;
 #[cfg(feature = "tables")]
-pub(super) use crate::iceberg::transfer_tables;
+pub(super) use crate::iceberg::{table_undo_target, transfer_tables};
 use crate::request::Request;
 
 /// The parameters of the step.
@@ -54,8 +54,19 @@ impl TableStep<'_> {
 }
 
 /// Returns the key under which the journal records the restores of one table.
-pub(super) fn journal_key(table: &str) -> String {
+pub(crate) fn journal_key(table: &str) -> String {
     format!("{PREFIX}tables/{table}")
+}
+
+/// Splits the value of the parameter `table` or `undo-table`.
+pub(crate) fn levels(table: &str) -> Vec<String> {
+    table.split('\u{1f}').map(str::to_owned).collect()
+}
+
+/// Returns the undo snapshot of the last restore of `table`, or of the last restore or merge of the whole bucket.
+#[cfg(not(feature = "tables"))]
+pub(super) async fn table_undo_target(frontend: &Frontend, bucket: &Bucket, table: &str) -> Result<Option<String>> {
+    Ok(frontend.store.snapshots().undo_target(bucket, &KeySelection::Key(journal_key(table))).await?)
 }
 
 /// Refuses a restore or a merge that would change a table.

@@ -25,7 +25,7 @@ pub(super) struct Pages<'a> {
     pub(super) table_files: u64,
     /// The snapshot that undoes the restore or merge, if the server has returned one.
     pub(super) undo: Option<String>,
-    /// The first warning that the server has returned. The pages of tables come first.
+    /// The first warning that the server has returned, and that of the page that lists the tables.
     pub(super) warning: Option<String>,
     /// The versions that an atomic restore would remove, as counted by its dry run.
     pub(super) removed_versions: Option<RemovedVersions>,
@@ -65,7 +65,12 @@ impl<'a> Pages<'a> {
         self.has_ended = page.next.is_none() && page.checked.is_none();
         self.table_files += page.table_files;
         self.undo = page.undo.or(self.undo.take());
-        self.warning = self.warning.take().or(page.warning);
+        self.warning = match (self.warning.take(), page.warning) {
+            (Some(first), Some(new)) if new != first && page.changes.iter().any(|it| it.entry.is_some()) => {
+                Some(format!("{first}; {new}"))
+            }
+            (first, new) => first.or(new),
+        };
         self.removed_versions = page.removed_versions.or(self.removed_versions);
         self.parameters.retain(|(name, _)| !matches!(*name, "after" | "checked"));
         self.parameters.extend(page.checked.map(|checked| ("checked", checked)));

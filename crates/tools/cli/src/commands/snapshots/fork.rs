@@ -117,10 +117,13 @@ impl Snapshots {
         let undo = self.undo_name("merge");
         let mut pages = pages(("undo", undo.clone()));
         let tally = self.report_changes(&mut pages, is_left).await?;
+        if let Some(warning) = pages.warning.as_ref().filter(|_| pages.warning != trial.warning) {
+            self.output.notice(&printable(warning));
+        }
         let undo = pages.undo.take().or((0 < tally.changed()).then_some(undo));
         let event = json!({
             "status": "success", "action": "merge", "undo": undo, "keys": tally, "tableFiles": pages.table_files,
-            "warning": trial.warning,
+            "warning": pages.warning.as_ref().or(trial.warning.as_ref()),
         });
         self.output.report(&event, || {
             let mut text = format!("merged {what}: {}, {} kept", pages.text(), number(tally.kept));

@@ -51,6 +51,9 @@ impl Snapshots {
         }
         let mut pages = pages(("undo", self.undo_name("restore")));
         check_complete(self.report_changes(&mut pages, is_left).await?)?;
+        if let Some(warning) = pages.warning.as_ref().filter(|_| pages.warning != trial.warning) {
+            self.output.notice(&printable(warning));
+        }
         self.output.report(&event("success", &pages), || {
             let advice = pages
                 .undo
@@ -61,7 +64,7 @@ impl Snapshots {
     }
 }
 
-/// Returns the snapshot from before the last restore of the table, or the last restore or merge of the whole bucket.
+/// Returns the snapshot from before the last restore or merge that has selected the table.
 async fn choose_undo(bucket: &Remote, name: &Name) -> Result<Snapshot> {
     let SnapshotList { snapshots, undo, .. } =
         call_extension(bucket, Method::GET, "snapshots", &[("undo-table", parameter(name))]).await?;

@@ -1,0 +1,131 @@
+"""Restores and merges of tables in combination with undo, reused locations, forks of forks and other features."""
+
+import json
+
+import pytest
+
+from stonecrop import ACCESS_KEY
+from test_identities import allow, deny
+from test_sites import side as running_side
+from test_tables_merge import check_refused, fork_of, listing, maintain, merge, new_lake, outcomes, pages, rename, rows
+from test_time_travel import call
+from two_sites import add_site
+from warehouse import Warehouse, duckdb
+
+
+@pytest.fixture(scope="module")
+def side(tmp_path_factory):
+    yield from running_side(tmp_path_factory.mktemp("merge-edges"))
+
+
+def restore(side, lake, name, *flags):
+    return side.run.json("table", "restore", lake.bucket, name, *flags, "--yes")[-1]
+
+
+def test_a_skipped_undo_is_repeated_and_names_the_snapshot_with_the_replaced_commit(side):
+    lake = new_lake(side, "a")
+    lake.load("db.a").append(2)
+    undo = restore(side, lake, "db.a", "--to", "one")["undo"]
+    maintain(lake)
+    next(undoing := pages(lake, "restore", {"to": undo, "table": "db\x1fa", "max-keys": 1}))
+    lake.load("db.a").append(3)
+    assert outcomes(undoing) == {"db.a": "skipped"}
+    warning = restore(side, lake, "db.a", "--undo")["warning"]
+    assert rows(lake) == {"a": [1, 2]}
+    restore(side, lake, "db.a", "--to", warning.split()[-1])
+    assert rows(lake) == {"a": [1, 3]}
+
+
+def test_the_undo_of_a_table_finds_a_merge_by_prefix(side):
+    lake = new_lake(side, "a", "b")
+    fork = fork_of(lake)
+    for name in ["db.a", "db.b"]:
+        fork.load(name).append(2)
+    merge(fork, lake)
+    fork.load("db.a").append(3)
+    fork.drop("db.b")
+    assert len(merge(fork, lake, prefix="tables/")) == 2
+    for name in ["db.a", "db.b"]:
+        restore(side, lake, name, "--undo")
+    assert rows(lake) == {"a": [1, 2], "b": [1, 2]}
+    side.run("table", "restore", lake.bucket, "db.typo", "--undo", "--yes", code=1, said="does not exist")
+
+
+def test_a_table_does_not_silently_inherit_the_files_of_another(side):
+    lake = new_lake(side)
+    location = lake.create_table("db.secret", location=f"s3://{lake.bucket}/data").append(1).location
+    fork = fork_of(lake)
+    fork.drop("db.secret", purge=True)
+    fork.create_table("db.public", location=location).append(2)
+    check_refused(side, fork, lake, "other objects")
+    user = side.root.user("heir", allow("*"), deny("s3:GetObject", f"arn:aws:s3:::{lake.bucket}/data/*"))
+    with pytest.raises(AssertionError, match="location requires s3:GetObject"):
+        next(pages(lake, "merge", {"from": fork.bucket, "conflicts": "source"}, (user.access_key, user.secret_key)))
+    side.run("merge", fork.bucket, lake.bucket, "--conflicts", "source", "--yes", said="other objects")
+    assert rows(lake) == {"public": [2]}
+
+
+def test_a_restore_announces_the_purge_of_the_table_that_has_taken_the_name(side):
+    lake = new_lake(side, "a")
+    lake.drop("db.a")
+    folder = lake.create_table("db.a").folder
+    side.run("table", "restore", lake.bucket, "db.a", "--to", "one", "--dry-run", said=f"purged, such as the one in {folder}")
+
+
+def test_a_merge_gives_a_fork_no_path_with_its_own_name(side):
+    fork = fork_of(new_lake(side, "a"))
+    inner = fork_of(fork)
+    table = inner.load("db.a").append(2)
+    assert merge(inner, fork) == {"db.a": "applied"}
+    table.commit(table.stage_files([f"s3://{fork.bucket}/tables/other/file.parquet"]))
+    check_refused(side, inner, fork, "must start with")
+
+
+def test_a_dry_run_ends_for_a_client_that_drops_the_cursor(side):
+    lake = new_lake(side, "a")
+    fork = fork_of(lake)
+    fork.load("db.a").append(2)
+    target = f"{lake.bucket}?stonecrop-merge&from={fork.bucket}&max-keys=1"
+    status, text = call(side.server, "POST", f"{target}&dry-run&after=")
+    assert status == 400 and b"Upgrade the client" in text
+    assert merge(fork, lake, **{"dry-run": "", "max-keys": 1}) == {"db.a": "applied"}
+    for number, cursor in enumerate(["after=&checked=0%2C0%2Cz", "after=%21"]):
+        assert call(side.server, "POST", f"{target}&undo=forged-{number}&{cursor}")[0] == 200 and rows(lake) == {"a": [1]}
+    assert merge(fork, lake) == {"db.a": "applied"} and rows(lake) == {"a": [1, 2]}
+
+
+@pytest.mark.nightly
+def test_a_merged_swap_causes_events_and_reaches_a_replica(side):
+    lake = new_lake(side, "a", "b", bucket=side.bucket(is_versioned=True))
+    fork = fork_of(lake)
+    fork.load("db.a").append(2)
+    for old, new in ["ac", "ba", "cb"]:
+        rename(fork, f"db.{old}", f"db.{new}")
+    add_site(side.run, "itself", side.server.endpoint)
+    side.run("replicate", lake.bucket, "itself", "--to", "replica")
+    before, feed = listing(side, lake), f"{lake.bucket}?stonecrop-changes"
+    assert call(side.server, "GET", feed)[0] == 200
+    merge(fork, lake)
+    events = {(it["key"], it["requester"]) for it in json.loads(call(side.server, "GET", feed)[1])["changes"]}
+    assert events == {(it["Key"], ACCESS_KEY) for it in listing(side, lake) if it not in before}
+    side.wait(lake.bucket)
+    assert rows(Warehouse(side.server, "replica", vended=True)) == {"a": [1], "b": [1, 2]}
+    restore(side, lake, "db.a", "--to", "one")
+    assert rows(lake) == {"a": [1], "b": [1]}
+
+
+@pytest.mark.nightly
+def test_delete_files_are_merged_and_restored(side):
+    def execute(warehouse, statement="SELECT amount FROM lake.db.a ORDER BY 1"):
+        with duckdb(side.server, warehouse.bucket) as session:
+            return session.execute(statement).fetchall()
+
+    lake = new_lake(side)
+    execute(lake, "CREATE TABLE lake.db.a AS SELECT range AS amount FROM range(3)")
+    execute(fork := fork_of(lake), "DELETE FROM lake.db.a WHERE amount = 1")
+    merge(fork, lake)
+    assert lake.call("GET", "namespaces/db/tables/a/files")["deleteFiles"] == 1
+    for amounts in [[(0,), (1,), (2,)], [(0,), (2,)]]:
+        restore(side, lake, "db.a", "--undo")
+        maintain(lake)
+        assert execute(lake) == amounts
