@@ -150,7 +150,8 @@ def test_a_refused_body_is_not_awaited(own):
 
 
 def test_the_commit_of_a_reader_is_refused_before_it_is_parsed(server, root, bucket, lake):
-    elsewhere = allow("s3tables:*", f"arn:aws:s3tables:*:*:bucket/{bucket}x/*")
+    # Partial evaluation reads a pattern only up to its first wildcard.
+    elsewhere = allow("s3tables:*", f"arn:aws:s3tables:{REGION}:{root.sts.get_caller_identity()['Account']}:bucket/{bucket}x/*")
     reader = Warehouse(server, bucket, root.user(bucket, allow("s3tables:Get*"), elsewhere))
     for path in (table_path("db.t"), "transactions/commit"):
         assert [client.request("POST", path, b"{").status for client in (reader, lake)] == [403, 400]

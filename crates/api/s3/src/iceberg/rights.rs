@@ -104,7 +104,7 @@ impl<'a> Rights<'a> {
     pub(super) fn may_deny_below(&self, action: Action, folder: &str) -> bool {
         let name = format!("{}/{folder}", self.access.bucket.plain_name());
         let (principal, resource) = (&self.caller.principal, Resource::S3(&name));
-        let request = AccessRequest { principal, action, resource, context: &self.connection };
+        let request = AccessRequest { principal, action, resource, context: &self.conditions(action, None) };
         may_deny(&request, &self.caller.policies(), &self.access.policies())
     }
 
@@ -126,6 +126,11 @@ impl<'a> Rights<'a> {
         format!("arn:aws:s3tables:{}:{account}:bucket/{bucket}", self.region)
     }
 
+    fn conditions<'b>(&'b self, action: Action, table: Option<&'b tables::Resource>) -> Conditions<'b> {
+        let encryption = self.access.settings.encryption.as_ref().filter(|_| action == Action::PutObject);
+        Conditions { rights: self, table, protection: encryption.and_then(|it| it.protection()) }
+    }
+
     /// Fails if `action` is denied for a reason that `counts`.
     fn decide(
         &self,
@@ -134,9 +139,7 @@ impl<'a> Rights<'a> {
         table: Option<&tables::Resource>,
         counts: fn(&Denied<'_>) -> bool,
     ) -> Result<(), String> {
-        let encryption = self.access.settings.encryption.as_ref().filter(|_| action == Action::PutObject);
-        let context = &Conditions { rights: self, table, protection: encryption.and_then(|it| it.protection()) };
-        let principal = &self.caller.principal;
+        let (principal, context) = (&self.caller.principal, &self.conditions(action, table));
         // A bucket policy cannot name tables, so its wildcards must not match them.
         let of_bucket = table.is_none().then(|| self.access.policies());
         match evaluate(
@@ -157,6 +160,11 @@ impl<'a> Rights<'a> {
 }
 
 impl Context for Conditions<'_> {
+    /// No value depends on the object.
+    fn is_uniform(&self) -> bool {
+        true
+    }
+
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         use ConditionKey as Key;
         Values::of_text(match (key, &self.protection) {

@@ -22,6 +22,11 @@ pub trait Context {
     /// Returns the values of `key` in this request.
     fn values(&self, key: &ConditionKey) -> Values<'_>;
 
+    /// Returns whether all requests of a partial evaluation have these values, so that no condition is in doubt.
+    fn is_uniform(&self) -> bool {
+        false
+    }
+
     /// Returns the values of `key` for a policy in MinIO's dialect.
     fn minio_values(&self, key: &ConditionKey) -> Values<'_> {
         self.values(key)

@@ -165,6 +165,10 @@ impl Context for WithPrincipal<'_> {
         self.principal.values(key).unwrap_or_else(|| self.context.values(key))
     }
 
+    fn is_uniform(&self) -> bool {
+        self.context.is_uniform()
+    }
+
     fn minio_values(&self, key: &ConditionKey) -> Values<'_> {
         self.context.minio_values(key)
     }

@@ -68,11 +68,12 @@ impl Stem {
 }
 
 impl AccessQuery<'_> {
-    /// Returns whether `key` describes the caller or the connection, and so is the same in all requests of a set.
+    /// Returns whether `key` is the same in all requests of a set, as those of the caller and the connection are.
     pub(super) fn knows(&self, key: &ConditionKey) -> bool {
         use ConditionKey::{CurrentTime, EpochTime, RequestedRegion, SecureTransport, SourceIp, UserAgent};
         matches!(key, CurrentTime | EpochTime | RequestedRegion | SecureTransport | SourceIp | UserAgent)
             || self.principal.values(key).is_some()
+            || self.context.is_uniform()
     }
 }
 

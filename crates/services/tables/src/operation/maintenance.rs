@@ -1,8 +1,9 @@
 //! Reads and changes the maintenance settings of a bucket, requests runs, and lists dry runs.
 
-use meta::warehouse::MANAGED_PREFIX;
+use meta::warehouse::{CLAIM_NAME, CLAIMS_PREFIX, MANAGED_PREFIX};
 use s3_wire::table_maintenance::{Job, RunRequest, Settings, SettingsChange, Status};
 use serde::Serialize;
+use store::list::ListRequest;
 
 use super::Request;
 use crate::attempt::Attempt;
@@ -14,6 +15,8 @@ use crate::maintenance::state::{State, is_writable};
 use crate::memory::Memory;
 use crate::reply::Reply;
 use crate::route::Maintenance;
+
+const CLAIMS_PER_PAGE: usize = 1000;
 
 /// These operations change no record, so they run once and commit no attempt.
 pub(crate) async fn handle(
@@ -92,11 +95,33 @@ async fn plan(catalog: &Catalog, memory: &Memory, request: &Request<'_>) -> Resu
 
 async fn check_may_delete(catalog: &Catalog, request: &Request<'_>) -> Result<()> {
     // A run has no caller, so it cannot check each file as a purge does.
-    if request.call.caller.may_deny_deletions(MANAGED_PREFIX) {
-        return Err(Error::Forbidden(format!("A policy denies you s3:DeleteObject on keys below {MANAGED_PREFIX}")));
+    if let Some(folder) = denied_folder(catalog, request).await? {
+        return Err(Error::Forbidden(format!("A policy denies you s3:DeleteObject on keys below {folder}")));
     }
     let read_only = || Error::Invalid("A snapshot or a replica is read-only, and cannot be maintained".to_owned());
     is_writable(catalog, &request.call.bucket).await?.then_some(()).ok_or_else(read_only)
+}
+
+/// Returns a folder with tables in which a policy may deny the caller a deletion.
+async fn denied_folder(catalog: &Catalog, request: &Request<'_>) -> Result<Option<String>> {
+    let caller = request.call.caller;
+    if caller.may_deny_deletions(MANAGED_PREFIX) {
+        return Ok(Some(MANAGED_PREFIX.to_owned()));
+    }
+    let mut next = caller.may_deny_deletions("").then(String::new);
+    while let Some(after) = next {
+        let claims = ListRequest { prefix: CLAIMS_PREFIX.to_owned(), delimiter: None, after, limit: CLAIMS_PER_PAGE };
+        let page = catalog.store.listings().objects(&request.call.bucket, &claims).await?;
+        for claim in &page.objects {
+            if let Some(folder) = claim.key[CLAIMS_PREFIX.len()..].strip_suffix(CLAIM_NAME)
+                && caller.may_deny_deletions(folder)
+            {
+                return Ok(Some(folder.to_owned()));
+            }
+        }
+        next = page.next;
+    }
+    Ok(None)
 }
 
 fn reply(memory: &Memory, body: &impl Serialize) -> Result<Reply> {
