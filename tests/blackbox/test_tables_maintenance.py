@@ -98,6 +98,23 @@ def test_a_run_removes_what_the_dry_run_lists(lake, s3, bucket, run):
     assert lake.call("GET", "maintenance")["settings"] == {"enabled": False, "orphanAgeSeconds": 259200, "intervalSeconds": 86400}
 
 
+def test_other_objects_in_a_chosen_location_remain(lake, s3, bucket):
+    others = {"shared/report.csv", "shared/database/file", "shared/dropped/data/file"}
+    others.add(lake.create_table("db.generated").folder + "_checkpoints/offsets/0")
+    for key in others | {"shared/data/orphan", "shared/metadata/orphan", "shared/files/orphan"}:
+        s3.put_object(Bucket=bucket, Key=key, Body=b"")
+    lake.create_table("db.t", location=f"s3://{bucket}/shared", properties={"write.data.path": f"s3://{bucket}/shared/files"})
+    assert maintain(lake)["failures"] == []
+    assert stored_keys(s3, bucket) - referenced_keys(s3, bucket) == others
+
+
+def test_a_dry_run_lists_the_expiry_of_a_table_whose_sweep_fails(lake, s3, bucket):
+    s3.delete_object(Bucket=bucket, Key=key_of(untidy(lake).snapshot["manifest-list"]))
+    plan, done = lake.call("GET", "maintenance/plan", orphanAgeSeconds=0), maintain(lake)
+    assert sum(len(table["snapshots"]) for table in plan["tables"]) == done["expiredSnapshots"] == 1
+    assert plan["failures"] == done["failures"] != []
+
+
 def test_young_orphans_remain_and_a_commit_of_swept_files_is_refused(lake, bucket, run):
     table = lake.create_table("db.t")
     slow = table.stage_files([table.write("data/slow", b"x")])
@@ -205,7 +222,12 @@ def test_the_schedule_survives_a_crash_and_does_not_reach_a_replica(make_server)
 def test_maintenance_needs_its_permissions(server, lake, bucket):
     root = Identity(server, ACCESS_KEY, SECRET_KEY)
     requests = [("GET", "maintenance"), ("POST", "maintenance", {}), ("POST", "maintenance/runs", {}), ("GET", "maintenance/plan")]
+    lake.create_table("db.t", location=f"s3://{bucket}/chosen")
+    old_tls = {"NumericLessThan": {"s3:TlsVersion": "1.2"}}
     cases = [
+        ([allow("s3tables:*"), deny("s3:*") | {"Condition": old_tls}], [200, 200, 200, 200]),
+        ([allow("s3tables:*"), deny("s3:DeleteObject", [f"arn:aws:s3:::{bucket}/chosen/data/*"])], [200, 403, 403, 403]),
+        ([allow("s3tables:*"), deny("s3:DeleteObject", [f"arn:aws:s3:::{bucket}/other/*"])], [200, 200, 200, 200]),
         ([allow("s3:*"), allow("s3tables:*TableData")], [403, 403, 403, 403]),
         ([allow("s3tables:Get*")], [200, 403, 403, 403]),
         ([allow("s3tables:*"), deny("s3:DeleteObject", [f"arn:aws:s3:::{bucket}/tables/*.parquet"])], [200, 403, 403, 403]),

@@ -12,7 +12,7 @@ use crate::record::{Claim, ClaimState};
 
 /// The record in the managed folder of a dropped table that has the table's last name. Without it, that name is the one
 /// from which the folder was derived.
-pub(crate) const LAST_CLAIM_NAME: &str = ".dropped";
+const LAST_CLAIM_NAME: &str = ".dropped";
 
 /// Checks that a new table may use `folder`.
 pub(crate) async fn check_available(attempt: &mut Attempt<'_>, folder: &str) -> Result<()> {

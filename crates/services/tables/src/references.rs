@@ -10,7 +10,7 @@ use crate::error::{Error, Result};
 use crate::memory::{BUDGET, Memory, Reservation, Reserved};
 
 /// The properties that choose where writers put files.
-const PATH_PROPERTIES: [&str; 4] =
+pub(crate) const PATH_PROPERTIES: [&str; 4] =
     ["write.data.path", "write.metadata.path", "write.object-storage.path", "write.folder-storage.path"];
 
 /// The number of keys in one query.

@@ -11,11 +11,10 @@ use store::list::{ListRequest, ListedObject};
 
 use super::pace::Pace;
 use crate::attempt::Attempt;
-use crate::claim::LAST_CLAIM_NAME;
 use crate::error::{Error, Result};
-use crate::location::BucketNames;
+use crate::location::{BucketNames, is_generated};
 use crate::memory::Reservation;
-use crate::references::{Role, Visited, read_paths};
+use crate::references::{PATH_PROPERTIES, Role, Visited, read_paths};
 
 const PAGE_SIZE: usize = 1000;
 
@@ -25,13 +24,16 @@ const PATHS_PER_TURN: usize = 256;
 /// The bit of a hash that marks its file as referenced.
 const MARK: u64 = 1;
 
-/// The files that no metadata references, but that belong to the table. Readers without a catalog use the hint.
-const KEPT_NAMES: [&str; 2] = [LAST_CLAIM_NAME, "metadata/version-hint.text"];
+/// The files that are kept without a reference. Hidden names include the catalog's `.dropped`, streaming checkpoints
+/// and the logs of other table formats. Readers without a catalog use the hint.
+const KEPT_PREFIXES: [&str; 3] = [".", "_", "metadata/version-hint.text"];
 
 /// The files that a sweep has yet to consider.
 #[derive(Clone)]
 pub(super) struct Scope {
     folder: String,
+    /// The parts of `folder` in which files are deleted.
+    swept: Vec<String>,
     /// Only files that were written until this time are deleted.
     newest_millis: u64,
     /// The key after which the scope starts. `None` if it is empty.
@@ -53,10 +55,23 @@ pub(super) struct Marks {
 }
 
 impl Scope {
-    pub(super) fn new(attempt: &Attempt<'_>, location: &str, age_seconds: u64) -> Result<Self> {
+    pub(super) fn new(attempt: &Attempt<'_>, location: &str, metadata: &Metadata, age_seconds: u64) -> Result<Self> {
+        let folder = attempt.names.folder(location)?;
+        // A client may have chosen a folder that has other objects. Only the parts that writers use are swept there.
+        let parts: &[&str] = if is_generated(&folder) { &[""] } else { &["data/", "metadata/"] };
+        let mut swept: Vec<_> = parts.iter().map(|part| format!("{folder}{part}")).collect();
+        for path in PATH_PROPERTIES.iter().filter_map(|property| metadata.property(property)) {
+            swept.push(attempt.names.folder(path)?);
+        }
         let now = attempt.store.warehouses().confirmed_time().0;
         let newest_millis = now.saturating_sub(age_seconds.saturating_mul(1000));
-        Ok(Self { folder: attempt.names.folder(location)?, newest_millis, after: Some(String::new()) })
+        Ok(Self { folder, swept, newest_millis, after: Some(String::new()) })
+    }
+
+    fn may_delete(&self, file: &ListedObject) -> bool {
+        file.modified.0 <= self.newest_millis
+            && self.swept.iter().any(|part| file.key.starts_with(part))
+            && !KEPT_PREFIXES.iter().any(|kept| file.key[self.folder.len()..].starts_with(kept))
     }
 
     /// Lists the next `limit` files, and returns those that may be deleted if they are unreferenced.
@@ -65,8 +80,7 @@ impl Scope {
         let request = ListRequest { prefix: self.folder.clone(), delimiter: None, after, limit: limit.min(PAGE_SIZE) };
         let mut page = store.listings().objects(bucket, &request).await?;
         self.after = page.next;
-        let is_kept = |key: &str| KEPT_NAMES.contains(&&key[self.folder.len()..]);
-        page.objects.retain(|file| file.modified.0 <= self.newest_millis && !is_kept(&file.key));
+        page.objects.retain(|file| self.may_delete(file));
         Ok(page.objects)
     }
 }

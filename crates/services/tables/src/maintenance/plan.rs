@@ -44,6 +44,12 @@ struct Room {
     bytes: usize,
 }
 
+/// One table's part of a page, and the space after it.
+struct TablePart {
+    plan: TablePlan,
+    room: Room,
+}
+
 impl Room {
     fn take<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) {
         self.bytes = self.bytes.saturating_sub(names.into_iter().map(|name| ITEM_SIZE + name.len()).sum());
@@ -64,20 +70,17 @@ impl Planner<'_> {
         let (mut plan, mut entries, started) = (Plan::default(), Entries::new(done.clone()), clock.monotonic());
         while let Some(subject) = entries.next(&self.catalog.store, self.bucket).await? {
             let after = partial.take().filter(|(record, _)| *record == subject.key).map(|(_, file)| file);
-            match self.table(&subject, after, room).await {
-                Ok((table, _)) if table.files.len() + table.snapshots.len() + table.references.len() == 0 => {}
-                Ok((table, left)) => {
-                    room = left;
-                    let last = table.files.last().filter(|_| room.is_exhausted());
-                    partial = last.map(|file| (subject.key.clone(), file.key.clone()));
-                    plan.tables.push(table);
-                }
-                Err(Stop::Skipped | Stop::Cancelled) => {}
-                Err(Stop::Failed(error)) => {
-                    let failure = subject.failure(&error);
-                    room.take([&subject.key, &failure.error]);
-                    plan.failures.push(failure);
-                }
+            let (TablePart { plan: table, room: left }, result) = self.table(&subject, after, room).await;
+            if 0 < table.files.len() + table.snapshots.len() + table.references.len() {
+                room = left;
+                let last = table.files.last().filter(|_| room.is_exhausted());
+                partial = last.map(|file| (subject.key.clone(), file.key.clone()));
+                plan.tables.push(table);
+            }
+            if let Err(Stop::Failed(error)) = result {
+                let failure = subject.failure(&error);
+                room.take([&subject.key, &failure.error]);
+                plan.failures.push(failure);
             }
             if partial.is_none() {
                 done = subject.key;
@@ -90,30 +93,30 @@ impl Planner<'_> {
         Ok(plan)
     }
 
-    async fn table(&self, subject: &Subject, after: Option<String>, room: Room) -> Result<(TablePlan, Room), Stop> {
-        let mut failure = contended();
-        for _ in 0..ATTEMPTS_MAX {
-            match Box::pin(self.attempt(subject, after.clone(), room)).await {
+    /// A table that fails also has a part, because a run expires snapshots before it reads any manifest.
+    async fn table(&self, subject: &Subject, after: Option<String>, room: Room) -> (TablePart, Result<(), Stop>) {
+        let (mut failure, mut number) = (contended(), 0);
+        loop {
+            number += 1;
+            let mut part = TablePart { plan: TablePlan { table: subject.levels(), ..TablePlan::default() }, room };
+            let result = Box::pin(self.attempt(subject, after.clone(), &mut part)).await;
+            match result {
                 // A commit or a run may have deleted a file of the metadata that it replaced.
-                Err(Stop::Failed(error @ Error::Invalid(_))) if error != failure => failure = error,
-                planned => return planned,
+                Err(Stop::Failed(error @ Error::Invalid(_))) if error != failure && number < ATTEMPTS_MAX => {
+                    failure = error;
+                }
+                result => return (part, result),
             }
         }
-        Err(failure.into())
     }
 
-    async fn attempt(
-        &self,
-        subject: &Subject,
-        after: Option<String>,
-        mut room: Room,
-    ) -> Result<(TablePlan, Room), Stop> {
+    async fn attempt(&self, subject: &Subject, after: Option<String>, part: &mut TablePart) -> Result<(), Stop> {
+        let TablePart { plan, room } = part;
         let mut attempt = Attempt::new(self.catalog, self.memory, self.bucket.clone());
         let entry = subject.entry(&mut attempt).await?;
-        let mut scope = Scope::new(&attempt, &entry.location, self.orphan_age_seconds)?;
         let (base, expiry) = subject.expiry(&attempt, &entry).await?;
         let metadata = expiry.as_ref().map_or(&base.value, |expiry| &expiry.metadata);
-        let mut plan = TablePlan { table: subject.levels(), ..TablePlan::default() };
+        let mut scope = Scope::new(&attempt, &entry.location, metadata, self.orphan_age_seconds)?;
         if after.is_some() {
             scope.after = after;
         } else if let Some(expiry) = &expiry {
@@ -134,11 +137,11 @@ impl Planner<'_> {
                 room.take(files.iter().map(|file| &file.key));
                 plan.files.extend(files.into_iter().map(|file| Orphan { key: file.key, size: file.size }));
                 if room.is_exhausted() {
-                    return Ok((plan, room));
+                    return Ok(());
                 }
             }
             scope = rest;
         }
-        Ok((plan, room))
+        Ok(())
     }
 }

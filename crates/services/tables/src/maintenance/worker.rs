@@ -155,9 +155,12 @@ impl<'a> Worker<'a> {
         match step {
             Step::Expire => return self.expire(subject, attempt, entry).await,
             Step::List(pass, size) => {
-                let scope = match pass {
-                    Some(pass) => pass.check(&entry).map(|()| pass.rest.clone())?,
-                    None => Scope::new(&attempt, &entry.location, self.job.orphan_age_seconds)?,
+                let scope = if let Some(pass) = pass {
+                    pass.check(&entry)?;
+                    pass.rest.clone()
+                } else {
+                    let metadata = subject.metadata(&attempt, &entry).await?;
+                    Scope::new(&attempt, &entry.location, &metadata.value, self.job.orphan_age_seconds)?
                 };
                 let (marks, rest) = Marks::list(&attempt, &scope, *size, &mut self.pace).await?;
                 **pass = Some(Pass { marks, rest, first: entry, marked: None, epoch: attempt.bucket.epoch });

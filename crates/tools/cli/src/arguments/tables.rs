@@ -18,7 +18,7 @@ pub(crate) enum TableCommand {
     Show(With<ShowArguments>),
     /// Show or control maintenance, which expires Iceberg snapshots and deletes orphan files.
     ///
-    /// An orphan file is any object below a table's location that the table does not reference. Snapshots expire by the
+    /// An orphan file is an object in a table's folders that the table does not reference. Snapshots expire by the
     /// table's history.expire.* properties. Tables with gc.enabled=false are skipped.
     Maintain(With<MaintainArguments>),
     /// Return a table or a view to its state in a snapshot of the bucket, even after a drop or a purge.

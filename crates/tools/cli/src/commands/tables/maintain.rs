@@ -56,7 +56,7 @@ async fn run(shell: &Shell, bucket: &Remote, request: RunRequest) -> Result<()> 
     let cancelled = || Error::Refused { place: bucket.shown(), message: "the run was cancelled".to_owned() };
     let (run, job) = status.last_run.zip(job).filter(|(run, job)| job.number <= run.number).ok_or_else(cancelled)?;
     if job.number < run.number {
-        shell.output.notice("This is the result of a later run, which has replaced that of the requested one.");
+        shell.output.notice("This is the result of a later run. The requested run has finished or was cancelled.");
     }
     shell.output.report(&event("run", json!(run)), || run_text(&run))?;
     report_failures(shell, bucket, &run.failures);
