@@ -177,7 +177,10 @@ def test_maintenance_is_no_change_and_swept_files_return(side):
     lake.load("db.b").append(3)
     assert maintain(lake) and maintain(fork)
     running = pages(lake, "merge", {"from": fork.bucket, "max-keys": 1})
-    assert outcomes(itertools.islice(running, 2)) == {} and maintain(lake) == 2
+    assert outcomes(itertools.islice(running, 2)) == {}
+    # The confirmed time may lag behind the timestamp of the last copy.
+    swept = itertools.accumulate(map(maintain, itertools.repeat(lake)))
+    wait_until(lambda: next(swept) == 2, 60)
     assert outcomes(running) == {"db.a": "applied"} and rows(lake) == {"a": [1], "b": [2, 3]}
 
 
