@@ -46,9 +46,14 @@ impl Name {
         (!namespace.is_empty()).then(|| (Self(namespace.to_vec()), last.as_str()))
     }
 
+    /// Returns the levels joined by the protocol's separator, without percent-encoding.
+    pub fn joined(&self) -> String {
+        self.0.join("\u{1f}")
+    }
+
     /// Returns the form of a namespace in a URL.
     pub fn encoded(&self) -> String {
-        encode(&self.0.join("\u{1f}")).to_string()
+        encode(&self.joined()).to_string()
     }
 }
 

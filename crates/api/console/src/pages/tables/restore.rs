@@ -36,7 +36,7 @@ fn kind(request: &PageRequest) -> &'static str {
 
 fn call<'a>(request: &'a PageRequest, name: &Name) -> Result<Call<'a>> {
     let call = request.bucket(Method::POST, "stonecrop-restore")?;
-    Ok(call.with(&[("to", request.required("snapshot")?), ("table", &name.0.join("\u{1f}"))]))
+    Ok(call.with(&[("to", request.required("snapshot")?), ("table", &name.joined())]))
 }
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {

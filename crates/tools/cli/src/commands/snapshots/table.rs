@@ -26,7 +26,7 @@ impl Snapshots {
             None => choose_undo(&bucket, name).await?,
         };
         let pages = |last| {
-            let mut parameters = vec![("to", snapshot.name.clone()), ("table", parameter(name)), last];
+            let mut parameters = vec![("to", snapshot.name.clone()), ("table", name.joined()), last];
             parameters.extend(options.allows_unreadable.then(|| ("allow-unreadable", String::new())));
             Pages::new(&bucket, Method::POST, "restore", parameters)
         };
@@ -67,12 +67,8 @@ impl Snapshots {
 /// Returns the snapshot from before the last restore or merge that has selected the table.
 async fn choose_undo(bucket: &Remote, name: &Name) -> Result<Snapshot> {
     let SnapshotList { snapshots, undo, .. } =
-        call_extension(bucket, Method::GET, "snapshots", &[("undo-table", parameter(name))]).await?;
+        call_extension(bucket, Method::GET, "snapshots", &[("undo-table", name.joined())]).await?;
     let wanted = format!("from before a restore or a merge of {name}");
     let found = snapshots.into_iter().find(|snapshot| Some(&snapshot.name) == undo.as_ref());
     found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.shown(), wanted })
-}
-
-fn parameter(name: &Name) -> String {
-    name.0.join("\u{1f}")
 }
