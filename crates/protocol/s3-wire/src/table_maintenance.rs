@@ -117,7 +117,7 @@ pub struct Plan {
     pub next_page_token: Option<String>,
 }
 
-/// What a run would remove from one table or view.
+/// The result of a dry run for one table or view.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct TablePlan {
     /// The levels of its namespace, and then its name.

@@ -23,7 +23,7 @@ const TABLES_MAX: usize = 25;
 const EXAMPLES_MAX: usize = 3;
 const COLUMNS: [Column; 4] = [Text("Table"), Number("Snapshots"), Number("Files"), Number("Size")];
 
-/// What a run would remove from one table.
+/// The result of a dry run for one table.
 #[derive(Default)]
 struct Removal {
     table: Name,
