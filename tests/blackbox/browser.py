@@ -30,7 +30,8 @@ SIZE = """() => performance.getEntries().filter(one => one.entryType == 'navigat
 
 @contextlib.contextmanager
 def launch():
-    program = shutil.which("chromium")
+    # The headless shell takes about half the CPU time of the whole browser.
+    program = shutil.which("chromium-headless-shell") or shutil.which("chromium")
     if not program or not AXE.exists():
         pytest.skip("needs chromium and npm")
     expect.set_options(timeout=WAIT_MILLISECONDS)
