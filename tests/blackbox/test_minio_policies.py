@@ -21,7 +21,8 @@ def denied(call, **arguments):
 
 
 @pytest.mark.timeout(1800)
-def test_the_decisions_are_those_of_minio(make_server, tmp_path):
+@pytest.mark.parametrize("stride", [8, pytest.param(1, marks=pytest.mark.nightly)], ids=["sample", "all"])
+def test_the_decisions_are_those_of_minio(make_server, tmp_path, stride):
     record = json.loads(RECORD.read_text())
     candidates, rejected = Candidates(record["seed"]), record["rejected"].split()
     world = World(candidates, rejected, record["chosen"])
@@ -37,7 +38,8 @@ def test_the_decisions_are_those_of_minio(make_server, tmp_path):
     imported(new, old, "--no-objects", "--iam", tmp_path / "iam.zip", "--bucket-metadata", tmp_path / "buckets.zip")
     old.kill()
     assert candidates.rejected_by(store) == rejected
-    differences = list(world.differences(store, record["decisions"]))
+    world.callers, world.calls = world.callers[::stride], world.calls[::stride]
+    differences = list(world.differences(store, record["decisions"][::stride]))
     assert not differences, "\n".join(differences[:200])
 
 

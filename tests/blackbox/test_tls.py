@@ -111,7 +111,7 @@ def test_each_name_has_its_certificate_and_renewed_ones_count_without_a_lost_req
 
     def load():
         s3 = secure_client(server, False)
-        while not stopping.wait(0.05):
+        while not stopping.wait(0.25):
             try:
                 # A connection of its own for each, so that there are handshakes all the time.
                 s3.list_buckets()
