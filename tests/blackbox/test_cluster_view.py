@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 
+import pytest
 from playwright.sync_api import expect
 
 from browser import HOSTILE, client
@@ -37,6 +38,7 @@ def events(server, path):
     return [event["kind"] for event in disk_at(server, path)["events"]]
 
 
+@pytest.mark.nightly
 def test_errors_and_a_replacement_are_shown_after_a_restart(make_server, open_tab):
     server = make_server(disks=3, flags=["--erasure", "1+2"]).start()
     fill(server)

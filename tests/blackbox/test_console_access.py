@@ -91,6 +91,7 @@ def test_a_role_is_created_assumed_changed_and_deleted(root, open_tab):
     assert outcome(s3.list_objects_v2, Bucket="photos") != "served"
 
 
+@pytest.mark.nightly
 def test_each_trust_template_names_its_principal(root, open_tab):
     iam, tab = root.client("iam"), open_tab(root.server).log_in()
     issuer = "https://login.example.test/lab"
@@ -126,6 +127,7 @@ def test_an_application_gets_a_key_that_opens_its_bucket(root, open_tab):
     tab.follow("photos")
 
 
+@pytest.mark.nightly
 def test_the_login_opens_the_only_bucket_or_folder(root, open_tab):
     tab, user = open_tab(root.server), root.new_user()
 

@@ -215,6 +215,7 @@ def test_a_fork_is_merged_only_without_open_conflicts(tab, s3, bucket):
     pytest.raises(ClientError, s3.head_bucket, Bucket="staging")
 
 
+@pytest.mark.nightly
 def test_a_merge_checks_all_pages_first(tab, s3, bucket, command, tmp_path):
     (tmp_path / "files").mkdir()
     for number in range(1010):

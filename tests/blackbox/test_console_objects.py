@@ -140,6 +140,7 @@ def test_rename_move_and_copy_overwrite_nothing_unasked(tab, s3, bucket):
     assert contents(s3, bucket) == {"new/b": b"b", "three": b"1", "two": b"2"}
 
 
+@pytest.mark.nightly
 def test_a_large_folder_is_paged_sorted_copied_and_searched_in_steps(tab, s3, bucket):
     fill(s3, bucket, {f"a/{number:04}": bytes(number) for number in range(1020)})
     tab.go("objects", bucket=bucket, prefix="a/")
@@ -229,6 +230,7 @@ def test_the_encoding_of_a_text_is_detected_or_chosen(tab, s3, bucket):
     tab.sees("No preview")
 
 
+@pytest.mark.nightly
 def test_an_upload_is_cancelled_or_resumed_after_a_reload(tab, s3, bucket, tmp_path):
     file, content = tmp_path / "film.bin", body(33 * MIB)
     file.write_bytes(content)

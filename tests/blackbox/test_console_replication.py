@@ -101,6 +101,7 @@ def test_a_bucket_is_replicated_paused_and_promoted(sites, open_tab):
     cancel(far, "before-replication-")
 
 
+@pytest.mark.nightly
 def test_a_paused_pair_has_conflicts_and_a_site_keeps_its_options(sites, open_tab):
     here, there, run = sites
     add_site(run, "tokyo", there.endpoint, "--limit", "100MB/s", "--limit", "22:00-06:00=2GiB/s", "--hold", "100h")

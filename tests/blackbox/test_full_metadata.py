@@ -6,6 +6,7 @@ import itertools
 import pathlib
 import shutil
 
+import pytest
 from botocore.exceptions import ClientError
 
 from cluster import join_token
@@ -150,6 +151,7 @@ def test_a_full_voter_without_a_replacement_stops_the_writes_of_all_nodes(mounte
         wait_until(lambda s3=s3: refusal(s3) is None, what="writes after space was freed")
 
 
+@pytest.mark.nightly
 def test_a_full_leader_hands_over_its_vote_and_is_not_ready_once_it_stalls(mounted):
     full, *others = start_cluster(mounted, 4)
     s3 = others[0].client()

@@ -150,6 +150,7 @@ def test_status_never_says_more_than_is_true(here, there, link, seed):
             wait_until(lambda: check(bucket))  # noqa: B023
 
 
+@pytest.mark.nightly
 def test_a_comparison_from_the_beginning_sends_only_what_differs(here, there):
     bucket = here.bucket()
     here.run("bench", "put", "--endpoint", here.server.endpoint, "--bucket", bucket, "--count", "1100", "--size", "1000")

@@ -161,6 +161,7 @@ def test_table_ls_prints_names_that_table_show_accepts(lake, bucket, run):
     assert run.json("table", "show", bucket, quoted) == [entry | details]
 
 
+@pytest.mark.nightly
 def test_table_ls_reads_all_pages(lake, bucket, run):
     names = [f"db.t{number:04}" for number in range(1001)]
     with ThreadPoolExecutor(16) as pool:

@@ -74,6 +74,7 @@ def test_the_plugin_is_idle_without_its_fixtures(suite):
     suite(source, "-o", "stonecrop_seed=missing", AWS_PROFILE="work")
 
 
+@pytest.mark.nightly
 def test_a_failed_replacement_fails_only_its_test(suite, tmp_path):
     (tmp_path / "secret").write_text(SECRET_KEY)
     source = """
