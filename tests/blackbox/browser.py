@@ -17,6 +17,7 @@ from stonecrop import ACCESS_KEY, PATIENCE, REGION, SECRET_KEY
 
 JAVASCRIPT = pathlib.Path(__file__).parent / "javascript"
 AXE = JAVASCRIPT / "node_modules/axe-core/axe.min.js"
+FLAGS = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost", "--no-proxy-server", "--disable-gpu"]
 PAGE_SIZE_MAX = 100 << 10
 WAIT_MILLISECONDS = 30_000 * PATIENCE
 # Colour scheme, width, and the rules of axe-core. The light one is last: tests go on in it.
@@ -35,9 +36,16 @@ def launch():
     if not program or not AXE.exists():
         pytest.skip("needs chromium and npm")
     expect.set_options(timeout=WAIT_MILLISECONDS)
-    flags = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost", "--no-proxy-server", "--disable-gpu"]
     with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=program, args=flags)
+        yield playwright.chromium.launch(executable_path=program, args=FLAGS)
+
+
+def launch_with_pdf_viewer(running):
+    """Starts the whole browser beside `running`. The headless shell has no PDF viewer."""
+    program = shutil.which("chromium")
+    if not program:
+        pytest.skip("needs chromium")
+    return contextlib.closing(running.browser_type.launch(executable_path=program, args=FLAGS))
 
 
 def client(server, service, access_key=ACCESS_KEY, secret_key=SECRET_KEY, token=None):

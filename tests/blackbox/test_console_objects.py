@@ -1,6 +1,7 @@
 """The console's object browser in a real browser: zip files, moves, sorting, search, previews and uploads."""
 
 import concurrent.futures
+import contextlib
 import datetime
 import io
 import json
@@ -11,7 +12,7 @@ import zipfile
 import pytest
 from playwright.sync_api import expect
 
-from browser import HOSTILE, MARKUP
+from browser import HOSTILE, MARKUP, Tab, launch_with_pdf_viewer
 from stonecrop import Server, body, wait_until
 
 MIB = 1 << 20
@@ -199,22 +200,28 @@ def test_media_is_previewed_by_ranges_outside_the_origin(tab, own, s3, bucket):
     with wave.open(sound, "wb") as writer:
         writer.setparams((1, 1, 8000, 0, "NONE", ""))
         writer.writeframes(bytes(16_000))
-    fill(s3, bucket, {"a.wav": sound.getvalue(), "a.webm": bytes(tab.page.evaluate(RECORD_VIDEO)), "a.pdf": PDF})
+    fill(s3, bucket, {"a.wav": sound.getvalue(), "a.webm": bytes(tab.page.evaluate(RECORD_VIDEO))})
     for key, element, name, expected in [("a.wav", "audio", "duration", 2), ("a.webm", "video", "videoWidth", 300)]:
         with tab.page.expect_response(lambda response: response.url.startswith(own.endpoint)) as response:
             tab.go("object", bucket=bucket, key=key)
         assert response.value.status == 206
         expect(tab.page.locator(element)).to_have_js_property(name, expected)
     tab.audit("object-video")
-    tab.go("object", bucket=bucket, key="a.pdf")
-    wait_until(lambda: tab.page.title() and any(frame.url.startswith("chrome-extension:") for frame in tab.page.frames), 60, "the viewer")
-    assert tab.page.locator("iframe").evaluate("frame => frame.contentDocument") is None
-    tab.audit("object-pdf")
     fill(s3, bucket, {"b.pdf": b"<p>", "b.mp4": b"<p>"}, ContentType="text/html")
     tab.go("object", bucket=bucket, key="b.pdf")
     assert tab.context.request.get(tab.page.locator("iframe").get_attribute("src")).headers["content-type"] == "application/pdf"
     tab.go("object", bucket=bucket, key="b.mp4")
     tab.sees("cannot play")
+
+
+def test_a_pdf_is_previewed_outside_the_origin(chromium, own, s3, bucket):
+    fill(s3, bucket, {"a.pdf": PDF})
+    with launch_with_pdf_viewer(chromium) as whole, contextlib.closing(Tab(whole, f"http://127.0.0.1:{own.admin_port}")) as tab:
+        page = tab.log_in().page
+        tab.go("object", bucket=bucket, key="a.pdf")
+        wait_until(lambda: page.title() and any(frame.url.startswith("chrome-extension:") for frame in page.frames), 60, "the viewer")
+        assert page.locator("iframe").evaluate("frame => frame.contentDocument") is None
+        tab.audit("object-pdf")
 
 
 def test_the_encoding_of_a_text_is_detected_or_chosen(tab, s3, bucket):
