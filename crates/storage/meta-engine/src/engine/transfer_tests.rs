@@ -26,11 +26,15 @@ fn open_in(env: &Env, config: MetaConfig) -> Result<Opened> {
     block_on(MetaEngine::open(env, &directories(2), MetaConfig { lineage_id: Some(LINEAGE_ID), ..config }))
 }
 
-/// Returns a node that has applied and flushed `count` entries, a multiple of three. Garbage collection is off, so only
-/// flushes change its snapshot.
+/// Opens a node that serves snapshots. Garbage collection is off, because it would replace a snapshot between the
+/// request for its header and the first request for pages.
+fn open_source(env: &Env, config: MetaConfig) -> Opened {
+    open_in(env, MetaConfig { collect_bytes_min: u64::MAX, ..config }).unwrap()
+}
+
+/// Returns a source that has applied and flushed `count` entries, a multiple of three.
 fn leader(count: u64) -> Opened {
-    let config = MetaConfig { collect_bytes_min: u64::MAX, ..config() };
-    let opened = open_in(&env_of(&new_files(2, 1), 1), config).unwrap();
+    let opened = open_source(&env_of(&new_files(2, 1), 1), config());
     assert_eq!(run(&opened, 1..count + 1), (count, count));
     block_on(opened.engine.flush()).unwrap();
     opened
@@ -205,7 +209,7 @@ fn take_snapshots(opened: &Opened, first: u64, count: u64) -> u64 {
 #[test]
 fn who_has_a_bucket_fetches_of_its_snapshots_only_what_is_different() {
     let open = |seed| open_in(&env_of(&new_files(2, seed), seed), config()).unwrap();
-    let (from, behind, new) = (open(1), open(2), open(3));
+    let (from, behind, new) = (open_source(&env_of(&new_files(2, 1), 1), config()), open(2), open(3));
     let next = take_snapshots(&from, 1, 2000);
     assert_eq!(take_snapshots(&behind, 1, 2000), next);
     block_on(from.engine.flush()).unwrap();
@@ -350,7 +354,7 @@ impl Clock for StandingClock {
 fn a_state_is_kept_while_it_is_fetched_and_no_longer() {
     let clock = Arc::new(StandingClock(ManualClock::new(UnixMillis(0)), RealClock::new()));
     let env = Env { clock: clock.clone(), ..env_of(&new_files(2, 1), 1) };
-    let from = open_in(&env, MetaConfig { collect_bytes_min: u64::MAX, ..config() }).unwrap();
+    let from = open_source(&env, config());
     run(&from, 1..61);
     block_on(from.engine.flush()).unwrap();
     let opened = open(&new_files(2, 8), 8).unwrap();
@@ -410,7 +414,7 @@ fn catching_up_costs_less_than_a_twentieth_of_the_tree() {
     let keys = 20_000 * case_factor();
     let config = MetaConfig { overlay_bytes_min: 8 << 20, overlay_bytes_max: 64 << 20, ..MetaConfig::default() };
     let open = |seed| open_in(&env_of(&new_files(2, seed), seed), config).unwrap();
-    let (from, opened) = (open(1), open(2));
+    let (from, opened) = (open_source(&env_of(&new_files(2, 1), 1), config), open(2));
     let next = put_objects(&from, 1, 0..keys, 1);
     assert_eq!(put_objects(&opened, 1, 0..keys, 1), next);
     let scattered = |number: u64| number.wrapping_mul(0x9E37_79B9_7F4A_7C15) % keys;
@@ -438,7 +442,7 @@ fn catching_up_costs_less_than_a_twentieth_of_the_tree() {
 #[test]
 fn a_state_is_taken_over_with_its_level_unless_the_program_does_not_reach_it() {
     let raise = [Command::RaiseLevel(RaiseLevel { to: 2 })];
-    let from = open(&new_files(2, 1), 1).unwrap();
+    let from = open_source(&env_of(&new_files(2, 1), 1), config());
     from.engine.apply(id(1), UnixMillis(1), &raise).unwrap();
     block_on(from.engine.flush()).unwrap();
     for highest_level in [1, 2] {
