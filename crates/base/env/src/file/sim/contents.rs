@@ -3,6 +3,7 @@
 use std::io;
 
 use super::rng::Rng;
+use super::sparse::SparseBytes;
 
 /// The device's unit of atomic writes, in bytes.
 const SECTOR_SIZE: usize = 512;
@@ -10,8 +11,8 @@ const SECTOR_SIZE: usize = 512;
 /// One file's bytes.
 #[derive(Default)]
 pub(super) struct Contents {
-    visible: Vec<u8>,
-    durable: Vec<u8>,
+    visible: SparseBytes,
+    durable: SparseBytes,
     /// The changes to the file's visible bytes that no sync has covered yet, oldest first.
     pending: Vec<Change>,
     allocated: u64,
@@ -58,10 +59,7 @@ impl Contents {
     }
 
     pub(super) fn read(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let start = index(offset);
-        let source = self.visible.get(start..start.saturating_add(buffer.len()));
-        buffer.copy_from_slice(source.ok_or(io::ErrorKind::UnexpectedEof)?);
-        Ok(())
+        Ok(self.visible.read(buffer, index(offset)).ok_or(io::ErrorKind::UnexpectedEof)?)
     }
 
     pub(super) fn write(&mut self, offset: u64, bytes: Vec<u8>) {
@@ -138,8 +136,8 @@ impl Contents {
     /// Flips one bit of the byte at `offset`, both on the simulated medium and in the page cache, so that reads see it.
     pub(super) fn flip(&mut self, offset: u64, bit: u8) {
         for bytes in [&mut self.durable, &mut self.visible] {
-            if let Some(byte) = bytes.get_mut(index(offset)) {
-                *byte ^= 1 << (bit % 8);
+            if index(offset) < bytes.len() {
+                bytes.range_mut(index(offset), 1)[0] ^= 1 << (bit % 8);
             }
         }
     }
@@ -165,22 +163,11 @@ impl Contents {
     }
 }
 
-fn apply(target: &mut Vec<u8>, change: &Change) {
+fn apply(target: &mut SparseBytes, change: &Change) {
     match change {
-        Change::Write { offset, bytes } => {
-            let start = index(*offset);
-            let end = start + bytes.len();
-            if target.len() < end {
-                target.resize(end, 0);
-            }
-            target[start..end].copy_from_slice(bytes);
-        }
-        Change::Resize(size) => target.resize(index(*size), 0),
-        Change::Allocate(size) => {
-            if target.len() < index(*size) {
-                target.resize(index(*size), 0);
-            }
-        }
+        Change::Write { offset, bytes } => target.range_mut(index(*offset), bytes.len()).copy_from_slice(bytes),
+        Change::Resize(size) => target.resize(index(*size)),
+        Change::Allocate(size) => target.resize(target.len().max(index(*size))),
     }
 }
 

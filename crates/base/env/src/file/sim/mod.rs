@@ -13,6 +13,7 @@ mod control;
 mod faults;
 mod names;
 mod rng;
+mod sparse;
 
 pub use control::Flip;
 pub use faults::Failure;
