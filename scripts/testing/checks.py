@@ -65,7 +65,8 @@ def install_python_tools(run: Run) -> bool:
     if not run.stage("Python environment", sys.executable, "-m", "venv", ".venv").succeeded:
         return False
     pip = [".venv/bin/pip", "install", "--quiet", "--disable-pip-version-check", "--require-hashes", "--requirement", str(wanted)]
-    if not run.stage("Python tools", *pip).succeeded:
+    # Compiling every module would take most of the time, and the tests import few of them.
+    if not run.stage("Python tools", *pip, "--no-compile").succeeded:
         return False
     shutil.copy(wanted, installed)
     return True
