@@ -50,6 +50,7 @@ pub struct Endpoint {
     pub(crate) addressing: Addressing,
     pub(crate) proxies: Proxies,
     pub(crate) attempts_max: u32,
+    pub(crate) outlasts_throttling: bool,
     pub(crate) learned: Arc<Mutex<Learned>>,
 }
 
@@ -100,6 +101,7 @@ impl Endpoint {
             addressing: Addressing::Auto,
             proxies: Proxies::default(),
             attempts_max: ATTEMPTS_MAX,
+            outlasts_throttling: false,
             learned: Arc::default(),
         };
         Ok(if endpoint.is_encrypted() { Self { roots: Roots::of_system(), ..endpoint } } else { endpoint })
@@ -155,6 +157,11 @@ impl Endpoint {
     /// Sets the maximum number of attempts per request, including the first.
     pub fn with_attempts(self, attempts_max: NonZeroU32) -> Self {
         Self { attempts_max: attempts_max.get(), ..self }
+    }
+
+    /// Makes a throttled request retry for minutes while other requests succeed. This suits a caller without a deadline.
+    pub fn outlasting_throttling(self) -> Self {
+        Self { outlasts_throttling: true, ..self }
     }
 
     /// Makes uploads carry `Content-MD5` instead of a CRC64NVME checksum, in this endpoint and its clones.

@@ -11,6 +11,7 @@
 //! Invariant: this crate uses only the HTTP APIs and does not depend on server internals.
 
 mod amazon;
+mod attempts;
 pub mod catalog;
 mod checksum;
 pub mod configuration;

@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,6 +15,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 
+use crate::attempts::Attempts;
 use crate::route::Route;
 use crate::sign::Call;
 use crate::skew::Skew;
@@ -55,6 +56,8 @@ struct Shared {
     idle: Mutex<Vec<Connection>>,
     /// Whether the server has ever responded. If not, it is probably absent, and connect errors are not retried.
     has_responded: AtomicBool,
+    /// The number of successful responses.
+    successes: AtomicU64,
 }
 
 /// A response whose body is streamed.
@@ -71,7 +74,13 @@ impl Pool {
     /// Creates an empty pool. Connections are opened on demand.
     pub(crate) fn new(env: &Env, endpoint: Endpoint) -> Self {
         let (env, idle) = (env.clone(), Mutex::default());
-        Self(Arc::new(Shared { env, endpoint, idle, has_responded: AtomicBool::new(false) }))
+        Self(Arc::new(Shared {
+            env,
+            endpoint,
+            idle,
+            has_responded: AtomicBool::new(false),
+            successes: AtomicU64::new(0),
+        }))
     }
 
     /// Returns the endpoint.
@@ -93,20 +102,20 @@ impl Pool {
         // Boxing the future makes this crate compile the request code, instead of each crate that calls it (decision
         // 0034).
         Box::pin(async move {
-            let (mut call, mut attempt) = (Cow::Borrowed(call), 1);
+            let (mut call, mut attempts) = (Cow::Borrowed(call), Attempts::new(self.successes()));
             loop {
                 let result = async {
                     let response = self.begin(&call).await?.finish().await?;
                     retry::check_body(&call, &response).map(|()| response)
                 };
                 match result.await {
-                    Err(error) if self.is_worth_another(&call, &error, attempt) => {
+                    Err(error) if self.is_worth_another(&call, &error, &mut attempts) => {
                         // A server that refuses a request may close the connection during the upload, which discards
                         // its response.
                         if matches!(error, Error::Http(_)) && SMALL_BODY_SIZE_MAX < call.body.len() {
                             call.to_mut().delays_body = true;
                         }
-                        attempt = self.pause(attempt).await;
+                        self.pause(&attempts).await;
                     }
                     result => return result,
                 }
@@ -121,10 +130,10 @@ impl Pool {
     /// Same as [`Pool::request`].
     pub(crate) fn download<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Download>> {
         Box::pin(async move {
-            let mut attempt = 1;
+            let mut attempts = Attempts::new(self.successes());
             loop {
                 match self.begin(call).await {
-                    Err(error) if self.is_worth_another(call, &error, attempt) => attempt = self.pause(attempt).await,
+                    Err(error) if self.is_worth_another(call, &error, &mut attempts) => self.pause(&attempts).await,
                     begun => return begun,
                 }
             }
@@ -140,6 +149,7 @@ impl Pool {
             let mut download = self.exchange_stored(call, &route).await?;
             let status = download.status;
             if status.is_success() {
+                self.0.successes.fetch_add(1, Ordering::Relaxed);
                 return Ok(download);
             }
             // The connection is not reused if the server may have left a part of the body unread.
@@ -203,20 +213,25 @@ impl Pool {
         }
     }
 
-    fn is_worth_another(&self, call: &Call, error: &Error, attempt: u32) -> bool {
+    fn successes(&self) -> u64 {
+        self.0.successes.load(Ordering::Relaxed)
+    }
+
+    /// Records a failed attempt, and returns whether to make another.
+    fn is_worth_another(&self, call: &Call, error: &Error, attempts: &mut Attempts) -> bool {
         let may_pass = match error {
             // A certificate error is not transient, so it is not retried.
             Error::Connect { .. } if self.0.has_responded.load(Ordering::Relaxed) => !error.is_untrusted(),
             _ if self.0.endpoint.skew.is_some() && error.has_code(&[Skew::CODE]) => true,
             _ => retry::is_transient(call, error),
         };
-        may_pass && attempt < self.0.endpoint.attempts_max
+        let is_throttled = self.0.endpoint.outlasts_throttling && retry::is_throttled(error);
+        may_pass && attempts.fail(is_throttled, self.successes(), self.0.endpoint.attempts_max)
     }
 
-    async fn pause(&self, attempt: u32) -> u32 {
+    async fn pause(&self, attempts: &Attempts) {
         let env = &self.0.env;
-        env.clock.sleep(BACKOFF.jittered_delay(attempt - 1, Jitter::Centered, &*env.entropy)).await;
-        attempt + 1
+        env.clock.sleep(BACKOFF.jittered_delay(attempts.failures() - 1, Jitter::Centered, &*env.entropy)).await;
     }
 }
 

@@ -48,6 +48,16 @@ pub(crate) fn is_transient(call: &Call, error: &Error) -> bool {
     }
 }
 
+/// Returns whether the server has asked for a lower request rate.
+pub(crate) fn is_throttled(error: &Error) -> bool {
+    match error {
+        // The response to a HEAD request has no error code.
+        Error::Refused { method: Method::HEAD, status: StatusCode::SERVICE_UNAVAILABLE, .. }
+        | Error::Refused { status: StatusCode::TOO_MANY_REQUESTS, .. } => true,
+        _ => error.has_code(&["SlowDown"]),
+    }
+}
+
 /// Returns whether the server accepted the connection and closed it during the TLS handshake.
 fn is_interrupted(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::ConnectionReset | io::ErrorKind::UnexpectedEof | io::ErrorKind::BrokenPipe)

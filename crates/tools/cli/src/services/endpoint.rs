@@ -44,6 +44,7 @@ impl Services {
         let client_config = &self.client_config;
         let endpoint = Endpoint::anonymous(url, region.as_deref().unwrap_or(REGION))
             .map_err(|source| Error::Service { place: url.clone(), source })?
+            .outlasting_throttling()
             .through(&Proxies::from_variables(&client_config.variables));
         let endpoint = if client_config.has_opaque_etags { endpoint.with_opaque_etags() } else { endpoint };
         if client_config.is_insecure || client_config.is_mc && mc_config::is_insecure(client_config) {
