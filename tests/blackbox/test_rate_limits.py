@@ -18,6 +18,7 @@ from botocore.exceptions import ClientError
 from browser import client
 from cluster import AllNodes
 from stonecrop import REGION, admin, body, wait_until
+from support.commands import Commands
 
 
 def policy(**statement):
@@ -135,6 +136,32 @@ def test_denied_requests_do_not_use_a_shared_limit(store, subject):
         assert stranger.delete_objects(**deletion)["Errors"][0]["Code"] == "AccessDenied"
     assert status(owner.put_object, Bucket="data", Key="a") == 200
     wait_until(lambda: status(owner.delete_objects, **deletion) == 503)
+
+
+def test_a_copy_of_a_denied_source_does_not_use_a_shared_limit(store):
+    store.client().put_object(Bucket="data", Key="a")
+    limit(store, "set", "--bucket", "data", "--write-requests", "1")
+    writer = connect(store.restart(), new_key(store, "s3:PutObject"))
+    assert {status(writer.copy_object, Bucket="data", Key="b", CopySource="data/a") for _ in range(10)} == {403}
+    assert status(writer.put_object, Bucket="data", Key="b") == 200
+
+
+def test_a_request_that_object_lock_refuses_uses_a_shared_limit(store):
+    store.client().create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    version = store.client().put_object(Bucket="locked", Key="a", ObjectLockLegalHoldStatus="ON")["VersionId"]
+    limit(store, "set", "--bucket", "locked", "--write-requests", "1")
+    s3 = connect(store.restart(), new_key(store))
+    assert {status(s3.delete_object, Bucket="locked", Key="a", VersionId=version) for _ in range(30)} == {403, 503}
+
+
+def test_the_client_outlasts_a_request_limit(store, tmp_path):
+    (tmp_path / "files").mkdir()
+    for number in range(50):
+        (tmp_path / f"files/{number}").write_text(str(number))
+    limit(store, "set", "--bucket", "data", "--write-requests", "5")
+    Commands(tmp_path, store.restart().endpoint)("sync", tmp_path / "files", "s3://data")
+    assert store.client().list_objects_v2(Bucket="data")["KeyCount"] == 50
+    assert store.metrics()["stonecrop_s3_throttled_requests_total"] > 0
 
 
 def test_transfers_are_paced_and_arrive_whole(store):

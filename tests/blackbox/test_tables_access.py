@@ -5,6 +5,7 @@ import contextlib
 import hashlib
 import http.client
 import json
+import socket
 import threading
 import time
 from urllib.parse import quote, urlencode
@@ -18,6 +19,7 @@ from support.commands import Commands
 from support.signed import send
 from test_identities import Identity, account, allow, code, deny, policy, trust
 from test_minio_snowball import archive, extract
+from test_rate_limits import next_status
 from test_telemetry import Receiver
 from test_web_identity import Issuer
 from warehouse import SCHEMA, Warehouse, duckdb, pyiceberg, table_path
@@ -416,3 +418,33 @@ def test_requests_are_limited_and_audited(own, tmp_path):
     audited = str(own.audit.taken())
     assert all(text in audited for text in ("LoadNamespace", "GetCatalogToken", user.access_key))
     assert all(secret not in audited + own.log() for secret in (token, user.secret_key))
+
+
+@pytest.fixture
+def limited(make_server, tmp_path):
+    """A server whose warehouse `lake` admits one read per second."""
+    server = make_server().start()
+    server.client().create_bucket(Bucket="lake")
+    filled(server, "lake")
+    Commands(tmp_path, server.endpoint)("admin", "limit", "set", "--bucket", "lake", "--read-requests", "1")
+    return server.restart()
+
+
+def test_requests_that_wait_for_their_body_do_not_share_one_token(limited):
+    root = Identity(limited, ACCESS_KEY, SECRET_KEY)
+    request = json.dumps({"region": REGION, "method": "GET", "uri": f"{limited.endpoint}/lake/a", "headers": {}}).encode()
+    head = (
+        f"POST /_iceberg/v1/lake/{table_path('db.t')}/sign HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\n"
+        f"Authorization: Bearer {login(limited, root).json['access_token']}\r\nContent-Length: {len(request)}\r\n\r\n"
+    )
+    with contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_connection(limited.address, 60)) for _ in range(30)]
+        files = [stack.enter_context(one.makefile("rwb", 0)) for one in sockets]
+        assert {file.write(head.encode()) and next_status(file) for file in files} == {100}
+        assert {file.write(request) and next_status(file) for file in files} == {200, 503}
+
+
+def test_a_request_that_lacks_one_of_its_permissions_does_not_use_a_shared_limit(limited):
+    user = Identity(limited, ACCESS_KEY, SECRET_KEY).user("partial", allow("s3tables:GetTableMetadataLocation"))
+    assert {Warehouse(limited, "lake", user).request("GET", table_path("db.t")).status for _ in range(10)} == {403}
+    assert Warehouse(limited, "lake").request("GET", table_path("db.t")).status == 200

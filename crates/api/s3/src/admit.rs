@@ -1,8 +1,9 @@
 //! Applies rate limits and fair queuing before and after the authorization of a request.
 
 use admission::{Arrival, Direction, Throttled};
-use http::Method;
+use http::{Method, StatusCode};
 
+use crate::access_log::RequestContext;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
 use crate::operation::Operation;
@@ -50,6 +51,14 @@ pub(crate) async fn shared(request: &mut Request) -> Result<()> {
         ticket.charge_shared();
     }
     Ok(())
+}
+
+/// Returns the charge of a request that a policy has denied to its account and bucket. A request that needs several
+/// permissions, such as a copy, is charged after the first.
+pub(crate) fn settle(context: &RequestContext, status: StatusCode) {
+    if let Some(ticket) = context.ticket().filter(|_| status == StatusCode::FORBIDDEN) {
+        ticket.refund_if_denied();
+    }
 }
 
 impl From<Throttled> for Error {

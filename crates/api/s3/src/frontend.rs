@@ -208,6 +208,7 @@ impl Frontend {
             let (target, request_id, host_id) = (known.as_ref(), request_id.as_str(), self.host_id.as_str());
             response::error(&error, &ErrorContext { method: &method, path: &path, target, request_id, host_id })
         });
+        admit::settle(&context, response.status());
         if let Some(page) = pointer {
             console_pointer::show(page, &mut response);
         }

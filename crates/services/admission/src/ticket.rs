@@ -23,6 +23,8 @@ pub struct Ticket {
     /// Set when the shared limits are checked. Empty if the request addresses no bucket.
     bucket: OnceLock<String>,
     is_authorized: AtomicBool,
+    /// Whether a policy has denied the latest action that the request needs.
+    is_denied: AtomicBool,
     direction: Direction,
     expects_continue: bool,
     connection: u16,
@@ -40,13 +42,14 @@ impl Ticket {
             Direction::Read => usage.read_requests += 1.0,
             Direction::Write => usage.write_requests += 1.0,
         });
-        let (account, (bucket, is_authorized, turn)) = (account.to_owned(), Default::default());
+        let (account, (bucket, is_authorized, is_denied, turn)) = (account.to_owned(), Default::default());
         let ticket = Arc::new(Self {
             gate,
             tenant,
             account,
             bucket,
             is_authorized,
+            is_denied,
             direction,
             expects_continue,
             connection,
@@ -90,26 +93,56 @@ impl Ticket {
     ///
     /// [`Throttled`]. The key's charge is then returned.
     pub async fn check_uncharged(&self) -> Result<(), Throttled> {
+        match self.check_now() {
+            Ok(()) => Ok(()),
+            Err(throttled) => Err(self.reject(throttled).await),
+        }
+    }
+
+    /// As [`Ticket::check_uncharged`] followed by [`Ticket::charge_shared`], but never delays a rejection.
+    ///
+    /// # Errors
+    ///
+    /// [`Throttled`]. The key's charge is then returned.
+    pub fn try_charge_shared(&self) -> Result<(), Throttled> {
+        self.check_now().inspect_err(|_| self.tenant.count(|usage| usage.rejected += 1.0))?;
+        self.charge_shared();
+        Ok(())
+    }
+
+    fn check_now(&self) -> Result<(), Throttled> {
         let Some(bucket) = self.bucket.get().filter(|_| !self.is_authorized.load(Ordering::Relaxed)) else {
             return Ok(());
         };
         let limiter = self.gate.limiter();
         let checked = self.shared(bucket).into_iter().try_for_each(|subject| limiter.check(subject, self.direction));
-        if let Err(throttled) = checked {
-            limiter.charge((Scope::Key, &self.tenant.key), self.direction, -1.0);
-            return Err(self.reject(throttled).await);
-        }
-        Ok(())
+        checked.inspect_err(|_| limiter.charge((Scope::Key, &self.tenant.key), self.direction, -1.0))
     }
 
     /// Charges an authorized request to its account and bucket, once. Has no effect before [`Ticket::check_shared`].
     pub fn charge_shared(&self) {
+        self.is_denied.store(false, Ordering::Relaxed);
+        self.set_authorized(true);
+    }
+
+    /// Records that a policy has denied an action. The request may have been charged for an earlier one.
+    pub fn note_denial(&self) {
+        self.is_denied.store(true, Ordering::Relaxed);
+    }
+
+    /// Reverses [`Ticket::charge_shared`] if no action was authorized after the last [`Ticket::note_denial`].
+    pub fn refund_if_denied(&self) {
+        if self.is_denied.load(Ordering::Relaxed) {
+            self.set_authorized(false);
+        }
+    }
+
+    fn set_authorized(&self, is_authorized: bool) {
         if let Some(bucket) = self.bucket.get()
-            && !self.is_authorized.swap(true, Ordering::Relaxed)
+            && self.is_authorized.swap(is_authorized, Ordering::Relaxed) != is_authorized
         {
-            self.shared(bucket)
-                .into_iter()
-                .for_each(|subject| self.gate.limiter().charge(subject, self.direction, 1.0));
+            let (limiter, amount) = (self.gate.limiter(), if is_authorized { 1.0 } else { -1.0 });
+            self.shared(bucket).into_iter().for_each(|subject| limiter.charge(subject, self.direction, amount));
         }
     }
 

@@ -366,8 +366,10 @@ impl Frontend {
         if granted_by == Ok(GrantedBy::AclAlone) {
             request.context.acl();
         }
-        if let (Ok(_), Some(ticket)) = (&granted_by, request.context.ticket()) {
-            ticket.charge_shared();
+        match request.context.ticket() {
+            Some(ticket) if granted_by.is_ok() => ticket.charge_shared(),
+            Some(ticket) => ticket.note_denial(),
+            None => {}
         }
         granted_by.map(|_| ()).map_err(|reason| {
             let principal = &request.caller.principal;

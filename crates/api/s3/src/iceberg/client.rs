@@ -57,6 +57,11 @@ impl Client<'_> {
         Ok(scope)
     }
 
+    fn deny(&self, reason: String) -> Error {
+        self.ticket.note_denial();
+        Error::Forbidden(reason)
+    }
+
     fn tokens(&self) -> Result<&Tokens<'_>> {
         self.tokens
             .as_ref()
@@ -110,14 +115,14 @@ impl Client<'_> {
 impl Caller for Client<'_> {
     fn authorize(&self, action: tables::Action, resource: &Resource) -> Result<()> {
         let action = policy_action(action);
-        self.rights.check(action, resource).map_err(Error::Forbidden)?;
-        self.rights.check_denials(action, resource).map_err(Error::Forbidden)?;
-        self.ticket.charge_shared();
-        Ok(())
+        self.rights.check(action, resource).map_err(|reason| self.deny(reason))?;
+        self.rights.check_denials(action, resource).map_err(|reason| self.deny(reason))?;
+        // The request has read its body or a record since its last check.
+        Ok(self.ticket.try_charge_shared().map_err(crate::error::Error::from)?)
     }
 
     fn authorize_folder(&self, folder: &str) -> Result<()> {
-        self.rights.check_folder(folder).map_err(Error::Forbidden)
+        self.rights.check_folder(folder).map_err(|reason| self.deny(reason))
     }
 
     fn is_deletion_denied(&self, key: &str) -> bool {
