@@ -16,6 +16,7 @@ import pytest
 from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary, body, wait_until
 from support.gateway import Gateway, refusal
 from test_time_travel import contents, write
+from warehouse import Warehouse
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 
@@ -163,6 +164,21 @@ def test_no_argument_causes_a_write_outside_the_fork(server, run, s3, bucket):
     assert [run("digest", name) for name in (bucket, other)] == digests
 
 
+def test_keys_of_tables_are_not_writable_because_a_merge_would_omit_them(server, run, s3, bucket):
+    lake = Warehouse(server, bucket)
+    lake.create_namespace("db")
+    folders = [lake.create_table("db.managed").folder, lake.create_table("db.chosen", location=f"s3://{bucket}/a/b c").folder]
+    calls = {"write_object": {"content": "1"}, "copy_object": {"source_bucket": bucket, "source_key": "a/b"}, "delete_object": {}}
+    folders.append(f"tables/staged-{'0' * 24}/")
+    with Agent(run, "--sandbox", bucket) as agent:
+        agent("write_object", bucket=bucket, key="a/b", content="1")
+        agent("write_object", bucket=bucket, key="a/" + "x" * 1020 + "/b", content="1")
+        for tool, more in calls.items():
+            for key in [".stonecrop/catalog/warehouse.json", *(f"{folder}data/notes" for folder in folders)]:
+                assert "Iceberg table" in agent.error(tool, bucket=bucket, key=key, **more)
+    assert len(contents(s3, f"{bucket}-sandbox")) == len(contents(s3, bucket)) + 2
+
+
 def test_a_restart_resumes_its_fork_and_adopts_no_other_bucket(server, run, s3, bucket):
     fork = f"{bucket}-sandbox"
     run("alias", "create", "prod", server.endpoint, ACCESS_KEY, SECRET_KEY)
@@ -178,6 +194,7 @@ def test_a_restart_resumes_its_fork_and_adopts_no_other_bucket(server, run, s3, 
         s3.create_bucket(Bucket=fork)
         s3.put_bucket_tagging(Bucket=fork, Tagging={"TagSet": tags})
         assert "not a sandbox" in agent.error("write_object", bucket=bucket, key="a", content="2")
+        assert all("not a sandbox" in agent.error(tool, bucket=bucket) for tool in ("list_objects", "usage"))
     assert "Resumed" in agent.log and contents(s3, fork) == {}
     run("fork", bucket, f"{bucket}-staging")
     for name, said in [

@@ -14,6 +14,7 @@ mod transport;
 
 mod catalogue;
 mod schema;
+mod table_keys;
 mod tools;
 
 mod error;

@@ -6,7 +6,7 @@ use s3_client::{ObjectName, Service};
 use s3_wire::is_valid_bucket_name;
 use s3_wire::xml::Element;
 
-use crate::{Error, Result};
+use crate::{Error, Result, table_keys};
 
 /// The bucket tag that marks a fork as a sandbox. Its value is the origin.
 const MARK: &str = "stonecrop:sandbox-of";
@@ -97,8 +97,12 @@ impl Sandbox {
         if key.is_empty() || key.starts_with(['/', '\\']) || has_dots {
             return Err(Error::argument("key", "a written key cannot start with a slash or have a part `.` or `..`"));
         }
-        // The name may have been given to another bucket since the start.
-        self.verify(service).await?;
+        if table_keys::contains(service, &self.fork, key).await? {
+            return Err(Error::argument(
+                "key",
+                "it belongs to an Iceberg table, which only a catalog client may change",
+            ));
+        }
         Ok(ObjectName { bucket: &self.fork, key, version: None })
     }
 

@@ -11,11 +11,14 @@ use serde_json::Value;
 
 use crate::catalogue::Tool;
 use crate::schema::Arguments;
-use crate::{Error, Result, Sandbox};
+use crate::{Result, Sandbox};
 pub(crate) use buckets::snapshots_of;
 
 /// The maximum number of characters of an error message.
 const MESSAGE_LENGTH_MAX: usize = 1000;
+
+/// The arguments that name a bucket.
+const BUCKET_ARGUMENTS: [&str; 3] = ["bucket", "source_bucket", "from"];
 
 /// The service as the agent sees it.
 pub(crate) struct Workspace {
@@ -25,15 +28,13 @@ pub(crate) struct Workspace {
 }
 
 impl Workspace {
-    /// Runs a tool. A deleted fork is reported as such, because the bucket that the agent has named still exists.
+    /// Runs a tool. The fork is verified first, because it may have been deleted or replaced since the start.
     pub(crate) async fn run(&self, tool: &Tool, arguments: &Arguments) -> Result<Value> {
-        let result = (tool.run)(self, arguments).await;
-        if matches!(&result, Err(Error::Request(error)) if error.has_code(&["NoSuchBucket"]))
-            && let Some(sandbox) = self.sandbox_of(arguments.text("bucket"))
-        {
+        let mut buckets = BUCKET_ARGUMENTS.into_iter().filter_map(|name| arguments.optional_text(name));
+        if let Some(sandbox) = buckets.find_map(|bucket| self.sandbox_of(bucket)) {
             sandbox.verify(&self.service).await?;
         }
-        result
+        (tool.run)(self, arguments).await
     }
 
     /// Returns the guidance that a client passes to its model.
