@@ -234,6 +234,7 @@ def test_a_run_that_has_not_checked_everything_does_not_pass(store, proxy, start
     output = run(*COMMAND, "--duration", "0s", code=1)
     assert f"probing {store.endpoint} " in output and "inconclusive" in output
     run("admin", "probe", "--s3", f"http://127.0.0.1:{free_port()}", code=1, said="cannot connect")
+    assert run.start("admin", "probe", "--s3", "127.0.0.1:1").communicate()[1].count(b"the endpoint must be") == 1
     proxy.rule = lambda _: refusal(503, "ServiceUnavailable")
     probe = start(proxy, store)
     probe.advance()

@@ -73,7 +73,7 @@ fn main() -> ExitCode {
         run(Cli::read(&words))
     };
     outcome.unwrap_or_else(|error| {
-        let message = format!("{error:#}");
+        let message = describe(&error);
         if is_json {
             terminal::print_json_error(message.trim_end());
         }
@@ -81,6 +81,12 @@ fn main() -> ExitCode {
         let is_usage = error.is::<config::Error>() || error.is::<exit::UsageError>();
         ExitCode::from(if is_usage { exit::WRONG_USE } else { exit::NO })
     })
+}
+
+/// Joins the messages of an error and its causes. A cause that its error has already quoted is omitted.
+fn describe(error: &anyhow::Error) -> String {
+    let causes = error.chain().skip(1).map(ToString::to_string);
+    causes.fold(error.to_string(), |text, cause| if text.ends_with(&cause) { text } else { format!("{text}: {cause}") })
 }
 
 fn run(cli: Cli) -> anyhow::Result<ExitCode> {

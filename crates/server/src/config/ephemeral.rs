@@ -51,7 +51,11 @@ impl Config {
         settings.basic.make_ephemeral(disk.clone());
         // A line per request would soon fill a pipe that the parent does not read.
         settings.log.log.get_or_insert_with(|| "warn,openraft=off".to_owned());
-        let mut config = settings.check(files)?;
+        let mut config = settings.check(files).map_err(|error| match error {
+            // An ephemeral server ignores the variables that this error names.
+            Error::IncompleteKeyPair => Error::IncompleteKeyFlags,
+            error => error,
+        })?;
         // The check expands ranges such as `{1...2}`, which are literal text in TMPDIR.
         config.cluster.disks = vec![disk];
         Ok(Self { is_ephemeral: true, ..config })

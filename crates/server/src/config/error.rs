@@ -25,7 +25,10 @@ pub(crate) enum Error {
     /// An unknown environment variable looks like a misspelling of one for credentials, keys or TLS.
     #[error("unknown variable {name}: did you mean {similar}? Correct the name, or unset the variable")]
     MisspeltVariable { name: String, similar: String },
-    #[error("--ephemeral cannot be used with {argument}: it runs a single node in a temporary directory of its own")]
+    #[error(
+        "--ephemeral cannot be used with {argument}: it runs a single node in a temporary directory, and accepts only \
+         the flags that the manual's page \"Testing applications\" lists"
+    )]
     NotEphemeral { argument: String },
     #[error("{directory:?} belongs to an ephemeral server and will be deleted: rename it to keep a store in it")]
     EphemeralDisk { directory: PathBuf },
@@ -50,6 +53,8 @@ pub(crate) enum Error {
     File(anyhow::Error),
     #[error("the root credentials are incomplete: set both STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, or neither")]
     IncompleteKeyPair,
+    #[error("the root credentials are incomplete: pass both --access-key and --secret-key, or neither")]
+    IncompleteKeyFlags,
     /// A MinIO setting requests a protection that this server cannot apply.
     #[error("{name} requests protection that this server would not apply: {remedy}. Then unset {name}")]
     UnappliedProtection { name: String, remedy: &'static str },
