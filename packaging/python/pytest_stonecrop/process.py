@@ -57,7 +57,7 @@ class Process:
 
     @property
     def variables(self) -> dict[str, str]:
-        """The variables that direct an AWS SDK to this server, and disable its other sources of credentials."""
+        """The variables that direct AWS SDKs and `stonecrop` to this server, and disable their other sources of credentials."""
         return {
             "AWS_ENDPOINT_URL": self.details["endpoint"],
             "AWS_ACCESS_KEY_ID": self.details["access_key"],
@@ -69,6 +69,8 @@ class Process:
             "AWS_CONFIG_FILE": os.devnull,
             "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
             "BOTO_CONFIG": os.devnull,
+            # The S3 address leads to the admin API. Unlike the admin address, it survives a replacement of the server.
+            "STONECROP_ADMIN_URL": self.details["endpoint"],
         }
 
     @property

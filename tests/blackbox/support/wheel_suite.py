@@ -39,6 +39,7 @@ def checked_cleanup(stonecrop_server, request):
 def test_clients_reach_only_the_test_server(application, stonecrop):
     assert names(application) == names(boto3.client("s3")) == ["empty", "photos"]
     assert subprocess.check_output([Path(sys.prefix) / "bin/stonecrop", "cat", "s3://photos/a/ü +.txt"]) == b"text"
+    assert b"photos" in subprocess.check_output([Path(sys.prefix) / "bin/stonecrop", "admin", "bucket", "list"])
     with urllib.request.urlopen(stonecrop.s3.generate_presigned_url("get_object", {"Bucket": "photos", "Key": "cat.jpg"})) as response:
         assert (response.read(), response.headers["Content-Type"]) == (b"cat", "image/jpeg")
     assert boto3.Session().available_profiles == []
