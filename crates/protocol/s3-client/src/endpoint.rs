@@ -159,7 +159,7 @@ impl Endpoint {
         Self { attempts_max: attempts_max.get(), ..self }
     }
 
-    /// Makes a throttled request retry for minutes while other requests succeed. This suits a caller without a deadline.
+    /// Makes a throttled request retry for minutes while other requests succeed. It suits callers without a deadline.
     pub fn outlasting_throttling(self) -> Self {
         Self { outlasts_throttling: true, ..self }
     }
