@@ -176,10 +176,7 @@ impl From<store::Error> for Error {
             Store::BadDigest => ErrorCode::BadDigest.into(),
             Store::ChecksumMismatch { algorithm } => Self::with_message(
                 ErrorCode::BadDigest,
-                format!(
-                    "The {} you specified did not match the calculated checksum.",
-                    crate::header::checksum::name(algorithm)
-                ),
+                format!("The {} you specified did not match the calculated checksum.", algorithm.name()),
             ),
             Store::InvalidRequest(reason) => Self::with_message(ErrorCode::InvalidRequest, reason),
             Store::Key(error) => error.into(),

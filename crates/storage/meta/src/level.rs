@@ -92,6 +92,9 @@ pub const XXH3_BLOCKS: FeatureLevel = 7;
 /// The feature level that introduces table catalogs, and atomic changes of several objects.
 pub const TABLES: FeatureLevel = 7;
 
+/// The feature level from which inventory reports can be Parquet files.
+pub const PARQUET_INVENTORIES: FeatureLevel = 7;
+
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 

@@ -38,6 +38,7 @@ pub mod annotation;
 pub mod bucket;
 pub mod change;
 pub mod class;
+pub mod described;
 pub mod documents;
 pub mod events;
 pub mod lifecycle;

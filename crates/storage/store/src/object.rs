@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use encryption::{KeyUse, Method};
 use env::UnixMillis;
 pub use meta::record::{Governance, LegalHold, Retention, RetentionMode, VersionLock};
 use meta::record::{ObjectPart, ObjectRecord, PART_NUMBER_MAX, StorageClass, VersionRecord};
@@ -80,6 +81,30 @@ impl PartSummary {
 }
 
 impl Object {
+    /// Returns whether the object was uploaded in parts, here or in the store from which it was copied.
+    pub fn is_multipart(&self) -> bool {
+        self.part_count.is_some() || matches!(self.etag, Etag::Multipart { .. })
+    }
+
+    /// Returns the name of the object's encryption in S3 Inventory and S3 Metadata.
+    pub fn encryption_status(&self) -> &'static str {
+        match self.encryption.as_ref().map(|encryption| &encryption.method) {
+            None => "NOT-SSE",
+            Some(Method::S3) => "SSE-S3",
+            Some(Method::Kms(_)) => "SSE-KMS",
+            Some(Method::Dual(_)) => "DSSE-KMS",
+            Some(Method::Customer) => "SSE-C",
+        }
+    }
+
+    /// Returns the KMS key of an object with SSE-KMS or DSSE-KMS.
+    pub fn kms_key(&self) -> Option<&KeyUse> {
+        match &self.encryption.as_ref()?.method {
+            Method::Kms(key) | Method::Dual(key) => Some(key),
+            Method::S3 | Method::Customer => None,
+        }
+    }
+
     /// Extracts the metadata from the record of an object.
     ///
     /// # Errors

@@ -11,22 +11,6 @@ use crate::header::single;
 /// Every algorithm.
 pub(crate) const ALGORITHMS: [ChecksumAlgorithm; 10] = ChecksumAlgorithm::ALL;
 
-/// Returns the checksum algorithm's name in `x-amz-checksum-algorithm` and in XML bodies.
-pub(crate) fn name(algorithm: ChecksumAlgorithm) -> &'static str {
-    match algorithm {
-        ChecksumAlgorithm::Crc32 => "CRC32",
-        ChecksumAlgorithm::Crc32c => "CRC32C",
-        ChecksumAlgorithm::Crc64Nvme => "CRC64NVME",
-        ChecksumAlgorithm::Sha1 => "SHA1",
-        ChecksumAlgorithm::Sha256 => "SHA256",
-        ChecksumAlgorithm::Md5 => "MD5",
-        ChecksumAlgorithm::Sha512 => "SHA512",
-        ChecksumAlgorithm::Xxhash64 => "XXHASH64",
-        ChecksumAlgorithm::Xxhash3 => "XXHASH3",
-        ChecksumAlgorithm::Xxhash128 => "XXHASH128",
-    }
-}
-
 /// Returns the name of the header or trailer that carries a checksum of this algorithm.
 pub(crate) fn header_name(algorithm: ChecksumAlgorithm) -> &'static str {
     match algorithm {
@@ -61,7 +45,7 @@ pub(crate) fn element_name(algorithm: ChecksumAlgorithm) -> &'static str {
 
 /// Parses the name of a checksum algorithm, ignoring case.
 pub(crate) fn parse_name(text: &str) -> Option<ChecksumAlgorithm> {
-    ALGORITHMS.into_iter().find(|algorithm| name(*algorithm).eq_ignore_ascii_case(text))
+    ALGORITHMS.into_iter().find(|algorithm| algorithm.name().eq_ignore_ascii_case(text))
 }
 
 /// Parses a base64 checksum, with a `-<parts>` suffix if it is composite. Returns `None` if it is malformed or has the
@@ -132,7 +116,7 @@ pub(crate) fn is_of_nothing(name: &str, value: &str) -> bool {
 
 /// Returns the error for a checksum mismatch. It is also used for a malformed value, which can match no body.
 pub(crate) fn unmatchable(algorithm: ChecksumAlgorithm) -> Error {
-    let message = format!("The {} you specified did not match the calculated checksum.", name(algorithm));
+    let message = format!("The {} you specified did not match the calculated checksum.", algorithm.name());
     Error::with_message(ErrorCode::BadDigest, message)
 }
 

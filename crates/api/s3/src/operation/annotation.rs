@@ -17,7 +17,7 @@ use store::{Checksum, EtagCondition, Object, VersionName};
 use crate::access::CopiedAttribute;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
-use crate::header::{checksum, condition, encryption, single};
+use crate::header::{condition, encryption, single};
 use crate::operation::list_objects::{decode_token, encode_token};
 use crate::operation::{object_lock, put_object};
 use crate::request::Request;
@@ -118,7 +118,7 @@ fn write_entry(document: &mut Writer, element: &'static str, annotation: &Annota
     document.value("LastModified", timestamp::iso_8601(annotation.modified));
     document.text("ETag", &response::quoted(&annotation.etag));
     if let Some(algorithm) = annotation.checksum.as_ref().map(Checksum::algorithm) {
-        document.text("ChecksumAlgorithm", checksum::name(algorithm));
+        document.text("ChecksumAlgorithm", algorithm.name());
     }
     document.value("Size", annotation.size);
     document.close();

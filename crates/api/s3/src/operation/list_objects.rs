@@ -88,7 +88,7 @@ impl<'a> Listing<'a> {
         document.value("LastModified", timestamp::iso_8601(object.modified));
         document.text("ETag", &response::quoted(&object.etag));
         if let Some((algorithm, kind)) = object.checksum {
-            document.text("ChecksumAlgorithm", checksum::name(algorithm));
+            document.text("ChecksumAlgorithm", algorithm.name());
             document.text("ChecksumType", checksum::kind_name(kind));
         }
         document.value("Size", object.size);

@@ -48,7 +48,7 @@ pub(super) async fn create_multipart_upload(frontend: &Frontend, mut request: Re
     lifecycle::announce_abort(rules, request.key(), upload.created, created.headers_mut());
     if let Some((algorithm, kind)) = checksum {
         let headers = created.headers_mut();
-        response::set(headers, HeaderName::from_static("x-amz-checksum-algorithm"), checksum::name(algorithm));
+        response::set(headers, HeaderName::from_static("x-amz-checksum-algorithm"), algorithm.name());
         response::set(headers, HeaderName::from_static("x-amz-checksum-type"), checksum::kind_name(kind));
     }
     Ok(created)
@@ -80,7 +80,7 @@ fn upload_checksum(headers: &HeaderMap) -> Result<Option<(ChecksumAlgorithm, Che
     if allowed {
         return Ok(Some((algorithm, kind)));
     }
-    let (kind, algorithm) = (checksum::kind_name(kind), checksum::name(algorithm).to_ascii_lowercase());
+    let (kind, algorithm) = (checksum::kind_name(kind), algorithm.name().to_ascii_lowercase());
     let message = format!("The {kind} checksum type cannot be used with the {algorithm} checksum algorithm.");
     Err(Error::with_message(ErrorCode::InvalidRequest, message))
 }

@@ -116,7 +116,7 @@ fn owner(bucket_owner: &str, upload: &Upload) -> Result<String> {
 
 fn write_kind(document: &mut Writer, checksum: Option<(ChecksumAlgorithm, store::ChecksumKind)>) {
     if let Some((algorithm, kind)) = checksum {
-        document.text("ChecksumAlgorithm", checksum::name(algorithm));
+        document.text("ChecksumAlgorithm", algorithm.name());
         document.text("ChecksumType", checksum::kind_name(kind));
     }
 }

@@ -74,7 +74,9 @@ pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshot_count, 
 pub use upload::{PartPage, completed_upload, list_parts, part, parts, upload};
 pub(crate) use version::{decode_version, locate_null_version, locate_version, newest_versions, visit_versions};
 pub use version::{hiding_marker, version, version_without_body};
-pub use version_changes::{PlacedVersion, VersionChanges, VersionKey, changed_versions, placed_version};
+pub use version_changes::{
+    PlacedVersion, VersionChanges, VersionKey, changed_versions, placed_version, versions_differ,
+};
 
 /// Returns `key` up to and including the first delimiter after `prefix`. Returns `None` if there is none, if the
 /// delimiter is empty, or if `key` does not start with `prefix`.

@@ -103,6 +103,23 @@ pub fn changed_versions(
     Ok(page)
 }
 
+/// Returns whether two buckets differ in any version of the keys after `after` and up to `until`.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn versions_differ(view: &dyn View, sides: [BucketId; 2], after: &str, until: Option<&str>) -> Result<bool> {
+    for range_of in [keys::object, keys::version_prefix] {
+        let above = |key: &str| range_of(&format!("{key}\0"));
+        let end = until.map(above).or(keys::prefix_end(range_of("")));
+        let range = above(after)..end.expect("the kind bytes of objects are below 0xff");
+        if view.diff(TreeId::Objects(sides[0]), TreeId::Objects(sides[1]), range)?.next().transpose()?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 impl VersionChanges {
     /// Records a changed version as one of the two compared buckets has it, and drops the last changes if the page is
     /// then too full.

@@ -251,3 +251,17 @@ fn a_page_costs_the_same_at_10_and_at_10_000_versions_of_a_key() {
         assert!(*steps <= LIMIT + 7 && *lookups <= 2, "{costs:?}");
     }
 }
+
+proptest! {
+    #[test]
+    fn a_range_differs_from_an_empty_bucket_exactly_if_it_has_a_version(
+        built in built(),
+        after in prefix(),
+        until in prop::option::of(key()),
+    ) {
+        let until = until.map(|until| until.max(after.clone()));
+        let is_inside = |(key, _): (String, _)| after < key && until.as_ref().is_none_or(|until| key <= *until);
+        let differ = versions_differ(&built.view, [BucketId(99), BUCKET], &after, until.as_deref()).unwrap();
+        prop_assert_eq!(differ, built.list_all().iter().map(VersionEntry::marker).any(is_inside));
+    }
+}

@@ -45,6 +45,22 @@ impl ChecksumAlgorithm {
         Self::Xxhash128,
     ];
 
+    /// Returns the name of the algorithm in S3.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Crc32 => "CRC32",
+            Self::Crc32c => "CRC32C",
+            Self::Crc64Nvme => "CRC64NVME",
+            Self::Sha1 => "SHA1",
+            Self::Sha256 => "SHA256",
+            Self::Md5 => "MD5",
+            Self::Sha512 => "SHA512",
+            Self::Xxhash64 => "XXHASH64",
+            Self::Xxhash3 => "XXHASH3",
+            Self::Xxhash128 => "XXHASH128",
+        }
+    }
+
     /// Returns the length of the algorithm's value, in bytes.
     pub const fn value_size(self) -> usize {
         match self {

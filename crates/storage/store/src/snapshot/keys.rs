@@ -190,7 +190,7 @@ impl Snapshots<'_> {
     }
 
     /// Runs a query on a view in which both relatives exist. A deleted one would look as if all its keys were deleted.
-    pub(super) async fn query_relatives<T: Send + 'static>(
+    pub(crate) async fn query_relatives<T: Send + 'static>(
         self,
         [first, second]: [&Bucket; 2],
         query: impl FnOnce(&dyn View) -> meta::Result<T> + Send + 'static,
