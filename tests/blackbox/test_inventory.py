@@ -128,6 +128,35 @@ def test_reports_are_delivered_day_after_day(make_server):
     assert not any("/off/" in key for key in keys(s3, "reports"))
 
 
+def test_a_parquet_report_has_typed_columns_and_plain_keys(make_server):
+    import pyarrow.parquet
+
+    server = make_server(flags=["--lifecycle-day", "3"]).start()
+    s3, key = server.client(), 'b "ü", +'
+    s3.create_bucket(Bucket="photos", ObjectLockEnabledForBucket=True)
+    s3.create_bucket(Bucket="reports")
+    admit(s3)
+    version = s3.put_object(Bucket="photos", Key=key, Body=b"old")["VersionId"]
+    marker = s3.delete_object(Bucket="photos", Key=key)["VersionId"]
+    fields = s3.meta.service_model.shape_for("InventoryOptionalField").enum
+    configure(s3, "photos", destination={"Format": "Parquet"}, IncludedObjectVersions="All", OptionalFields=fields)
+    assert s3.get_bucket_inventory_configuration(Bucket="photos", Id="all")["InventoryConfiguration"]["Destination"]["S3BucketDestination"]["Format"] == "Parquet"
+
+    name = wait_until(lambda: [name for name in keys(s3, "reports") if name.endswith("manifest.json")])[0]
+    manifest = json.loads(read(s3, "reports", name))
+    assert manifest["fileFormat"] == "Parquet" and "optional int64 last_modified_date (TIMESTAMP(MILLIS,true));" in manifest["fileSchema"]
+    [file] = manifest["files"]
+    content = read(s3, "reports", file["key"])
+    assert (len(content), hashlib.md5(content).hexdigest()) == (file["size"], file["MD5checksum"])
+    rows = pyarrow.parquet.read_table(pyarrow.BufferReader(content)).to_pylist()
+    columns = ["bucket", "key", "version_id", "is_latest", "is_delete_marker", "size", "e_tag", "is_multipart_uploaded"]
+    assert [[row[column] for column in columns] for row in rows] == [
+        ["photos", key, marker, True, True, None, None, None],
+        ["photos", key, version, False, False, 3, hashlib.md5(b"old").hexdigest(), False],
+    ]
+    assert rows[1]["last_modified_date"] == s3.list_object_versions(Bucket="photos")["Versions"][0]["LastModified"]
+
+
 def test_a_destination_takes_reports_only_from_whom_it_names(make_server):
     server = make_server(flags=["--lifecycle-day", "3"]).start()
     s3, (described, other) = server.client(), account(server, "auditors")

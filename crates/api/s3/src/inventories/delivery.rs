@@ -11,10 +11,11 @@ use iam::Account;
 use s3_wire::inventory::{File, Layout, Report};
 use store::PutRequest;
 use store::bucket::Bucket;
+use store::described::Marker;
 use store::snapshot::TakeSnapshot;
-use store::version::{ListVersionsRequest, Listed};
 
-use super::row::{self, Version};
+use super::lists::Lists;
+use super::row;
 use crate::access::BucketAccess;
 use crate::bucket_logs::{Deliverer, check_delivery};
 use crate::error::{Error, ErrorCode, Result};
@@ -27,9 +28,6 @@ const SERVICE: &str = "s3.amazonaws.com";
 
 /// The lifetime of an inventory report's snapshot, so that one that a crash leaves behind expires after a day.
 const SNAPSHOT_MILLIS: u64 = 24 * 3600 * 1000;
-
-/// The number of versions per listing page when an inventory report is written.
-const PAGE_SIZE: usize = 1000;
 
 struct Delivery<'a> {
     frontend: &'a Frontend,
@@ -60,7 +58,7 @@ pub(super) async fn deliver(
         destination: inventory.destination.bucket.clone(),
         prefix: inventory.destination.prefix.clone().unwrap_or_default(),
         id: inventory.id.clone(),
-        columns: row::columns(inventory),
+        columns: row::columns(inventory).into_iter().map(|(name, _)| name).collect(),
     };
     let delivery = Delivery { frontend, source, inventory, headers: headers(inventory) };
     let report = Report::new(layout, began, frontend.env.random_u128());
@@ -80,26 +78,26 @@ pub(super) async fn deliver(
 }
 
 impl Delivery<'_> {
-    async fn write(&self, snapshot: &Bucket, mut report: Report) -> Result<()> {
-        let mut next = Some((String::new(), None));
-        while let Some((key_marker, version_marker)) = next {
-            let prefix = self.inventory.prefix.clone().unwrap_or_default();
-            let request = ListVersionsRequest { prefix, delimiter: None, key_marker, version_marker, limit: PAGE_SIZE };
-            let page = self.frontend.store.listings().versions(snapshot, &request).await?;
+    async fn write(&self, snapshot: &Bucket, report: Report) -> Result<()> {
+        let Self { frontend, source, inventory, .. } = self;
+        let (mut lists, mut next) = (Lists::new(report, &source.bucket.name, inventory), Some(Marker::default()));
+        while let Some(marker) = next {
+            let prefix = inventory.prefix.as_deref().unwrap_or_default();
+            let page = frontend.store.listings().described_versions(snapshot, prefix, marker).await?;
             let mut rows = Vec::new();
-            for listed in page.versions {
-                if self.inventory.has_all_versions || matches!(listed, Listed::Object { is_latest: true, .. }) {
-                    let version = Version::read(&self.frontend.store, snapshot, listed).await?;
-                    rows.push((version.values(self.inventory, &self.source)?, version.key));
+            for version in page.versions {
+                if inventory.has_all_versions || version.is_latest && version.object.is_some() {
+                    rows.push((row::values(&version, inventory, source)?, version.key));
                     tokio::task::coop::consume_budget().await;
                 }
             }
-            let compress = move || (rows.iter().filter_map(|(values, key)| report.add(key, values)).collect(), report);
-            let lists;
-            ((lists, report), next) = (self.frontend.env.blocking(compress).await, page.next);
-            self.put(lists).await?;
+            let encode =
+                move || (rows.into_iter().filter_map(|(values, key)| lists.add(&key, values)).collect(), lists);
+            let full;
+            ((full, lists), next) = (frontend.env.blocking(encode).await, page.next);
+            self.put(full).await?;
         }
-        self.put(self.frontend.env.blocking(|| report.finish()).await).await
+        self.put(frontend.env.blocking(|| lists.finish()).await).await
     }
 
     async fn put(&self, files: Vec<File>) -> Result<()> {

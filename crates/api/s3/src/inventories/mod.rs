@@ -1,9 +1,11 @@
 //! Scheduled S3 Inventory reports. The leader generates due reports sequentially.
 //!
-//! `delivery` writes the listing of a snapshot to the destination, and `row` formats one version. The time of the next
-//! report is stored after the last file. A crash or a leader change may therefore repeat a report, but never skips one.
+//! `delivery` writes the listing of a snapshot to the destination. `row` describes one version, and `lists` encodes the
+//! rows. The time of the next report is stored after the last file. A crash or a leader change may therefore repeat a
+//! report, but never skips one.
 
 mod delivery;
+mod lists;
 mod row;
 
 use std::time::Duration;

@@ -5,6 +5,7 @@ use std::ops::Bound;
 use bucket_config::inventory::Inventory;
 use http::StatusCode;
 use iam::Action;
+use meta::level;
 use s3_wire::xml::Writer;
 
 use crate::body::digest;
@@ -24,7 +25,8 @@ pub(super) async fn put_inventory(frontend: &Frontend, mut request: Request) -> 
     request.inventory_fields = inventory.iter().flat_map(|inventory| &inventory.fields).copied().collect();
     frontend.check_described(&mut request, Action::PutInventoryConfiguration).await?;
     let inventory = inventory?;
-    frontend.store.require_level(meta::level::INVENTORIES)?;
+    let is_parquet = inventory.destination.is_parquet;
+    frontend.store.require_level(if is_parquet { level::PARQUET_INVENTORIES } else { level::INVENTORIES })?;
     inventories::change(frontend, request.found(), |all| Ok(all.put(&inventory)?)).await?;
     Ok(response::empty(StatusCode::OK))
 }

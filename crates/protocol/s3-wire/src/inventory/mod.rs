@@ -1,4 +1,4 @@
-//! The files of an S3 Inventory report: lists as gzipped CSV, and the manifests that refer to them.
+//! The files of an S3 Inventory report: lists as gzipped CSV or Parquet, and the manifests that refer to them.
 //!
 //! A [`Report`] takes rows and returns [`File`]s, which the caller stores in that order. The layout is that of the
 //! Amazon S3 user guide, "Locating your inventory list".

@@ -42,6 +42,8 @@ pub struct Report {
     layout: Layout,
     began: UnixMillis,
     unique: u128,
+    /// The schema of the lists if they are Parquet files.
+    parquet_schema: Option<String>,
     list_size: usize,
     open: Option<GzEncoder<Vec<u8>>>,
     closed: Vec<ClosedList>,
@@ -66,7 +68,25 @@ impl Report {
     /// Creates an empty inventory report. `unique` is a random number that keeps its list files from overwriting
     /// another report's.
     pub fn new(layout: Layout, began: UnixMillis, unique: u128) -> Self {
-        Self { layout, began, unique, list_size: LIST_SIZE, open: None, closed: Vec::new() }
+        Self { layout, began, unique, parquet_schema: None, list_size: LIST_SIZE, open: None, closed: Vec::new() }
+    }
+
+    /// Makes this a report in Parquet format. The caller encodes its lists, and passes them to [`Report::add_list`].
+    #[must_use]
+    pub fn in_parquet(self, schema: String) -> Self {
+        Self { parquet_schema: Some(schema), ..self }
+    }
+
+    /// Adds an encoded list to the manifest, and returns its file.
+    #[must_use]
+    pub fn add_list(&mut self, body: Vec<u8>) -> File {
+        let (extension, content_type) = match self.parquet_schema {
+            Some(_) => ("parquet", "application/vnd.apache.parquet"),
+            None => ("csv.gz", "application/gzip"),
+        };
+        let key = format!("{}data/{:032x}-{}.{extension}", self.layout.folder(), self.unique, self.closed.len());
+        self.closed.push(ClosedList { key: key.clone(), size: body.len(), md5: hex::encode(Md5::digest(&body)) });
+        File { key, content_type, body }
     }
 
     /// Adds the row of an object, with a value for each of [`Layout::columns`]. Returns the list file if it is now
@@ -105,20 +125,21 @@ impl Report {
 
     fn close_list(&mut self) -> Option<File> {
         let body = self.open.take()?.finish().expect("writing to a vector cannot fail");
-        let key = format!("{}data/{:032x}-{}.csv.gz", self.layout.folder(), self.unique, self.closed.len());
-        self.closed.push(ClosedList { key: key.clone(), size: body.len(), md5: hex::encode(Md5::digest(&body)) });
-        Some(File { key, content_type: "application/gzip", body })
+        Some(self.add_list(body))
     }
 
     fn manifest(&self) -> String {
         let entry = |list: &ClosedList| json!({ "key": list.key, "size": list.size, "MD5checksum": list.md5 });
-        let schema = [&["Bucket", "Key"], &self.layout.columns[..]].concat().join(", ");
+        let (format, schema) = match &self.parquet_schema {
+            Some(schema) => ("Parquet", schema.clone()),
+            None => ("CSV", [&["Bucket", "Key"], &self.layout.columns[..]].concat().join(", ")),
+        };
         let manifest = json!({
             "sourceBucket": self.layout.source,
             "destinationBucket": format!("arn:aws:s3:::{}", self.layout.destination),
             "version": "2016-11-30",
             "creationTimestamp": self.began.0.to_string(),
-            "fileFormat": "CSV",
+            "fileFormat": format,
             "fileSchema": schema,
             "files": self.closed.iter().map(entry).collect::<Vec<_>>(),
         });

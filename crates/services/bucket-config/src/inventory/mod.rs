@@ -45,6 +45,8 @@ pub struct Destination {
     pub account: Option<String>,
     /// The key prefix of the reports.
     pub prefix: Option<String>,
+    /// Whether the lists are Parquet files, and not CSV.
+    pub is_parquet: bool,
     /// The encryption of the reports. `None` uses the default of the bucket.
     pub encryption: Option<ReportEncryption>,
 }
@@ -66,8 +68,7 @@ impl Inventory {
     ///
     /// # Errors
     ///
-    /// Returns `MalformedXML` or `InvalidArgument` for an invalid document, and `NotImplemented` for ORC or Parquet
-    /// reports.
+    /// Returns `MalformedXML` or `InvalidArgument` for an invalid document, and `NotImplemented` for ORC reports.
     pub fn parse(body: &[u8]) -> Result<Self> {
         Self::read(&Element::parse(body, ROOT)?)
     }
@@ -118,11 +119,10 @@ impl Inventory {
 
 impl Destination {
     fn read(destination: &Element) -> Result<Self> {
-        match child(destination, "Format")?.text().trim() {
-            "CSV" => {}
-            "ORC" | "Parquet" => return Err(Error::with_message(ErrorCode::NotImplemented, "Only CSV is supported.")),
-            _ => return Err(ErrorCode::MalformedXml.into()),
+        if child(destination, "Format")?.text().trim() == "ORC" {
+            return Err(Error::with_message(ErrorCode::NotImplemented, "Only CSV and Parquet are supported."));
         }
+        let is_parquet = is_first(destination, "Format", ["Parquet", "CSV"])?;
         let arn = child(destination, "Bucket")?.text().trim();
         let Some(bucket) = arn.strip_prefix(ARN_START).filter(|name| is_valid_bucket_name(name)) else {
             return Err(Error::invalid_argument("The destination must be arn:aws:s3:::BUCKET", "Bucket", arn));
@@ -132,6 +132,7 @@ impl Destination {
             bucket: bucket.to_owned(),
             account: text(destination, "AccountId", is_account)?,
             prefix: text(destination, "Prefix", |prefix| prefix.len() <= DESTINATION_PREFIX_SIZE_MAX)?,
+            is_parquet,
             encryption: destination.child("Encryption")?.map(ReportEncryption::read).transpose()?,
         })
     }
@@ -141,7 +142,7 @@ impl Destination {
         document.open("S3BucketDestination");
         self.account.iter().for_each(|account| document.text("AccountId", account));
         document.text("Bucket", &format!("{ARN_START}{}", self.bucket));
-        document.text("Format", "CSV");
+        document.text("Format", if self.is_parquet { "Parquet" } else { "CSV" });
         self.prefix.iter().for_each(|prefix| document.text("Prefix", prefix));
         if let Some(encryption) = &self.encryption {
             document.open("Encryption");

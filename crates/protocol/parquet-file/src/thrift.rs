@@ -1,0 +1,101 @@
+//! [`Struct`]: encodes a structure in the Thrift compact protocol.
+
+const TRUE: u8 = 1;
+const FALSE: u8 = 2;
+const INT: u8 = 5;
+const LONG: u8 = 6;
+const BINARY: u8 = 8;
+const LIST: u8 = 9;
+const STRUCT: u8 = 12;
+
+/// Fields must be added in the order of their IDs, at most 15 apart.
+#[derive(Default)]
+pub(crate) struct Struct {
+    bytes: Vec<u8>,
+    last_id: u8,
+}
+
+impl Struct {
+    pub(crate) fn boolean(self, id: u8, value: bool) -> Self {
+        self.field(id, if value { TRUE } else { FALSE })
+    }
+
+    /// Adds an `i32` or an enumeration.
+    pub(crate) fn int(self, id: u8, value: usize) -> Self {
+        self.field(id, INT).unsigned(value << 1)
+    }
+
+    pub(crate) fn long(self, id: u8, value: usize) -> Self {
+        self.field(id, LONG).unsigned(value << 1)
+    }
+
+    pub(crate) fn binary(self, id: u8, value: &[u8]) -> Self {
+        self.field(id, BINARY).unsigned(value.len()).raw(value)
+    }
+
+    pub(crate) fn child(self, id: u8, child: Self) -> Self {
+        self.field(id, STRUCT).raw(&child.finish())
+    }
+
+    pub(crate) fn ints(self, id: u8, values: &[usize]) -> Self {
+        values.iter().fold(self.list(id, INT, values.len()), |list, value| list.unsigned(value << 1))
+    }
+
+    pub(crate) fn texts(self, id: u8, texts: &[&str]) -> Self {
+        texts.iter().fold(self.list(id, BINARY, texts.len()), |list, it| list.unsigned(it.len()).raw(it.as_bytes()))
+    }
+
+    pub(crate) fn children(self, id: u8, children: Vec<Self>) -> Self {
+        let list = self.list(id, STRUCT, children.len());
+        children.into_iter().fold(list, |list, child| list.raw(&child.finish()))
+    }
+
+    pub(crate) fn finish(self) -> Vec<u8> {
+        self.raw(&[0]).bytes
+    }
+
+    fn field(mut self, id: u8, kind: u8) -> Self {
+        let step = id - std::mem::replace(&mut self.last_id, id);
+        assert!((1..=15).contains(&step), "field IDs rise in small steps");
+        self.raw(&[step << 4 | kind])
+    }
+
+    fn list(self, id: u8, kind: u8, length: usize) -> Self {
+        match u8::try_from(length) {
+            Ok(short @ ..15) => self.field(id, LIST).raw(&[short << 4 | kind]),
+            _ => self.field(id, LIST).raw(&[0xf0 | kind]).unsigned(length),
+        }
+    }
+
+    fn unsigned(mut self, value: usize) -> Self {
+        write_varint(value, &mut self.bytes);
+        self
+    }
+
+    fn raw(mut self, bytes: &[u8]) -> Self {
+        self.bytes.extend_from_slice(bytes);
+        self
+    }
+}
+
+/// Appends an integer in the ULEB128 encoding.
+pub(crate) fn write_varint(mut value: usize, out: &mut Vec<u8>) {
+    while 0x80 <= value {
+        out.push(value.to_le_bytes()[0] | 0x80);
+        value >>= 7;
+    }
+    out.push(value.to_le_bytes()[0]);
+}
+
+/// Reads an integer of at most five bytes in the ULEB128 encoding.
+pub(crate) fn read_varint(input: &mut &[u8]) -> Option<usize> {
+    let mut value = 0_u64;
+    for shift in (0..35).step_by(7) {
+        let byte = *input.split_off_first()?;
+        value |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return value.try_into().ok();
+        }
+    }
+    None
+}
