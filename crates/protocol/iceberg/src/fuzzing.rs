@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::json::Object;
-use crate::{Commit, Creation, Error, Fresh, Kind, Metadata};
+use crate::{Commit, Creation, DataFile, Error, Fresh, Kind, ManifestFile, Metadata, SnapshotStamp};
 
 const MEMORY_SIZE: usize = 16 << 20;
 pub(crate) const NOW_MILLIS: u64 = 1_000_000;
@@ -60,6 +60,14 @@ pub fn manifest(input: &[u8]) {
     }
     if let (Ok(sizes), Ok(paths)) = (crate::file_sizes(input, MEMORY_SIZE), crate::live_files(input, MEMORY_SIZE)) {
         assert_eq!(sizes.len(), paths.len());
+    }
+    if let Ok(files) = DataFile::read_all(input) {
+        let (_, again) = ManifestFile::write(String::new(), "{}", SnapshotStamp { id: 1, sequence_number: 1 }, &files);
+        assert_eq!(DataFile::read_all(&again), Ok(files));
+    }
+    if let Ok(manifests) = ManifestFile::read_list(input) {
+        let again = ManifestFile::write_list(SnapshotStamp { id: 1, sequence_number: 1 }, &manifests);
+        assert_eq!(ManifestFile::read_list(&again), Ok(manifests));
     }
     if let Ok(plain) = crate::decompress_metadata(input, MEMORY_SIZE) {
         assert!(plain.len() <= MEMORY_SIZE.max(input.len()));

@@ -2,6 +2,7 @@
 //!
 //! A [`Creation`] produces the first [`Metadata`] of a table or view. A [`Commit`] checks its requirements against
 //! metadata, and applies its updates to a copy. [`manifest_paths`] and [`live_files`] list the files of a snapshot.
+//! [`ManifestFile`] writes the manifests of the server's own tables.
 //!
 //! Invariants: every `Metadata` has passed the checks that clients make when they load it, and keeps the members that
 //! this crate does not know. This crate knows nothing of buckets, HTTP, clocks or randomness.
@@ -25,7 +26,7 @@ mod table;
 mod tests;
 mod view;
 
-pub use avro::{FileSize, file_sizes, live_files, manifest_paths};
+pub use avro::{ColumnBounds, DataFile, FileSize, ManifestFile, SnapshotStamp, file_sizes, live_files, manifest_paths};
 pub use commit::{Commit, Identifier};
 pub use compression::decompress_metadata;
 pub use creation::{Creation, Fresh};

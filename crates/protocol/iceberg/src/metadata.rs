@@ -35,6 +35,10 @@ pub struct SnapshotFiles<'a> {
     pub id: i64,
     /// The ID of its parent, which may have expired.
     pub parent: Option<i64>,
+    /// Its sequence number.
+    pub sequence_number: i64,
+    /// Its creation time, as Unix time in milliseconds.
+    pub timestamp_millis: i64,
     /// The path of its manifest list.
     pub manifest_list: Option<&'a str>,
     /// The paths of its manifests if it has no manifest list, as format version 1 allows.
@@ -112,6 +116,8 @@ impl Metadata {
         let files = table.snapshots.iter().map(|snapshot| SnapshotFiles {
             id: snapshot.id,
             parent: snapshot.parent,
+            sequence_number: snapshot.sequence_number,
+            timestamp_millis: snapshot.timestamp_millis,
             manifest_list: snapshot.manifest_list.as_deref(),
             manifests: &snapshot.manifests,
         });

@@ -93,7 +93,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads a variable-length integer in zigzag encoding.
-    fn long(&mut self) -> Result<i64> {
+    pub(super) fn long(&mut self) -> Result<i64> {
         let mut bits = 0;
         for shift in (0..64).step_by(7) {
             let byte = self.take(1)?[0];

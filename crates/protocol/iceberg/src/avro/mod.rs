@@ -1,11 +1,16 @@
 //! Reads the paths in manifest lists and manifests, which are Avro object container files.
+//!
+//! `manifest` and `encoder` write these files for the tables that the server fills itself.
 
 mod decoder;
+mod encoder;
+mod manifest;
 mod schema;
 
 use std::borrow::Cow;
 
 use decoder::{Decoder, Row};
+pub use manifest::{ColumnBounds, DataFile, ManifestFile, SnapshotStamp};
 use schema::{Role, Schema};
 
 use crate::compression::{Codec, Limits};

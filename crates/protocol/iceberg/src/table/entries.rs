@@ -18,8 +18,8 @@ pub(crate) struct Snapshot {
     pub(crate) parent: Option<i64>,
     pub(crate) manifest_list: Option<Box<str>>,
     pub(crate) manifests: Box<[String]>,
-    pub(super) sequence_number: i64,
-    pub(super) timestamp_millis: i64,
+    pub(crate) sequence_number: i64,
+    pub(crate) timestamp_millis: i64,
     pub(super) schema_id: Option<i64>,
     /// The first row ID that the snapshot assigns, and the first one after its range.
     pub(super) row_ids: Option<(i64, i64)>,

@@ -61,3 +61,25 @@ fn stated_sizes_are_verified() {
     assert_eq!(announcing(256 << 20), Err(Error::MemoryExceeded));
     assert_invalid(announcing(257 << 20), "too large");
 }
+
+#[test]
+fn the_servers_own_manifests_are_read_by_both_readers() {
+    use crate::{ColumnBounds, DataFile, ManifestFile, SnapshotStamp};
+
+    let stamps = [(i64::MAX, 1), (7, 300)].map(|(id, sequence_number)| SnapshotStamp { id, sequence_number });
+    let bounds = vec![ColumnBounds { id: 2, values: [b"a".into(), b"z".into()] }];
+    let file = |added: SnapshotStamp| {
+        let path = format!("s3://b/t/{}", added.id);
+        DataFile { path, size: 1 << 33, row_count: 5, added, bounds: bounds.clone() }
+    };
+    for files in [Vec::new(), Vec::from(stamps.map(file))] {
+        let (manifest, bytes) = ManifestFile::write("s3://b/t/m".to_owned(), "{}", stamps[1], &files);
+        assert_eq!((manifest.file_count(), manifest.row_count()), (files.len(), 5 * files.len()));
+        assert_eq!(crate::live_files(&bytes, 1 << 20).unwrap(), Vec::from_iter(files.iter().map(|it| &*it.path)));
+        assert_eq!(DataFile::read_all(&bytes), Ok(files));
+        let list = ManifestFile::write_list(stamps[1], std::slice::from_ref(&manifest));
+        assert_eq!(crate::manifest_paths(&list, 1 << 20).unwrap(), ["s3://b/t/m"]);
+        assert_eq!(ManifestFile::read_list(&list), Ok(vec![manifest]));
+        assert!(ManifestFile::read_list(&bytes).is_err() && DataFile::read_all(&list).is_err());
+    }
+}
