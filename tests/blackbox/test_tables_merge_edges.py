@@ -65,6 +65,22 @@ def test_a_table_does_not_silently_inherit_the_files_of_another(side):
     assert rows(lake) == {"public": [2]}
 
 
+def test_a_merge_warns_of_the_objects_that_it_omits(side):
+    lake = new_lake(side, "a", "b")
+    lake.load("db.a").append(2)
+    fork = fork_of(lake)
+    fork.load("db.b").append(3).write("notes.txt", b"merged with its table")
+    maintain(lake)
+    maintain(fork)
+    warnings = lambda **query: [page["warning"] for page in pages(lake, "merge", {"from": fork.bucket} | query) if page.get("warning")]
+    assert warnings(**{"dry-run": "true"}) == []
+    table = fork.load("db.a")
+    table.write("notes.txt", b"omitted")
+    for flag in ["--dry-run", "--yes"]:
+        side.run("merge", fork.bucket, lake.bucket, flag, said=f"{table.folder}notes.txt are not merged")
+    assert rows(lake) == {"a": [1, 2], "b": [1, 3]} and listing(side, lake, f"{table.folder}notes") == []
+
+
 def test_a_restore_announces_the_purge_of_the_table_that_has_taken_the_name(side):
     lake = new_lake(side, "a")
     lake.drop("db.a")

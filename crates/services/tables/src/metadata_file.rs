@@ -15,7 +15,7 @@ use crate::memory::BUDGET;
 use crate::record::{ClientCommit, Entry};
 
 const SIZE_MAX: usize = 64 << 20;
-const EXTENSION: &str = ".metadata.json";
+pub(crate) const EXTENSION: &str = ".metadata.json";
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// The maximum memory for reading and updating a file. The rest of the budget remains for a request that shrinks it.

@@ -1,11 +1,12 @@
 //! Finds the files that the target lacks, and verifies that the source has all (decision 0069, rules 4 and 6).
 
 use iceberg::Metadata;
-use store::snapshot::{ChangedKey, Conflicts};
+use meta::warehouse::claim_key;
+use store::snapshot::{ChangedKey, Conflicts, KeySelection};
 
 use super::decision::Decision;
 use super::state::{Sides, State, Table};
-use super::{Transfer, TransferPlan};
+use super::{Scope, Transfer, TransferPlan};
 use crate::attempt::Attempt;
 use crate::error::{Error, Result};
 use crate::memory::Reserved;
@@ -46,6 +47,38 @@ pub(super) async fn find(
     }
     plan.warnings.extend(warnings.enclosed.into_iter().chain(warnings.replaced));
     Ok(())
+}
+
+/// Returns a warning if a merge omits objects that were written into the location of an unchanged table.
+pub(super) async fn omission_warning(
+    Sides { target, source, bases }: &Sides<'_>,
+    transfer: &Transfer<'_>,
+    plan: &TransferPlan,
+) -> Result<Option<String>> {
+    let (Some((record_bases, _)), Scope::Prefix(prefix)) = (transfer.merge, transfer.scope) else { return Ok(None) };
+    for (id, base) in bases {
+        let mut after = source.has_catalog.then(String::new);
+        while after.is_some() {
+            let page = target.store.warehouses().diff_files([&base.bucket, &source.bucket], prefix, after).await?;
+            for (folder, ChangedKey { key, after: written, .. }) in page.files {
+                let claim = claim_key(&folder);
+                let is_unchanged = !plan.settled.contains(&claim) && record_bases.of(&claim).contains(id);
+                // Maintenance writes metadata files.
+                if !is_unchanged || written.is_none() || key.ends_with(metadata_file::EXTENSION) {
+                    continue;
+                }
+                let selection = KeySelection::Key(key.clone());
+                if !target.store.snapshots().diff(&target.bucket, &source.bucket, selection).await?.changes.is_empty() {
+                    return Ok(Some(format!(
+                        "objects such as {key} are not merged, because no commit has changed the table in whose \
+                         location they are. Copy those that you need before you delete the fork"
+                    )));
+                }
+            }
+            after = page.next;
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the disjoint prefixes that remain to be compared after the key `start`, in order.

@@ -184,6 +184,8 @@ async fn plan(sides: &mut Sides<'_>, transfer: &Transfer<'_>) -> Result<Transfer
     files::find(sides, transfer, &decision, &mut plan).await?;
     if plan.next.is_none() {
         files::verify(sides, &decision).await?;
+        let warning = files::omission_warning(sides, transfer, &plan).await?;
+        plan.warnings.extend(warning);
         let target = &mut sides.target;
         plan.command = transfer.after.is_none().then(|| (target.bucket.clone(), std::mem::take(&mut target.change)));
     }
