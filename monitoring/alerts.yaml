@@ -126,3 +126,10 @@ groups:
         annotations:
           summary: "Rate limits have rejected requests on {{ $labels.instance }} for 15 minutes"
           description: "Find the key with `stonecrop admin limit status`, then slow down its client or raise the limit."
+      - alert: StonecropMetadataTablesFail
+        expr: stonecrop_metadata_tables_failing > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The updates of {{ $value }} {{ $labels.table }} tables have failed for 30 minutes"
+          description: "The log of {{ $labels.instance }} names the buckets. `aws s3api get-bucket-metadata-configuration` shows the cause."

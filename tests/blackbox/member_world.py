@@ -118,6 +118,10 @@ class World:
             "GetPart": self.part,
             "GetBucketInventoryConfiguration": self.inventoried,
             "DeleteBucketInventoryConfiguration": self.inventoried,
+            "GetBucketMetadataConfiguration": self.with_metadata_tables,
+            "UpdateBucketMetadataJournalTableConfiguration": lambda: {**self.with_metadata_tables(), "JournalTableConfiguration": {"RecordExpiration": WEEK}},
+            "UpdateBucketMetadataInventoryTableConfiguration": lambda: {**self.with_metadata_tables(), "InventoryTableConfiguration": INVENTORY_TABLE},
+            "CreateBucketMetadataConfiguration": lambda: {"Bucket": self.new_bucket(), "MetadataConfiguration": METADATA_TABLES},
             "ListParts": lambda: {**named, "Key": "upload", "UploadId": self.uploaded()},
             "PutObjectAnnotation": lambda: {**self.fresh(), "AnnotationName": "note", "AnnotationPayload": b"text"},
             "PutObject": lambda: {**named, "Key": "put", "Body": b"content"},
@@ -160,6 +164,11 @@ class World:
         arguments = self.good("PutBucketInventoryConfiguration")
         self.s3.put_bucket_inventory_configuration(**arguments)
         return {"Bucket": arguments["Bucket"], "Id": "one"}
+
+    def with_metadata_tables(self):
+        arguments = self.good("CreateBucketMetadataConfiguration")
+        self.s3.create_bucket_metadata_configuration(**arguments)
+        return {"Bucket": arguments["Bucket"]}
 
     def replicated(self, bucket):
         """A rule that `bucket` can have. Its site is this server."""
@@ -221,6 +230,9 @@ GRANT = {"Grantee": {"Type": "Group", "URI": EVERYBODY}, "Permission": "READ"}
 RULE = {
     "ID": "rule", "Status": "Enabled", "Expiration": {"Days": 3}, "NoncurrentVersionExpiration": {"NoncurrentDays": 2, "NewerNoncurrentVersions": 1},
 }  # fmt: skip
+WEEK, TABLE_ENCRYPTION = {"Expiration": "ENABLED", "Days": 7}, {"EncryptionConfiguration": {"SseAlgorithm": "AES256"}}
+INVENTORY_TABLE = {"ConfigurationState": "ENABLED", **TABLE_ENCRYPTION}
+METADATA_TABLES = {"JournalTableConfiguration": {"RecordExpiration": WEEK, **TABLE_ENCRYPTION}, "InventoryTableConfiguration": INVENTORY_TABLE}
 # Bodies that say all that can be said at once.
 BODIES = {
     "PutBucketAbac": lambda *_: {"Status": "Enabled"},

@@ -217,6 +217,8 @@ def test_operations_that_do_not_exist_here_say_so(world, service):
 
 # What takes another sender or an issuer of tokens, or comes as a stream of events.
 GIVEN_ELSEWHERE = {"RequestCharged": "access.rs of the front door", "AssumeRoleWithWebIdentity": "test_web_identity.py", "SelectObjectContent": "test_select.py"}
+# Only a metadata table that has failed has an error.
+GIVEN_ELSEWHERE |= dict.fromkeys(["{ErrorDetails}", "{JournalTableConfigurationResult}.Error", "{InventoryTableConfigurationResult}.Error"], "test_tables_metadata.py")
 
 
 def test_answers_have_what_is_given_and_nothing_that_is_absent(world):
@@ -226,7 +228,7 @@ def test_answers_have_what_is_given_and_nothing_that_is_absent(world):
     for service in SERVICES:
         table = Table.read(service)
         for side, block, member, _, row, (operation, *_) in walk(table, model(service)):
-            if side != "answer" or operation in OLD_SPELLINGS or {operation, member} & set(GIVEN_ELSEWHERE):
+            if side != "answer" or operation in OLD_SPELLINGS or {operation, member, block, f"{block}.{member}"} & set(GIVEN_ELSEWHERE):
                 continue
             seen = (service, block, member) in world.seen
             missing += [f"{service} {block}.{member}"] if row.verb == "given" and not seen else []

@@ -20,7 +20,7 @@ MANUAL = MONITORING.parent / "docs/reference/metrics.md"
 LATER = {
     "stonecrop_certificate_expires_seconds", "stonecrop_scrub_completed_seconds", "stonecrop_shards_lost",
     "stonecrop_stripes_waiting_for_repair", "stonecrop_clock_offset_seconds", "stonecrop_audit_events_total",
-    "stonecrop_notify_lag_seconds",
+    "stonecrop_notify_lag_seconds", "stonecrop_metadata_tables_failing",
 }  # fmt: skip
 LINE = re.compile(r"^([a-z_0-9]+)(?:\{(.*)\})? (\S+)$")
 # Labels that Prometheus adds.

@@ -303,9 +303,7 @@ async fn run_node(
     operators::keep_history(&env, tasks, &state);
     tasks.start("sites", sites.run());
     #[cfg(feature = "tables")]
-    tasks.start("table purges", s3::run_purges(frontend.clone()));
-    #[cfg(feature = "tables")]
-    tasks.start("table maintenance", s3::run_table_maintenance(frontend.clone()));
+    s3::table_tasks(&frontend).into_iter().for_each(|(name, task)| tasks.start(name, task));
     tasks.start("inventories", async move { frontend.deliver_inventories().await });
     let store = stack.store.clone();
     tasks.start("shadows", async move { store.shadows().sweep().await });

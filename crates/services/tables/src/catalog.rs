@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bucket_config::{BucketEncryption, Document};
 use bytes::Bytes;
 use encryption::Protection;
 use env::Env;
 use http::HeaderMap;
 use store::Store;
-use store::bucket::Bucket;
+use store::bucket::{Bucket, ConfigurationKind};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::attempt::Attempt;
@@ -28,6 +29,8 @@ pub(crate) const ATTEMPTS_MAX: u32 = 10;
 /// The maximum wait for earlier changes of the same tables.
 pub(crate) const LOCK_TIMEOUT: Duration = Duration::from_secs(20);
 
+type ConfigurationEdit<'a> = dyn Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>> + Sync + 'a;
+
 /// The catalogs of all buckets, as one node serves them.
 pub struct Catalog {
     pub(crate) env: Env,
@@ -35,6 +38,8 @@ pub struct Catalog {
     pub(crate) purges: PurgeQueue,
     /// Wakes the schedule after this node has accepted a setting or a run.
     pub(crate) maintenance_requests: Notify,
+    /// Wakes the schedule of inventory tables after this node has enabled one.
+    pub(crate) inventory_requests: Notify,
     memory: Arc<Semaphore>,
     pub(crate) locks: TableLocks,
 }
@@ -54,10 +59,12 @@ pub struct Call<'a> {
 }
 
 impl Catalog {
-    /// Creates the service. Its owner runs [`Catalog::run_purges`] and [`Catalog::run_maintenance`].
+    /// Creates the service. Its owner runs [`Catalog::run_purges`], [`Catalog::run_maintenance`] and
+    /// [`Catalog::run_metadata_tables`].
     pub fn new(env: Env, store: Store) -> Self {
-        let (purges, maintenance_requests, locks) = Default::default();
-        Self { env, store, purges, maintenance_requests, memory: Arc::new(Semaphore::new(BUDGET)), locks }
+        let (purges, maintenance_requests, inventory_requests, locks) = Default::default();
+        let memory = Arc::new(Semaphore::new(BUDGET));
+        Self { env, store, purges, maintenance_requests, inventory_requests, memory, locks }
     }
 
     /// Authorizes and runs a request. If the future is dropped, the change takes effect completely or not at all.
@@ -121,6 +128,39 @@ impl Catalog {
             return Err(store::Error::NoSuchBucket.into());
         }
         Ok(Bucket { cause: bucket.cause.clone(), ..present })
+    }
+
+    /// Replaces a configuration of `bucket` with the result of `edit`, by compare-and-swap. Returns that result.
+    pub(crate) async fn change_configuration(
+        &self,
+        bucket: &Bucket,
+        kind: ConfigurationKind,
+        edit: &ConfigurationEdit<'_>,
+    ) -> Result<Option<Vec<u8>>> {
+        for _ in 0..ATTEMPTS_MAX {
+            let bucket = self.refresh(bucket).await?;
+            let before = self.store.buckets().configuration(&bucket, kind).await?;
+            let after = edit(before.as_deref())?;
+            if after.as_deref() == before.as_deref() {
+                return Ok(after);
+            }
+            self.store.require_level(meta::level::TABLES)?;
+            match self.store.buckets().change_configuration(&bucket, kind, after.clone()).await {
+                Ok(()) => return Ok(after),
+                Err(store::Error::ConcurrentChange) => {}
+                Err(store::Error::Unavailable { reason }) => return Err(Error::OutcomeUnknown(reason)),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(contended())
+    }
+
+    /// Returns the default encryption of `bucket`.
+    pub(crate) async fn default_protection(&self, bucket: &Bucket) -> Result<Option<Protection>> {
+        const KIND: ConfigurationKind = ConfigurationKind::new(BucketEncryption::KIND).expect("not zero");
+        let Some(stored) = self.store.buckets().configuration(bucket, KIND).await? else { return Ok(None) };
+        let damaged = |error| Error::Invalid(format!("Cannot read the bucket's default encryption: {error}"));
+        Ok(BucketEncryption::parse(&stored, &bucket.name).map_err(damaged)?.protection())
     }
 
     async fn run(&self, memory: &Memory, request: &Request<'_>) -> Result<Reply> {

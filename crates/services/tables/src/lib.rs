@@ -7,6 +7,7 @@
 //!
 //! A [`Transfer`] restores or merges tables from a related bucket (decision 0069).
 //! `maintenance` expires snapshots, and deletes the files that no metadata references.
+//! `metadata_tables` publishes the objects of a bucket and their changes as tables (decision 0070).
 //!
 //! This crate knows nothing of signatures or policies. It asks the [`Caller`].
 //!
@@ -22,6 +23,7 @@ mod route;
 
 mod attempt;
 mod maintenance;
+mod metadata_tables;
 mod operation;
 mod transfer;
 
@@ -41,6 +43,7 @@ pub use caller::{Action, Caller, Grant, Resource};
 pub use catalog::{Call, Catalog};
 pub use error::{Error, Result};
 pub use maintenance::SWEEP_PASS_SIZE;
+pub use metadata_tables::{MetadataConfiguration, MetadataTable, Pacing, TableEncryption, TableState, TableStatus};
 pub use reply::Reply;
 pub use route::Route;
 pub use transfer::{Scope, Transfer, TransferPlan};

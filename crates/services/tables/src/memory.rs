@@ -55,7 +55,7 @@ impl Memory {
         Self { env, node, request: Arc::new(Semaphore::new(BUDGET)), is_background: false }
     }
 
-    /// Returns memory for the node's one background job. The job grows only while it fits into the budget together with
+    /// Returns memory for a background job. The job grows only while it fits into the budget together with
     /// all requests. Requests do not see its use, so it cannot make them fail.
     pub(crate) fn in_background(self) -> Self {
         Self { is_background: true, ..self }

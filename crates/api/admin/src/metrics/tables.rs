@@ -21,4 +21,16 @@ pub(super) const TABLES: &[Metric] = &[
         &[],
         "Buckets whose table maintenance is on and has failed in its last run, or cannot run. 0 except on the leader.",
     ),
+    (
+        Counter,
+        "stonecrop_metadata_table_updates_total",
+        &["table", "outcome"],
+        "Updates of `journal` and `inventory` tables that have `succeeded` or `failed`, including those without changes.",
+    ),
+    (
+        Gauge,
+        "stonecrop_metadata_tables_failing",
+        &["table"],
+        "Metadata tables with the status `FAILED`. 0 except on the leader.",
+    ),
 ];

@@ -3,10 +3,12 @@
 //! `login` authenticates a request, and `oauth` issues bearer tokens. `rights` evaluates policies. `client` answers
 //! the catalog's questions about its caller, and issues table credentials. `signer` signs S3 requests with such
 //! credentials, and `files` prepares the S3 requests that have them. `transfer` restores and merges tables.
+//! `metadata_configuration` has the S3 operations that publish a bucket's objects as tables.
 
 mod client;
 mod files;
 mod login;
+pub(crate) mod metadata_configuration;
 mod oauth;
 mod rights;
 mod signer;
@@ -111,14 +113,15 @@ impl<'a> Endpoint<'a> {
     }
 }
 
-/// Deletes the files of purged tables. The future never resolves.
-pub fn run_purges(frontend: Arc<Frontend>) -> BoxFuture<'static, ()> {
-    Box::pin(async move { frontend.iceberg.catalog.run_purges().await })
-}
-
-/// Expires the snapshots of tables, and deletes their unreferenced files. The future never resolves.
-pub fn run_table_maintenance(frontend: Arc<Frontend>) -> BoxFuture<'static, ()> {
-    Box::pin(async move { frontend.iceberg.catalog.run_maintenance(tables::SWEEP_PASS_SIZE).await })
+/// Returns the background tasks of the catalog, with their names. The futures never resolve.
+pub fn table_tasks(frontend: &Arc<Frontend>) -> [(&'static str, BoxFuture<'static, ()>); 3] {
+    let [purging, sweeping, publishing] = [(); 3].map(|()| frontend.clone());
+    let (pass_size, pacing) = (tables::SWEEP_PASS_SIZE, tables::Pacing::new(frontend.config.lifecycle_day));
+    [
+        ("table purges", Box::pin(async move { purging.iceberg.catalog.run_purges().await })),
+        ("table maintenance", Box::pin(async move { sweeping.iceberg.catalog.run_maintenance(pass_size).await })),
+        ("metadata tables", Box::pin(async move { publishing.iceberg.catalog.run_metadata_tables(pacing).await })),
+    ]
 }
 
 /// Returns whether a request addresses the catalog. On the host of a bucket, the same path is a key.

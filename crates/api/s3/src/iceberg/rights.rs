@@ -7,6 +7,7 @@ use iam::condition::{ConditionKey, Context, Values};
 use iam::partial::{Scope, may_allow, may_deny};
 use iam::{AccessRequest, Action, Decision, Denied, Resource, allows_prefix, evaluate};
 use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
+use tables::MetadataTable;
 
 use crate::access::BucketAccess;
 use crate::admin_context::AdminContext;
@@ -20,14 +21,15 @@ pub(super) struct Rights<'a> {
     caller: &'a Caller,
     region: &'a str,
     connection: AdminContext,
+    /// The encryption of the objects that the server writes for the caller. It is the bucket's default at first.
+    pub(super) protection: Option<Protection>,
 }
 
 /// The values of the condition keys for one check.
 struct Conditions<'a> {
     rights: &'a Rights<'a>,
     table: Option<&'a tables::Resource>,
-    /// The encryption of the objects that the catalog writes.
-    protection: Option<Protection>,
+    protection: Option<&'a Protection>,
 }
 
 impl<'a> Rights<'a> {
@@ -44,7 +46,9 @@ impl<'a> Rights<'a> {
             return Err("The warehouse belongs to another account".to_owned());
         }
         let region = bucket.region.as_deref().unwrap_or(&frontend.config.region);
-        let rights = Self { access, caller, region, connection: AdminContext::of_headers(frontend, headers, remote) };
+        let connection = AdminContext::of_headers(frontend, headers, remote);
+        let protection = access.settings.encryption.as_ref().and_then(|it| it.protection());
+        let rights = Self { access, caller, region, connection, protection };
         let of_snapshot = bucket.snapshot_of.map(|_| Action::ListBucketVersions);
         for action in of_snapshot.into_iter().chain(bucket.is_deleted().then_some(Action::ForkBucket)) {
             rights.decide(action, Resource::S3(bucket.plain_name()), None, |_| true)?;
@@ -52,8 +56,21 @@ impl<'a> Rights<'a> {
         Ok(rights)
     }
 
-    /// Requires an `s3tables:` action.
+    /// Requires an `s3tables:` action. Only the server may create, change or rename a metadata table.
     pub(super) fn check(&self, action: Action, table: &tables::Resource) -> Result<(), String> {
+        use Action as A;
+        self.check_policies(action, table)?;
+        if matches!(action, A::CreateTable | A::PutTableData | A::UpdateTableMetadataLocation | A::RenameTable)
+            && MetadataTable::is_reserved(table)
+            && self.access.bucket.name == MetadataTable::warehouse(self.caller.account.account_id())
+        {
+            return Err("This name is reserved for a metadata table, which only the server changes".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Requires that the caller's policies allow an `s3tables:` action.
+    pub(super) fn check_policies(&self, action: Action, table: &tables::Resource) -> Result<(), String> {
         let mut arn = self.warehouse_arn();
         if table.name.is_some() && !matches!(action, Action::CreateTable | Action::ListTables) {
             arn.extend(["/table/", table.uuid.as_deref().unwrap_or_default()]);
@@ -79,6 +96,7 @@ impl<'a> Rights<'a> {
         use Action as A;
         let bucket = &self.access.bucket;
         let equivalents: &[Action] = match action {
+            A::CreateBucket => return self.decide(action, Resource::S3(&bucket.name), None, is_explicit),
             A::ListNamespaces | A::ListTables => {
                 return self.decide(A::ListBucket, Resource::S3(bucket.plain_name()), None, is_explicit);
             }
@@ -127,8 +145,7 @@ impl<'a> Rights<'a> {
     }
 
     fn conditions<'b>(&'b self, action: Action, table: Option<&'b tables::Resource>) -> Conditions<'b> {
-        let encryption = self.access.settings.encryption.as_ref().filter(|_| action == Action::PutObject);
-        Conditions { rights: self, table, protection: encryption.and_then(|it| it.protection()) }
+        Conditions { rights: self, table, protection: self.protection.as_ref().filter(|_| action == Action::PutObject) }
     }
 
     /// Fails if `action` is denied for a reason that `counts`.
@@ -167,7 +184,7 @@ impl Context for Conditions<'_> {
 
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         use ConditionKey as Key;
-        Values::of_text(match (key, &self.protection) {
+        Values::of_text(match (key, self.protection) {
             // These keys have no variants, because bucket policies must keep rejecting them.
             (Key::Other(name), _) => self.table.and_then(|table| match &**name {
                 "s3tables:namespace" => table.namespace.as_deref(),

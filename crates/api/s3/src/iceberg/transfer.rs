@@ -64,7 +64,8 @@ pub(crate) async fn transfer_tables(
         let Some(plan) = catalog.plan_transfer(transfer).await.map_err(|error| convert(error, step.source))? else {
             continue;
         };
-        authorize(frontend, request, &plan).map_err(|reason| Error::with_message(ErrorCode::AccessDenied, reason))?;
+        authorize(frontend, request, step, &plan)
+            .map_err(|reason| Error::with_message(ErrorCode::AccessDenied, reason))?;
         if step.attempt.is_some() && run.is_last(&plan) && !plan.record_keys().is_empty() && pause.is_none() {
             // Busy tables would invalidate each attempt.
             pause = Some(catalog.pause_changes(target, &plan).await);
@@ -236,13 +237,15 @@ fn convert(error: tables::Error, source: &Bucket) -> Error {
 }
 
 /// Requires the permissions that a client of the catalog would need for the same changes.
-fn authorize(frontend: &Frontend, request: &Request, plan: &TransferPlan) -> Result<(), String> {
+fn authorize(frontend: &Frontend, request: &Request, step: &TableStep<'_>, plan: &TransferPlan) -> Result<(), String> {
     if plan.actions.is_empty() {
         return Ok(());
     }
     let rights = Rights::new(frontend, &request.caller, request.access(), (&request.headers, request.remote))?;
     for (action, resource) in &plan.actions {
-        rights.check(policy_action(*action), resource)?;
+        // A restore may change a metadata table, because it returns to a state that the server has written.
+        let check = if step.merge.is_some() { Rights::check } else { Rights::check_policies };
+        check(&rights, policy_action(*action), resource)?;
         rights.check_denials(policy_action(*action), resource)?;
     }
     if let Some(folder) = plan.purged.iter().find(|folder| rights.may_deny_below(Action::DeleteObject, folder)) {

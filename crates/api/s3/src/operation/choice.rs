@@ -17,13 +17,15 @@ pub(crate) struct Call<'a> {
 }
 
 /// Query parameters of bucket subresources and operations that this server does not implement.
-const BUCKET_UNSUPPORTED: [&str; 6] = [
-    "metadataAnnotationTable",
-    "metadataConfiguration",
-    "metadataInventoryTable",
-    "metadataJournalTable",
-    "metadataTable",
-    "session",
+const BUCKET_UNSUPPORTED: [&str; 3] = ["metadataAnnotationTable", "metadataTable", "session"];
+
+/// The query parameter and the method of each operation on a bucket's metadata configuration.
+const METADATA_CONFIGURATION: [(&str, &str, Operation); 5] = [
+    ("metadataConfiguration", "POST", Operation::CreateBucketMetadataConfiguration),
+    ("metadataConfiguration", "GET", Operation::GetBucketMetadataConfiguration),
+    ("metadataConfiguration", "DELETE", Operation::DeleteBucketMetadataConfiguration),
+    ("metadataJournalTable", "PUT", Operation::UpdateBucketMetadataJournalTableConfiguration),
+    ("metadataInventoryTable", "PUT", Operation::UpdateBucketMetadataInventoryTableConfiguration),
 ];
 
 /// Query parameters of object operations that this server does not implement.
@@ -134,6 +136,10 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
     let unsupported = BUCKET_UNSUPPORTED.iter().any(|name| query.has(name));
     if unsupported {
         return Err(ErrorCode::NotImplemented.into());
+    }
+    if METADATA_CONFIGURATION.iter().any(|(name, ..)| has(name)) {
+        let found = METADATA_CONFIGURATION.iter().find(|(name, verb, _)| has(name) && method.as_str() == *verb);
+        return found.map(|(.., operation)| *operation).ok_or_else(|| method_not_allowed(method, "BUCKET"));
     }
     if let Some(name) = query.pairs().iter().find_map(|(name, _)| name.strip_prefix("stonecrop-")) {
         return choose_own(method, name);

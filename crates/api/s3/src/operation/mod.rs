@@ -22,6 +22,7 @@ mod list_buckets;
 mod list_objects;
 mod list_versions;
 mod logging;
+mod metadata_configuration;
 mod object_attributes;
 mod object_encryption;
 mod object_lock;
@@ -215,6 +216,17 @@ operations! {
         Handler, NameOnly, Accelerated, Resource("INVENTORY");
     DeleteBucketInventoryConfiguration => inventory::delete_inventory, PutInventoryConfiguration,
         Policy, NameOnly, Accelerated, Resource("INVENTORY");
+    CreateBucketMetadataConfiguration => metadata_configuration::create, CreateBucketMetadataTableConfiguration,
+        Policy, NameOnly, Accelerated, Resource("METADATA_CONFIGURATION");
+    GetBucketMetadataConfiguration => metadata_configuration::get, GetBucketMetadataTableConfiguration,
+        Policy, NameOnly, Accelerated, Resource("METADATA_CONFIGURATION");
+    DeleteBucketMetadataConfiguration => metadata_configuration::delete, DeleteBucketMetadataTableConfiguration,
+        Policy, NameOnly, Accelerated, Resource("METADATA_CONFIGURATION");
+    UpdateBucketMetadataJournalTableConfiguration => metadata_configuration::update_journal,
+        UpdateBucketMetadataJournalTableConfiguration, Policy, NameOnly, Accelerated, Resource("METADATA_JOURNAL_TABLE");
+    UpdateBucketMetadataInventoryTableConfiguration => metadata_configuration::update_inventory,
+        UpdateBucketMetadataInventoryTableConfiguration, Policy, NameOnly, Accelerated,
+        Resource("METADATA_INVENTORY_TABLE");
     GetBucketLifecycleConfiguration => lifecycle::get_bucket_lifecycle_configuration, GetLifecycleConfiguration,
         Policy, NameOnly, Accelerated, Resource("LIFECYCLE");
     PutBucketLifecycleConfiguration => lifecycle::put_bucket_lifecycle_configuration, PutLifecycleConfiguration,

@@ -10,7 +10,7 @@ const WORK_MIN: Duration = Duration::from_millis(5);
 /// A longer step has mostly waited.
 const WORK_MAX: Duration = Duration::from_secs(1);
 
-pub(super) struct Pace<'a> {
+pub(crate) struct Pace<'a> {
     env: &'a Env,
     /// The ratio of sleep time to work time.
     rest_factor: u32,
@@ -18,7 +18,7 @@ pub(super) struct Pace<'a> {
 }
 
 impl<'a> Pace<'a> {
-    pub(super) fn new(env: &'a Env, rest_factor: u32) -> Self {
+    pub(crate) fn new(env: &'a Env, rest_factor: u32) -> Self {
         Self { env, rest_factor, rested_at: env.clock.monotonic() }
     }
 
@@ -28,7 +28,7 @@ impl<'a> Pace<'a> {
     }
 
     /// Sleeps in proportion to the time since the last sleep.
-    pub(super) async fn rest(&mut self) {
+    pub(crate) async fn rest(&mut self) {
         let worked = self.env.clock.monotonic().saturating_sub(self.rested_at);
         if 0 < self.rest_factor && WORK_MIN <= worked {
             self.sleep(worked.min(WORK_MAX) * self.rest_factor).await;

@@ -8,7 +8,7 @@ use s3_wire::table_maintenance::{Job, Status};
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, ConfigurationKind};
 
-use crate::catalog::{ATTEMPTS_MAX, Catalog, contended};
+use crate::catalog::Catalog;
 use crate::error::{Error, Result};
 
 const KIND: ConfigurationKind = ConfigurationKind::new(48).expect("not zero");
@@ -28,29 +28,18 @@ pub(crate) struct State {
 
 impl State {
     pub(crate) async fn read(catalog: &Catalog, bucket: &Bucket) -> Result<Self> {
-        let json = catalog.store.buckets().configuration(bucket, KIND).await?;
-        json.map_or(Ok(Self { version: VERSION, ..Self::default() }), |json| Self::decode(&json))
+        Self::decode_or_default(catalog.store.buckets().configuration(bucket, KIND).await?.as_deref())
     }
 
     /// Edits the state by compare-and-swap, and returns the result.
     pub(crate) async fn change(catalog: &Catalog, bucket: &Bucket, edit: &(dyn Fn(&mut Self) + Sync)) -> Result<Self> {
-        for _ in 0..ATTEMPTS_MAX {
-            let bucket = catalog.refresh(bucket).await?;
-            let before = Self::read(catalog, &bucket).await?;
+        let edit = |json: Option<&[u8]>| {
+            let before = Self::decode_or_default(json)?;
             let mut state = before.clone();
             edit(&mut state);
-            if state == before {
-                return Ok(state);
-            }
-            catalog.store.require_level(meta::level::TABLES)?;
-            match catalog.store.buckets().change_configuration(&bucket, KIND, Some(state.encode())).await {
-                Ok(()) => return Ok(state),
-                Err(store::Error::ConcurrentChange) => {}
-                Err(store::Error::Unavailable { reason }) => return Err(Error::OutcomeUnknown(reason)),
-                Err(error) => return Err(error.into()),
-            }
-        }
-        Err(contended())
+            Ok(if state == before { json.map(<[u8]>::to_vec) } else { Some(state.encode()) })
+        };
+        Self::decode_or_default(catalog.change_configuration(bucket, KIND, &edit).await?.as_deref())
     }
 
     /// Numbers a new job.
@@ -61,6 +50,10 @@ impl State {
 
     fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("the state has only string keys")
+    }
+
+    fn decode_or_default(json: Option<&[u8]>) -> Result<Self> {
+        json.map_or(Ok(Self { version: VERSION, ..Self::default() }), Self::decode)
     }
 
     fn decode(json: &[u8]) -> Result<Self> {

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use bucket_config::{BucketEncryption, Document};
 use encryption::Protection;
 use iceberg::Expiry;
 use s3_wire::table_maintenance::{Job, Run};
-use store::bucket::{Bucket, ConfigurationKind, Hlc};
+use store::bucket::{Bucket, Hlc};
 use store::change::{Condition, KEYS_MAX};
 use store::list::ListedObject;
 
@@ -34,6 +33,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// The ratios of sleep time to work time. The first is that of lifecycle expiration.
 const REST_FACTOR_SCHEDULED: u32 = 4;
 const REST_FACTOR_REQUESTED: u32 = 1;
+
+/// The job of a sweep that is not a run of the bucket. Runs are numbered from 1.
+pub(super) const UNRECORDED: Job = Job { number: 0, orphan_age_seconds: 0, scheduled: false };
 
 /// Does the work of one run.
 pub(super) struct Worker<'a> {
@@ -80,6 +82,10 @@ impl<'a> Worker<'a> {
 
     pub(super) async fn visit(&mut self, subject: &Subject, pass_size: usize) -> Result<(), Stop> {
         self.perform(subject, Step::Expire).await?;
+        self.sweep(subject, pass_size).await
+    }
+
+    pub(super) async fn sweep(&mut self, subject: &Subject, pass_size: usize) -> Result<(), Stop> {
         let mut current = None;
         loop {
             self.perform(subject, Step::List(&mut current, pass_size)).await?;
@@ -210,12 +216,15 @@ impl<'a> Worker<'a> {
         let bucket = self.catalog.refresh(self.bucket).await?;
         let configured = bucket.configured;
         if self.configured != Some(configured) {
-            let state = State::read(self.catalog, &bucket).await?;
-            if state.status.running != Some(self.job) {
-                return Err(Stop::Cancelled);
+            if self.job != UNRECORDED {
+                let state = State::read(self.catalog, &bucket).await?;
+                if state.status.running != Some(self.job) {
+                    return Err(Stop::Cancelled);
+                }
+                self.pause_millis = state.pause_millis;
             }
-            self.protection = default_protection(self.catalog, &bucket).await?;
-            (self.configured, self.pause_millis) = (Some(configured), state.pause_millis);
+            self.protection = self.catalog.default_protection(&bucket).await?;
+            self.configured = Some(configured);
         }
         let mut attempt = Attempt::new(self.catalog, self.memory, bucket);
         attempt.protection.clone_from(&self.protection);
@@ -260,11 +269,4 @@ impl Pass {
         }
         Ok(())
     }
-}
-
-async fn default_protection(catalog: &Catalog, bucket: &Bucket) -> Result<Option<Protection>, Error> {
-    const KIND: ConfigurationKind = ConfigurationKind::new(BucketEncryption::KIND).expect("not zero");
-    let Some(stored) = catalog.store.buckets().configuration(bucket, KIND).await? else { return Ok(None) };
-    let damaged = |error| Error::Invalid(format!("Cannot read the bucket's default encryption: {error}"));
-    Ok(BucketEncryption::parse(&stored, &bucket.name).map_err(damaged)?.protection())
 }

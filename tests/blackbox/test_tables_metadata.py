@@ -1,0 +1,297 @@
+"""The journal and inventory tables of a bucket (Amazon S3 Metadata), read with PyIceberg and DuckDB."""
+
+import itertools
+import json
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from botocore.exceptions import BotoCoreError, ClientError
+
+from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
+from support.commands import Commands
+from support.table_files import referenced_keys, stored_keys
+from test_identities import Identity, account, allow, code, deny
+from test_tables_merge import pages
+from test_time_travel import call
+from warehouse import Refused, Warehouse, duckdb, identifier, pyiceberg
+
+# An inventory is updated every second, and a replaced snapshot stays readable for as long.
+SHORT_DAYS = ["--lifecycle-day", "24"]
+FOREVER = {"RecordExpiration": {"Expiration": "DISABLED"}}
+ENABLED, DISABLED = {"ConfigurationState": "ENABLED"}, {"ConfigurationState": "DISABLED"}
+NUMBERS = itertools.count()
+
+
+class Watched:
+    """A bucket with metadata tables."""
+
+    def __init__(self, server, journal=FOREVER, inventory=ENABLED, is_versioned=False):
+        self.server, self.s3, self.bucket = server, server.client(), f"watched.{next(NUMBERS)}"
+        self.s3.create_bucket(Bucket=self.bucket)
+        if is_versioned:
+            self.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})
+        configure(self.s3, self.bucket, journal, inventory)
+        destination = self.result()["DestinationResult"]
+        self.namespace = destination["TableNamespace"]
+        self.lake = Warehouse(server, destination["TableBucketArn"].split("/")[-1], vended=True)
+
+    def put(self, key, body=b"", **more):
+        return self.s3.put_object(Bucket=self.bucket, Key=key, Body=body, **more)
+
+    def result(self):
+        return self.s3.get_bucket_metadata_configuration(Bucket=self.bucket)["GetBucketMetadataConfigurationResult"]["MetadataConfigurationResult"]
+
+    def status(self, table):
+        result = self.result()[f"{table.title()}TableConfigurationResult"]
+        return result.get("Error", {}).get("ErrorCode") or result.get("TableStatus")
+
+    def table(self, name):
+        return self.lake.load(f"{self.namespace}.{name}")
+
+    def rows(self, name):
+        """Returns the rows in order of their sequence numbers, or None if a sweep has overtaken the reader."""
+        import pyarrow.parquet
+
+        try:
+            table = self.table(name)
+            files = [pyarrow.parquet.ParquetFile(pyarrow.BufferReader(table.read(path))) for path in table.data_files()]
+        except Refused:
+            return None
+        return sorted((row for file in files for row in file.read().to_pylist()), key=lambda row: row["sequence_number"])
+
+    def await_rows(self, name, count):
+        wait_until(lambda: len(self.rows(name) or []) == count, what=f"{count} rows in the {name}")
+        return wait_until(lambda: self.rows(name))
+
+    def await_inventory(self):
+        listing = list(self.s3.get_paginator("list_object_versions").paginate(Bucket=self.bucket))
+        versions = [version for page in listing for version in page.get("Versions", []) + page.get("DeleteMarkers", [])]
+        wanted = sorted((version["Key"], version["VersionId"], version.get("ETag", "").strip('"')) for version in versions)
+        found = lambda: sorted((row["key"], row["version_id"] or "null", row["e_tag"] or "") for row in self.rows("inventory") or [])
+        wait_until(lambda: found() == wanted, what="an inventory that equals the listing")
+
+    def snapshots(self):
+        return json.loads(call(self.server, "GET", f"{self.bucket}?stonecrop-snapshots")[1])["snapshots"]
+
+
+def configure(s3, bucket, journal=FOREVER, inventory=ENABLED):
+    wanted = {"JournalTableConfiguration": journal, "InventoryTableConfiguration": inventory}
+    s3.create_bucket_metadata_configuration(Bucket=bucket, MetadataConfiguration=wanted)
+
+
+@pytest.fixture(scope="module")
+def quick(tmp_path_factory):
+    server = Server(tmp_path_factory.mktemp("metadata"), flags=SHORT_DAYS).start()
+    yield server
+    server.stop()
+
+
+def test_objects_are_found_by_tag_and_metadata_with_sql(quick):
+    watched = Watched(quick, is_versioned=True)
+    s3, bucket, odd = watched.s3, watched.bucket, "größe/'%00 &\""
+    first = watched.put("cat.jpg", b"1", Tagging="kind=cat&size=s", Metadata={"camera": "x100"}, ServerSideEncryption="AES256")["VersionId"]
+    watched.put(odd, b"22", StorageClass="STANDARD_IA", ChecksumAlgorithm="SHA256", ServerSideEncryption="aws:kms")
+    upload = {"Bucket": bucket, "Key": "parts", "UploadId": s3.create_multipart_upload(Bucket=bucket, Key="parts")["UploadId"]}
+    part = s3.upload_part(**upload, PartNumber=1, Body=b"333")["ETag"]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part}]})
+    s3.put_object_tagging(Bucket=bucket, Key="parts", Tagging={"TagSet": [{"Key": "kind", "Value": "dog"}]})
+    marker = s3.delete_object(Bucket=bucket, Key="cat.jpg")["VersionId"]
+    gone = watched.put("gone")["VersionId"]
+    s3.delete_object(Bucket=bucket, Key="gone", VersionId=gone)
+
+    journal = watched.await_rows("journal", 7)
+    assert [(row["key"], row["record_type"], row["is_delete_marker"], row["size"]) for row in journal] == [
+        ("cat.jpg", "CREATE", False, 1),
+        (odd, "CREATE", False, 2),
+        ("parts", "CREATE", False, 3),
+        ("parts", "UPDATE_METADATA", False, 3),
+        ("cat.jpg", "DELETE", True, None),
+        ("gone", "CREATE", False, 0),
+        ("gone", "DELETE", None, None),
+    ]
+    assert [row["version_id"] for row in journal if row["key"] in ("cat.jpg", "gone")] == [first, marker, gone, gone]
+    assert {(row["bucket"], row["requester"], row["source_ip_address"]) for row in journal} == {(bucket, ACCESS_KEY, "127.0.0.1")}
+    details = ["storage_class", "is_multipart", "encryption_status", "checksum_algorithm"]
+    assert [journal[1][name] for name in details] == ["STANDARD_IA", False, "SSE-KMS", "SHA256"] and journal[1]["kms_key_arn"]
+    assert journal[2]["is_multipart"] and abs(journal[0]["record_timestamp"] - journal[0]["last_modified_date"]).total_seconds() < 1
+
+    watched.await_inventory()
+    catalog, names = pyiceberg(quick, watched.lake.bucket), {name: f"{watched.namespace}.{name}" for name in ("journal", "inventory")}
+    found = catalog.load_table(names["inventory"]).scan(row_filter="key == 'cat.jpg'").to_arrow().sort_by("sequence_number").to_pylist()
+    assert [(row["version_id"], row["object_tags"]) for row in found] == [(first, [("kind", "cat"), ("size", "s")]), (marker, None)]
+    with duckdb(quick, watched.lake.bucket) as duck:
+        query = lambda text: duck.execute(text).fetchall()
+        assert query(f"SELECT key FROM lake.{names['inventory']} WHERE object_tags['kind'] = 'dog'") == [("parts",)]
+        assert query(f"SELECT key, size FROM lake.{names['inventory']} WHERE user_metadata['camera'] = 'x100'") == [("cat.jpg", 1)]
+        recent = "record_timestamp > TIMESTAMP '2020-01-01' AND key > 'd'"
+        assert query(f"SELECT count(*), count(size) FROM lake.{names['journal']} WHERE {recent}") == [(5, 4)]
+    assert [watched.status(table) for table in names] == ["ACTIVE", "ACTIVE"]
+
+
+def test_a_row_never_has_the_tags_of_the_object_that_replaced_its_own(quick):
+    watched = Watched(quick, inventory=DISABLED)
+    with ThreadPoolExecutor(4) as pool:
+        ids = pool.map(lambda number: watched.put("same", Tagging=f"number={number}")["ResponseMetadata"]["RequestId"], range(4))
+        tags = {request: [("number", str(number))] for number, request in enumerate(ids)}
+    journal = watched.await_rows("journal", 4)
+    assert journal[-1]["object_tags"] and all(row["object_tags"] in (None, tags[row["request_id"]]) for row in journal)
+
+
+def test_the_tables_equal_the_feed_and_the_listing_after_kills(make_server):
+    server = make_server(flags=SHORT_DAYS).start()
+    watched, is_done, numbers = Watched(server, is_versioned=True), threading.Event(), itertools.count()
+
+    def write():
+        while not is_done.wait(0.02):
+            try:
+                watched.put(f"key-{next(numbers) % 20}")
+            except (BotoCoreError, ClientError):
+                continue
+
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            for delay in (0.35, 0.7, 1.05):
+                time.sleep(delay)
+                server.kill()
+                server.start()
+            time.sleep(0.3)
+        finally:
+            is_done.set()
+        writer.result()
+    feed = json.loads(call(server, "GET", f"{watched.bucket}?stonecrop-changes")[1])["changes"]
+    journal = watched.await_rows("journal", len(feed))
+    assert [(row["sequence_number"], row["version_id"]) for row in journal] == [(change["cursor"], change["version"]) for change in feed]
+    watched.await_inventory()
+    lake = watched.lake.bucket
+    wait_until(lambda: len(watched.snapshots()) == len(watched.table("journal").metadata["snapshots"]) == 1, what="expired snapshots")
+    wait_until(lambda: stored_keys(watched.s3, lake) == referenced_keys(watched.s3, lake), what="a warehouse without garbage")
+
+
+def test_the_files_of_a_day_are_joined_and_old_days_expire(make_server):
+    server = make_server(flags=["--lifecycle-day", "2"]).start()
+    watched = Watched(server, inventory=DISABLED)
+    for number in range(12):
+        watched.put("key", bytes(number), Tagging=f"number={number}")
+        watched.await_rows("journal", number + 1)
+    time.sleep(2)
+    watched.put("last")
+    journal = watched.await_rows("journal", 13)
+    assert [row["object_tags"] for row in journal[:12]] == [[("number", str(number))] for number in range(12)]
+    days = {int(row["record_timestamp"].timestamp()) // 2 for row in journal}
+    wait_until(lambda: watched.table("journal").snapshot["summary"]["total-data-files"] == str(len(days)), what="one file for each day")
+
+    week = {"RecordExpiration": {"Expiration": "ENABLED", "Days": 7}}
+    watched.s3.update_bucket_metadata_journal_table_configuration(Bucket=watched.bucket, JournalTableConfiguration=week)
+    assert watched.result()["JournalTableConfigurationResult"]["RecordExpiration"] == week["RecordExpiration"]
+    wait_until(lambda: watched.rows("journal") == [], what="the expiry of all rows")
+    assert 14 <= time.time() - journal[-1]["record_timestamp"].timestamp()
+
+
+def test_a_journal_that_has_missed_changes_says_so_until_it_is_created_again(make_server):
+    server = make_server(flags=["--lifecycle-day", "1"]).start()
+    watched = Watched(server, inventory=DISABLED)
+    watched.put("before")
+    watched.await_rows("journal", 1)
+    path = f"minio/admin/v3/set-bucket-quota?bucket={watched.lake.bucket}"
+    set_quota = lambda size: call(server, "PUT", path, data=json.dumps({"size": size, "quotatype": "hard"}).encode())
+    assert set_quota(1)[0] == 200
+    watched.put("missed")
+    wait_until(lambda: watched.status("journal") == "UpdateFailed")
+    assert "quota" in watched.result()["JournalTableConfigurationResult"]["Error"]["ErrorMessage"].lower()
+    wait_until(lambda: watched.status("journal") == "ExpiredCursor")
+    assert set_quota(0)[0] == 200 and server.metrics()["stonecrop_metadata_tables_failing"] == 1
+    watched.s3.delete_bucket_metadata_configuration(Bucket=watched.bucket)
+    configure(watched.s3, watched.bucket, inventory=DISABLED)
+    watched.put("after")
+    assert [row["key"] for row in watched.await_rows("journal", 2)] == ["before", "after"]
+
+
+def test_only_the_server_changes_the_tables_and_a_drop_is_reported(quick):
+    watched = Watched(quick)
+    watched.put("key")
+    watched.await_rows("inventory", 1)
+    lake, journal = watched.lake, watched.table("journal")
+    other = identifier(f"{watched.namespace}.other")
+    assert journal.file_request("PUT", f"{journal.location}/data/mine").status == 403
+    for path, body in [
+        (journal.path, {"updates": [{"action": "set-properties", "updates": {"a": "b"}}]}),
+        ("tables/rename", {"source": identifier(journal.name), "destination": other}),
+    ]:
+        assert lake.request("POST", path, body).status == 403
+    lake.drop(journal.name, purge=True)
+    wait_until(lambda: watched.status("journal") == "TableNotFound")
+    with pytest.raises(Refused, match="reserved"):
+        lake.create_table(journal.name)
+
+    update = watched.s3.update_bucket_metadata_inventory_table_configuration
+    update(Bucket=watched.bucket, InventoryTableConfiguration=DISABLED)
+    wait_until(lambda: watched.snapshots() == [])
+    assert watched.result()["InventoryTableConfigurationResult"] == DISABLED and len(watched.rows("inventory")) == 1
+    watched.put("second")
+    update(Bucket=watched.bucket, InventoryTableConfiguration=ENABLED | {"EncryptionConfiguration": {"SseAlgorithm": "AES256"}})
+    watched.await_inventory()
+    inventory = watched.table("inventory")
+    assert {inventory.file_request("HEAD", path).headers["x-amz-server-side-encryption"] for path in inventory.data_files()} == {"AES256"}
+
+
+def test_a_recreated_journal_has_no_gap_and_a_restored_one_catches_up(quick):
+    watched = Watched(quick, inventory=DISABLED)
+    lake, name = watched.lake, f"{watched.namespace}.journal"
+    watched.put("first")
+    watched.await_rows("journal", 1)
+    watched.s3.create_bucket(Bucket=f"{lake.bucket}--at-one")
+    watched.s3.delete_bucket_metadata_configuration(Bucket=watched.bucket)
+    watched.put("between")
+    configure(watched.s3, watched.bucket, inventory=DISABLED)
+    watched.await_rows("journal", 2)
+    lake.drop(name)
+    wait_until(lambda: watched.status("journal") == "TableNotFound")
+    list(pages(lake, "restore", {"to": "one", "table": name.replace(".", "\x1f")}))
+    assert [row["key"] for row in watched.await_rows("journal", 2)] == ["first", "between"]
+    wait_until(lambda: watched.status("journal") == "ACTIVE")
+
+
+def test_the_inventory_deletes_no_snapshot_that_a_user_keeps(quick, tmp_path):
+    watched, similar = Watched(quick), "metadata-inventory-202612181400"
+    run = Commands(tmp_path, quick.endpoint)
+    watched.put("first")
+    watched.await_inventory()
+    shown = watched.table("inventory").metadata["properties"]["stonecrop.snapshot"]
+    watched.s3.create_bucket(Bucket=f"{watched.bucket}--at-{similar}")
+    for name, term in [(shown, "90d"), (similar, "1d")]:
+        run("snapshot", "expire", watched.bucket, name, term)
+    watched.put("second")
+    watched.await_inventory()
+    watched.s3.delete_bucket_metadata_configuration(Bucket=watched.bucket)
+    assert {snapshot["name"] for snapshot in watched.snapshots()} == {shown, similar}
+
+
+def test_invalid_and_forbidden_configurations_change_nothing(make_server):
+    server = make_server().start()
+    s3, (described, other) = server.client(), account(server, "guests")
+    s3.create_bucket(Bucket="photos")
+    assert code(s3.get_bucket_metadata_configuration, Bucket="photos") == "MetadataConfigurationNotFound"
+    update = s3.update_bucket_metadata_inventory_table_configuration
+    assert code(update, Bucket="photos", InventoryTableConfiguration=ENABLED) == "MetadataConfigurationNotFound"
+    for journal, inventory, expected in [
+        ({"RecordExpiration": {"Expiration": "ENABLED", "Days": 6}}, ENABLED, "InvalidArgument"),
+        ({"RecordExpiration": {"Expiration": "DISABLED", "Days": 7}}, ENABLED, "InvalidArgument"),
+        (FOREVER | {"EncryptionConfiguration": {"SseAlgorithm": "aws:kms"}}, ENABLED, "InvalidArgument"),
+        (FOREVER, {"ConfigurationState": "ON"}, "MalformedXML"),
+    ]:
+        assert code(configure, s3, "photos", journal, inventory) == expected
+    root = Identity(server, ACCESS_KEY, SECRET_KEY)
+    users = [root.user("clerk", allow("s3:*"))]
+    users += [root.user(action, allow("*"), deny(f"s3:{action}")) for action in ("ListBucket", "GetObject", "CreateBucket")]
+    assert [code(configure, user.s3, "photos") for user in users] == ["AccessDenied"] * 4
+    assert [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]] == ["photos"]
+
+    configure(s3, "photos")
+    [lake] = [bucket["Name"] for bucket in s3.list_buckets(Prefix="tables-")["Buckets"]]
+    assert (code(configure, s3, "photos"), code(configure, s3, lake)) == ("MetadataConfigurationAlreadyExists", "InvalidRequest")
+    s3.create_bucket(Bucket=f"tables-{described['account_id']}")
+    other.s3.create_bucket(Bucket="theirs")
+    assert code(configure, other.s3, "theirs") == "BucketAlreadyExists"
