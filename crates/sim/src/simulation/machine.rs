@@ -63,6 +63,8 @@ pub(super) struct Machine {
     pub(super) migration_source: OnceLock<MigrationSource>,
     /// The number of files in one pass of a sweep, if the machine maintains tables.
     pub(super) sweep_pass_size: OnceLock<usize>,
+    /// If set, the machine updates metadata tables.
+    pub(super) metadata_pacing: OnceLock<tables::Pacing>,
     /// The S3 endpoint for other sites, in runs with replication.
     pub(super) front: OnceLock<Arc<Front>>,
     /// The remote buckets of tiers, in runs with storage classes.
@@ -111,6 +113,7 @@ impl Machine {
             door: Door::default(),
             migration_source: OnceLock::new(),
             sweep_pass_size: OnceLock::new(),
+            metadata_pacing: OnceLock::new(),
             front: OnceLock::new(),
             tier: OnceLock::new(),
             rack: OnceLock::new(),
@@ -341,6 +344,10 @@ impl Machine {
             drop(
                 env.spawn.task("table maintenance", Box::pin(async move { catalog.run_maintenance(pass_size).await })),
             );
+        }
+        if let Some(&pacing) = self.metadata_pacing.get() {
+            let catalog = catalog.clone();
+            drop(env.spawn.task("metadata tables", Box::pin(async move { catalog.run_metadata_tables(pacing).await })));
         }
         let node = Node { cluster, store, maintenance, catalog };
         if let Some(front) = self.front.get()

@@ -4,13 +4,15 @@
 //! in either table. Every load that starts afterwards must show it, so it is neither lost nor torn. A transaction that
 //! got 4xx or 503 must never become known.
 
+mod metadata_tables;
 mod rest;
 mod sweeps;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join, try_join_all};
 use http::{Method, StatusCode};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -35,6 +37,8 @@ struct Workload {
     rng: Rng,
     /// All transactions, by number.
     transactions: Mutex<Vec<Transaction>>,
+    /// The sizes of the acknowledged objects in the bucket that has metadata tables.
+    acknowledged_sizes: Mutex<BTreeSet<u64>>,
 }
 
 #[derive(Clone, Copy)]
@@ -52,25 +56,30 @@ pub(super) fn run(
 ) -> Result<(), Violation> {
     let (rng, upgrading) = (Rng::new(simulation.seed), Arc::new(Upgrading::finished()));
     let machines = simulation.new_machines(&rng, &upgrading);
+    let pacing = tables::Pacing { day: Duration::from_secs(rng.pick(&[3, 24])), file_rows: rng.pick(&[2, 5, 60]) };
     for machine in machines.iter() {
+        machine.metadata_pacing.get_or_init(|| pacing);
         machine.sweep_pass_size.get_or_init(|| rng.pick(&[1, 3, tables::SWEEP_PASS_SIZE]));
         let serving = machine.clone();
         sim.host(machine.name.as_str(), move || serving.clone().serve());
     }
     let first = Client::new(0, machines.clone(), history.clone(), rng.below(u64::MAX));
     let mut nemesis = Nemesis::new(machines.clone(), history.clone(), upgrading, rng.below(u64::MAX));
+    let (transactions, acknowledged_sizes) = Default::default();
     let workload =
-        Workload { machines: machines.clone(), history: history.clone(), rng, transactions: Mutex::default() };
+        Workload { machines: machines.clone(), history: history.clone(), rng, transactions, acknowledged_sizes };
     let workload = Arc::new(workload);
     let (creating, working) = (workload.clone(), workload.clone());
     sim.client("operator", async move {
         operator::found(creating.machines.clone()).await?;
         first.prepare().await;
+        creating.configure_metadata_tables().await;
         Ok(creating.create_tables().await?)
     });
     run_steps(sim, &machines, TIMEOUT, |_| ())?;
     sim.client("clients", async move {
-        Ok(try_join_all((0..CLIENTS).map(|_| working.work(simulation.span))).await.map(drop)?)
+        let clients = try_join_all((0..CLIENTS).map(|_| working.work(simulation.span)));
+        Ok(join(clients, working.write_objects(simulation.span)).await.0.map(drop)?)
     });
     run_steps(sim, &machines, simulation.span + TIMEOUT, |sim| nemesis.act(sim))?;
     nemesis.relent(sim);
@@ -129,6 +138,7 @@ impl Workload {
             sleep(LOOK_PERIOD).await;
         }
         self.await_sweep().await?;
+        self.await_metadata_tables().await?;
         for table in TABLES.repeat(2) {
             while !self.load(table).await? {
                 sleep(LOOK_PERIOD).await;

@@ -99,6 +99,6 @@ fn route(table: &str) -> String {
     format!("namespaces/db/tables/{table}")
 }
 
-fn key(path: &str) -> String {
+pub(super) fn key(path: &str) -> String {
     path.strip_prefix(&format!("s3://{BUCKET}/")).expect("tables are in the bucket").to_owned()
 }
