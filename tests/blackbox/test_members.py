@@ -82,7 +82,7 @@ TELLING = {
     "ObjectLockEnabledForBucket": [True], "Expires": [LATER], "IfMatchInitiatedTime": [EARLIER], "ObjectLockRetainUntilDate": [EARLIER],
     "RetainUntilDate": [EARLIER], "IfMatchLastModifiedTime": [EARLIER], "LastModifiedTime": [EARLIER], "Metadata": [{"color": "red"}],
     "AnnotationPrefix": ["x"], "BucketRegion": ["elsewhere"], "ChecksumAlgorithm": ["SHA256"], "ClientToken": ["x" * 65], "SimplePrefix": [{}],
-    "GlacierJobParameters": [{}],
+    "GlacierJobParameters": [{}], "InventoryTableConfiguration": [{}],
 }  # fmt: skip
 # What must stand beside a member for it to mean something.
 BESIDE = {"BucketKeyEnabled": {"ServerSideEncryption": "aws:kms"}, "UploadIdMarker": {"KeyMarker": "a"}}

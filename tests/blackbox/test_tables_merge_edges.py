@@ -73,7 +73,7 @@ def test_a_merge_warns_of_the_objects_that_it_omits(side):
     maintain(lake)
     maintain(fork)
     warnings = lambda **query: [page["warning"] for page in pages(lake, "merge", {"from": fork.bucket} | query) if page.get("warning")]
-    assert warnings(**{"dry-run": "true"}) == []
+    assert warnings(**{"dry-run": ""}) == []
     table = fork.load("db.a")
     table.write("notes.txt", b"omitted")
     for flag in ["--dry-run", "--yes"]:
