@@ -165,6 +165,9 @@ def test_no_argument_causes_a_write_outside_the_fork(server, run, s3, bucket):
 
 
 def test_keys_of_tables_are_not_writable_because_a_merge_would_omit_them(server, run, s3, bucket):
+    s3.create_bucket(Bucket=f"{bucket}-plain")
+    with Agent(run, "--sandbox", f"{bucket}-plain") as agent:
+        assert "Iceberg table" in agent.error("write_object", bucket=f"{bucket}-plain", key=".stonecrop/catalog/warehouse.json", content="1")
     lake = Warehouse(server, bucket)
     lake.create_namespace("db")
     folders = [lake.create_table("db.managed").folder, lake.create_table("db.chosen", location=f"s3://{bucket}/a/b c").folder]

@@ -23,10 +23,14 @@ pub(crate) async fn contains(service: &Service, bucket: &str, key: &str) -> Resu
             found => found.map(|_| true),
         }
     };
+    // Any object below this prefix would also prevent the creation of a catalog.
+    if key.starts_with(CATALOG) {
+        return Ok(true);
+    }
     if !key.contains('/') || !has_record("warehouse.json").await? {
         return Ok(false);
     }
-    if key.starts_with(CATALOG) || is_in_default_location(key) {
+    if is_in_default_location(key) {
         return Ok(true);
     }
     for (end, _) in key.match_indices('/').take(LOCATION_LEVELS_MAX) {
