@@ -52,8 +52,9 @@ impl Config {
         // A line per request would soon fill a pipe that the parent does not read.
         settings.log.log.get_or_insert_with(|| "warn,openraft=off".to_owned());
         let mut config = settings.check(files).map_err(|error| match error {
-            // An ephemeral server ignores the variables that this error names.
+            // An ephemeral server ignores the variables that these errors name.
             Error::IncompleteKeyPair => Error::IncompleteKeyFlags,
+            Error::KeyPair { reason } => Error::KeyFlags { reason },
             error => error,
         })?;
         // The check expands ranges such as `{1...2}`, which are literal text in TMPDIR.

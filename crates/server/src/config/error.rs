@@ -65,6 +65,8 @@ pub(crate) enum Error {
     Tilde { path: PathBuf },
     #[error("STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY cannot be used: the {reason}")]
     KeyPair { reason: iam::Error },
+    #[error("--access-key and --secret-key cannot be used: the {reason}")]
+    KeyFlags { reason: iam::Error },
 }
 
 impl Error {
