@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use http::Method;
@@ -25,6 +25,9 @@ use crate::simulation::door::Node;
 
 const SOURCE: &str = "watched";
 const KEY_COUNT: u64 = 12;
+
+/// The time within which the tables must be complete, once the cluster accepts commits again.
+const CATCH_UP_TIME: Duration = Duration::from_secs(30);
 
 /// The key, the sequence number and the size in a row.
 type Row = (String, String, Option<u64>);
@@ -64,34 +67,42 @@ impl Workload {
         }
     }
 
-    /// Returns when both tables are complete. The simulation's timeout reports a table that never is.
+    /// Requires that both tables become complete.
     pub(super) async fn await_metadata_tables(&self) -> Result<(), Violation> {
+        let deadline = turmoil::elapsed() + CATCH_UP_TIME;
         loop {
-            let (journal, inventory) =
-                (self.rows(MetadataTable::Journal).await, self.rows(MetadataTable::Inventory).await);
-            let source = self.any_machine().door.visit(read_source).await;
-            if let (Ok(journal), Ok(inventory), Ok(Ok((versions, has_expired)))) = (journal, inventory, source) {
-                let sequences = BTreeSet::from_iter(journal.iter().map(|(_, sequence, _)| sequence));
-                if sequences.len() < journal.len() {
-                    return Err(Violation(format!("the journal repeats a change: {journal:?}")));
-                }
-                let sizes = BTreeSet::from_iter(journal.iter().filter_map(|(.., size)| *size));
-                let is_complete = has_expired || self.acknowledged_sizes.lock().is_subset(&sizes);
-                if is_complete && inventory.into_iter().map(|(key, _, size)| (key, size)).eq(versions) {
-                    let note = format!("journal of {} rows; cursor expired: {has_expired}", journal.len());
-                    self.history.lock().note(turmoil::elapsed(), &note);
-                    return Ok(());
-                }
+            match self.check_metadata_tables().await {
+                Ok(()) => return Ok(()),
+                Err(error) if deadline < turmoil::elapsed() => return Err(Violation(format!("{error:#}"))),
+                Err(_) => sleep(LOOK_PERIOD).await,
             }
-            sleep(LOOK_PERIOD).await;
         }
+    }
+
+    async fn check_metadata_tables(&self) -> anyhow::Result<()> {
+        let (versions, has_expired) =
+            self.any_machine().door.visit(read_source).await.ok().context("no response")??;
+        let inventory = self.rows(MetadataTable::Inventory).await?.into_iter().map(|(key, _, size)| (key, size));
+        let inventory = Vec::from_iter(inventory);
+        ensure!(inventory == versions, "the inventory has {inventory:?}, and the bucket has {versions:?}");
+        let journal = self.rows(MetadataTable::Journal).await?;
+        let sequences = BTreeSet::from_iter(journal.iter().map(|(_, sequence, _)| sequence));
+        ensure!(sequences.len() == journal.len(), "the journal repeats a change: {journal:?}");
+        let missing = &*self.acknowledged_sizes.lock() - &journal.iter().filter_map(|(.., size)| *size).collect();
+        ensure!(has_expired || missing.is_empty(), "the journal lacks the PUTs of the sizes {missing:?}");
+        let note = format!("journal of {} rows; cursor expired: {has_expired}", journal.len());
+        self.history.lock().note(turmoil::elapsed(), &note);
+        Ok(())
     }
 
     async fn rows(&self, table: MetadataTable) -> anyhow::Result<Vec<Row>> {
         let path = format!("namespaces/{}/tables/{}", MetadataTable::namespace(SOURCE), table.name());
-        let (_, loaded) = self.send(Method::GET, &path, &serde_json::Value::Null).await;
-        let current = loaded["metadata"]["snapshots"].as_array().and_then(|all| all.last()).context("no snapshot")?;
-        let list = current["manifest-list"].as_str().context("no manifest list")?.to_owned();
+        let (status, loaded) = self.send(Method::GET, &path, &serde_json::Value::Null).await;
+        ensure!(status.is_success(), "cannot load the {}: {loaded}", table.name());
+        let current = loaded["metadata"]["snapshots"].as_array().and_then(|all| all.last());
+        let Some(list) = current.and_then(|it| it["manifest-list"].as_str()).map(str::to_owned) else {
+            return Ok(Vec::new());
+        };
         self.any_machine().door.visit(move |node| read_rows(node, table, list)).await.ok().context("no response")?
     }
 }
