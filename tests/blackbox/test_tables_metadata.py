@@ -286,7 +286,13 @@ def test_invalid_and_forbidden_configurations_change_nothing(make_server):
     root = Identity(server, ACCESS_KEY, SECRET_KEY)
     users = [root.user("clerk", allow("s3:*"))]
     users += [root.user(action, allow("*"), deny(f"s3:{action}")) for action in ("ListBucket", "GetObject", "CreateBucket")]
-    assert [code(configure, user.s3, "photos") for user in users] == ["AccessDenied"] * 4
+    users.append(root.user("outsider", allow("*"), deny("s3:*", "arn:aws:s3:::photos/secret/*")))
+    tagged = deny("s3:GetObject") | {"Condition": {"StringEquals": {"s3:ExistingObjectTag/class": "secret"}}}
+    users.append(root.user("uncleared", allow("*"), tagged))
+    assert [code(configure, user.s3, "photos") for user in users] == ["AccessDenied"] * 6
+    journal = "<JournalTableConfiguration><RecordExpiration><Expiration>DISABLED</Expiration></RecordExpiration></JournalTableConfiguration>"
+    mistyped = f"<MetadataConfiguration>{journal}<InventoryTableConfig/></MetadataConfiguration>"
+    assert b"MalformedXML" in call(server, "POST", "photos?metadataConfiguration", data=mistyped.encode())[1]
     assert [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]] == ["photos"]
 
     configure(s3, "photos")

@@ -45,25 +45,21 @@ struct EffectContext<'a> {
     acl: Option<&'static str>,
 }
 
-/// Rejects an action that reveals keys if listing the bucket is explicitly denied. An export and metadata tables
-/// also reveal object metadata, so a denial of reading all objects rejects them too. The error is a readable reason.
+/// Rejects an action that reveals keys if listing the bucket is explicitly denied. An export also reveals object
+/// metadata, so it is also rejected if reading all objects is denied. The error is a human-readable reason.
 pub(super) fn decide_listing(
     frontend: &Frontend,
     request: &Request,
     access: &BucketAccess,
     action: Action,
 ) -> Result<(), String> {
-    let reveals_metadata = matches!(
-        action,
-        Action::ExportBucket
-            | Action::CreateBucketMetadataTableConfiguration
-            | Action::UpdateBucketMetadataInventoryTableConfiguration
-    );
     let prefix = match action {
         Action::RestoreBucket | Action::MergeBucket => request.query.get("key").or(request.query.get("prefix")),
         Action::ListenBucketNotification => request.query.get("prefix"),
-        Action::ReadChanges | Action::ForkBucket => None,
-        _ if reveals_metadata => None,
+        Action::ReadChanges | Action::ExportBucket | Action::ForkBucket => None,
+        Action::CreateBucketMetadataTableConfiguration | Action::UpdateBucketMetadataInventoryTableConfiguration => {
+            None
+        }
         _ => return Ok(()),
     };
     // MinIO checks no other action for a listener.
@@ -75,7 +71,7 @@ pub(super) fn decide_listing(
     };
     check(Action::ListBucket, None)?;
     check(Action::ListBucketVersions, None)?;
-    if !reveals_metadata {
+    if action != Action::ExportBucket {
         return Ok(());
     }
     let [one, other] = UNLIKE_KEYS.map(|key| check(Action::GetObject, Some(key)));

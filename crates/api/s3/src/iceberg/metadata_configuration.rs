@@ -24,6 +24,9 @@ const DAYS_MIN: i32 = 7;
 
 const KEY_ID_SIZE_MAX: usize = 2048;
 
+const READING: [Action; 4] =
+    [Action::GetObject, Action::GetObjectVersion, Action::GetObjectTagging, Action::GetObjectVersionTagging];
+
 type Wanted = (MetadataTable, Option<TableEncryption>);
 
 /// CreateBucketMetadataConfiguration. Unlike Amazon's, the tables exist when the response is sent.
@@ -32,7 +35,9 @@ pub(crate) async fn create(frontend: &Frontend, mut request: Request) -> Result<
     if root.child("AnnotationTableConfiguration")?.is_some() {
         return Err(Error::with_message(ErrorCode::NotImplemented, "Annotation tables are not supported"));
     }
+    check_children(&root, &["JournalTableConfiguration", "InventoryTableConfiguration"])?;
     let journal = required(&root, "JournalTableConfiguration")?;
+    check_children(journal, &["RecordExpiration", "EncryptionConfiguration"])?;
     let (days, encryption) = (expiration_days(journal)?, encryption(journal)?);
     let inventory = root.child("InventoryTableConfiguration")?.map(wanted_inventory).transpose()?.flatten();
     let (catalog, source) = (&frontend.iceberg.catalog, &request.found().clone());
@@ -49,7 +54,9 @@ pub(crate) async fn create(frontend: &Frontend, mut request: Request) -> Result<
 
 /// UpdateBucketMetadataJournalTableConfiguration.
 pub(crate) async fn update_journal(frontend: &Frontend, mut request: Request) -> Result<Response> {
-    let days = expiration_days(&read_body(frontend, &mut request, "JournalTableConfiguration").await?)?;
+    let journal = read_body(frontend, &mut request, "JournalTableConfiguration").await?;
+    check_children(&journal, &["RecordExpiration"])?;
+    let days = expiration_days(&journal)?;
     updated(frontend.iceberg.catalog.set_journal_expiration(request.found(), days).await.map_err(convert)?)
 }
 
@@ -137,6 +144,7 @@ async fn authorize(frontend: &Frontend, request: &mut Request, name: &str, wante
         found => (found?, false),
     };
     check_owner(&warehouse.bucket, source)?;
+    check_readable(frontend, request).map_err(|reason| Error::with_message(ErrorCode::AccessDenied, reason))?;
     let namespace = Resource { namespace: Some(MetadataTable::namespace(&source.name)), ..Resource::default() };
     for (table, encryption) in wanted {
         let table = Resource { name: Some(table.name().to_owned()), ..namespace.clone() };
@@ -155,6 +163,15 @@ async fn authorize(frontend: &Frontend, request: &mut Request, name: &str, wante
         frontend.store.records().check_protection(source, protection.as_ref()).await?;
     }
     Ok(())
+}
+
+/// Refuses a caller from whom a policy may hide the tags or the metadata of any object.
+fn check_readable(frontend: &Frontend, request: &Request) -> Result<(), String> {
+    let rights = Rights::new(frontend, &request.caller, request.access(), (&request.headers, request.remote))?;
+    match READING.into_iter().find(|action| rights.may_deny_any_object(*action)) {
+        Some(action) => Err(format!("Metadata tables show all objects, but a policy may deny {}", action.name())),
+        None => Ok(()),
+    }
 }
 
 fn check_owner(warehouse: &Bucket, source: &Bucket) -> Result<()> {
@@ -181,6 +198,7 @@ async fn read_body(frontend: &Frontend, request: &mut Request, root: &str) -> Re
 
 /// Returns the encryption of the inventory table, or `None` if the table is disabled.
 fn wanted_inventory(inventory: &Element) -> Result<Option<Option<TableEncryption>>> {
+    check_children(inventory, &["ConfigurationState", "EncryptionConfiguration"])?;
     match (is_enabled(inventory, "ConfigurationState")?, encryption(inventory)?) {
         (false, Some(_)) => Err(invalid("A disabled inventory table cannot have an EncryptionConfiguration")),
         (is_enabled, encryption) => Ok(is_enabled.then_some(encryption)),
@@ -206,6 +224,12 @@ fn encryption(table: &Element) -> Result<Option<TableEncryption>> {
         ("aws:kms", Some(id)) if is_key_id(id) => Ok(Some(TableEncryption::Kms(id.to_owned()))),
         _ => Err(invalid("SseAlgorithm must be AES256 without a KmsKeyArn, or aws:kms with one")),
     }
+}
+
+/// Refuses an unknown element, which would otherwise silently disable a table or its encryption.
+fn check_children(parent: &Element, known: &[&str]) -> Result<()> {
+    let is_known = parent.all_children().iter().all(|child| known.contains(&child.name()));
+    if is_known { Ok(()) } else { Err(ErrorCode::MalformedXml.into()) }
 }
 
 fn is_enabled(parent: &Element, name: &str) -> Result<bool> {

@@ -126,6 +126,14 @@ impl<'a> Rights<'a> {
         may_deny(&request, &self.caller.policies(), &self.access.policies())
     }
 
+    /// Returns whether a policy may explicitly deny the S3 `action` on any object, also because of its attributes.
+    pub(super) fn may_deny_any_object(&self, action: Action) -> bool {
+        let name = format!("{}/", self.access.bucket.plain_name());
+        let (principal, resource) = (&self.caller.principal, Resource::S3(&name));
+        let request = AccessRequest { principal, action, resource, context: &self.connection };
+        may_deny(&request, &self.caller.policies(), &self.access.policies())
+    }
+
     /// Requires the S3 permissions to read, write and delete every key below `folder`.
     pub(super) fn check_folder(&self, folder: &str) -> Result<(), String> {
         let name = format!("{}/{folder}", self.access.bucket.plain_name());

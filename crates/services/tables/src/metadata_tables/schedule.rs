@@ -129,8 +129,9 @@ impl Scan {
         let Update { catalog, kind, pacing, .. } = *update;
         let (started, mut status) = (catalog.env.clock.monotonic(), update.state.status.clone());
         let is_due = hourly.due <= started || status == TableStatus::Backfilling;
-        // A new configuration has not failed yet.
-        let is_due = is_due || hourly.error.is_some() && status == TableStatus::Active;
+        // An active status must not outlast the table, or inherit the error of an earlier configuration.
+        let is_doubtful = hourly.error.is_some() || kind == MetadataTable::Inventory && update.open().await.is_err();
+        let is_due = is_due || is_doubtful && status == TableStatus::Active;
         if is_due || kind == MetadataTable::Journal {
             let outcome = match kind {
                 MetadataTable::Journal => Box::pin(journal::update(update)).await,
