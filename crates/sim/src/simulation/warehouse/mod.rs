@@ -83,8 +83,6 @@ pub(super) fn run(
     });
     run_steps(sim, &machines, simulation.span + TIMEOUT, |sim| nemesis.act(sim))?;
     nemesis.relent(sim);
-    // No snapshot expires while the confirmed time is behind.
-    machines.iter().for_each(|machine| machine.clock.set_skew(0));
     sim.client("last-look", async move { Ok(workload.look().await?) });
     run_steps(sim, &machines, CONVALESCENCE, |_| ())?;
     agree(&machines).map(drop)

@@ -11,6 +11,7 @@ use super::{TABLES, Workload};
 use crate::oracle::Violation;
 use crate::simulation::LOOK_PERIOD;
 use crate::simulation::client::{BUCKET, sleep};
+use crate::simulation::clock::EPOCH_MILLIS;
 use crate::simulation::door::Node;
 
 /// An Avro file without records. Its schema has 72 bytes.
@@ -46,13 +47,20 @@ impl Workload {
             paths.extend(self.append(TABLES[0]).await?);
             sleep(LOOK_PERIOD).await;
         }
-        while !self.is_missing(&paths[0]).await {
+        while !self.is_missing(&paths[0]).await && !self.is_time_unconfirmed().await {
             sleep(LOOK_PERIOD).await;
         }
         for table in TABLES {
             self.check_files(table).await?;
         }
         Ok(())
+    }
+
+    /// Returns whether a cluster without a majority of clocks has booted with a slow clock. It then deletes nothing
+    /// until another boot confirms the time.
+    async fn is_time_unconfirmed(&self) -> bool {
+        let confirmed = self.any_machine().door.visit(|node| async move { node.cluster.confirmed_time() }).await;
+        self.machines.len() < 3 && confirmed.is_ok_and(|time| time.0 < EPOCH_MILLIS - 24 * 3_600_000)
     }
 
     /// Returns the table's metadata, or null. An expired snapshot never returns, so a second load tells whether the
