@@ -56,11 +56,11 @@ impl Workload {
         Ok(())
     }
 
-    /// Returns whether a cluster without a majority of clocks has booted with a slow clock. It then deletes nothing
-    /// until another boot confirms the time.
+    /// Returns whether the confirmed time is days behind, as after a boot with a slow clock. Maintenance then deletes
+    /// nothing, and a cluster with few voters needs another boot to confirm the time.
     async fn is_time_unconfirmed(&self) -> bool {
         let confirmed = self.any_machine().door.visit(|node| async move { node.cluster.confirmed_time() }).await;
-        self.machines.len() < 3 && confirmed.is_ok_and(|time| time.0 < EPOCH_MILLIS - 24 * 3_600_000)
+        confirmed.is_ok_and(|time| time.0 < EPOCH_MILLIS - 24 * 3_600_000)
     }
 
     /// Returns the table's metadata, or null. An expired snapshot never returns, so a second load tells whether the
