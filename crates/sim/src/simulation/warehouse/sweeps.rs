@@ -11,7 +11,6 @@ use super::{TABLES, Workload};
 use crate::oracle::Violation;
 use crate::simulation::LOOK_PERIOD;
 use crate::simulation::client::{BUCKET, sleep};
-use crate::simulation::clock::EPOCH_MILLIS;
 use crate::simulation::door::Node;
 
 /// An Avro file without records. Its schema has 72 bytes.
@@ -47,7 +46,7 @@ impl Workload {
             paths.extend(self.append(TABLES[0]).await?);
             sleep(LOOK_PERIOD).await;
         }
-        while !self.is_missing(&paths[0]).await && !self.is_time_unconfirmed().await {
+        while !self.is_missing(&paths[0]).await && !self.is_from_the_future(&paths[0]).await {
             sleep(LOOK_PERIOD).await;
         }
         for table in TABLES {
@@ -56,11 +55,14 @@ impl Workload {
         Ok(())
     }
 
-    /// Returns whether the confirmed time is days behind, as after a boot with a slow clock. Maintenance then deletes
-    /// nothing, and a cluster with few voters needs another boot to confirm the time.
-    async fn is_time_unconfirmed(&self) -> bool {
-        let confirmed = self.any_machine().door.visit(|node| async move { node.cluster.confirmed_time() }).await;
-        confirmed.is_ok_and(|time| time.0 < EPOCH_MILLIS - 24 * 3_600_000)
+    /// Returns whether a clock fault has left the date of a file days after the confirmed time. No sweep may delete it.
+    async fn is_from_the_future(&self, path: &str) -> bool {
+        let key = key(path);
+        let compare = move |Node { store, cluster, .. }: Node| async move {
+            let file = store.head_object(&store.buckets().find(BUCKET).await?, &key, None).await?;
+            Ok::<_, store::Error>(cluster.confirmed_time().0 + 24 * 3_600_000 < file.modified.0)
+        };
+        matches!(self.any_machine().door.visit(compare).await, Ok(Ok(true)))
     }
 
     /// Returns the table's metadata, or null. An expired snapshot never returns, so a second load tells whether the
