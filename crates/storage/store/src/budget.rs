@@ -64,6 +64,8 @@ struct Shares {
     spills: Semaphore,
     /// The number of uploads that are waiting for buffer memory (the share `held`).
     wanting: AtomicUsize,
+    /// Wakes the idle holders of buffer memory when an upload cannot get any.
+    shortage: Notify,
     reclaimables: Mutex<Vec<Weak<dyn Reclaimable>>>,
     /// Wakes the requests that wait for memory when the first holder of reclaimable memory registers.
     first_reclaimable: Notify,
@@ -155,6 +157,7 @@ impl MemoryBudget {
             copies: Share::empty(),
             spills: Semaphore::new(SPILLS_MAX),
             wanting: AtomicUsize::new(0),
+            shortage: Notify::new(),
             reclaimables: Mutex::default(),
             first_reclaimable: Notify::new(),
             reclaimed_at_millis: AtomicU64::new(0),
@@ -274,7 +277,11 @@ impl MemoryBudget {
 
     /// Reserves `bytes` for buffering a slow upload, if they are available now.
     pub(crate) fn try_hold(&self, bytes: usize) -> Option<Reservation> {
-        self.shares.held.try_take(bytes)
+        let held = self.shares.held.try_take(bytes);
+        if held.is_none() {
+            self.shares.shortage.notify_waiters();
+        }
+        held
     }
 
     /// Like [`MemoryBudget::try_hold`], but waits. To avoid deadlock, the caller must hold no buffer memory or limit
@@ -285,7 +292,10 @@ impl MemoryBudget {
     /// `SlowDown` when the wait takes too long.
     pub(crate) async fn hold(&self, bytes: usize) -> Result<Reservation> {
         let _wanting = Wanting::new(&self.shares.wanting);
-        self.within(self.in_progress_timeout(), self.shares.held.take(bytes)).await
+        match self.try_hold(bytes) {
+            Some(held) => Ok(held),
+            None => self.within(self.in_progress_timeout(), self.shares.held.take(bytes)).await,
+        }
     }
 
     /// Waits until fewer than [`SPILLS_MAX`] uploads are spilling. The caller must hold no working memory.
@@ -301,6 +311,14 @@ impl MemoryBudget {
     /// Returns whether any upload is waiting for buffer memory.
     pub(crate) fn is_wanted(&self) -> bool {
         0 < self.shares.wanting.load(Ordering::Relaxed)
+    }
+
+    /// Waits until an upload is waiting for buffer memory, or has failed to get some.
+    pub(crate) async fn shortage(&self) {
+        let shortage = self.shares.shortage.notified();
+        if !self.is_wanted() {
+            shortage.await;
+        }
     }
 
     /// Reserves `bytes` for data that is being sent to a client, if they are available now.

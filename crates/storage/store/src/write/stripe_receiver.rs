@@ -35,6 +35,9 @@ const SPILL_SIZE_MIN: usize = 64 * 1024;
 /// How long an upload with less than `SPILL_SIZE_MIN` buffered waits for memory before it spills anyway.
 const SPILL_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// An upload whose client has sent nothing for this long spills its buffer when another upload needs the memory.
+const IDLE_TIME: Duration = Duration::from_millis(500);
+
 /// The parameters for receiving one stripe.
 #[derive(Clone, Copy)]
 pub(crate) struct StripePlan {
@@ -176,13 +179,33 @@ impl<'a> StripeBuffer<'a> {
             self.receive(reader, wanted.size).await?;
         }
         if wanted.seeks_end {
-            reader.is_at_end(None).await?;
+            self.wait_for_client(reader.is_at_end(None)).await?;
         }
         Ok(())
     }
 
+    /// Waits for `input`. A few idle clients could otherwise keep all buffer memory until they time out.
+    async fn wait_for_client<T>(&mut self, input: impl Future<Output = Result<T>>) -> Result<T> {
+        if self.held.is_empty() {
+            return input.await;
+        }
+        let (store, mut input) = (self.store, std::pin::pin!(input));
+        let is_in_the_way = async {
+            store.env().clock.sleep(IDLE_TIME).await;
+            store.budget.shortage().await;
+        };
+        tokio::select! {
+            biased;
+            received = &mut input => return received,
+            () = is_in_the_way => {}
+        }
+        // The input may be queued for a bandwidth limit, where it would block others if it were not polled.
+        let flush = store.budget.limit_stall(Duration::ZERO, Box::pin(self.flush()));
+        Ok(futures_util::future::try_join(flush, input).await?.1)
+    }
+
     async fn receive(&mut self, reader: &mut BodyReader, size_max: usize) -> Result<()> {
-        match reader.next(size_max - self.size).await? {
+        match self.wait_for_client(reader.next(size_max - self.size)).await? {
             Some(chunk) => {
                 let store = self.store;
                 let started = store.env().clock.monotonic();

@@ -2,9 +2,13 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use env::SimFiles;
+use futures_util::stream;
 use store::bucket::NewBucket;
-use store::{Error, StoreConfig};
+use store::{Error, PutRequest, StoreConfig, StreamBody};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 
 use crate::node::{Node, bytes, disk_path};
 
@@ -32,4 +36,52 @@ async fn an_upload_in_progress_that_gets_no_memory_is_refused_with_slow_down() {
     assert!(matches!(third, Err(Error::SlowDown)), "{third:?}");
     assert!(first.is_ok() && second.is_ok(), "{first:?}, {second:?}");
     assert_eq!(node.maintenance.status().memory_used, 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn paused_uploads_leave_their_buffers_to_a_slow_upload() {
+    // Buffers get a quarter of the smallest budget, which is twelve shards.
+    let count = 4;
+    let config = StoreConfig { memory_size_max: 0, ..Node::config() };
+    let (unit, footprint) = (config.shard_unit, 6 * config.shard_unit);
+    let node = Node::open_with(SimFiles::new(1), 6, "4+2", config).await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    let content = |number: u64| Bytes::from(bytes(number, 8 * unit));
+    let mut paused = Vec::new();
+    for number in 0..count {
+        let used = node.maintenance.status().memory_used;
+        let (chunks, task) = begin_upload(&node, number).await;
+        chunks.send(content(number).slice(..3 * unit)).unwrap();
+        while !(used + 1..used + footprint).contains(&node.maintenance.status().memory_used) {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        paused.push((chunks, task));
+    }
+
+    let (chunks, task) = begin_upload(&node, count).await;
+    for chunk in content(count).chunks(unit) {
+        chunks.send(Bytes::copy_from_slice(chunk)).unwrap();
+        tokio::time::sleep(Duration::from_millis(150)).await;
+    }
+    drop(chunks);
+    task.await.unwrap();
+
+    for ((chunks, task), number) in paused.into_iter().zip(0..) {
+        chunks.send(content(number).slice(3 * unit..)).unwrap();
+        drop(chunks);
+        task.await.unwrap();
+    }
+    for number in 0..=count {
+        assert!(node.get(&number.to_string()).await.unwrap() == content(number), "upload {number}");
+    }
+}
+
+/// Starts an upload whose body ends when the sender is dropped.
+async fn begin_upload(node: &Node, number: u64) -> (mpsc::UnboundedSender<Bytes>, JoinHandle<()>) {
+    let (store, bucket, (sender, mut chunks)) = (node.store.clone(), node.bucket().await, mpsc::unbounded_channel());
+    let body = Box::new(StreamBody(stream::poll_fn(move |context| chunks.poll_recv(context).map(|it| it.map(Ok)))));
+    let put = async move {
+        store.put_object(&bucket, &number.to_string(), PutRequest::default(), body).await.unwrap();
+    };
+    (sender, tokio::spawn(put))
 }
