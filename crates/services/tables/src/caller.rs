@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use iceberg::Identifier;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 
 /// An action of Amazon S3 Tables. Views use the actions of tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,4 +154,41 @@ pub trait Caller: Sync {
     ///
     /// `Invalid`.
     fn sign(&self, grant: &Grant, request: &[u8]) -> Result<Vec<u8>>;
+}
+
+/// The server as a caller. It has all permissions, and needs no credentials.
+pub struct Server;
+
+impl Caller for Server {
+    fn authorize(&self, _: Action, _: &Resource) -> Result<()> {
+        Ok(())
+    }
+
+    fn authorize_folder(&self, _: &str) -> Result<()> {
+        Ok(())
+    }
+
+    fn is_deletion_denied(&self, _: &str) -> bool {
+        false
+    }
+
+    fn may_deny_deletions(&self, _: &str) -> bool {
+        false
+    }
+
+    fn client_settings(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+
+    fn credentials(&self, _: &Grant, _: &str) -> Result<BTreeMap<String, String>> {
+        Ok(BTreeMap::new())
+    }
+
+    fn signer_settings(&self, _: &Grant, _: &str) -> Result<BTreeMap<String, String>> {
+        Ok(BTreeMap::new())
+    }
+
+    fn sign(&self, _: &Grant, _: &[u8]) -> Result<Vec<u8>> {
+        Err(Error::Unsupported("The server signs no request for itself".to_owned()))
+    }
 }

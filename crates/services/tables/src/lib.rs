@@ -39,7 +39,7 @@ mod error;
 mod memory;
 mod table_locks;
 
-pub use caller::{Action, Caller, Grant, Resource};
+pub use caller::{Action, Caller, Grant, Resource, Server};
 pub use catalog::{Call, Catalog};
 pub use error::{Error, Result};
 pub use maintenance::SWEEP_PASS_SIZE;

@@ -120,17 +120,18 @@ impl<'a> Rights<'a> {
 
     /// Returns whether a policy may explicitly deny the S3 `action` on a key below `folder`.
     pub(super) fn may_deny_below(&self, action: Action, folder: &str) -> bool {
-        let name = format!("{}/{folder}", self.access.bucket.plain_name());
-        let (principal, resource) = (&self.caller.principal, Resource::S3(&name));
-        let request = AccessRequest { principal, action, resource, context: &self.conditions(action, None) };
-        may_deny(&request, &self.caller.policies(), &self.access.policies())
+        self.may_deny(action, folder, &self.conditions(action, None))
     }
 
     /// Returns whether a policy may explicitly deny the S3 `action` on any object, also because of its attributes.
     pub(super) fn may_deny_any_object(&self, action: Action) -> bool {
-        let name = format!("{}/", self.access.bucket.plain_name());
-        let (principal, resource) = (&self.caller.principal, Resource::S3(&name));
-        let request = AccessRequest { principal, action, resource, context: &self.connection };
+        self.may_deny(action, "", &self.connection)
+    }
+
+    fn may_deny(&self, action: Action, folder: &str, context: &dyn Context) -> bool {
+        let name = format!("{}/{folder}", self.access.bucket.plain_name());
+        let request =
+            AccessRequest { principal: &self.caller.principal, action, resource: Resource::S3(&name), context };
         may_deny(&request, &self.caller.policies(), &self.access.policies())
     }
 

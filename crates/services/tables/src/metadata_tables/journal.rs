@@ -62,7 +62,7 @@ pub(super) async fn expire(update: &Update<'_>) -> Result<()> {
 
 /// Returns the table's cursor. Only changes from before the creation of the configuration may be skipped.
 async fn find_start(update: &Update<'_>, cursor: Option<Position>) -> Result<Position> {
-    let created = Position::parse(&update.configuration.start).unwrap_or_default();
+    let created = Position::parse(&update.start).unwrap_or_default();
     let (cursor, events) = (cursor.unwrap_or(created), update.catalog.store.events());
     let is_lost = cursor < created && events.read_feed(update.source, Start::After(cursor), 0).await?.is_none();
     Ok(if is_lost { created } else { cursor })

@@ -29,7 +29,8 @@ pub struct Pacing {
 pub(super) struct Update<'a> {
     pub(super) catalog: &'a Catalog,
     pub(super) source: &'a Bucket,
-    pub(super) configuration: MetadataConfiguration,
+    /// The position of the change feed at the creation of the configuration.
+    pub(super) start: String,
     pub(super) pacing: Pacing,
     pub(super) state: TableState,
     kind: MetadataTable,
@@ -168,7 +169,7 @@ impl<'a> Update<'a> {
     ) -> Result<Option<Self>> {
         let Some(mut configuration) = MetadataConfiguration::read(catalog, source).await? else { return Ok(None) };
         let (state, memory) = (configuration.state_mut(kind).cloned(), catalog.memory().in_background());
-        Ok(state.map(|state| Self { catalog, source, configuration, pacing, state, kind, memory }))
+        Ok(state.map(|state| Self { catalog, source, start: configuration.start, pacing, state, kind, memory }))
     }
 
     /// Reads the present state of the table. Fails if the update must stop.
