@@ -175,6 +175,8 @@ impl Frontend {
     }
 
     /// Handles one request. Every failure is converted into an S3 error response.
+    ///
+    /// The futures of rare kinds of request are boxed, because this future is copied for each request.
     pub async fn handle(self: &Arc<Self>, peer: Option<Peer>, request: http::Request<Body>) -> Response {
         let (mut head, body) = request.into_parts();
         let found = Remote::find(peer, &mut head, &self.config.trusted_proxies);
@@ -199,7 +201,7 @@ impl Frontend {
             }
             (Err(error), _) => Err(error),
             (_, Some(bucket)) => {
-                Ok(self.serve_website(&bucket, &head, remote, &request_id, &mut log).instrument(span).await)
+                Ok(Box::pin(self.serve_website(&bucket, &head, remote, &request_id, &mut log)).instrument(span).await)
             }
             (_, None) => self.dispatch_request(head, body, target, remote, &mut log).instrument(span).await,
         };
@@ -260,14 +262,14 @@ impl Frontend {
         if let Ok(Target::Service) = &target
             && iam_call::is_call(&head)
         {
-            return Ok(self.handle_iam_call(head, body, remote, log).await);
+            return Ok(Box::pin(self.handle_iam_call(head, body, remote, log)).await);
         }
         let is_accelerated = is_accelerated(&head, &self.config.domains)?;
         let origin = Origin { remote, is_accelerated, context: log.context(), seen_at: None };
         if let Ok(Target::Bucket(bucket)) = &target
             && form::is_form(&head)
         {
-            return self.post_form(bucket, &head, body, origin, log).await;
+            return Box::pin(self.post_form(bucket, &head, body, origin, log)).await;
         }
         let query = Query::parse(head.uri.query().unwrap_or_default())?;
         let known_target = target.as_ref().ok();

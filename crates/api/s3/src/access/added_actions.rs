@@ -2,7 +2,7 @@
 
 use iam::Action;
 
-use crate::header::acl;
+use crate::header::{acl, has};
 use crate::operation::Operation;
 use crate::request::Request;
 
@@ -21,7 +21,7 @@ pub(super) fn more_actions(request: &Request) -> Vec<Action> {
     if !request.operation.has_header_actions() {
         return Vec::new();
     }
-    let named = HEADER_ACTIONS.iter().filter(|(name, _)| request.headers.contains_key(*name));
+    let named = HEADER_ACTIONS.iter().filter(|(name, _)| has(&request.headers, name));
     // A caller from another account will own the new object and may set its ACL. A caller from the bucket's account
     // needs `s3:PutObjectAcl`.
     let own = request.caller.account.canonical_id() != request.access().bucket.owner;

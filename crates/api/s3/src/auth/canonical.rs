@@ -97,7 +97,7 @@ impl CanonicalRequest {
     pub(super) fn string_to_sign(&self, signed_at: UnixMillis, scope: &Scope) -> String {
         let digest = hex::encode(Sha256::digest(&self.0));
         let signed_at = timestamp::iso_8601_basic(signed_at);
-        format!("{}\n{signed_at}\n{}\n{digest}", scope.algorithm.name(), scope.to_signed_text())
+        [scope.algorithm.name(), &signed_at, &scope.to_signed_text(), &digest].join("\n")
     }
 }
 

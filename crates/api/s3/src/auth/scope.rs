@@ -109,8 +109,8 @@ impl Scope {
     pub(super) fn to_signed_text(&self) -> String {
         let Self { algorithm, date, region, service, terminator, .. } = self;
         match algorithm {
-            Algorithm::Hmac => format!("{date}/{region}/{service}/{terminator}"),
-            Algorithm::Ecdsa => format!("{date}/{service}/{terminator}"),
+            Algorithm::Hmac => [date, region, service, terminator].map(String::as_str).join("/"),
+            Algorithm::Ecdsa => [date, service, terminator].map(String::as_str).join("/"),
         }
     }
 }

@@ -4,7 +4,7 @@ use http::HeaderMap;
 use iam::acl::{Acl, CannedAcl, Grant, Grantee, Group, Permission};
 
 use crate::error::{Error, ErrorCode, Result};
-use crate::header::single;
+use crate::header::{has, single};
 
 /// The grant headers, in the order in which their grants appear in an ACL.
 const GRANTS: [(&str, Permission); 5] = [
@@ -17,7 +17,7 @@ const GRANTS: [(&str, Permission); 5] = [
 
 /// Returns whether any header specifies an ACL.
 pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
-    headers.contains_key("x-amz-acl") || GRANTS.iter().any(|(name, _)| headers.contains_key(*name))
+    has(headers, "x-amz-acl") || GRANTS.iter().any(|(name, _)| has(headers, name))
 }
 
 /// Removes all headers that specify an ACL.

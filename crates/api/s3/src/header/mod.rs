@@ -34,8 +34,18 @@ pub(crate) fn single_utf8<'a>(headers: &'a HeaderMap, name: &'static str) -> Res
     only(headers, name)?.map(|value| str::from_utf8(value.as_bytes().trim_ascii()).map_err(refused)).transpose()
 }
 
+/// Returns whether a request has the header `name`.
+pub(crate) fn has(headers: &HeaderMap, name: &'static str) -> bool {
+    all(headers, name).next().is_some()
+}
+
+/// A request has few headers, and a PUT asks for dozens. A scan is faster than parsing and hashing each `name`.
+fn all<'a>(headers: &'a HeaderMap, name: &'static str) -> impl Iterator<Item = &'a HeaderValue> {
+    headers.iter().filter(move |(own, _)| own.as_str().eq_ignore_ascii_case(name)).map(|(_, value)| value)
+}
+
 fn only<'a>(headers: &'a HeaderMap, name: &'static str) -> Result<Option<&'a HeaderValue>> {
-    let mut values = headers.get_all(name).iter();
+    let mut values = all(headers, name);
     let Some(value) = values.next() else { return Ok(None) };
     if values.next().is_some() {
         return Err(Error::invalid_argument("The header must not be repeated", name, ""));
