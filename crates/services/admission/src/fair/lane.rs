@@ -160,9 +160,8 @@ impl Lane {
             Poll::Pending
         });
         turn.started = phase.await.map(|phase| (phase, self.clock.monotonic()));
-        // The runtime polls the sockets of other keys before it resumes this task. The turn also includes the wait for
-        // a CPU this way.
-        tokio::task::yield_now().await;
+        // The turn includes this wait for a CPU.
+        yield_to_sockets().await;
         turn
     }
 
@@ -299,5 +298,43 @@ impl Drop for Turn {
             state.turn_duration = (7 * state.turn_duration + duration.min(WAIT_MAX)) / 8;
         }
         state.dispatch();
+    }
+}
+
+/// Lets the tasks whose sockets are ready run first, so that the requests of other keys pass this one.
+async fn yield_to_sockets() {
+    // Tokio polls the sockets, but then resumes this task before those that it has woken.
+    tokio::task::yield_now().await;
+    // A task that wakes itself goes to the end of the run queue.
+    let mut has_yielded = false;
+    std::future::poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_request_that_has_arrived_runs_before_the_next_turn() {
+        let turn = tokio::spawn(async {
+            let (mut client, socket) = std::os::unix::net::UnixStream::pair().unwrap();
+            socket.set_nonblocking(true).unwrap();
+            let socket = tokio::net::UnixStream::from_std(socket).unwrap();
+            let request = tokio::spawn(async move { socket.readable().await });
+            tokio::task::yield_now().await;
+            client.write_all(b"GET").unwrap();
+            yield_to_sockets().await;
+            request.is_finished()
+        });
+        assert!(turn.await.unwrap());
     }
 }

@@ -16,11 +16,9 @@ use std::time::Duration;
 use lane::Lane;
 use timings::Phase;
 
-/// A phase ends after this time even if a lane has too few samples.
+/// A phase ends after this time even if a lane has too few samples. The half phase lasts this long while even the
+/// smallest full windows are too large. The full phases then delay too few requests to decide a bystander's p99.
 const PHASE_MAX: Duration = Duration::from_secs(4);
-
-/// The half phase lasts this long while even the smallest full windows are too large.
-const LONG_HALF: Duration = Duration::from_secs(1);
 
 /// The lanes that have a window, and the bystanders. They change phases together: a lane that varied its window alone
 /// would see only its own part of a shared queue, and all windows would grow.
@@ -29,7 +27,7 @@ pub(crate) struct Regulator {
     lanes: Vec<Arc<Lane>>,
     phase: Phase,
     phase_started: Duration,
-    /// Whether the last survey found a busy key without a window. Only such a key justifies [`LONG_HALF`].
+    /// Whether the last survey found a busy key without a window. Only such a key justifies a long half phase.
     has_busy_bystander: bool,
 }
 
@@ -74,7 +72,7 @@ impl Regulator {
         }
         self.lanes.iter().for_each(|lane| lane.unblock(now));
         if self.phase_started + PHASE_MAX <= now || !self.lanes.iter().any(|lane| lane.needs_samples(self.phase, now)) {
-            let may_extend = self.phase == Phase::Half && now < self.phase_started + LONG_HALF;
+            let may_extend = self.phase == Phase::Half && now < self.phase_started + PHASE_MAX;
             if may_extend && self.has_busy_bystander && self.lanes.iter().all(|lane| lane.accepts_long_half()) {
                 return;
             }

@@ -174,7 +174,7 @@ fn one_connection_gets_almost_half_of_a_serial_resource() {
         let (node, disk) = (Node::new(true), disks(1));
         let loads = [node.load("heavy", connections, &disk), node.load("light", 1, &disk)];
         let [(heavy, _), (light, _)] = node.measure(30, loads);
-        assert!(45.0 < light && light <= heavy, "{connections}: {heavy} and {light} of 100");
+        assert!(48.0 < light && light <= heavy, "{connections}: {heavy} and {light} of 100");
     }
 }
 
