@@ -324,6 +324,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    #[expect(clippy::disallowed_methods, reason = "the test is about the order of Tokio's own tasks")]
     async fn a_request_that_has_arrived_runs_before_the_next_turn() {
         let turn = tokio::spawn(async {
             let (mut client, socket) = std::os::unix::net::UnixStream::pair().unwrap();
