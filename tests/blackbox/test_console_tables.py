@@ -218,7 +218,7 @@ def test_a_dropped_table_is_restored_after_a_preview_and_a_confirmation(tab, lak
     tab.go("table-restore", bucket=lake.bucket, name="shop.other", snapshot="monday")
     tab.submit("Restore", confirm=True)
     assert lake.load("shop.other").amounts() == []
-    undo = re.search(r"from the snapshot (\S+)\.", tab.main.get_by_role("status").inner_text())[1]
+    undo = re.search(r"restore the same name from the snapshot (\S+)\.", tab.main.get_by_role("status").inner_text())[1]
     tab.go("table-restore", bucket=lake.bucket, name="shop.other", snapshot=undo)
     tab.submit("Restore", confirm=True)
     assert lake.load("shop.other").amounts() == [5]
@@ -251,6 +251,7 @@ def test_a_view_is_restored_and_delete_files_are_counted(own, tab, lake, s3):
         session.execute("CREATE TABLE lake.shop.large AS FROM range(3)").execute("DELETE FROM lake.shop.large WHERE range = 1")
     tab.go("table", bucket=lake.bucket, name="shop.large")
     assert {"Rows": "3", "Data files": "1", "Delete files": "1"}.items() < figures(tab).items()
+    assert figures(tab)["Size"].endswith(" B")
     tab.sees("Includes deleted rows")
     tab.go("view", bucket=f"{lake.bucket}--at-monday", name="shop.large")
     tab.follow("Restore view")
@@ -279,6 +280,14 @@ def test_maintenance_is_previewed_run_and_scheduled(tab, lake):
     assert table.file_request("GET", orphan).status == 404 and table.amounts() == [1]
     tab.submit("Save", {"Run on a schedule": True}, confirm=True)
     assert lake.call("GET", "maintenance")["settings"]["enabled"]
+
+
+def test_a_restore_without_changes_shows_its_warning(tab, lake, s3):
+    table = lake.create_table("shop.orders").append(1)
+    s3.create_bucket(Bucket=f"{lake.bucket}--at-monday")
+    s3.put_object_tagging(Bucket=lake.bucket, Key=key_of(table.data_files()[0]), Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    tab.go("table-restore", bucket=lake.bucket, name="shop.orders", snapshot="monday")
+    tab.sees("There is nothing to restore. Warning: table files such as")
 
 
 def test_a_merge_names_its_tables(own, tab, lake, run):

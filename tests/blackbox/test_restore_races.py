@@ -5,6 +5,9 @@ import random
 
 import pytest
 
+from stonecrop import wait_until
+from support.commands import Commands
+from support.gateway import Gateway
 from test_tables_merge import outcomes, pages
 from test_time_travel import contents, write
 from warehouse import Warehouse, parquet
@@ -72,3 +75,75 @@ def test_the_repair_of_an_unchanged_table_reports_a_skipped_file(server, s3, buc
     next(restoring := pages(lake, "restore", {"to": "one", "table": "db\x1ft", "max-keys": 1}))
     write(s3, bucket, {second: b"new"})
     assert outcomes(restoring) == {second: "skipped"} and contents(s3, bucket)[second] == b"new"
+
+
+def recreate_with_the_same_file_names(server, s3, bucket, count):
+    """Returns a warehouse whose table has one file per row. The rows start at 0 in the snapshot `one`, and at 5000 now."""
+
+    def create(start):
+        table = lake.create_table("db.t", location=f"s3://{bucket}/sales")
+        table.commit(table.stage_files([table.write(f"data/{number}.parquet", parquet([start + number])) for number in range(count)]))
+
+    lake = Warehouse(server, bucket)
+    lake.create_namespace("db")
+    create(0)
+    s3.create_bucket(Bucket=f"{bucket}--at-one")
+    lake.drop("db.t", purge=True)
+    wait_until(lambda: not s3.list_objects_v2(Bucket=bucket, Prefix=".stonecrop/catalog/locations/")["KeyCount"])
+    create(5000)
+    return lake
+
+
+@pytest.mark.parametrize("selection", [{"table": "db\x1ft"}, {"prefix": "sales/"}], ids=["table", "folder"])
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.nightly) for seed in range(2, 30))])
+def test_a_skipped_restore_mixes_rows_only_beyond_one_page_and_can_be_undone(server, run, s3, bucket, selection, seed):
+    rng = random.Random(seed)
+    count = rng.randint(2, 5)
+    page_size = count + 1 if seed % 2 else rng.randint(1, count)
+    lake = recreate_with_the_same_file_names(server, s3, bucket, count)
+    amounts = lambda: lake.load("db.t").amounts()
+    original, committed, skips = amounts(), [], rng.randint(1, 3)
+    while True:
+        for page in pages(lake, "restore", {"to": "one", "max-keys": page_size} | selection):
+            if page["changes"]:
+                result = page
+            elif page["next"] == "" and 0 < skips and (not committed or rng.random() < 0.5):
+                committed.append(9000 + len(committed))
+                lake.load("db.t").append(committed[-1])
+                assert page_size <= count or amounts() == original + committed
+        if outcomes([result]) == {"db.t": "applied"}:
+            break
+        skips -= 1
+        assert ("rows of both states" in result.get("warning", "")) == (amounts() != original + committed)
+    assert committed and amounts() == list(range(count))
+
+    run("table", "restore", bucket, "db.t", "--undo", "--yes")
+    if "table" in selection and count < page_size:
+        assert amounts() == original + committed
+    else:
+        assert amounts() == original
+        run("table", "restore", bucket, "db.t", "--to", result["warning"].split()[-1], "--yes")
+        assert amounts()[count:] == committed
+
+
+@pytest.mark.nightly
+def test_the_command_line_warns_of_mixed_rows(server, s3, bucket, tmp_path):
+    lake = recreate_with_the_same_file_names(server, s3, bucket, 1001)
+
+    def commit_between_pages(request):
+        if "undo=" in request.path and "checked=" in request.path:
+            lake.load("db.t").append(9000)
+
+    with Gateway(server) as gateway:
+        gateway.rule = commit_between_pages
+        Commands(tmp_path, gateway.endpoint)("table", "restore", bucket, "db.t", "--to", "one", "--yes", code=1, said="rows of both states")
+
+
+def test_a_merge_keeps_an_upload_that_equals_the_merge_base(server, run, s3, bucket):
+    write(s3, bucket, {"a": b"base", "b": b"base"})
+    run("fork", bucket, f"{bucket}-fork")
+    write(s3, f"{bucket}-fork", {"a": b"fork", "b": None})
+    write(s3, bucket, {"b": None})
+    next(merging := pages(Warehouse(server, bucket), "merge", {"from": f"{bucket}-fork", "max-keys": 1}))
+    write(s3, bucket, {"b": b"base"})
+    assert outcomes(merging) == {"b": "skipped"} and contents(s3, bucket) == {"a": b"fork", "b": b"base"}

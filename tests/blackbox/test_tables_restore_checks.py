@@ -38,8 +38,9 @@ def test_a_restore_warns_that_a_file_keeps_its_attributes(side, changed):
 
 @pytest.mark.parametrize("commits", [False, True])
 def test_a_merge_warns_of_the_tags_that_it_omits(side, commits):
-    lake = new_lake(side, "a")
+    lake = new_lake(side, "a", "b")
     fork, key = fork_of(lake), key_of(lake.load("db.a").data_files()[0])
+    fork.load("db.b").write("notes.txt", b"omitted too")
     side.s3.put_object_tagging(Bucket=fork.bucket, Key=key, Tagging={"TagSet": SECRET})
     if commits:
         fork.load("db.a").append(2)

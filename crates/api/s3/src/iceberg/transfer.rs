@@ -9,7 +9,9 @@ use http::HeaderMap;
 use iam::Action;
 use s3_wire::snapshots::{Change, ChangePage};
 use store::bucket::Bucket;
-use store::snapshot::{Attempt, ChangedKey, Growth, KeyOutcome, KeySelection, Plan, SettledRecords, SnapshotKind};
+use store::snapshot::{
+    Attempt, ChangedKey, Growth, KeyOutcome, KeySelection, Plan, SettledRecords, SnapshotKind, UndoSnapshots,
+};
 use tables::{Scope, Transfer, TransferPlan};
 
 use super::client::policy_action;
@@ -75,7 +77,7 @@ pub(crate) async fn transfer_tables(
             return Ok((run.page, run.growth));
         }
     }
-    Err(Error::with_message(ErrorCode::ServiceUnavailable, "The tables have too many concurrent changes. Please retry"))
+    Err(contended())
 }
 
 /// Returns the undo snapshot of the last restore or merge that has selected `table`, by its name or by its location.
@@ -105,12 +107,17 @@ pub(crate) async fn may_deny_tables(frontend: &Frontend, request: &mut Request, 
     }
     let transfer =
         Transfer { target, source, merge: None, scope: Scope::Prefix(""), protection: None, after: None, files_max: 1 };
-    match frontend.iceberg.catalog.plan_transfer(&transfer).await {
-        Ok(Some(plan)) => Ok(plan.actions.iter().any(|(action, table)| rights.denies(policy_action(*action), table))),
-        // The changes are unknown. The key-by-key restore plans them again, and reports the reason.
-        Ok(None) | Err(tables::Error::Invalid(_)) => Ok(true),
-        Err(error) => Err(convert(error, source)),
+    for _ in 0..ATTEMPTS_MAX {
+        let plan = match frontend.iceberg.catalog.plan_transfer(&transfer).await {
+            Ok(Some(plan)) => plan,
+            Ok(None) => continue,
+            // The changes are unknown. The key-by-key restore plans them again, and reports the reason.
+            Err(tables::Error::Invalid(_)) => return Ok(true),
+            Err(error) => return Err(convert(error, source)),
+        };
+        return Ok(plan.actions.iter().any(|(action, table)| rights.denies(policy_action(*action), table)));
     }
+    Err(contended())
 }
 
 impl Run<'_> {
@@ -130,6 +137,9 @@ impl Run<'_> {
             // The command line of release 0.6 drops the cursor, and would request this page forever.
             let message = "A dry run with tables needs 'checked' from the previous response. Upgrade the client";
             return Err(Error::with_message(ErrorCode::InvalidArgument, message));
+        }
+        if attempt.is_some() && !has_ended {
+            plan.defer_replacements();
         }
         let mut records = if has_ended { self.diff_records(&plan).await? } else { Vec::new() };
         let (files, growth) = self.check(request, &mut plan, &records).await?;
@@ -193,23 +203,23 @@ impl Run<'_> {
     async fn execute(&mut self, plan: &mut TransferPlan, mut files: Plan, attempt: &Attempt) -> Result<bool> {
         let &Transfer { target, source, merge, scope, .. } = self.transfer;
         let (store, catalog) = (&self.frontend.store, &self.frontend.iceberg.catalog);
-        let (mut is_skipped, mut own_undo) = (plan.has(KeyOutcome::Conflict), None);
+        let (mut is_skipped, mut is_partial) = (plan.has(KeyOutcome::Conflict), false);
         let is_empty = plan.entries.is_empty() && files.keys.is_empty();
         if !is_skipped && !is_empty {
-            let undo = store.warehouses().undo_snapshot(target, attempt).await?;
-            self.stop_if_unsaved(plan, &mut files, &undo).await?;
+            let undo = store.warehouses().undo_snapshots(target, attempt).await?;
+            is_skipped = self.skip_if_unsaved(plan, &mut files, &undo.own).await?;
             store.snapshots().carry_out(&mut files).await?;
             let copied = files.keys.iter().filter(|(_, outcome)| *outcome == KeyOutcome::Copied).count();
             self.page.table_files += copied as u64;
-            if self.is_last(plan) {
-                is_skipped =
-                    self.is_stopped || !catalog.can_undo(plan, &undo).await.map_err(|error| convert(error, source))?;
-                let is_invalid = copied < files.keys.len()
-                    || !is_skipped && !catalog.commit_transfer(plan).await.map_err(|error| convert(error, source))?;
-                if is_invalid {
+            if is_skipped {
+                is_partial = self.warn_of_replaced_files(plan, &undo.first).await?;
+            } else if self.is_last(plan) {
+                if copied < files.keys.len()
+                    || !catalog.commit_transfer(plan).await.map_err(|error| convert(error, source))?
+                {
                     return Ok(false);
                 }
-                own_undo = (!is_skipped).then_some(undo);
+                self.warn_of_older_undo(plan, &undo).await;
             }
         }
         if is_skipped {
@@ -221,7 +231,8 @@ impl Run<'_> {
         if self.is_last(plan) {
             let is_last = match scope {
                 Scope::Prefix(_) => false,
-                Scope::Existing(_) => true,
+                // The repetition of an unfinished restore keeps the undo snapshot that has the replaced files.
+                Scope::Existing(_) => !is_partial,
                 // The next `--undo` repeats an unfinished undo, but would revert a finished one.
                 Scope::Any(_) => !is_skipped,
             };
@@ -229,35 +240,46 @@ impl Run<'_> {
             let bases = merge.map(|(bases, _)| bases);
             self.page.undo = store.warehouses().settle([target, source], bases, &settled, attempt).await?;
         }
-        if let Some(own_undo) = own_undo {
-            self.warn_of_older_undo(plan, &own_undo).await?;
-        }
         Ok(true)
     }
 
-    /// Stops the step and empties `files` if they would overwrite an object after a client has changed that object or
-    /// a replaced table. Additions alone never stop it, so that a repetition on a busy table needs only one request.
-    async fn stop_if_unsaved(&mut self, plan: &TransferPlan, files: &mut Plan, undo: &Bucket) -> Result<()> {
-        if files.replaced_keys().next().is_none() {
-            return Ok(());
+    /// Returns whether the step ends as skipped, because `undo` lacks a table or an object that it would replace.
+    ///
+    /// If `files` would then overwrite an object, they are emptied and the step stops. Additions alone never stop it,
+    /// so that a repetition on a busy table needs only one request.
+    async fn skip_if_unsaved(&mut self, plan: &TransferPlan, files: &mut Plan, undo: &Bucket) -> Result<bool> {
+        let replaces = files.replaced_keys().next().is_some();
+        if !replaces && !self.is_last(plan) {
+            return Ok(false);
         }
         let (store, catalog) = (&self.frontend.store, &self.frontend.iceberg.catalog);
         store.snapshots().skip_unsaved(files, undo).await?;
-        self.is_stopped = files.has(KeyOutcome::Skipped)
+        let is_unsaved = files.has(KeyOutcome::Skipped)
             || !catalog.can_undo(plan, undo).await.map_err(|error| convert(error, self.transfer.source))?;
+        self.is_stopped = is_unsaved && replaces;
         if self.is_stopped {
             let skipped = files.keys.drain(..).filter(|(_, outcome)| *outcome == KeyOutcome::Skipped);
             self.page.changes.extend(skipped.map(|(file, outcome)| encode(file, Some(outcome))));
-            self.page.warning = None;
         }
-        Ok(())
+        Ok(is_unsaved)
     }
 
-    /// A repeated operation reports the undo snapshot of its first attempt. Warns if only `own` has a replaced commit.
-    async fn warn_of_older_undo(&mut self, plan: &TransferPlan, own: &Bucket) -> Result<()> {
-        let Some(name) = &self.page.undo else { return Ok(()) };
-        let first = self.frontend.store.snapshots().find(self.transfer.target, name).await?.bucket;
-        if first.id != own.id && self.frontend.iceberg.catalog.can_undo(plan, &first).await != Ok(true) {
+    /// Returns whether a skipped restore has replaced files since its first attempt. That is then its only warning.
+    async fn warn_of_replaced_files(&mut self, plan: &TransferPlan, first: &Bucket) -> Result<bool> {
+        let replaced = self.frontend.iceberg.catalog.find_replaced_file(self.transfer, plan, first).await;
+        self.page.warning = replaced.map_err(|error| convert(error, self.transfer.source))?.map(|key| {
+            format!(
+                "files such as {key} already have their old content, so their table may show rows of both states. \
+                 Stop its writers, and repeat the restore. The replaced files are in the snapshot {}",
+                first.name
+            )
+        });
+        Ok(self.page.warning.is_some())
+    }
+
+    /// A repeated operation reports the undo snapshot of its first attempt. Warns if that lacks a replaced commit.
+    async fn warn_of_older_undo(&mut self, plan: &TransferPlan, UndoSnapshots { own, first }: &UndoSnapshots) {
+        if first.id != own.id && self.frontend.iceberg.catalog.can_undo(plan, first).await != Ok(true) {
             let warning = format!(
                 "clients have changed tables since the first attempt, so an undo does not bring back their commits. \
                  They are in the snapshot {}",
@@ -265,8 +287,11 @@ impl Run<'_> {
             );
             self.page.warning = joined([self.page.warning.take(), Some(warning)]);
         }
-        Ok(())
     }
+}
+
+fn contended() -> Error {
+    Error::with_message(ErrorCode::ServiceUnavailable, "The tables have too many concurrent changes. Please retry")
 }
 
 fn convert(error: tables::Error, source: &Bucket) -> Error {

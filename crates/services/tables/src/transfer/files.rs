@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use iceberg::Metadata;
 use meta::warehouse::claim_key;
+use store::Store;
+use store::bucket::Bucket;
 use store::snapshot::{ChangedKey, Conflicts, KeySelection};
 
 use super::decision::Decision;
@@ -34,7 +36,8 @@ pub(super) async fn find(
 ) -> Result<()> {
     let Sides { target, source, .. } = &*sides;
     let (start, mut findings) = (transfer.after.unwrap_or_default(), Findings::default());
-    'page: for prefix in prefixes(decision, start) {
+    plan.prefixes = prefixes(decision);
+    'page: for prefix in plan.prefixes.iter().filter(|prefix| start < prefix.as_str() || start.starts_with(*prefix)) {
         let mut after = source.has_catalog.then(|| start.to_owned());
         while after.is_some() {
             let page = target.store.warehouses().diff_files([&target.bucket, &source.bucket], prefix, after).await?;
@@ -66,15 +69,15 @@ pub(super) async fn find(
     Ok(())
 }
 
-/// Returns a warning if a merge omits objects that were written into the location of an unchanged table, or the new
-/// tags or encryption of a file that the target has.
-pub(super) async fn omission_warning(
+/// Warns if a merge omits objects that were written into the location of an unchanged table, or the new tags or
+/// encryption of a file that the target has.
+pub(super) async fn warn_of_omissions(
     Sides { target, source, bases }: &Sides<'_>,
     transfer: &Transfer<'_>,
-    plan: &TransferPlan,
-) -> Result<Option<String>> {
-    let (Some((record_bases, _)), Scope::Prefix(prefix)) = (transfer.merge, transfer.scope) else { return Ok(None) };
-    let mut retagged = None;
+    plan: &mut TransferPlan,
+) -> Result<()> {
+    let (Some((record_bases, _)), Scope::Prefix(prefix)) = (transfer.merge, transfer.scope) else { return Ok(()) };
+    let (mut omitted, mut retagged) = (None, None);
     for (id, base) in bases {
         let mut after = source.has_catalog.then(String::new);
         while after.is_some() {
@@ -82,37 +85,66 @@ pub(super) async fn omission_warning(
             for (folder, ChangedKey { key, before, after: written }) in page.files {
                 let claim = claim_key(&folder);
                 let is_unchanged = !plan.settled.contains(&claim);
+                let example = if is_unchanged { &mut omitted } else { &mut retagged };
                 // Maintenance writes metadata files.
                 let may_be_omitted = before.is_some() || is_unchanged && !key.ends_with(metadata_file::EXTENSION);
-                if !may_be_omitted || written.is_none() || !record_bases.of(&claim).contains(id) {
+                if example.is_some() || !may_be_omitted || written.is_none() || !record_bases.of(&claim).contains(id) {
                     continue;
                 }
                 let selection = KeySelection::Key(key.clone());
                 let diff = target.store.snapshots().diff(&target.bucket, &source.bucket, selection).await?;
-                match diff.changes.first() {
-                    Some(_) if is_unchanged => {
-                        return Ok(Some(format!(
-                            "objects such as {key} are not merged, because no commit has changed the table in whose \
-                             location they are. Copy those that you need before you delete the fork"
-                        )));
-                    }
-                    Some(change) if change.before.is_some() => _ = retagged.get_or_insert(key),
-                    _ => {}
+                *example = diff.changes.iter().any(|change| is_unchanged || has_same_content(change)).then_some(key);
+            }
+            after = page.next;
+        }
+    }
+    plan.warnings.extend(omitted.map(|key| {
+        format!(
+            "objects such as {key} are not merged, because no commit has changed the table in whose location they \
+             are. Copy those that you need before you delete the fork"
+        )
+    }));
+    let warning = |key| format!("the new tags or encryption of existing table files such as {key} are not merged");
+    plan.warnings.extend(retagged.map(warning));
+    Ok(())
+}
+
+/// Returns a key whose content differs from the source's in `undo`, but not in the target.
+pub(super) async fn find_replaced(
+    store: &Store,
+    &Transfer { target, source, .. }: &Transfer<'_>,
+    prefixes: &[String],
+    undo: &Bucket,
+) -> Result<Option<String>> {
+    for prefix in prefixes {
+        let mut after = Some(String::new());
+        while after.is_some() {
+            let page = store.warehouses().diff_files([undo, source], prefix, after).await?;
+            for (_, file) in page.files {
+                if file.before.is_none() || file.after.is_none() || has_same_content(&file) {
+                    continue;
+                }
+                let present = store.snapshots().diff(target, source, KeySelection::Key(file.key.clone())).await?;
+                if present.changes.iter().all(has_same_content) {
+                    return Ok(Some(file.key));
                 }
             }
             after = page.next;
         }
     }
-    Ok(retagged.map(|key| format!("the new tags or encryption of existing table files such as {key} are not merged")))
+    Ok(None)
 }
 
-/// Returns the disjoint prefixes that remain to be compared after the key `start`, in order.
-fn prefixes<'a>(decision: &'a Decision, start: &str) -> Vec<&'a str> {
+fn has_same_content(ChangedKey { before, after, .. }: &ChangedKey) -> bool {
+    matches!((before, after), (Some(old), Some(new)) if (&old.etag, old.size) == (&new.etag, new.size))
+}
+
+/// Returns the disjoint prefixes to compare, in order.
+fn prefixes(decision: &Decision) -> Vec<String> {
     let taken = decision.locations.iter().filter_map(|(folder, [_, new])| new.table().map(|_| folder));
-    let mut prefixes: Vec<_> = taken.chain(&decision.repaired).map(String::as_str).collect();
+    let mut prefixes: Vec<_> = taken.chain(&decision.repaired).cloned().collect();
     prefixes.sort_unstable();
-    prefixes.dedup_by(|later, earlier| later.starts_with(*earlier));
-    prefixes.retain(|prefix| start < *prefix || start.starts_with(prefix));
+    prefixes.dedup_by(|later, earlier| later.starts_with(earlier.as_str()));
     prefixes
 }
 
@@ -121,7 +153,7 @@ fn is_needed(
     transfer: &Transfer<'_>,
     decision: &Decision,
     folder: &str,
-    ChangedKey { key, before, after }: &ChangedKey,
+    file @ ChangedKey { key, before, after }: &ChangedKey,
     findings: &mut Findings,
 ) -> Result<bool> {
     if location::is_managed(folder) && *key == claim::last_key(folder) {
@@ -129,7 +161,7 @@ fn is_needed(
     }
     match (before, after, decision.locations.get(folder)) {
         // Only the tags or the encryption differ. A copy could revert a key rotation, and make the file unreadable.
-        (Some(old), Some(new), _) if (&old.etag, old.size) == (&new.etag, new.size) => {
+        _ if has_same_content(file) => {
             if transfer.merge.is_none() {
                 findings.kept.get_or_insert_with(|| {
                     format!(
@@ -142,12 +174,14 @@ fn is_needed(
         }
         (Some(_), Some(_), _) if transfer.merge.is_some() => {
             return Err(Error::Invalid(format!(
-                "The two buckets have different content at {key}, and a merge replaces no file of a table. Delete it \
-                 in a bucket that does not need it"
+                "The two buckets have different content or ETags at {key}, and a merge replaces no file of a table. \
+                 Delete it in a bucket that does not need it"
             )));
         }
         (Some(_), Some(_), _) => {
-            findings.replaced.get_or_insert_with(|| format!("overwritten files such as {key} get their old content"));
+            findings.replaced.get_or_insert_with(|| {
+                format!("overwritten files such as {key} get their old content and encryption key")
+            });
         }
         (_, None, Some([old, State::Used(table)])) if !old.belongs_to(table) => {
             if location::is_generated(folder) {

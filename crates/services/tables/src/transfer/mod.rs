@@ -78,6 +78,8 @@ pub struct TransferPlan {
     pub warnings: Vec<String>,
     /// The states that the commit replaces, by folder.
     replaced: BTreeMap<String, Version>,
+    /// The disjoint prefixes that contain the files of all pages, in order.
+    prefixes: Vec<String>,
     /// The target with the epoch of this attempt, and its change. Only a plan that has compared all files has them.
     command: Option<(Bucket, Change)>,
     keys: Vec<String>,
@@ -92,6 +94,15 @@ impl TransferPlan {
     /// Returns the keys of the records that the commit writes or deletes.
     pub fn record_keys(&self) -> &[String] {
         &self.keys
+    }
+
+    /// Leaves the files that replace an object to the last request, because the target's table may read those objects
+    /// until the records change. A full page without an addition keeps them, so that the transfer makes progress.
+    pub fn defer_replacements(&mut self) {
+        let is_addition = |file: &ChangedKey| file.before.is_none();
+        if self.next.is_none() || self.files.iter().any(is_addition) {
+            self.files.retain(is_addition);
+        }
     }
 }
 
@@ -139,6 +150,21 @@ impl Catalog {
         Ok(true)
     }
 
+    /// Returns the key of a file of `plan` that has received the source's content since the snapshot `undo`, in place of
+    /// other content.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchWarehouse`, `Unavailable`.
+    pub async fn find_replaced_file(
+        &self,
+        transfer: &Transfer<'_>,
+        plan: &TransferPlan,
+        undo: &Bucket,
+    ) -> Result<Option<String>> {
+        files::find_replaced(&self.store, transfer, &plan.prefixes, undo).await
+    }
+
     /// Returns the key prefix of the location of a table or a view, if `bucket` has one with this name.
     ///
     /// # Errors
@@ -184,8 +210,7 @@ async fn plan(sides: &mut Sides<'_>, transfer: &Transfer<'_>) -> Result<Transfer
     files::find(sides, transfer, &decision, &mut plan).await?;
     if plan.next.is_none() {
         files::verify(sides, &decision).await?;
-        let warning = files::omission_warning(sides, transfer, &plan).await?;
-        plan.warnings.extend(warning);
+        files::warn_of_omissions(sides, transfer, &mut plan).await?;
         let target = &mut sides.target;
         plan.command = transfer.after.is_none().then(|| (target.bucket.clone(), std::mem::take(&mut target.change)));
     }

@@ -120,6 +120,11 @@ impl Journal {
         self.runs.iter().any(|run| run.pinned == Some(base)) || self.forks.values().any(|history| history.uses(base))
     }
 
+    /// Returns whether a merge base of `key` has advanced since the bucket's snapshot `snapshot`.
+    pub(super) fn has_merged_since(&self, snapshot: BucketId, key: &str) -> bool {
+        self.forks.values().any(|history| history.in_snapshot(snapshot).at(key) < history.current.at(key))
+    }
+
     /// Returns the restore or merge of which `attempt` is the last attempt.
     pub(super) fn run(&self, attempt: &Attempt) -> Option<&Run> {
         self.runs.iter().rfind(|run| run.is_for(attempt) && run.attempts.last() == Some(&attempt.undo))

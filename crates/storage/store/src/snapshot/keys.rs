@@ -64,7 +64,7 @@ pub struct Plan {
     /// The keys whose merge bases the page moves, including those that do not differ.
     pub(super) ranges: Vec<KeyRange>,
     /// The keys of a merge that the target has not changed since their merge bases.
-    untouched: BTreeSet<String>,
+    pub(super) untouched: BTreeSet<String>,
     cause: Option<Cause>,
     /// One effect for each key that is to be copied, in the same order.
     effects: Vec<Effect>,
@@ -151,7 +151,6 @@ impl Snapshots<'_> {
     ///
     /// `NoSuchBucket`.
     pub async fn skip_unsaved(self, plan: &mut Plan, undo: &Bucket) -> Result<()> {
-        // A concurrent merge may have copied an object that the fork has replaced since. It equals the merge base.
         let changed = plan.replaced_keys().filter(|key| !plan.untouched.contains(*key));
         let (sides, replaced) = ([undo.id, plan.target], Vec::from_iter(changed.map(str::to_owned)));
         let unsaved = self.query_relatives([undo, undo], move |view| {

@@ -42,7 +42,7 @@ pub use self::key_usage::KeyUsage;
 pub use self::keys::{Conflicts, KeyOutcome, Plan};
 pub use self::readable::MissingKeys;
 pub use self::schedule::{Schedule, is_time_name, time_name};
-pub use self::table_step::{FilePage, RecordBases, SettledRecords};
+pub use self::table_step::{FilePage, RecordBases, SettledRecords, UndoSnapshots};
 use crate::bucket::{Bucket, BucketId, NewBucket, SNAPSHOT_SEPARATOR, Usage};
 use crate::error::{Error, Result};
 use crate::keys::ObjectKeys;
@@ -125,10 +125,14 @@ impl Snapshots<'_> {
     ///
     /// `NoSuchSnapshot`.
     pub async fn find(self, bucket: &Bucket, name: &str) -> Result<Snapshot> {
+        self.lookup(bucket.id, name).await?.ok_or(Error::NoSuchSnapshot)
+    }
+
+    async fn lookup(self, id: BucketId, name: &str) -> Result<Option<Snapshot>> {
         let reading = self.metadata.read().await?;
-        let (id, name, found_at) = (bucket.id, name.to_owned(), reading.index);
+        let (name, found_at) = (name.to_owned(), reading.index);
         let found = self.metadata.query_small(reading, move |view| query::snapshot_by_name(view, id, &name)).await?;
-        found.map(|found| Snapshot::of(found, found_at)).ok_or(Error::NoSuchSnapshot)
+        Ok(found.map(|found| Snapshot::of(found, found_at)))
     }
 
     /// Lists the snapshots of a bucket, oldest first.

@@ -58,7 +58,7 @@ impl State {
     }
 
     /// Returns the snapshot that undoes the restore or merge of `attempt`.
-    fn undo(&self, attempt: &Attempt) -> Option<&Snapshot> {
+    pub(super) fn undo(&self, attempt: &Attempt) -> Option<&Snapshot> {
         self.journal.run(attempt)?.first_snapshot(&self.snapshots)
     }
 }
@@ -172,7 +172,10 @@ impl Snapshots<'_> {
         record_page(&mut after, &state.snapshots, plan, attempt);
         let rewinds = plan.fork.is_none() && after.forks != state.journal.forks;
         if plan.has(KeyOutcome::Copied) || plan.has(KeyOutcome::Kept) || rewinds {
-            self.skip_unsaved(plan, &self.take_undo(bucket, attempt).await?).await?;
+            let undo = self.take_undo(bucket, attempt).await?;
+            // An object that equals a new merge base is the copy of a concurrent merge, which the fork has replaced.
+            plan.untouched.retain(|key| state.journal.has_merged_since(undo.id, key));
+            self.skip_unsaved(plan, &undo).await?;
         }
         self.carry_out(plan).await?;
         let plan = &*plan;
@@ -199,8 +202,7 @@ impl Snapshots<'_> {
             Err(Error::BucketExists) => {}
             Err(error) => return Err(error),
         }
-        let mut snapshots = self.load(bucket).await?.snapshots.into_iter();
-        Ok(snapshots.rfind(|snapshot| snapshot.name() == attempt.undo).ok_or(Error::NoSuchBucket)?.bucket)
+        Ok(self.lookup(bucket, &attempt.undo).await?.ok_or(Error::NoSuchBucket)?.bucket)
     }
 
     /// Keeps the undo snapshot of the first attempt of a restore or merge for as long as that of its last attempt.

@@ -44,6 +44,14 @@ pub struct SettledRecords {
     pub is_last: bool,
 }
 
+/// The undo snapshots of a restore or a merge.
+pub struct UndoSnapshots {
+    /// The state before the present attempt.
+    pub own: Bucket,
+    /// The state before the first attempt, to which `--undo` returns.
+    pub first: Bucket,
+}
+
 /// One page of the keys whose content, tags or encryption differ in the locations of a source.
 pub struct FilePage {
     /// Each change from the target to the source, with the folder of its location.
@@ -125,15 +133,16 @@ impl Warehouses<'_> {
         self.store.snapshots().query_relatives([bucket, from], move |view| Plan::new(view, source, &target, page)).await
     }
 
-    /// Enters `attempt` into the journal, and returns its undo snapshot. The first call takes that snapshot.
+    /// Enters `attempt` into the journal, and returns its undo snapshots. The first call takes its own.
     ///
     /// # Errors
     ///
     /// `NoSuchBucket`, `TooManySnapshots`.
-    pub async fn undo_snapshot(self, bucket: &Bucket, attempt: &Attempt) -> Result<Bucket> {
+    pub async fn undo_snapshots(self, bucket: &Bucket, attempt: &Attempt) -> Result<UndoSnapshots> {
         let snapshots = self.store.snapshots();
-        snapshots.enter(bucket.id, attempt).await?;
-        snapshots.take_undo(bucket.id, attempt).await
+        let state = snapshots.enter(bucket.id, attempt).await?;
+        let own = snapshots.take_undo(bucket.id, attempt).await?;
+        Ok(UndoSnapshots { first: state.undo(attempt).map_or(&own, |first| &first.bucket).clone(), own })
     }
 
     /// Moves the merge bases of records after a restore, or after a merge with `bases`. Returns the name of the

@@ -50,16 +50,11 @@ impl ChangePages {
         loop {
             let page: ChangePage = call()?.with(&[("after", &self.after), ("checked", &self.checked)]).json().await?;
             self.has_ended = page.next.is_none() && page.checked.is_none();
+            self.warning = page.warning_after(self.warning.take());
             (self.after, self.checked) = (page.next.unwrap_or_default(), page.checked.unwrap_or_default());
             self.is_atomic |= page.atomic;
             self.is_lifecycle_disabled |= page.lifecycle_disabled;
             self.undo = page.undo.or(self.undo.take());
-            self.warning = match (self.warning.take(), page.warning) {
-                (Some(first), Some(new)) if new != first && page.changes.iter().any(|it| it.entry.is_some()) => {
-                    Some(format!("{first}; {new}"))
-                }
-                (first, new) => first.or(new),
-            };
             self.removed_versions = self.removed_versions.or(page.removed_versions);
             self.table_files += page.table_files;
             for change in page.changes {
@@ -110,7 +105,8 @@ impl ChangePages {
             (Ok(()), 0) => return Ok(pages),
             (Ok(()), left) => format!("It skipped {} that changed while it ran", count(left, "key")),
         };
-        let message = format!("The {operation} is incomplete. {reason}. Repeat it to continue.{}", pages.undo_text());
+        let remarks = pages.undo_text() + &pages.warning_text();
+        let message = format!("The {operation} is incomplete. {reason}. Repeat it to continue.{remarks}");
         Err(Failure::new(StatusCode::CONFLICT, message))
     }
 

@@ -64,13 +64,8 @@ impl<'a> Pages<'a> {
     pub(super) fn take(&mut self, page: ChangePage) -> Vec<Change> {
         self.has_ended = page.next.is_none() && page.checked.is_none();
         self.table_files += page.table_files;
+        self.warning = page.warning_after(self.warning.take());
         self.undo = page.undo.or(self.undo.take());
-        self.warning = match (self.warning.take(), page.warning) {
-            (Some(first), Some(new)) if new != first && page.changes.iter().any(|it| it.entry.is_some()) => {
-                Some(format!("{first}; {new}"))
-            }
-            (first, new) => first.or(new),
-        };
         self.removed_versions = page.removed_versions.or(self.removed_versions);
         self.parameters.retain(|(name, _)| !matches!(*name, "after" | "checked"));
         self.parameters.extend(page.checked.map(|checked| ("checked", checked)));

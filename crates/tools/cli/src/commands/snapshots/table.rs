@@ -50,10 +50,11 @@ impl Snapshots {
             options.consent.confirm(&format!("Restore {what}, with {}?", trial.text()))?;
         }
         let mut pages = pages(("undo", self.undo_name("restore")));
-        check_complete(self.report_changes(&mut pages, is_left).await?)?;
+        let tally = self.report_changes(&mut pages, is_left).await?;
         if let Some(warning) = pages.warning.as_ref().filter(|_| pages.warning != trial.warning) {
             self.output.notice(&printable(warning));
         }
+        check_complete(tally)?;
         self.output.report(&event("success", &pages), || {
             let advice = pages
                 .undo
