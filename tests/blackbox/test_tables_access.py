@@ -188,6 +188,7 @@ def test_a_bearer_token_follows_its_access_key(own):
 def test_bad_token_requests_get_oauth_errors(own):
     root = Identity(own, ACCESS_KEY, SECRET_KEY)
     session_token = root.sts.get_session_token()["Credentials"]["SessionToken"]
+    assert oauth(own, basic(ACCESS_KEY, "wrong"), grant_type="client_credentials").headers["WWW-Authenticate"].startswith("Basic ")
     for response, expected in [
         (login(own, Identity(own, ACCESS_KEY, "wrong-secret")), (401, "invalid_client")),
         (login(own, Identity(own, "unknown", SECRET_KEY)), (401, "invalid_client")),

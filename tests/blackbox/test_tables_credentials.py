@@ -210,6 +210,38 @@ def test_pyiceberg_signs_remotely(make_server, staged):
     assert code(client.get_object, Bucket="lake", Key="outside") == code(client.delete_bucket, Bucket="lake") == "AccessDenied"
 
 
+@pytest.mark.parametrize("is_dropped", [False, True])
+def test_requests_are_signed_after_a_rename_or_a_drop(server, root, bucket, table, is_dropped):
+    by_name = {"StringEquals": {"s3tables:tableName": "t"}}
+    lake, limited = table.warehouse, Warehouse(server, bucket, root.user(bucket, allow("s3tables:*", Condition=by_name)))
+    own, other = (who.call("GET", table.path, headers=SIGNING)["config"]["signer.endpoint"].removeprefix("v1") for who in (lake, limited))
+
+    def read(who, path, key=f"{table.folder}file"):
+        uri = f"{server.endpoint}/{bucket}/{key}"
+        signed = who.request("POST", path, {"region": REGION, "method": "GET", "uri": uri, "headers": {}})
+        if signed.status != 200:
+            return signed.status
+        return urllib3.request("GET", uri, headers={name: value for name, [value] in signed.json["headers"].items()}).status
+
+    if is_dropped:
+        lake.drop("db.t")
+    else:
+        lake.call("POST", "tables/rename", {"source": identifier("db.t"), "destination": identifier("db.secret")})
+    assert [read(lake, own), read(lake, own, "outside"), read(limited, other)] == [200, 403, 200 if is_dropped else 403]
+    assert [read(limited, own), read(lake, own[:-4]), read(lake, own.split("?")[0])] == [404] * 3
+    assert lake.request("GET", f"staged/{own.split('=')[1]}/credentials").status == 403
+
+
+def test_the_credentials_of_a_table_named_sign_are_not_cached(table):
+    assert table.warehouse.request("GET", table.warehouse.create_table("db.sign").path).headers["Cache-Control"] == "no-store"
+
+
+def test_a_policy_that_requires_signature_version_4_leaves_the_catalog_open(s3, bucket, table):
+    older = {"StringNotEquals": {"s3:signatureversion": "AWS4-HMAC-SHA256"}}
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy(deny("s3:*", f"arn:aws:s3:::{bucket}/*", Principal="*", Condition=older)))
+    assert table.warehouse.load("db.t").append(1).amounts() == [1]
+
+
 def test_malformed_requests_are_not_signed(server, bucket, table):
     valid = {"region": REGION, "method": "GET", "uri": f"{server.endpoint}/{bucket}/key", "headers": {}}
     path = table_path("db.t") + "/sign"

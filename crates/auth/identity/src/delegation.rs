@@ -151,7 +151,7 @@ impl<'a> Tokens<'a> {
         Ok(Found { known: Arc::new(known), found_at })
     }
 
-    /// Issues the handle by which `caller` refers to a staged table. It authenticates nobody.
+    /// Issues the handle by which `caller` refers to a table without a name in the catalog. It authenticates nobody.
     pub fn issue_handle(&self, caller: &Known, scope: TableScope) -> String {
         let expires = self.directory.documents.now() + HANDLE_LIFETIME_MILLIS;
         let record = TokenRecord { expires, table: Some(scope), ..TokenRecord::default() };

@@ -44,9 +44,24 @@ impl Client<'_> {
         Ok(json!({ "storage-credentials": [{ "prefix": prefix, "config": config }] }).to_string().into_bytes())
     }
 
-    fn staged(&self, handle: &str) -> Result<TableScope> {
+    /// Signs an S3 request for a table that was renamed or dropped after the caller received `handle`. Returns `None`
+    /// if the handle is invalid.
+    pub(super) fn sign_former(&self, handle: &str, request: &[u8]) -> Result<Option<Vec<u8>>> {
+        let scope = self.find_handle(handle)?.filter(|scope| !scope.is_staged);
+        scope.map(|scope| self.sign_within(scope, request)).transpose()
+    }
+
+    fn issue_handle(&self, grant: &Grant) -> Result<String> {
+        Ok(self.tokens()?.issue_handle(&self.delegator.found.known, self.scope(grant)))
+    }
+
+    fn find_handle(&self, handle: &str) -> Result<Option<TableScope>> {
         let scope = self.tokens()?.find_handle(&self.delegator.found.known, handle);
-        let scope = scope.filter(|scope| scope.fingerprint == self.rights.access.bucket.fingerprint());
+        Ok(scope.filter(|scope| scope.fingerprint == self.rights.access.bucket.fingerprint()))
+    }
+
+    fn staged(&self, handle: &str) -> Result<TableScope> {
+        let scope = self.find_handle(handle)?.filter(|scope| scope.is_staged);
         let scope =
             scope.ok_or_else(|| Error::Forbidden("the staged table has expired, or is not yours".to_owned()))?;
         if !scope.folder.starts_with(MANAGED_PREFIX) {
@@ -88,7 +103,7 @@ impl Client<'_> {
         if !grant.is_staged {
             return Ok(table_path.to_owned());
         }
-        Ok(self.staged_path(&self.tokens()?.issue_handle(&self.delegator.found.known, self.scope(grant))))
+        Ok(self.staged_path(&self.issue_handle(grant)?))
     }
 
     fn staged_path(&self, handle: &str) -> String {
@@ -151,7 +166,10 @@ impl Caller for Client<'_> {
     }
 
     fn signer_settings(&self, grant: &Grant, table_path: &str) -> Result<Settings> {
-        let endpoint = format!("{}/sign", self.path(grant, table_path)?);
+        let mut endpoint = format!("{}/sign", self.path(grant, table_path)?);
+        if !grant.is_staged {
+            endpoint.extend(["?handle=", &self.issue_handle(grant)?]);
+        }
         Ok(settings(&[
             ("s3.remote-signing-enabled", "true"),
             ("signer.endpoint", &endpoint),

@@ -108,6 +108,10 @@ impl<'a> Endpoint<'a> {
         }
     }
 
+    fn signs(&self) -> bool {
+        matches!(self.name(), "SignRequest" | "SignStagedRequest")
+    }
+
     fn direction(&self) -> Direction {
         if matches!(self, Self::Catalog(route) if route.writes()) { Direction::Write } else { Direction::Read }
     }
@@ -187,12 +191,21 @@ async fn perform(
     ticket.check_shared(Some(access.bucket.plain_name())).await.map_err(s3::Error::from)?;
     let body = content.read(&frontend.buffered_bodies).await?;
 
-    let signs = path.ends_with("/sign");
+    let signs = endpoint.signs();
     let delegates = signs || path.ends_with("/credentials") || head.headers.contains_key("x-iceberg-access-delegation");
     let tokens =
         if delegates { Some(Tokens::create(&frontend.directory).await.map_err(s3::Error::from)?) } else { None };
     let client = Client { frontend, head, remote, delegator: &delegator, rights, ticket: &ticket, tokens };
     let mut response = match &endpoint {
+        Endpoint::Catalog(route) if signs => {
+            match (call_catalog(&client, route, body.clone(), log).await, query.get("handle")) {
+                // Spark purges a table by dropping it first, and then deleting the files itself.
+                (Err(error @ Error::NoSuchEntry(..)), Some(handle)) => {
+                    json(StatusCode::OK, client.sign_former(handle, &body)?.ok_or(error)?.into())
+                }
+                (signed, _) => signed?,
+            }
+        }
         Endpoint::Catalog(route) => call_catalog(&client, route, body, log).await?,
         Endpoint::StagedSigner { handle, .. } => json(StatusCode::OK, client.sign_staged(handle, &body)?.into()),
         Endpoint::StagedCredentials { handle, .. } => json(StatusCode::OK, client.renew_staged(handle)?.into()),

@@ -230,6 +230,7 @@ impl Context for Conditions<'_> {
             }
             (Key::Prefix, _) if self.table.is_none() => Some(PREFIX),
             (Key::AuthType, _) if self.table.is_none() => Some("REST-HEADER"),
+            (Key::SignatureVersion, _) if self.table.is_none() => Some("AWS4-HMAC-SHA256"),
             (Key::ServerSideEncryption, Some(Protection::S3)) => Some(S3_NAME),
             (Key::ServerSideEncryption, Some(Protection::Kms(_))) => Some(KMS_NAME),
             (Key::ServerSideEncryption, Some(Protection::Dual(_))) => Some(DUAL_NAME),
