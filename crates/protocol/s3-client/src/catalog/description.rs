@@ -122,6 +122,11 @@ struct Metadata {
 }
 
 impl Description {
+    /// Returns the bucket name in the entry's paths, if `bucket` is a copy under another name.
+    pub fn other_home(&self, bucket: &str) -> Option<&str> {
+        self.location.split('/').nth(2).filter(|home| *home != bucket)
+    }
+
     /// Returns the totals of the current snapshot.
     pub fn totals(&self) -> Totals {
         self.current.as_ref().map(Snapshot::totals).unwrap_or_default()

@@ -112,7 +112,7 @@ async fn figures(request: &PageRequest, name: &Name, table: &Description) -> Res
 
 fn facts(request: &PageRequest, entry: &Description) -> Markup {
     let kind = request.page();
-    let home = entry.location.split('/').nth(2).filter(|home| kind == "table" && *home != request.parameter("bucket"));
+    let home = entry.other_home(request.parameter("bucket")).filter(|_| kind == "table");
     let terms = |text: &str| short(if text.is_empty() { "None" } else { text }, 500);
     html! {
         section.card aria-label="Details" {

@@ -9,6 +9,7 @@ use super::Import;
 use super::plan::Plan;
 use super::report::Kind;
 use crate::bulk::task_pool::TaskPool;
+use crate::commands::tables::CATALOG_PREFIX;
 use crate::services::place::Remote;
 use crate::terminal::text::format_time;
 use crate::{Error, Result};
@@ -111,7 +112,11 @@ impl Import {
     }
 
     async fn work_on(self: Arc<Self>, pair: Arc<Pair>, pass: Pass, theirs: Vec<Object>, ours: Vec<Object>) {
-        let plan = Plan::new(&theirs, &ours);
+        let mut plan = Plan::new(&theirs, &ours);
+        // The server refuses a deletion that would make an older catalog record current.
+        if pass == Pass::Copy && ours.last().is_some_and(|newest| newest.key.starts_with(CATALOG_PREFIX)) {
+            plan.avoid_uncovering(&ours);
+        }
         let done = match pass {
             Pass::Copy => self.copy(&pair, &plan, ours.last()).await,
             Pass::Compare => self.verify(&pair, &plan).await,

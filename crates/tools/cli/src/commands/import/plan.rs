@@ -38,6 +38,21 @@ impl<'a> Plan<'a> {
         plan
     }
 
+    /// Changes the plan so that no deletion makes an older version of `ours` current. That version is copied again.
+    pub(super) fn avoid_uncovering(&mut self, ours: &'a [Object]) {
+        let Some(newest) = ours.last().filter(|_| self.missing.is_empty()) else { return };
+        let Some((wanted, covered)) = self.same.pop_if(|(_, own)| !std::ptr::eq(*own, newest)) else { return };
+        let newer_count = ours.iter().rev().take_while(|own| !std::ptr::eq(*own, covered)).count();
+        self.extra.insert(self.extra.len() - newer_count, covered);
+        if identity(wanted) == identity(newest) {
+            // An interrupted import has made the copy.
+            self.extra.pop();
+            self.same.push((wanted, newest));
+        } else {
+            self.missing = std::slice::from_ref(wanted);
+        }
+    }
+
     /// Returns whether the target lacks versions that can be appended to it without hiding a newer version.
     pub(super) fn can_append(&self) -> bool {
         self.missing.first().is_some_and(|first| self.extra.iter().all(|extra| extra.modified < first.modified))
@@ -72,6 +87,20 @@ mod tests {
     fn history(bits: u64) -> Vec<Object> {
         let dates = (0..6).filter(|date| bits & (1 << date) != 0);
         dates.map(|date| Object { modified: UnixMillis(date), ..Object::default() }).collect()
+    }
+
+    #[test]
+    fn any_two_histories_become_alike_without_uncovering_a_version() {
+        for (theirs, mut ours) in (64..64 * 64).map(|bits| (history(bits / 64), history(bits % 64))) {
+            for is_resumed in [false, true] {
+                let mut plan = Plan::new(&theirs, &ours);
+                plan.avoid_uncovering(&ours);
+                let is_kept = |own: &&Object| !plan.extra.iter().any(|extra| std::ptr::eq(*extra, *own));
+                assert!(ours.iter().filter(is_kept).chain(plan.missing).eq(&theirs));
+                assert!(if plan.missing.is_empty() { is_kept(&ours.last().unwrap()) } else { !is_resumed });
+                ours = [&ours, plan.missing].concat();
+            }
+        }
     }
 
     #[test]

@@ -18,6 +18,9 @@ pub(crate) use self::maintain::maintain;
 use crate::services::place::Remote;
 use crate::{Error, Result, Shell, terminal};
 
+/// The prefix of the keys of a catalog's records.
+pub(crate) const CATALOG_PREFIX: &str = ".stonecrop/catalog/";
+
 /// The kinds of entries in a namespace. The plural of each is its route.
 const KINDS: [&str; 2] = ["table", "view"];
 
@@ -37,7 +40,7 @@ pub(crate) async fn show(shell: &Shell, bucket: &str, name: &Name) -> Result<()>
             let entry = Description::deserialize(&loaded).map_err(|_| bucket.error()(invalid))?;
             let facts = counts.map(|counts| count_facts(&entry, counts)).unwrap_or_default();
             terminal::print(&description::text(kind, name, &entry, &facts));
-            if kind == "table" && entry.location.split('/').nth(2) != Some(&bucket.bucket) {
+            if kind == "table" && entry.other_home(&bucket.bucket).is_some() {
                 shell.output.notice("a copy always shows gc.enabled=false, but maintenance follows the stored value");
             }
             return Ok(());
@@ -70,7 +73,7 @@ fn count_facts(entry: &Description, counts: FileCounts) -> Vec<(&'static str, St
 
 /// Returns the folder of the catalog's records, if `bucket` has a catalog that the caller can see.
 pub(crate) async fn catalog_folder(bucket: &Remote) -> Option<Remote> {
-    let folder = bucket.at(".stonecrop/catalog/");
+    let folder = bucket.at(CATALOG_PREFIX);
     let record = bucket.at(format!("{}warehouse.json", folder.key));
     let found = bucket.service.head(record.name()).await.ok()?;
     (found.headers.get("content-type")? == "application/vnd.stonecrop.catalog+json").then_some(folder)
