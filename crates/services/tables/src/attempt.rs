@@ -1,6 +1,7 @@
 //! [`Attempt`]: one optimistic transaction on a catalog (decision 0067, rules 4 to 6).
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use encryption::Protection;
@@ -33,6 +34,7 @@ pub(crate) struct Attempt<'a> {
     pub(crate) has_catalog: bool,
     pub(crate) protection: Option<Protection>,
     pub(crate) change: Change,
+    lacks_key: AtomicBool,
 }
 
 impl<'a> Attempt<'a> {
@@ -40,7 +42,19 @@ impl<'a> Attempt<'a> {
     pub(crate) fn new(catalog: &'a Catalog, memory: &'a Memory, bucket: Bucket) -> Self {
         let names = BucketNames { home: bucket.name.clone(), present: bucket.name.clone() };
         let (env, store) = (&catalog.env, &catalog.store);
-        Self { env, store, memory, bucket, names, has_catalog: false, protection: None, change: Change::default() }
+        let (change, lacks_key) = Default::default();
+        Self { env, store, memory, bucket, names, has_catalog: false, protection: None, change, lacks_key }
+    }
+
+    /// Starts an attempt that reads a snapshot of the bucket, under the same names.
+    pub(crate) fn for_reading(&self, bucket: Bucket) -> Self {
+        let (change, lacks_key) = Default::default();
+        Self { bucket, names: self.names.clone(), protection: None, change, lacks_key, ..*self }
+    }
+
+    /// Returns whether a read has failed because this node lacks the object's encryption key.
+    pub(crate) fn lacks_key(&self) -> bool {
+        self.lacks_key.load(Ordering::Relaxed)
     }
 
     /// Reads whether the bucket has a catalog, and its home name.
@@ -55,8 +69,10 @@ impl<'a> Attempt<'a> {
         let decode = |json: Bytes| record::decode(&json).map_err(|error| error.in_file(key));
         match self.read_record(key).await.and_then(|json| json.map(decode).transpose()) {
             Err(Error::Invalid(reason)) if self.bucket.snapshot_of.is_none() => Err(Error::Invalid(format!(
-                "{}. If this record of {} is lost, delete it through S3, and then restore from a snapshot",
+                "{}. {}Only if this record of {} is lost for good, take a snapshot to keep it, delete it through S3, \
+                 and restore from an earlier snapshot",
                 reason.trim_end_matches('.'),
+                if self.lacks_key() { "Make the key available to every node. " } else { "" },
                 self.bucket.name
             ))),
             read => read,
@@ -153,7 +169,11 @@ impl<'a> Attempt<'a> {
     }
 
     async fn open(&self, key: &str) -> Result<Option<ObjectReader>> {
-        match Box::pin(self.store.get_object(&self.bucket, key, GetRequest::default())).await {
+        let opened = Box::pin(self.store.get_object(&self.bucket, key, GetRequest::default())).await;
+        if matches!(opened, Err(store::Error::Key(encryption::Error::NoSuchKey { .. }))) {
+            self.lacks_key.store(true, Ordering::Relaxed);
+        }
+        match opened {
             Err(store::Error::NoSuchKey | store::Error::KeyDeleted(_)) => Ok(None),
             opened => opened.map(Some).map_err(|error| Error::from(error).in_file(key)),
         }

@@ -101,8 +101,11 @@ impl Catalog {
         // File access reads one small record at a time, and must not fail while large commits use the node's budget.
         let memory = Memory::new(self.env.clone(), Arc::new(Semaphore::new(BUDGET)));
         let mut attempt = Attempt::new(self, &memory, bucket.clone());
-        attempt.read_warehouse().await?;
-        claim::resolve(&mut attempt, grant).await
+        let resolved = async {
+            attempt.read_warehouse().await?;
+            claim::resolve(&mut attempt, grant).await
+        };
+        resolved.await.map_err(|error| if attempt.lacks_key() { Error::Unavailable(error.to_string()) } else { error })
     }
 
     /// Deletes the files of purged tables. Never returns, and may be cancelled at any time.
@@ -196,6 +199,10 @@ impl Catalog {
         let reply = match planned.await {
             // A replica has replaced the snapshot of its last round.
             Err(Error::NoSuchWarehouse(_)) if attempt.bucket.id != bucket.id => return Ok(None),
+            // The unreadable table may already have this commit, and a refusal would make the client delete its files.
+            Err(error) if request.route.commits() && attempt.lacks_key() && error.status().is_client_error() => {
+                return Err(Error::Unavailable(error.to_string()));
+            }
             // A concurrent commit, purge or restore may have removed a file.
             Err(Error::Invalid(_)) if !attempt.is_current().await? => return Ok(None),
             planned => planned?,

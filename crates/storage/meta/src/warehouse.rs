@@ -4,7 +4,7 @@
 
 use crate::error::Result;
 use crate::lifecycle::{Expiration, LifecycleRules};
-use crate::record::ObjectRecord;
+use crate::record::{ConfigurationKind, ObjectRecord};
 use crate::view::{BucketId, TreeId, View, decode};
 use crate::{keys, level, query};
 
@@ -28,6 +28,10 @@ pub const MANAGED_PREFIX: &str = "tables/";
 pub const RECORD_TYPE: &str = "application/vnd.stonecrop.catalog+json";
 /// Maximum number of levels of a claimed folder.
 pub const LOCATION_LEVELS_MAX: usize = 16;
+/// The bucket configuration with the settings and the runs of table maintenance.
+pub const MAINTENANCE: ConfigurationKind = ConfigurationKind::new(48).expect("not zero");
+/// The bucket configuration with the settings and the status of metadata tables.
+pub const METADATA_TABLES: ConfigurationKind = ConfigurationKind::new(49).expect("not zero");
 
 /// Returns the key of the claim of `folder`, which ends with a slash.
 pub fn claim_key(folder: &str) -> String {

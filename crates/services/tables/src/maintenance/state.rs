@@ -11,7 +11,7 @@ use store::bucket::{Bucket, ConfigurationKind};
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
 
-const KIND: ConfigurationKind = ConfigurationKind::new(48).expect("not zero");
+const KIND: ConfigurationKind = meta::warehouse::MAINTENANCE;
 const VERSION: u32 = 1;
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 

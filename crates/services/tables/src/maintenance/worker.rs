@@ -81,8 +81,12 @@ impl<'a> Worker<'a> {
     }
 
     pub(super) async fn visit(&mut self, subject: &Subject, pass_size: usize) -> Result<(), Stop> {
-        self.perform(subject, Step::Expire).await?;
-        self.sweep(subject, pass_size).await
+        let expiry = self.perform(subject, Step::Expire).await;
+        // Full disks refuse a large metadata file, but not the deletions that make room for it.
+        if matches!(expiry, Ok(()) | Err(Stop::Failed(Error::Unavailable(_)))) {
+            self.sweep(subject, pass_size).await?;
+        }
+        expiry
     }
 
     pub(super) async fn sweep(&mut self, subject: &Subject, pass_size: usize) -> Result<(), Stop> {

@@ -11,7 +11,7 @@ use super::MetadataTable;
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
 
-const KIND: ConfigurationKind = ConfigurationKind::new(49).expect("not zero");
+const KIND: ConfigurationKind = meta::warehouse::METADATA_TABLES;
 const VERSION: u32 = 1;
 
 /// The metadata configuration of a bucket.

@@ -88,7 +88,8 @@ pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>, kind:
     if wants_purge && !is_denied && is_owner && allows_deletion(attempt, kind, &entry).await? {
         purge::start(attempt, &folder)?;
     } else if is_purge_requested {
-        let reason = if is_owner { "gc.enabled is false or its metadata is damaged" } else { "its claim is missing" };
+        let reason =
+            if is_owner { "gc.enabled is false or its metadata is unreadable" } else { "its claim is missing" };
         let name = dotted(identifier);
         return Err(Error::Invalid(format!(
             "Cannot purge {name}, because {reason}. It can be dropped without a purge"

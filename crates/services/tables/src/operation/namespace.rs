@@ -7,7 +7,6 @@ use meta::command::FORK_BASE;
 use meta::warehouse::{PREFIX, RECORD_TYPE, WAREHOUSE_KEY};
 use serde::Deserialize;
 use serde_json::json;
-use store::change::Change;
 use store::snapshot::SnapshotKind;
 
 use super::{Request, reply};
@@ -61,8 +60,7 @@ async fn inherit_home(attempt: &mut Attempt<'_>) -> Result<()> {
         Ok(_) | Err(store::Error::NoSuchSnapshot) => return Ok(()),
         Err(error) => return Err(error.into()),
     };
-    let mut base =
-        Attempt { bucket, names: attempt.names.clone(), protection: None, change: Change::default(), ..*attempt };
+    let mut base = attempt.for_reading(bucket);
     match base.read_warehouse().await {
         // An unreadable snapshot cannot serve as a merge base either.
         Ok(()) | Err(Error::Invalid(_)) => attempt.names = base.names,

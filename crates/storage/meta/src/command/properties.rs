@@ -10,6 +10,7 @@ use crate::level::{
 };
 use crate::record::{EventKind, Queue, WriteId};
 use crate::view::BucketId;
+use crate::warehouse::{MAINTENANCE, METADATA_TABLES};
 
 /// The rules for one kind of command: one row of the table in [`properties`].
 struct Properties<'a> {
@@ -180,6 +181,9 @@ fn properties(command: &Command) -> Properties<'_> {
             (OWN_MANIFESTS, Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Needs(it.bucket)),
         C::SetBucketConfiguration(it) if it.value.is_some() =>
             (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        // Full disks must not prevent a sweep, or the report that a metadata table is failing.
+        C::ChangeBucketConfiguration(it) if matches!(it.change.kind, MAINTENANCE | METADATA_TABLES) =>
+            (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::ChangeBucketConfiguration(it) if it.change.value.is_some() =>
             (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::SetBucketConfiguration(_) | C::ChangeBucketConfiguration(_) =>

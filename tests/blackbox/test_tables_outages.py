@@ -1,0 +1,82 @@
+"""Tables while a key is missing or the disks are full, and after a migration."""
+
+import os
+import pathlib
+
+import pytest
+
+import migration
+from stonecrop import body, wait_until
+from test_full_disk import fill
+from test_full_metadata import leave_free
+from test_sites import Side
+from test_tables_merge import EXPIRING, listing, maintain, new_lake, rename, rows
+from test_tables_metadata import SHORT_DAYS, Watched
+from two_sites import versions
+from warehouse import Warehouse, key_of
+
+
+def test_a_missing_key_never_makes_an_applied_commit_look_refused(make_server, tmp_path):
+    server, key_file = make_server(), ["--key-file", str(tmp_path / "keys")]
+    migration.run(server, "key", "create", "lake", *key_file)
+    server.flags = key_file
+    side = Side(server.start())
+    lake = Warehouse(server, new_lake(side, "a").bucket, vended=True)
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": "lake"}}
+    side.s3.put_bucket_encryption(Bucket=lake.bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    table, new = lake.load("db.a"), lake.create_table("db.b")
+    table.commit(change := table.stage(2))
+    repeat = lambda: [lake.request("POST", table.path, change), lake.request("POST", "transactions/commit", {"table-changes": [change]})]
+
+    server.flags = []
+    server.restart()
+    for response in [*repeat(), new.file_request("GET", new.loaded["metadata-location"])]:
+        assert response.status == 503 and b"Make the key available" in response.body
+    server.flags = key_file
+    server.restart()
+    assert [response.status for response in repeat()] == [200, 204] and rows(lake) == {"a": [1, 2], "b": []}
+
+
+def test_a_full_metadata_disk_is_reported_by_metadata_tables_and_freed_by_a_sweep(mounted):
+    side = Side(mounted("full", disks=1, mount_options="size=128m", flags=SHORT_DAYS).start())
+    lake, watched = new_lake(side, "a"), Watched(side.server)
+    orphan = key_of(lake.load("db.a").write("data/orphan", b"x"))
+    watched.put("a")
+    watched.await_inventory()
+    ballast = leave_free(side.server, 0, 0)
+    wait_until(lambda: lake.request("POST", "namespaces/db/properties", {"updates": {"at": os.urandom(4).hex()}}).status == 503)
+    side.s3.delete_object(Bucket=watched.bucket, Key="a")
+    statuses = lambda: {watched.status("journal"), watched.status("inventory")}
+    wait_until(lambda: statuses() == {"UpdateFailed"})
+    assert maintain(lake) == 1 and listing(side, lake, orphan) == [] and rows(lake) == {"a": [1]}
+    ballast.unlink()
+    watched.await_rows("journal", 2)
+    wait_until(lambda: statuses() == {"ACTIVE"})
+
+
+@pytest.mark.nightly
+def test_a_sweep_follows_an_expiry_that_full_disks_refuse(mounted):
+    side = Side(mounted("full", disks=6, mount_options="size=128m").start())
+    lake = new_lake(side, bucket=side.bucket(name="full"))
+    table = lake.create_table("db.a", properties=EXPIRING | {"padding": "x" * 200_000}).append(1).append(2)
+    orphan = key_of(table.write("data/orphan", body(3_000_000)))
+    for index in range(6):
+        if not pathlib.Path(side.server.visible(index), "meta").exists():
+            leave_free(side.server, index, 0)
+    fill(side.s3, 150_000)
+    assert "1 table failed" in side.run("table", "maintain", "full", "run", "--orphan-age", "0s", code=1)
+    assert listing(side, lake, orphan) == [] and rows(lake) == {"a": [1, 2]}
+
+
+def test_an_exact_import_reverts_the_tables_of_a_versioned_target(make_server):
+    old, new = Side(make_server().start()), Side(make_server().start())
+    source = new_lake(old, "a", "b", "c", bucket=old.bucket(name="lake", is_versioned=True))
+    target, command = Warehouse(new.server, "lake"), ["import", old.server.endpoint, "--bucket", "lake"]
+    migration.run(new.server, *command)
+    target.load("db.a").append(2).append(3)
+    rename(target, "db.b", "db.z")
+    target.drop("db.c", purge=True)
+    migration.run(new.server, *command, "--exact", "--verify")
+    assert rows(target) == rows(source) == dict.fromkeys("abc", [1])
+    history = lambda side: [(version["Key"], version["VersionId"], version["ETag"]) for version in versions(side.s3, "lake")]
+    assert history(new) == history(old)
