@@ -127,23 +127,29 @@ def test_a_skipped_restore_mixes_rows_only_beyond_one_page_and_can_be_undone(ser
 
 
 @pytest.mark.nightly
-def test_the_command_line_warns_of_mixed_rows(server, s3, bucket, tmp_path):
-    lake = recreate_with_the_same_file_names(server, s3, bucket, 1001)
+@pytest.mark.parametrize("is_recreated", [False, True])
+def test_the_command_line_warns_of_mixed_rows(server, s3, bucket, tmp_path, is_recreated):
+    recreate_with_the_same_file_names(server, s3, bucket, 1001)
+    s3.create_bucket(Bucket=f"{bucket}--at-two")
+    write(s3, bucket, {f"sales/data/{number}.parquet": b"damaged" for number in range(1001)})
 
-    def commit_between_pages(request):
+    def write_between_pages(request):
         if "undo=" in request.path and "checked=" in request.path:
-            lake.load("db.t").append(9000)
+            write(s3, bucket, {"sales/data/999.parquet": b"new"})
 
     with Gateway(server) as gateway:
-        gateway.rule = commit_between_pages
-        Commands(tmp_path, gateway.endpoint)("table", "restore", bucket, "db.t", "--to", "one", "--yes", code=1, said="rows of both states")
+        gateway.rule = write_between_pages
+        run = Commands(tmp_path, gateway.endpoint)
+        run("table", "restore", bucket, "db.t", "--to", "one" if is_recreated else "two", "--yes", code=1, said="rows of both states")
 
 
 def test_a_merge_keeps_an_upload_that_equals_the_merge_base(server, run, s3, bucket):
     write(s3, bucket, {"a": b"base", "b": b"base"})
-    run("fork", bucket, f"{bucket}-fork")
-    write(s3, f"{bucket}-fork", {"a": b"fork", "b": None})
+    for fork, changes in [(f"{bucket}-fork", {"a": b"fork", "b": None}), (f"{bucket}-other", {"z": b"other"})]:
+        run("fork", bucket, fork)
+        write(s3, fork, changes)
     write(s3, bucket, {"b": None})
     next(merging := pages(Warehouse(server, bucket), "merge", {"from": f"{bucket}-fork", "max-keys": 1}))
+    run("merge", f"{bucket}-other", bucket, "--yes")
     write(s3, bucket, {"b": b"base"})
-    assert outcomes(merging) == {"b": "skipped"} and contents(s3, bucket) == {"a": b"fork", "b": b"base"}
+    assert outcomes(merging) == {"b": "skipped"} and contents(s3, bucket) == {"a": b"fork", "b": b"base", "z": b"other"}

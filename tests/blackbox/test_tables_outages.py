@@ -78,5 +78,5 @@ def test_an_exact_import_reverts_the_tables_of_a_versioned_target(make_server):
     target.drop("db.c", purge=True)
     migration.run(new.server, *command, "--exact", "--verify")
     assert rows(target) == rows(source) == dict.fromkeys("abc", [1])
-    history = lambda side: [(version["Key"], version["VersionId"], version["ETag"]) for version in versions(side.s3, "lake")]
+    history = lambda side: [(version["Key"], version["LastModified"], version["ETag"]) for version in versions(side.s3, "lake")]
     assert history(new) == history(old)

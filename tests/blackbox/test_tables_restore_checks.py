@@ -4,7 +4,8 @@ import pytest
 
 from test_identities import allow, deny, policy
 from test_sites import side as running_side
-from test_tables_merge import fork_of, listing, new_lake, rows
+from test_tables_merge import fork_of, listing, new_lake, outcomes, pages, rows
+from test_time_travel import contents, write
 from warehouse import Refused, Warehouse, key_of
 
 SECRET = [{"Key": "class", "Value": "secret"}]
@@ -66,6 +67,17 @@ def test_a_restore_over_a_damaged_record_names_a_remedy_that_works(side, record,
         lake.drop("db.a")
     restore()
     assert listing(side, lake, named["Key"]) and rows(lake) == {"a": [1]}
+
+
+def test_a_restore_uses_the_quota_that_a_replaced_file_frees(side):
+    lake = new_lake(side, "a")
+    first, *others = keys = [lake.load("db.a").folder + name for name in "abc"]
+    write(side.s3, lake.bucket, dict.fromkeys(keys, bytes(10_000)))
+    side.s3.create_bucket(Bucket=f"{lake.bucket}--at-two")
+    write(side.s3, lake.bucket, {first: bytes(100_000)} | dict.fromkeys(others))
+    side.run("admin", "bucket", "quota", lake.bucket, "--bytes", "110000")
+    assert outcomes(pages(lake, "restore", {"to": "two", "table": "db\x1fa", "max-keys": 2})) == {}
+    assert contents(side.s3, lake.bucket) == contents(side.s3, f"{lake.bucket}--at-two")
 
 
 def test_a_restore_of_the_whole_bucket_obeys_a_denial_for_a_table(side):

@@ -81,7 +81,8 @@ impl ChangePage {
     /// Combines this page's warning with that of the earlier pages. Most pages repeat one warning with other examples,
     /// so only the page that ends the step for tables adds to the first warning.
     pub fn warning_after(&self, earlier: Option<String>) -> Option<String> {
-        let ends_tables = self.changes.iter().any(|change| change.entry.is_some());
+        let is_stopped = |change: &Change| self.next.is_none() && change.outcome == Some(Outcome::Skipped);
+        let ends_tables = self.changes.iter().any(|change| change.entry.is_some() || is_stopped(change));
         match (earlier, &self.warning) {
             (Some(first), Some(new)) if *new != first && ends_tables => Some(format!("{first}; {new}")),
             (first, new) => first.or_else(|| new.clone()),

@@ -138,7 +138,8 @@ impl Run<'_> {
             let message = "A dry run with tables needs 'checked' from the previous response. Upgrade the client";
             return Err(Error::with_message(ErrorCode::InvalidArgument, message));
         }
-        if attempt.is_some() && !has_ended {
+        // Under a quota, the additions may need the space that an earlier replacement frees.
+        if attempt.is_some() && !has_ended && self.transfer.target.quota.is_none() {
             plan.defer_replacements();
         }
         let mut records = if has_ended { self.diff_records(&plan).await? } else { Vec::new() };

@@ -120,9 +120,9 @@ impl Journal {
         self.runs.iter().any(|run| run.pinned == Some(base)) || self.forks.values().any(|history| history.uses(base))
     }
 
-    /// Returns whether a merge base of `key` has advanced since the bucket's snapshot `snapshot`.
-    pub(super) fn has_merged_since(&self, snapshot: BucketId, key: &str) -> bool {
-        self.forks.values().any(|history| history.in_snapshot(snapshot).at(key) < history.current.at(key))
+    /// Returns whether the merge base of `key` for `relative` has advanced since the bucket's snapshot `snapshot`.
+    pub(super) fn has_merged_since(&self, snapshot: BucketId, relative: BucketId, key: &str) -> bool {
+        self.forks.get(&relative).is_some_and(|history| history.in_snapshot(snapshot).at(key) < history.current.at(key))
     }
 
     /// Returns the restore or merge of which `attempt` is the last attempt.

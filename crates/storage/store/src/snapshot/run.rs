@@ -174,7 +174,8 @@ impl Snapshots<'_> {
         if plan.has(KeyOutcome::Copied) || plan.has(KeyOutcome::Kept) || rewinds {
             let undo = self.take_undo(bucket, attempt).await?;
             // An object that equals a new merge base is the copy of a concurrent merge, which the fork has replaced.
-            plan.untouched.retain(|key| state.journal.has_merged_since(undo.id, key));
+            let Plan { untouched, merged, .. } = plan;
+            untouched.retain(|key| merged.keys().any(|fork| state.journal.has_merged_since(undo.id, *fork, key)));
             self.skip_unsaved(plan, &undo).await?;
         }
         self.carry_out(plan).await?;
