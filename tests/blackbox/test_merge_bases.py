@@ -255,7 +255,7 @@ class History:
             self.run(target, scope, {"to": undo})
 
     def run(self, target, scope, parameters):
-        """Repeats a restore or a merge until an attempt is not interrupted. Returns the snapshot that undoes all attempts."""
+        """Repeats a restore or a merge until an attempt is complete. Returns the snapshot that undoes all attempts."""
         undos = []
         while not self.attempt(target, scope, parameters, undos):
             self.write()
@@ -268,6 +268,7 @@ class History:
     def attempt(self, target, scope, parameters, undos):
         source, model, after = self.record(parameters["from"]) if "from" in parameters else None, self.targets[target], None
         parameters = parameters | scope | {"undo": self.name(), "max-keys": None if "key" in scope else self.dice.choice([None, 1, 2])}
+        saved, is_complete = None, True
         while True:
             page = ask(self.server, "POST", target, "restore" if "to" in parameters else "merge", parameters | {"after": after})
             assert "warning" not in page
@@ -277,14 +278,23 @@ class History:
                     self.snapshots[target][page["undo"]] = self.record(target)
             keys = [key for key in KEYS if key.startswith(scope.get("prefix", "")) and key == scope.get("key", key)]
             keys = [key for key in keys if (after or "") < key <= (page["next"] or key)]
+            before = dict(model)
             if "to" in parameters:
                 model.update({key: self.snapshots[target][parameters["to"]][key] for key in keys})
             else:
-                expected = [(key, self.merge(target, key, source[key], parameters["conflicts"])) for key in keys]
-                assert [(it["key"], it["outcome"]) for it in page["changes"]] == [it for it in expected if it[1]]
-            after = page["next"]
+                expected = {key: self.merge(target, key, source[key], parameters["conflicts"]) for key in keys}
+            # An object that the attempt's undo snapshot lacks is not replaced (decision 0038, rule 10).
+            skipped = [key for key in keys if saved and before[key][0] not in (None, saved[key][0], model[key][0])]
+            model.update({key: before[key] for key in skipped})
+            assert [it["key"] for it in page["changes"] if it["outcome"] == "skipped"] == skipped
+            if "from" in parameters:
+                expected |= dict.fromkeys(skipped, "skipped")
+                assert [(it["key"], it["outcome"]) for it in page["changes"]] == [it for it in expected.items() if it[1]]
+            after, is_complete = page["next"], is_complete and not skipped
             if after is None or self.dice.random() < 0.2:
-                return after is None
+                return after is None and is_complete
+            if not saved and any(it["name"] == parameters["undo"] for it in ask(self.server, "GET", target, "snapshots")["snapshots"]):
+                saved = before
             if self.dice.random() < 0.3:
                 self.write()
 
