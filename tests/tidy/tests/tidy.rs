@@ -80,7 +80,7 @@ const RETIRED_WORDS: &[(&str, &str)] = &[
     ("whoever", "a noun, such as `a caller that`"),
 ];
 /// Names that contain a retired word and cannot change, each with the reason.
-const KEPT_NAMES: [(&str, &str); 9] = [
+const KEPT_NAMES: [(&str, &str); 10] = [
     ("cluster/halts", "a document that other releases read"),
     ("\"halts\"", "its golden sample"),
     ("\"halted\"", "a key of the admin API"),
@@ -88,6 +88,7 @@ const KEPT_NAMES: [(&str, &str); 9] = [
     ("DiskRooms", "a call as its golden sample names it"),
     ("GetFederationToken", "an action of AWS"),
     ("/realms/", "addresses of OpenID providers"),
+    ("Basic realm=", "the challenge of HTTP Basic authentication"),
     ("specified entity tag may not match the part's entity tag", "an error message of Amazon S3"),
     ("parking_lot", "a library"),
 ];

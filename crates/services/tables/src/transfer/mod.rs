@@ -150,8 +150,8 @@ impl Catalog {
         Ok(true)
     }
 
-    /// Returns the key of a file of `plan` that has received the source's content since the snapshot `undo`, in place of
-    /// other content.
+    /// Returns the key of a file of `plan` that has received the source's content since the snapshot `undo`, in place
+    /// of other content.
     ///
     /// # Errors
     ///
