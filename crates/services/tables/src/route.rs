@@ -151,6 +151,11 @@ impl Route {
         matches!(self.operation, Operation::Commit(_) | Operation::CommitTransaction)
     }
 
+    /// Returns whether the operation signs an S3 request.
+    pub fn signs(&self) -> bool {
+        self.operation == Operation::Sign
+    }
+
     /// Returns whether the query parameter has the value `other` instead of `default`.
     pub(crate) fn chooses(&self, parameter: &str, [default, other]: [&str; 2]) -> Result<bool> {
         match self.query.get(parameter).unwrap_or(default) {

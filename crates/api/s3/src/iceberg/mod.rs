@@ -109,7 +109,11 @@ impl<'a> Endpoint<'a> {
     }
 
     fn signs(&self) -> bool {
-        matches!(self.name(), "SignRequest" | "SignStagedRequest")
+        match self {
+            Self::Catalog(route) => route.signs(),
+            Self::StagedSigner { .. } => true,
+            Self::StagedCredentials { .. } => false,
+        }
     }
 
     fn direction(&self) -> Direction {

@@ -62,8 +62,7 @@ pub(super) async fn handle(
         }
     };
     let mut response = super::json(status, document.to_string().into());
-    let scheme = head.headers.get(http::header::AUTHORIZATION).and_then(|value| value.as_bytes().get(..6));
-    if status == StatusCode::UNAUTHORIZED && scheme.is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"Basic ")) {
+    if status == StatusCode::UNAUTHORIZED && matches!(login::authorization(head, "Basic"), Ok(Some(_))) {
         // The challenge must have the scheme that the client has used (RFC 6749, section 5.2).
         crate::response::set(response.headers_mut(), http::header::WWW_AUTHENTICATE, r#"Basic realm="catalog""#);
     }
