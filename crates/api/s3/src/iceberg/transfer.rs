@@ -254,7 +254,7 @@ impl Run<'_> {
             return Ok(false);
         }
         let (store, catalog) = (&self.frontend.store, &self.frontend.iceberg.catalog);
-        store.snapshots().skip_unsaved(files, undo).await?;
+        store.snapshots().skip_unsaved(files, undo, &BTreeSet::new()).await?;
         let is_unsaved = files.has(KeyOutcome::Skipped)
             || !catalog.can_undo(plan, undo).await.map_err(|error| convert(error, self.transfer.source))?;
         self.is_stopped = is_unsaved && replaces;

@@ -145,13 +145,13 @@ impl Snapshots<'_> {
     }
 
     /// Skips the keys whose present object the snapshot `undo` lacks, because replacing that object would lose it.
-    /// An upload after this check fails the condition of the key's copy.
+    /// An upload after this check fails the condition of the key's copy. The keys in `exempt` are not checked.
     ///
     /// # Errors
     ///
     /// `NoSuchBucket`.
-    pub async fn skip_unsaved(self, plan: &mut Plan, undo: &Bucket) -> Result<()> {
-        let changed = plan.replaced_keys().filter(|key| !plan.untouched.contains(*key));
+    pub async fn skip_unsaved(self, plan: &mut Plan, undo: &Bucket, exempt: &BTreeSet<String>) -> Result<()> {
+        let changed = plan.replaced_keys().filter(|key| !exempt.contains(*key));
         let (sides, replaced) = ([undo.id, plan.target], Vec::from_iter(changed.map(str::to_owned)));
         let unsaved = self.query_relatives([undo, undo], move |view| {
             let mut unsaved = BTreeSet::new();
