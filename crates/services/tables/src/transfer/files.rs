@@ -27,6 +27,31 @@ struct Findings {
     inherited: BTreeSet<String>,
 }
 
+/// Iterates over the files of tables that differ between two buckets.
+struct FileDiff<'a> {
+    store: &'a Store,
+    sides: [&'a Bucket; 2],
+    prefix: &'a str,
+    page: std::vec::IntoIter<(String, ChangedKey)>,
+    /// The key after which the next page starts; `None` at the end.
+    after: Option<String>,
+}
+
+impl<'a> FileDiff<'a> {
+    fn new(store: &'a Store, sides: [&'a Bucket; 2], prefix: &'a str, after: &str) -> Self {
+        Self { store, sides, prefix, page: Vec::new().into_iter(), after: Some(after.to_owned()) }
+    }
+
+    /// Returns the next file, with the location of its table.
+    async fn next(&mut self) -> Result<Option<(String, ChangedKey)>> {
+        while self.page.as_slice().is_empty() && self.after.is_some() {
+            let page = self.store.warehouses().diff_files(self.sides, self.prefix, self.after.take()).await?;
+            (self.page, self.after) = (page.files.into_iter(), page.next);
+        }
+        Ok(self.page.next())
+    }
+}
+
 /// Adds the next page of files to `plan`.
 pub(super) async fn find(
     sides: &mut Sides<'_>,
@@ -37,21 +62,20 @@ pub(super) async fn find(
     let Sides { target, source, .. } = &*sides;
     let (start, mut findings) = (transfer.after.unwrap_or_default(), Findings::default());
     plan.prefixes = prefixes(decision);
+    if !source.has_catalog {
+        return Ok(());
+    }
     'page: for prefix in plan.prefixes.iter().filter(|prefix| start < prefix.as_str() || start.starts_with(*prefix)) {
-        let mut after = source.has_catalog.then(|| start.to_owned());
-        while after.is_some() {
-            let page = target.store.warehouses().diff_files([&target.bucket, &source.bucket], prefix, after).await?;
-            for (folder, change) in page.files {
-                if !is_needed(transfer, decision, &folder, &change, &mut findings)? {
-                    continue;
-                }
-                if plan.files.len() == transfer.files_max {
-                    plan.next = plan.files.last().map(|last| last.key.clone());
-                    break 'page;
-                }
-                plan.files.push(change);
+        let mut files = FileDiff::new(target.store, [&target.bucket, &source.bucket], prefix, start);
+        while let Some((folder, change)) = files.next().await? {
+            if !is_needed(transfer, decision, &folder, &change, &mut findings)? {
+                continue;
             }
-            after = page.next;
+            if plan.files.len() == transfer.files_max {
+                plan.next = plan.files.last().map(|last| last.key.clone());
+                break 'page;
+            }
+            plan.files.push(change);
         }
     }
     plan.warnings.extend(findings.enclosed.into_iter().chain(findings.replaced).chain(findings.kept));
@@ -77,25 +101,24 @@ pub(super) async fn warn_of_omissions(
     plan: &mut TransferPlan,
 ) -> Result<()> {
     let (Some((record_bases, _)), Scope::Prefix(prefix)) = (transfer.merge, transfer.scope) else { return Ok(()) };
+    if !source.has_catalog {
+        return Ok(());
+    }
     let (mut omitted, mut retagged) = (None, None);
     for (id, base) in bases {
-        let mut after = source.has_catalog.then(String::new);
-        while after.is_some() {
-            let page = target.store.warehouses().diff_files([&base.bucket, &source.bucket], prefix, after).await?;
-            for (folder, ChangedKey { key, before, after: written }) in page.files {
-                let claim = claim_key(&folder);
-                let is_unchanged = !plan.settled.contains(&claim);
-                let example = if is_unchanged { &mut omitted } else { &mut retagged };
-                // Maintenance writes metadata files.
-                let may_be_omitted = before.is_some() || is_unchanged && !key.ends_with(metadata_file::EXTENSION);
-                if example.is_some() || !may_be_omitted || written.is_none() || !record_bases.of(&claim).contains(id) {
-                    continue;
-                }
-                let selection = KeySelection::Key(key.clone());
-                let diff = target.store.snapshots().diff(&target.bucket, &source.bucket, selection).await?;
-                *example = diff.changes.iter().any(|change| is_unchanged || has_same_content(change)).then_some(key);
+        let mut files = FileDiff::new(target.store, [&base.bucket, &source.bucket], prefix, "");
+        while let Some((folder, ChangedKey { key, before, after: written })) = files.next().await? {
+            let claim = claim_key(&folder);
+            let is_unchanged = !plan.settled.contains(&claim);
+            let example = if is_unchanged { &mut omitted } else { &mut retagged };
+            // Maintenance writes metadata files.
+            let may_be_omitted = before.is_some() || is_unchanged && !key.ends_with(metadata_file::EXTENSION);
+            if example.is_some() || !may_be_omitted || written.is_none() || !record_bases.of(&claim).contains(id) {
+                continue;
             }
-            after = page.next;
+            let selection = KeySelection::Key(key.clone());
+            let diff = target.store.snapshots().diff(&target.bucket, &source.bucket, selection).await?;
+            *example = diff.changes.iter().any(|change| is_unchanged || has_same_content(change)).then_some(key);
         }
     }
     plan.warnings.extend(omitted.map(|key| {
@@ -112,24 +135,24 @@ pub(super) async fn warn_of_omissions(
 /// Returns a key whose content differs from the source's in `undo`, but not in the target.
 pub(super) async fn find_replaced(
     store: &Store,
-    &Transfer { target, source, .. }: &Transfer<'_>,
+    &Transfer { target, source, merge, .. }: &Transfer<'_>,
     prefixes: &[String],
     undo: &Bucket,
 ) -> Result<Option<String>> {
+    // A merge replaces no file.
+    if merge.is_some() {
+        return Ok(None);
+    }
     for prefix in prefixes {
-        let mut after = Some(String::new());
-        while after.is_some() {
-            let page = store.warehouses().diff_files([undo, source], prefix, after).await?;
-            for (_, file) in page.files {
-                if file.before.is_none() || file.after.is_none() || has_same_content(&file) {
-                    continue;
-                }
-                let present = store.snapshots().diff(target, source, KeySelection::Key(file.key.clone())).await?;
-                if present.changes.iter().all(has_same_content) {
-                    return Ok(Some(file.key));
-                }
+        let mut files = FileDiff::new(store, [undo, source], prefix, "");
+        while let Some((_, file)) = files.next().await? {
+            if file.before.is_none() || file.after.is_none() || has_same_content(&file) {
+                continue;
             }
-            after = page.next;
+            let present = store.snapshots().diff(target, source, KeySelection::Key(file.key.clone())).await?;
+            if present.changes.iter().all(has_same_content) {
+                return Ok(Some(file.key));
+            }
         }
     }
     Ok(None)
