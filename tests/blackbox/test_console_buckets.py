@@ -245,17 +245,20 @@ def test_an_interrupted_merge_is_continued_and_undone(own, s3, bucket, command, 
         (tmp_path / f"{number:04}").touch()
     command("fork", bucket, f"{bucket}-fork")
     command("sync", "./", f"s3://{bucket}-fork/")
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
     visitor, (pid,) = Visitor(own).log_in(), own.pids()
     with ThreadPoolExecutor() as pool:
         response = pool.submit(merge)
-        while not response.done() and not s3.list_objects_v2(Bucket=bucket, MaxKeys=1)["KeyCount"]:
+        # The first page has returned its warning once the second one has started.
+        while not response.done() and not s3.list_objects_v2(Bucket=bucket, MaxKeys=1, StartAfter="0999")["KeyCount"]:
             pass
         # The merge then reaches its time limit of 25 seconds, or fails because a write has timed out.
         os.kill(pid, signal.SIGSTOP)
         time.sleep(26)
         os.kill(pid, signal.SIGCONT)
     text = response.result().data.decode()
-    assert "The merge is incomplete" in text and 0 < count() < 5000
+    assert "The merge is incomplete" in text and "stay unencrypted" in text and 0 < count() < 5000
     assert merge().status == 303 and count() == 5000
     undo = re.search(r"restore the snapshot ([\w-]+)", visitor.ask("GET", f"time?bucket={bucket}").data.decode())[1]
     assert visitor.ask("POST", f"changes?bucket={bucket}&snapshot={undo}", do="restore", confirmed="yes").status == 303
