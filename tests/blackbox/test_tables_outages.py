@@ -37,6 +37,22 @@ def test_a_missing_key_never_makes_an_applied_commit_look_refused(make_server, t
     assert [response.status for response in repeat()] == [200, 204] and rows(lake) == {"a": [1, 2], "b": []}
 
 
+def test_a_missing_key_of_an_old_manifest_list_does_not_hide_a_refusal(make_server, tmp_path):
+    server, key_file = make_server(), ["--key-file", str(tmp_path / "keys")]
+    migration.run(server, "key", "create", "lost", *key_file)
+    server.flags = key_file
+    side = Side(server.start())
+    lake = new_lake(side, "a")
+    table = lake.load("db.a")
+    old_list = {"Bucket": lake.bucket, "Key": key_of(table.snapshot["manifest-list"])}
+    side.s3.copy_object(**old_list, CopySource=old_list, ServerSideEncryption="aws:kms", SSEKMSKeyId="lost")
+    server.flags = []
+    server.restart()
+    refused = lake.request("POST", table.path, table.stage_files([table.metadata["location"] + "/absent.parquet"], replace=True))
+    assert refused.status == 400 and b"absent.parquet does not exist" in refused.body
+    assert table.commit(table.stage(2, replace=True)).amounts() == [2]
+
+
 def test_a_full_metadata_disk_is_reported_by_metadata_tables_and_freed_by_a_sweep(mounted):
     side = Side(mounted("full", disks=1, mount_options="size=128m", flags=SHORT_DAYS).start())
     lake, watched = new_lake(side, "a"), Watched(side.server)

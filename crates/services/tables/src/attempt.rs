@@ -46,13 +46,14 @@ impl<'a> Attempt<'a> {
         Self { env, store, memory, bucket, names, has_catalog: false, protection: None, change, lacks_key }
     }
 
-    /// Starts an attempt that reads a snapshot of the bucket, under the same names.
+    /// Starts a separate attempt that reads the bucket or one of its snapshots, under the same names.
     pub(crate) fn for_reading(&self, bucket: Bucket) -> Self {
         let (change, lacks_key) = Default::default();
         Self { bucket, names: self.names.clone(), protection: None, change, lacks_key, ..*self }
     }
 
-    /// Returns whether a read has failed because this node lacks the object's encryption key.
+    /// Returns whether a read has failed because this node lacks the object's encryption key. The request's error
+    /// may not show this, because a transaction reports only its first refusal.
     pub(crate) fn lacks_key(&self) -> bool {
         self.lacks_key.load(Ordering::Relaxed)
     }

@@ -72,7 +72,12 @@ struct Walk<'a> {
 impl Walk<'_> {
     /// Exempts the manifests of a committed snapshot from checks. A damaged snapshot exempts none, and can be replaced.
     async fn trust(&mut self, list: &str) -> Result<()> {
-        match self.read_once(Role::ParentList, list).await {
+        if !self.visit(Role::ParentList, list)? {
+            return Ok(());
+        }
+        // A tolerated failure must not count for `Attempt::lacks_key`.
+        let reader = self.attempt.for_reading(self.attempt.bucket.clone());
+        match read_paths(&reader, self.folder, Role::ParentList, list).await {
             Err(Error::Invalid(_)) => Ok(()),
             manifests => manifests?.value.iter().try_for_each(|path| self.visit(Role::Manifest, path).map(drop)),
         }
