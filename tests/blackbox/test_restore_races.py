@@ -143,11 +143,39 @@ def test_the_command_line_warns_of_mixed_rows(server, s3, bucket, tmp_path, is_r
         run("table", "restore", bucket, "db.t", "--to", "one" if is_recreated else "two", "--yes", code=1, said="rows of both states")
 
 
-def test_a_merge_keeps_an_upload_that_equals_the_merge_base(server, run, s3, bucket):
+@pytest.mark.parametrize("is_interrupted_twice", [False, True])
+def test_a_restore_warns_of_the_files_that_a_later_attempt_has_replaced(server, run, s3, bucket, is_interrupted_twice):
+    lake = recreate_with_the_same_file_names(server, s3, bucket, 3)
+    files = {key: content for key, content in contents(s3, bucket).items() if key.startswith("sales/data/")}
+    attempt = lambda: pages(lake, "restore", {"to": "one", "table": "db\x1ft", "max-keys": 1})
+    write(s3, bucket, dict.fromkeys(files))
+    next(attempt())
+    write(s3, bucket, files)
+    next(last := attempt())
+    if is_interrupted_twice:
+        next(last := attempt())
+    lake.load("db.t").append(9000)
+    warning = list(last)[-1].get("warning", "")
+    assert "rows of both states" in warning
+    run("table", "restore", bucket, "db.t", "--to", warning.split()[-1], "--yes")
+    assert lake.load("db.t").amounts() == [5000, 5001, 5002]
+
+
+def test_replacements_wait_for_the_last_request_under_a_quota_of_objects(server, run, s3, bucket):
+    lake = recreate_with_the_same_file_names(server, s3, bucket, 2)
+    run("admin", "bucket", "quota", bucket, "--objects", "1000")
+    next(restoring := pages(lake, "restore", {"to": "one", "table": "db\x1ft", "max-keys": 3}))
+    assert lake.load("db.t").amounts() == [5000, 5001]
+    assert outcomes(restoring) == {"db.t": "applied"} and lake.load("db.t").amounts() == [0, 1]
+
+
+@pytest.mark.parametrize("parent", ["", "-other"], ids=["sibling", "child"])
+def test_a_merge_keeps_an_upload_that_equals_the_merge_base(server, run, s3, bucket, parent):
     write(s3, bucket, {"a": b"base", "b": b"base"})
-    for fork, changes in [(f"{bucket}-fork", {"a": b"fork", "b": None}), (f"{bucket}-other", {"z": b"other"})]:
-        run("fork", bucket, fork)
-        write(s3, fork, changes)
+    run("fork", bucket, f"{bucket}-other")
+    run("fork", bucket + parent, f"{bucket}-fork")
+    write(s3, f"{bucket}-fork", {"a": b"fork", "b": None})
+    write(s3, f"{bucket}-other", {"z": b"other"})
     write(s3, bucket, {"b": None})
     next(merging := pages(Warehouse(server, bucket), "merge", {"from": f"{bucket}-fork", "max-keys": 1}))
     run("merge", f"{bucket}-other", bucket, "--yes")

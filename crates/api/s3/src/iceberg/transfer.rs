@@ -138,8 +138,8 @@ impl Run<'_> {
             let message = "A dry run with tables needs 'checked' from the previous response. Upgrade the client";
             return Err(Error::with_message(ErrorCode::InvalidArgument, message));
         }
-        // Under a quota, the additions may need the space that an earlier replacement frees.
-        if attempt.is_some() && !has_ended && self.transfer.target.quota.is_none() {
+        // Under a size quota, the additions may need the space that an earlier replacement frees.
+        if attempt.is_some() && !has_ended && self.transfer.target.quota.is_none_or(|quota| quota.bytes.is_none()) {
             plan.defer_replacements();
         }
         let mut records = if has_ended { self.diff_records(&plan).await? } else { Vec::new() };
@@ -213,7 +213,7 @@ impl Run<'_> {
             let copied = files.keys.iter().filter(|(_, outcome)| *outcome == KeyOutcome::Copied).count();
             self.page.table_files += copied as u64;
             if is_skipped {
-                is_partial = self.warn_of_replaced_files(plan, &undo.first).await?;
+                is_partial = self.warn_of_replaced_files(plan, &undo.earlier).await?;
             } else if self.is_last(plan) {
                 if copied < files.keys.len()
                     || !catalog.commit_transfer(plan).await.map_err(|error| convert(error, source))?
@@ -266,20 +266,25 @@ impl Run<'_> {
     }
 
     /// Returns whether a skipped restore has replaced files since its first attempt. That is then its only warning.
-    async fn warn_of_replaced_files(&mut self, plan: &TransferPlan, first: &Bucket) -> Result<bool> {
-        let replaced = self.frontend.iceberg.catalog.find_replaced_file(self.transfer, plan, first).await;
-        self.page.warning = replaced.map_err(|error| convert(error, self.transfer.source))?.map(|key| {
-            format!(
-                "files such as {key} already have their old content, so their table may show rows of both states. \
-                 Stop its writers, and repeat the restore. The replaced files are in the snapshot {}",
-                first.name
-            )
-        });
+    async fn warn_of_replaced_files(&mut self, plan: &TransferPlan, undos: &[Bucket]) -> Result<bool> {
+        self.page.warning = None;
+        for undo in undos {
+            let replaced = self.frontend.iceberg.catalog.find_replaced_file(self.transfer, plan, undo).await;
+            if let Some(key) = replaced.map_err(|error| convert(error, self.transfer.source))? {
+                self.page.warning = Some(format!(
+                    "files such as {key} already have their old content, so their table may show rows of both states. \
+                     Stop its writers, and repeat the restore. The replaced files are in the snapshot {}",
+                    undo.name
+                ));
+                break;
+            }
+        }
         Ok(self.page.warning.is_some())
     }
 
     /// A repeated operation reports the undo snapshot of its first attempt. Warns if that lacks a replaced commit.
-    async fn warn_of_older_undo(&mut self, plan: &TransferPlan, UndoSnapshots { own, first }: &UndoSnapshots) {
+    async fn warn_of_older_undo(&mut self, plan: &TransferPlan, UndoSnapshots { own, earlier }: &UndoSnapshots) {
+        let first = earlier.first().unwrap_or(own);
         if first.id != own.id && self.frontend.iceberg.catalog.can_undo(plan, first).await != Ok(true) {
             let warning = format!(
                 "clients have changed tables since the first attempt, so an undo does not bring back their commits. \

@@ -237,7 +237,12 @@ impl Run {
 
     /// Returns the undo snapshot that has the bucket's state before the first attempt that changed anything.
     pub(super) fn first_snapshot<'a>(&self, snapshots: &'a [Snapshot]) -> Option<&'a Snapshot> {
-        self.attempts.iter().find_map(|name| undo_snapshot(snapshots, name))
+        self.undo_snapshots(snapshots).next()
+    }
+
+    /// Returns the undo snapshots of the attempts, in their order.
+    pub(super) fn undo_snapshots<'a>(&self, snapshots: &'a [Snapshot]) -> impl Iterator<Item = &'a Snapshot> {
+        self.attempts.iter().filter_map(|name| undo_snapshot(snapshots, name))
     }
 
     fn is_lease(&self) -> bool {

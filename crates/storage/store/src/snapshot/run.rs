@@ -174,7 +174,7 @@ impl Snapshots<'_> {
         if plan.has(KeyOutcome::Copied) || plan.has(KeyOutcome::Kept) || rewinds {
             let undo = self.take_undo(bucket, attempt).await?;
             // An object that equals a new merge base is the copy of a concurrent merge, which the fork has replaced.
-            let is_merged = |key| plan.merged.keys().any(|fork| state.journal.has_merged_since(undo.id, *fork, key));
+            let is_merged = |key| plan.fork.is_some_and(|fork| state.journal.has_merged_since(undo.id, fork, key));
             let merged_copies = plan.untouched.iter().filter(|key| is_merged(key.as_str())).cloned().collect();
             self.skip_unsaved(plan, &undo, &merged_copies).await?;
         }

@@ -48,8 +48,8 @@ pub struct SettledRecords {
 pub struct UndoSnapshots {
     /// The state before the present attempt.
     pub own: Bucket,
-    /// The state before the first attempt, to which `--undo` returns.
-    pub first: Bucket,
+    /// The snapshots that earlier requests of any attempt have taken. `--undo` returns to the first one.
+    pub earlier: Vec<Bucket>,
 }
 
 /// One page of the keys whose content, tags or encryption differ in the locations of a source.
@@ -142,7 +142,8 @@ impl Warehouses<'_> {
         let snapshots = self.store.snapshots();
         let state = snapshots.enter(bucket.id, attempt).await?;
         let own = snapshots.take_undo(bucket.id, attempt).await?;
-        Ok(UndoSnapshots { first: state.undo(attempt).map_or(&own, |first| &first.bucket).clone(), own })
+        let earlier = state.journal.run(attempt).into_iter().flat_map(|run| run.undo_snapshots(&state.snapshots));
+        Ok(UndoSnapshots { own, earlier: earlier.map(|snapshot| snapshot.bucket.clone()).collect() })
     }
 
     /// Moves the merge bases of records after a restore, or after a merge with `bases`. Returns the name of the
