@@ -91,6 +91,7 @@ pub(crate) async fn restore_bucket(frontend: &Frontend, mut request: Request) ->
 /// `POST ?stonecrop-restore&table`.
 async fn restore_table(frontend: &Frontend, mut request: Request) -> Result<Response> {
     request.check_parameters(&[&CHANGING[..], &["to", "table", "after", "max-keys"]].concat())?;
+    frontend.store.require_level(meta::level::TABLES)?;
     let (snapshots, bucket, undo) = (frontend.store.snapshots(), request.found().clone(), undo_name(&request)?);
     let (to, name) = (request.required("to")?.to_owned(), request.required("table")?.to_owned());
     let snapshot = snapshots.find(&bucket, &to).await?;
