@@ -10,14 +10,16 @@ import test_tables_metadata
 from cluster import SDK_RETRIES, AllNodes, Cluster
 from stonecrop import binary, wait_until
 from support.commands import Commands
+from support.gateway import Gateway
 from test_identities import code
 from test_sites import Side
 from test_tables_access import login
+from test_tables_copies import cut_rounds
 from test_tables_merge import maintain, merge, new_lake, rows
 from test_time_travel import contents, fork_by_tag, write
 from two_sites import add_site
 from upgrade import SAID_OF_A_DIFFERENCE
-from warehouse import ROOT_USER, Refused, Warehouse
+from warehouse import ROOT_USER, Refused, Warehouse, key_of
 
 OLDER = os.environ.get("STONECROP_OLDER_BINARY")
 # Ordinary objects that have the keys of catalog records.
@@ -114,19 +116,94 @@ def test_tables_are_refused_until_the_upgrade_is_finished_and_then_work_on_every
     assert not [text for text in ("panicked", *SAID_OF_A_DIFFERENCE) if text in server.log()]
 
 
-def test_an_older_replica_of_an_idle_warehouse_serves_its_tables_after_the_upgrade(make_server):
-    here, there = Side(make_server().start()), Side(make_server(binary=OLDER).start())
-    if "plain" in add_site(here.run, "tokyo", there.server.endpoint):
-        pytest.skip("this release has no sites")
-    lake = new_lake(here, "a")
-    here.run("replicate", lake.bucket, "tokyo")
-    here.run("replicate", "status", lake.bucket, "--wait", "3m")
-    there.server.binary = None
-    there.server.restart()
-    there.run("admin", "upgrade", "finish")
+class OlderReplica:
+    """A warehouse with one table, after one verified round to a site of the older release."""
 
-    replica = Warehouse(there.server, lake.bucket, vended=True)
-    wait_until(lambda: replica.request("GET", "namespaces").status == 200, what="the report of the verified round")
-    assert rows(replica) == {"a": [1]}
-    there.run("replicate", "promote", lake.bucket, "--yes", said="return to the last verified round")
-    assert replica.load("db.a").append(2).amounts() == [1, 2]
+    def __init__(self, here, there, gateway):
+        self.here, self.there, self.gateway = here, there, gateway
+        if "plain" in add_site(here.run, "tokyo", gateway.endpoint):
+            pytest.skip("this release has no sites")
+        self.source = new_lake(here, "a")
+        self.bucket = self.source.bucket
+        self.lake = Warehouse(there.server, self.bucket, vended=True)
+        here.run("replicate", self.bucket, "tokyo")
+        here.run("replicate", "status", self.bucket, "--wait", "3m")
+        (self.snapshot,) = there.snapshots(self.bucket)
+        self.pin = self.snapshot.partition("--at-")[2]
+
+    def cut(self):
+        """Lets the record of a commit arrive without its files."""
+        self.here.run("replicate", "pause", self.bucket, "tokyo")
+        self.source.load("db.a").append(2)
+        cut_rounds(self.here, self.gateway, self.bucket)
+        self.here.run("replicate", "resume", self.bucket, "tokyo")
+        record = lambda side: side.s3.head_object(Bucket=self.bucket, Key=".stonecrop/catalog/tables/db/a.json")["ETag"]
+        wait_until(lambda: record(self.here) == record(self.there))
+
+    def replace_binary(self):
+        self.there.server.binary = None
+        self.there.server.restart()
+
+
+@pytest.fixture
+def replica(make_server):
+    here, there = Side(make_server().start()), Side(make_server(binary=OLDER).start())
+    with Gateway(there.server) as gateway:
+        yield OlderReplica(here, there, gateway)
+
+
+@pytest.mark.parametrize("is_cut", [False, True])
+def test_an_older_replica_serves_its_last_verified_round_after_the_upgrade(replica, is_cut):
+    if is_cut:
+        replica.cut()
+    replica.replace_binary()
+    replica.there.run("admin", "upgrade", "finish")
+    wait_until(lambda: replica.lake.request("GET", "namespaces").status == 200, what="the report of the verified round")
+    assert rows(replica.lake) == {"a": [1]}
+    replica.here.server.kill()
+    replica.there.run("replicate", "promote", replica.bucket, "--yes", said="return to the last verified round")
+    assert replica.lake.load("db.a").append(3).amounts() == [1, 3]
+
+
+@pytest.mark.parametrize("is_finished", [False, True])
+def test_a_promotion_keeps_a_round_that_was_verified_before_the_upgrade(replica, is_finished):
+    run = replica.there.run
+    replica.cut()
+    replica.here.server.kill()
+    replica.replace_binary()
+    if is_finished:
+        run("admin", "upgrade", "finish")
+    run("replicate", "promote", replica.bucket, "--yes", said=replica.pin)
+    run("admin", "upgrade", "finish")
+    run("table", "restore", replica.bucket, "db.a", "--to", replica.pin, "--yes")
+    assert rows(replica.lake) == {"a": [1]}
+
+    replica.gateway.rule = lambda request: None
+    replica.here.server.start()
+    replica.here.run("replicate", replica.bucket, "tokyo", "--overwrite", "--yes")
+    replica.here.wait(replica.bucket, "proven")
+    assert rows(replica.lake) == {"a": [1, 2]} and replica.snapshot in replica.there.snapshots(replica.bucket)
+
+
+def test_a_fork_keeps_the_tables_that_a_promotion_by_the_older_release_breaks(replica):
+    run = replica.there.run
+    replica.cut()
+    replica.here.server.kill()
+    run("replicate", "promote", replica.bucket, code=2, said=f"{replica.pin} may have complete tables")
+    run("fork", replica.snapshot, "saved")
+    run("replicate", "promote", replica.bucket, "--yes")
+    replica.replace_binary()
+    run("admin", "upgrade", "finish")
+    assert rows(Warehouse(replica.there.server, "saved", vended=True)) == {"a": [1]}
+
+
+def test_the_repair_of_a_replicated_table_is_refused_until_the_upgrade_is_finished(replica):
+    run, bucket = replica.there.run, replica.bucket
+    run("replicate", "promote", bucket, "--yes")
+    replica.replace_binary()
+    replica.there.s3.create_bucket(Bucket=f"{bucket}--at-whole")
+    replica.there.s3.delete_object(Bucket=bucket, Key=key_of(replica.source.load("db.a").data_files()[0]))
+    run("table", "restore", bucket, "db.a", "--to", "whole", "--yes", code=1, said="upgrade")
+    run("admin", "upgrade", "finish")
+    run("table", "restore", bucket, "db.a", "--to", "whole", "--yes")
+    assert rows(replica.lake) == {"a": [1]}

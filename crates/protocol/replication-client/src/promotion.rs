@@ -41,19 +41,21 @@ impl PromotionChecks {
         match self.snapshots {
             Ok(snapshots) => {
                 let is_pin = |name: &str| SnapshotPin::tag_of(self.binding.holder(), name).is_some();
-                let has_base = snapshots.iter().any(|(name, ..)| is_pin(name));
+                let base = snapshots.iter().find(|(name, ..)| is_pin(name));
                 // Only a verified round with a table catalog has no expiry time.
                 match snapshots.iter().rfind(|(name, _, expires)| is_pin(name) && expires.is_none()) {
                     Some((_, taken, _)) => lines.push(format!(
                         "the bucket has tables, so all its objects return to the last verified round ({taken}); {UNDO}"
                     )),
-                    None if self.has_catalog && has_base => lines.push(format!(
-                        "no verified round includes the bucket's tables: either they may lack files, or all objects \
-                         return to a round without tables and {UNDO}"
-                    )),
-                    None => {}
+                    None => lines.extend(base.filter(|_| self.has_catalog).map(|(name, ..)| {
+                        format!(
+                            "no verified round includes the bucket's tables: either they may lack files, or all \
+                             objects return to a round without tables and {UNDO}. The snapshot {name} may have \
+                             complete tables; to keep them, fork it first"
+                        )
+                    })),
                 }
-                lines.extend((!has_base).then(|| NO_ROUND.to_owned()));
+                lines.extend(base.is_none().then(|| NO_ROUND.to_owned()));
                 lines.extend(snapshots.into_iter().filter_map(takeover_line));
             }
             Err(error) => {

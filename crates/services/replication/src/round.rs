@@ -197,7 +197,7 @@ impl Round<'_> {
                     return Ok(readability.into_failures());
                 }
             }
-            (Some(_), Some(_)) => {}
+            (Some(_), Some(_)) => self.repeat_report().await?,
             _ => {
                 self.link.value.base = None;
                 found.is_unverified |= found.binding.is_some();
@@ -285,9 +285,10 @@ impl Round<'_> {
             Some(other) if *is_plain => {
                 link.binding = FencingToken { round: other.round.saturating_add(TAKEOVER_ROUNDS), ..other }
             }
-            // A takeover gets a new source id, so that the target still appears occupied if the claim fails.
-            Some(_) => link.binding.source = self.sites.env.random_u128(),
-            None => link.has_acquired &= found.exists,
+            // A takeover gets a new source id, so that the target still appears occupied if the claim fails, and so
+            // that the snapshots which a promotion has kept do not count as its rounds.
+            _ if found.is_occupied && !*is_plain => link.binding.source = self.sites.env.random_u128(),
+            _ => link.has_acquired &= found.exists,
         }
         link.binding.round = link.binding.round.saturating_add(1);
         let binding = link.binding;

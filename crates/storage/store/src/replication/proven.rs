@@ -12,6 +12,7 @@ use super::Records;
 use super::receive::stored;
 use crate::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
 use crate::error::{Error, ProposeError, Result};
+use crate::list::ListRequest;
 use crate::snapshot::{Snapshot, SnapshotTerm};
 use crate::warehouse::Warehouses;
 
@@ -70,6 +71,7 @@ impl Warehouses<'_> {
 impl Records<'_> {
     /// Turns a replica or a paired bucket into an ordinary bucket, and fences its source. A replica with tables returns
     /// to its last proven round in the same command, and keeps the unfinished round in an undo snapshot.
+    /// Without a proven round, it keeps its pinned snapshots until they expire.
     ///
     /// # Errors
     ///
@@ -78,7 +80,10 @@ impl Records<'_> {
     pub async fn promote(self, bucket: &Bucket) -> Result<()> {
         let Some(binding) = self.describe(bucket).await?.binding else { return Ok(()) };
         let (id, expected, metadata) = (bucket.id, stored(binding), self.store.metadata());
-        let command = match metadata.query(move |view| proven_tables(view, id)).await? {
+        let proven = metadata.query(move |view| proven_tables(view, id)).await?;
+        // A round that was verified before an upgrade has no mark, and may be the only state with complete tables.
+        let keeps_pins = proven.is_none() && self.has_received_catalog(bucket).await?;
+        let command = match proven {
             Some(from) => {
                 let undo = format!("before-promotion-{:012x}", self.store.env().random_u128() >> 80);
                 Command::PromoteBucket(PromoteBucket { bucket: id, expected, from: from.id, undo })
@@ -91,7 +96,16 @@ impl Records<'_> {
         };
         // A follower may not have applied the promotion yet.
         metadata.read().await?;
-        self.release(bucket, binding.holder(), None).await
+        if keeps_pins { Ok(()) } else { self.release(bucket, binding.holder(), None).await }
+    }
+
+    /// Returns whether `bucket` is a replica with keys of a catalog, at any feature level.
+    async fn has_received_catalog(self, bucket: &Bucket) -> Result<bool> {
+        if matches!(self.source_holder(bucket).await?, None | Some(RESTORE_HOLDER | REPAIR_HOLDER)) {
+            return Ok(false);
+        }
+        let request = ListRequest { prefix: warehouse::PREFIX.to_owned(), limit: 1, ..ListRequest::default() };
+        Ok(!self.store.listings().objects(bucket, &request).await?.objects.is_empty())
     }
 
     /// Records that the source has verified `pin`, one of the `snapshots` of a replica.
