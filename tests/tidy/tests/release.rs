@@ -81,9 +81,17 @@ fn fuzz_lock_file_has_the_workspace_version() {
 }
 
 #[test]
-fn changelog_starts_with_the_workspace_version() {
-    let releases = releases();
-    assert_eq!(releases.first(), Some(&version(&workspace_version())), "the newest release in CHANGELOG.md");
+fn workspace_has_the_version_of_the_next_release() {
+    let (releases, workspace) = (releases(), version(&workspace_version()));
+    let newest = releases[0];
+    if value("CHANGELOG.md", "## ").eq_ignore_ascii_case(UNRELEASED) {
+        assert!(newest < workspace, "CHANGELOG.md has unreleased changes, so the version must be above {newest:?}");
+    } else {
+        assert_eq!(newest, workspace, "the newest release in CHANGELOG.md");
+    }
+    if levels().last().is_some_and(|(_, release)| release == UNRELEASED) {
+        assert!(newest[..2] < workspace[..2], "a new feature level needs a minor version above {newest:?}");
+    }
     assert!(releases.is_sorted_by(|newer, older| older < newer), "CHANGELOG.md is out of order: {releases:?}");
 }
 

@@ -13,7 +13,7 @@
 //! | 4 | 0.6 | stable page addresses; snapshots of deleted buckets; parts that share a write; replicas and shadows |
 //! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
-//! | 7 | unreleased | classes; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3; tables |
+//! | 7 | 0.7 | classes; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3; tables |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
