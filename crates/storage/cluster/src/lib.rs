@@ -30,6 +30,7 @@ mod controller;
 mod disks;
 mod divergence;
 mod documents;
+mod doubt;
 mod error;
 mod follow;
 #[cfg(test)]
@@ -65,10 +66,12 @@ pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose, profile_w
 pub use disks::cluster_disk::ClusterDisk;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
 pub use disks::history::{DiskErrors, DiskEvent, DiskHistory};
+pub use disks::metadata_disks::MetadataDisks;
 pub use disks::mirrors::MetadataMirrors;
 pub use disks::recorder::DiskRecorder;
 pub use disks::state::{DesiredState, DiskState, ObservedState};
 pub use disks::{HDD, NO_PARITY_WARNING, SSD, check_disk_kind};
+pub use doubt::{Doubt, DoubtId, Doubts};
 pub use error::{Error, Result};
 pub use health::capacity::{Capacity, DiskSpace};
 pub use health::metadata::MetadataReport;

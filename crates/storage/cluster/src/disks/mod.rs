@@ -12,6 +12,7 @@ pub(crate) mod handle;
 pub(crate) mod history;
 mod kind;
 mod marker;
+pub(crate) mod metadata_disks;
 mod mirror_choice;
 pub(crate) mod mirrors;
 pub(crate) mod monitor;
