@@ -200,3 +200,19 @@ fn a_plain_directory_is_on_its_parents_device() {
         assert!(space.available <= space.total);
     });
 }
+
+#[test]
+fn a_directory_is_renamed_with_its_content_and_removed_only_when_empty() {
+    check(|files, root| {
+        let (old, new) = (root.join("old"), root.join("new"));
+        files.create_directories(&old.join("inner")).unwrap();
+        files.open(&old.join("inner/file"), OpenMode::CreateNew).unwrap();
+        files.rename(&old, &new).unwrap();
+        assert_eq!(files.list(root).unwrap(), ["new"]);
+        assert_eq!(kind(files.remove_directory(&new.join("inner"))), ErrorKind::DirectoryNotEmpty);
+        assert_eq!(kind(files.remove(&new.join("inner"))), ErrorKind::IsADirectory);
+        files.remove(&new.join("inner/file")).unwrap();
+        files.remove_directory(&new.join("inner")).unwrap();
+        assert!(files.list(&new).unwrap().is_empty());
+    });
+}

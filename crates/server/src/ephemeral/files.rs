@@ -68,6 +68,10 @@ impl Files for VolatileFiles {
         self.files.read().remove(self.writable(path)?)
     }
 
+    fn remove_directory(&self, path: &Path) -> io::Result<()> {
+        self.files.read().remove_directory(self.writable(path)?)
+    }
+
     fn exists(&self, path: &Path) -> io::Result<bool> {
         self.files.read().exists(path)
     }

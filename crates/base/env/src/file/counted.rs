@@ -82,6 +82,10 @@ impl Files for CountedFiles {
         self.inner.detach(path)
     }
 
+    fn remove_directory(&self, path: &Path) -> io::Result<()> {
+        self.inner.remove_directory(path)
+    }
+
     fn exists(&self, path: &Path) -> io::Result<bool> {
         self.inner.exists(path)
     }

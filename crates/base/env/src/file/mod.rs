@@ -8,12 +8,14 @@ mod detach;
 mod direct;
 mod gather;
 pub(crate) mod huge_pages;
+mod overlay;
 mod real;
 mod rotational;
 mod sim;
 mod system_files;
 
 pub use counted::{CountedFiles, FileCounts};
+pub use overlay::OverlayFiles;
 pub use real::RealFiles;
 pub use sim::{Failure, Flip, SimFiles};
 
@@ -129,6 +131,13 @@ pub trait Files: Send + Sync + 'static {
     ///
     /// As `unlink(2)`.
     fn remove(&self, path: &Path) -> io::Result<()>;
+
+    /// Removes the empty directory at `path`; durable after its parent is synced.
+    ///
+    /// # Errors
+    ///
+    /// As `rmdir(2)`.
+    fn remove_directory(&self, path: &Path) -> io::Result<()>;
 
     /// Removes the file at `path`. Returns a writable handle if the file is known to have no other name or handle, so
     /// that truncating it affects no reader. An `open` that is still in progress is not detected.

@@ -156,6 +156,10 @@ impl Files for RealFiles {
         Ok(detach(path)?.map(|file| -> Arc<dyn File> { Arc::new(RealFile { file }) }))
     }
 
+    fn remove_directory(&self, path: &Path) -> io::Result<()> {
+        fs::remove_dir(path)
+    }
+
     fn exists(&self, path: &Path) -> io::Result<bool> {
         fs::exists(path)
     }

@@ -9,6 +9,12 @@ pub enum Bug {
     LogSkipsSync,
     /// Injected bug: the metadata log treats the page cache's contents as durable after a failed sync.
     LogTrustsCache,
+    /// Injected bug: a check of a stopped node writes to its disks.
+    InspectionWrites,
+    /// Injected bug: a node starts although most witnesses of its epoch are missing.
+    MinorityStarts,
+    /// Injected bug: a node starts from a mirror that its epoch does not list.
+    UnlistedMirrorStarts,
     /// Injected bug: blocks of shards are not verified when they are read.
     ReadsUnverified,
     /// Injected bug: shards are treated as written before the disks acknowledge them.
@@ -213,10 +219,13 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 101] = [
+    pub const ALL: [Self; 104] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
+        Self::InspectionWrites,
+        Self::MinorityStarts,
+        Self::UnlistedMirrorStarts,
         Self::ReadsUnverified,
         Self::WritesUnawaited,
         Self::ReconstructsNothing,

@@ -174,6 +174,10 @@ impl Files for SimFiles {
         self.enter(path, Call::Look)?.names.remove(path)
     }
 
+    fn remove_directory(&self, path: &Path) -> io::Result<()> {
+        self.enter(path, Call::Look)?.names.remove_directory(path)
+    }
+
     fn exists(&self, path: &Path) -> io::Result<bool> {
         Ok(self.enter(path, Call::Look)?.names.find(path).is_some())
     }

@@ -107,7 +107,7 @@ impl Names {
         self.require_directory(&directory)?;
         let node = match self.visible.get(&source) {
             Some(Node::File(contents)) => Node::File(contents.clone()),
-            Some(Node::Directory) => return Err(io::ErrorKind::Unsupported.into()),
+            Some(Node::Directory) => return self.rename_directory(&source, &target),
             None => return Err(Errno::NOENT.into()),
         };
         if matches!(self.visible.get(&target), Some(Node::Directory)) {
@@ -129,6 +129,32 @@ impl Names {
             Some(Node::Directory) => Err(Errno::ISDIR.into()),
             None => Err(Errno::NOENT.into()),
         }
+    }
+
+    /// Renames a directory to a name that does not exist. The change, and all names below it, are durable at once.
+    fn rename_directory(&mut self, source: &Path, target: &Path) -> io::Result<()> {
+        if self.visible.contains_key(target) {
+            return Err(Errno::EXIST.into());
+        }
+        self.sync_directory(&parent(source))?;
+        self.pending.retain(|change| !change.directory.starts_with(source));
+        extract(&mut self.durable, source);
+        for (name, node) in extract(&mut self.visible, source) {
+            let name = normal(&target.join(name.strip_prefix(source).expect("the name is below the source")));
+            self.visible.insert(name.clone(), node.clone());
+            self.durable.insert(name, node);
+        }
+        Ok(())
+    }
+
+    pub(super) fn remove_directory(&mut self, path: &Path) -> io::Result<()> {
+        let path = normal(path);
+        if !self.list(&path)?.is_empty() {
+            return Err(Errno::NOTEMPTY.into());
+        }
+        self.sync_directory(&path)?;
+        self.change(Change { directory: parent(&path), removed: Some(path), added: None });
+        Ok(())
     }
 
     pub(super) fn list(&self, path: &Path) -> io::Result<Vec<String>> {
