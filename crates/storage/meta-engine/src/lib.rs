@@ -6,7 +6,7 @@
 //! Start reading at `engine`, then `log`.
 //!
 //! Invariants: the same log produces the same trees, byte for byte (I17). An acknowledged entry survives the loss of
-//! all mirrors but one. This crate interprets no record except to read the feature level. It does no networking: pages
+//! all listed mirrors but one. This crate interprets no record except to read the feature level. It does no networking: pages
 //! from other nodes arrive through a [`PageSource`].
 //!
 //! Formats: `docs/formats/metadata-log.md`, `metadata-mirror.md`, `root-record.md`.
@@ -28,5 +28,5 @@ pub use engine::{
     MirrorHealth, Opened, PageRequest, PageSource, PagesFuture, PrefetchCounts, SnapshotHeader,
 };
 pub use error::{Error, Result};
-pub use log::{Done, LogEntry, LogId, LogState, MetaLog};
+pub use log::{Done, LogCopy, LogEntry, LogId, LogState, MetaLog};
 pub use mirror::may_be_mirror;

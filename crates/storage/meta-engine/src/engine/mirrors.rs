@@ -30,6 +30,11 @@ impl MetaEngine {
         self.core.mirrors.all().iter().map(health).collect()
     }
 
+    /// Returns whether a mirror is in service and still receives the log. Once false, it stays false until a restart.
+    pub fn is_writable(&self) -> bool {
+        self.core.mirrors.any_in_service() && self.core.log.is_alive()
+    }
+
     /// Returns whether any mirror, even a retired one, is writable now, so that a restart would find a working mirror.
     /// Blocks.
     pub fn could_start(&self) -> bool {
@@ -52,7 +57,7 @@ impl MetaEngine {
     /// complete mirrors are full.
     pub async fn replace_mirror(&self, directory: &Path) -> Result<()> {
         let mut sources = self.core.mirrors.in_service();
-        sources.retain(|other| other.directory() != directory && other.has_packs());
+        sources.retain(|other| other.directory() != directory && other.has_packs() && self.core.log.is_alive());
         let roomiest = sources.iter().max_by_key(|source| source.available()).ok_or(Error::Unavailable)?;
         // The log would wait for the new segment, although deletions still fit into the present one.
         if roomiest.available() < JOINING_SPACE_MIN {
@@ -60,6 +65,10 @@ impl MetaEngine {
             return Err(Error::Io { operation: "write", path: roomiest.log_directory(), source });
         }
         self.core.mirrors.retire_at(directory);
+        // A start trusts a listed mirror, so it must not find one that is empty.
+        if self.core.log.is_listed(directory) {
+            self.core.log.leave_retired().await?;
+        }
         let (env, directory) = (self.env.clone(), directory.to_path_buf());
         let mirror = self.env.blocking(move || Mirror::vacant(&env, directory)).await?;
         self.core.log.join(&mirror).await?;

@@ -104,6 +104,11 @@ pub struct MetaConfig {
     /// Whether other nodes may have a copy of the metadata. If so, the engine opens even if its state is too damaged to
     /// use, so that [`MetaEngine::restore_from_peer`] can run.
     pub may_restore_from_peer: bool,
+    /// Whether the caller knows that the candidates have every acknowledged record. Otherwise the engine refuses to
+    /// open if all mirrors are marked as retired.
+    pub is_proven_current: bool,
+    /// Whether the engine's writes are discarded afterwards. It then neither fills mirrors nor collects garbage.
+    pub is_transient: bool,
     /// The highest supported feature level: that of this release, or a lower one to emulate an earlier release.
     pub highest_level: FeatureLevel,
     /// The number of metadata mirrors: how many of the candidate directories hold a copy.
@@ -149,6 +154,8 @@ impl Default for MetaConfig {
         Self {
             lineage_id: None,
             may_restore_from_peer: false,
+            is_proven_current: false,
+            is_transient: false,
             highest_level: level::HIGHEST,
             mirror_count: 3,
             mirrors_kept: 0,
@@ -171,6 +178,7 @@ impl Default for MetaConfig {
 }
 
 /// The result of [`MetaEngine::open`]: the state as of the newest durable root, and the log to replay from there.
+#[derive(Clone)]
 pub struct Opened {
     /// The state.
     pub engine: Arc<MetaEngine>,

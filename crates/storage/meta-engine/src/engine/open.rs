@@ -17,7 +17,7 @@ use super::worker::{Fill, Start};
 use super::{Durable, MetaConfig};
 use crate::error::{Error, Result, causes};
 use crate::log::{LogConfig, LogId, MetaLog};
-use crate::mirror::{Mirror, Mirrors};
+use crate::mirror::{Mirror, Mirrors, refuse_stale};
 use crate::packs::MirroredPacks;
 use crate::read_meter::ReadMeter;
 use crate::roots::{PackList, RootRecord, read_records};
@@ -41,6 +41,9 @@ struct Chosen {
 pub(super) async fn open(env: &Env, candidates: &[PathBuf], config: MetaConfig) -> Result<(Core, Start)> {
     let (mirrors_env, candidates) = (env.clone(), candidates.to_vec());
     let open_mirrors = move || {
+        if !config.is_proven_current {
+            refuse_stale(&mirrors_env, &candidates)?;
+        }
         let mirrors = Mirrors::open(&mirrors_env, &candidates, config.mirror_count, config.lineage_id);
         mirrors.inspect(|mirrors| note_roots(mirrors, config.highest_level))
     };

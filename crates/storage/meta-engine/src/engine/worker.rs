@@ -66,6 +66,7 @@ pub(super) struct Start {
 impl Worker {
     pub(super) fn new(core: Arc<Core>, jobs: Receiver<Job>, start: Start) -> Self {
         let Start { newest, previous, next_number, fills } = start;
+        let fills = if core.config.is_transient { Vec::new() } else { fills };
         let collector = Collector::default();
         Self { core, jobs, fills, newest, previous, next_number, old_bases: Vec::new(), collector }
     }
@@ -229,6 +230,9 @@ impl Worker {
 
     /// Runs one step of garbage collection, if a collection is in progress or due.
     async fn collect_some(&mut self) {
+        if self.core.config.is_transient {
+            return;
+        }
         let mut collected = self.collect().await;
         if collected.is_ok() && self.is_previous_costly() {
             collected = self.let_go_of_previous();

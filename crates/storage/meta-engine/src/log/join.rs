@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::MetaLog;
+use super::record::Sequence;
 use super::scan::SegmentName;
 use super::shared::{Shared, State};
 use super::stream::{Finished, MemberId};
@@ -17,11 +18,12 @@ impl MetaLog {
     ///
     /// [`Error::Io`] when the mirror cannot be written, [`Error::Unavailable`] when no other mirror works.
     pub(crate) async fn join(&self, mirror: &Arc<Mirror>) -> Result<()> {
-        let (id, older, sources) = self.begin_joining(mirror);
+        let (id, older, end) = self.begin_joining(mirror);
         // Once the new log segment is acknowledged, the source mirrors hold the older segments completely, so those can
         // be copied.
         let joining = async {
             self.change_and_wait(|_| {}).await?;
+            let sources = self.shared.state.lock().stream.mirrors_that_have(end);
             self.copy_segments(older, sources, mirror).await?;
             // Write the identity file before the mirror counts toward acknowledgements. From then on it may hold the
             // only copy of an entry, and startup empties directories that are not mirrors.
@@ -44,8 +46,8 @@ impl MetaLog {
         joined
     }
 
-    /// Continues the log without the mirrors that are out of service. On return, every earlier record is durable on as
-    /// many of the remaining mirrors as an acknowledgement requires.
+    /// Continues the log without the mirrors that are out of service. On return, none of them is listed, and
+    /// every earlier record is durable on the listed mirrors.
     ///
     /// # Errors
     ///
@@ -58,12 +60,12 @@ impl MetaLog {
     }
 
     /// Adds `mirror` to the log's stream of writes at the start of a new segment. Returns its member id, the older
-    /// segments, and the mirrors that have them.
-    fn begin_joining(&self, mirror: &Arc<Mirror>) -> (MemberId, Vec<SegmentName>, Vec<Arc<Mirror>>) {
+    /// segments, and the sequence number after their last record.
+    fn begin_joining(&self, mirror: &Arc<Mirror>) -> (MemberId, Vec<SegmentName>, Sequence) {
         let mut state = self.shared.state.lock();
         let finished = state.stream.remove_retired(mirror.directory());
         let older = state.tail.segments.clone();
-        let sources: Vec<Arc<Mirror>> = state.stream.counted_mirrors().cloned().collect();
+        let end = state.tail.next;
         let id = state.stream.add_joining(mirror.clone());
         // The segment is started under the same lock as adding the mirror, because the mirror's first operation must
         // start a segment.
@@ -71,7 +73,7 @@ impl MetaLog {
         drop(state);
         finished.announce();
         self.start_writer(mirror.clone(), id);
-        (id, older, sources)
+        (id, older, end)
     }
 
     async fn copy_segments(

@@ -1,14 +1,14 @@
-//! The durable Raft log: entries, the vote and the committed position, on up to three mirrors.
+//! The durable Raft log: entries, the vote and the committed position, on several mirrors.
 //!
 //! ```text
 //!  append ─► State: index (memory) + stream ─► writer of mirror 1 ─► fdatasync ─┐
-//!                                          ├─► writer of mirror 2 ─► fdatasync ─┼─► two copies durable: done(Ok)
+//!                                          ├─► writer of mirror 2 ─► fdatasync ─┼─► all listed copies durable: done(Ok)
 //!                                          └─► writer of mirror 3 ─► fdatasync ─┘
 //! ```
 //!
 //! Every change to the log becomes a record in one stream. One writer per mirror writes and syncs that stream. Records
-//! queued during a sync are written together before the next one (group commit). A record is acknowledged once two
-//! copies are durable, or one if only one mirror works. A third copy is written asynchronously.
+//! queued during a sync are written together before the next one (group commit). A record is acknowledged once it
+//! is durable on every listed mirror (`listing`). The other mirrors are written asynchronously.
 //!
 //! A mirror whose write or sync fails is retired, and the others continue. At the next start, `recover` takes the union
 //! of the mirrors' records and repairs each mirror. Format: `docs/formats/metadata-log.md`.
@@ -22,6 +22,7 @@
 mod entry;
 mod index;
 mod join;
+mod listing;
 mod reader;
 mod record;
 mod recover;
@@ -34,6 +35,7 @@ mod tests;
 mod writer;
 
 pub use entry::{LogEntry, LogId, LogState};
+pub use listing::LogCopy;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -255,7 +257,7 @@ impl MetaLog {
         Ok(entries)
     }
 
-    /// Returns the newest entry that is durable on every working mirror. An acknowledged entry may be on only two.
+    /// Returns the newest entry that is durable on every working mirror. An acknowledged one may be on fewer.
     pub(crate) fn last_on_all_mirrors(&self) -> Option<LogId> {
         let state = self.shared.state.lock();
         let durable = state.stream.durable_everywhere()?;

@@ -48,7 +48,9 @@ pub(super) fn recover(mirrors: &[Arc<Mirror>], lineage_id: u128) -> Result<Recov
     let copies = scan_all(mirrors, lineage_id)?;
     let nonces = refuse_diverged(&copies)?;
     let generation = copies.iter().flat_map(|copy| copy.segments.keys()).map(|name| name.generation).max();
-    let (chain, next) = whole_chain(live_segments(&copies))?;
+    let live = live_segments(&copies);
+    refuse_superseded(&copies, &live)?;
+    let (chain, next) = whole_chain(live)?;
     let replayed = replay(&chain)?;
     for copy in &copies {
         let repaired = repair(
@@ -106,6 +108,24 @@ fn refuse_diverged(copies: &[Copy]) -> Result<BTreeMap<u32, (u64, PathBuf)>> {
         }
     }
     Ok(nonces)
+}
+
+/// Fails if a later generation supersedes a record that a mirror knows as acknowledged. That generation was then begun
+/// from an outdated mirror.
+fn refuse_superseded(copies: &[Copy], live: &[Merged]) -> Result<()> {
+    for copy in copies {
+        for segment in copy.segments.values() {
+            let Some(later) = live.iter().find(|later| segment.name.generation < later.name.generation) else {
+                continue;
+            };
+            if segment.records.iter().any(|record| later.name.first <= record.header.stamp.acknowledged) {
+                let other = copies.iter().find(|other| other.segments.contains_key(&later.name)).unwrap_or(copy);
+                let [first, second] = [copy, other].map(|copy| copy.mirror.directory().to_path_buf());
+                return Err(Error::Diverged { first, second });
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns the merged segments in order, without the records that later generations superseded.

@@ -1,23 +1,30 @@
 //! The queue of file operations that every mirror executes, and each mirror's progress in it.
 //!
 //! This module only does bookkeeping, under the log's lock. One writer per mirror takes operations from the stream and
-//! reports when they are durable. A slow mirror delays acknowledgements only if it is needed for the second copy.
+//! reports when they are durable. A record is acknowledged when every listed mirror has it (`listing`).
 
 use std::collections::VecDeque;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::sync::Notify;
 
 use super::Done;
+use super::listing::LogCopy;
 use super::record::Sequence;
 use super::scan::SegmentName;
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
-/// Durable copies needed to acknowledge a record, if that many mirrors work.
+/// The number of mirrors that must remain for the log to continue without one whose disk is full.
 const COPIES_WANTED: usize = 2;
+
+/// The number of batches over which a mirror's latency is averaged.
+const LATENCY_BATCHES: u32 = 32;
+/// A batch counts with at most four times the average latency plus this time, so that one outlier is no trend.
+const LATENCY_STEP_MAX: Duration = Duration::from_millis(8);
 
 /// A file operation that is executed identically on every mirror.
 #[derive(Clone)]
@@ -39,7 +46,7 @@ impl Operation {
     }
 }
 
-/// Whether a mirror's copy of the log counts toward acknowledgements.
+/// Whether a mirror has the whole log, so that it can count toward acknowledgements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum MemberState {
     /// The mirror receives new log operations, but does not have the older segments yet.
@@ -57,6 +64,12 @@ struct Member {
     durable: Sequence,
     /// Start time of the batch of operations that the mirror is executing, if any.
     busy_since: Option<Duration>,
+    /// End time of the mirror's last batch.
+    finished_at: Duration,
+    /// The moving average of the duration of the mirror's batches.
+    latency: Duration,
+    /// Whether acknowledgements wait for the mirror, even after it has failed. Only [`Stream::is_kept`] enables it.
+    is_listed: bool,
     /// Whether the mirror was removed from the log's stream by somebody other than its writer, which must still mark
     /// the mirror as retired.
     is_dismissed: bool,
@@ -77,6 +90,10 @@ pub(super) struct Stream {
     acknowledged: Sequence,
     waiters: VecDeque<(Sequence, Done)>,
     closing: bool,
+    /// Whether the owner of the log decides which mirrors are listed. Otherwise all counted mirrors are.
+    is_kept: bool,
+    /// Notified when a mirror fails, and when one that is not listed has caught up.
+    pub(super) copies_changed: Arc<Notify>,
 }
 
 /// Callbacks of log appends to run after the log's lock is released, and their result.
@@ -120,6 +137,9 @@ impl Stream {
             next,
             durable: self.acknowledged,
             busy_since: None,
+            finished_at: Duration::ZERO,
+            latency: Duration::ZERO,
+            is_listed: false,
             is_dismissed: false,
         });
         MemberId(self.members.len() - 1)
@@ -235,12 +255,24 @@ impl Stream {
     }
 
     /// Records that mirror `id` has made `count` operations durable, up to log record `durable`.
-    pub(super) fn complete(&mut self, id: MemberId, count: usize, durable: Option<Sequence>) -> Finished {
+    pub(super) fn complete(
+        &mut self,
+        id: MemberId,
+        count: usize,
+        durable: Option<Sequence>,
+        now: Duration,
+    ) -> Finished {
         let member = &mut self.members[id.0];
-        member.busy_since = None;
+        let span = member.busy_since.take().map_or(Duration::ZERO, |since| now.saturating_sub(since));
+        let span = span.min(4 * member.latency + LATENCY_STEP_MAX);
+        member.latency = (member.latency * (LATENCY_BATCHES - 1) + span) / LATENCY_BATCHES;
+        member.finished_at = now;
         if member.state != MemberState::Gone {
             member.next += count as u64;
             member.durable = durable.unwrap_or(member.durable);
+        }
+        if member.state == MemberState::Counted && !member.is_listed && self.acknowledged <= member.durable {
+            self.copies_changed.notify_one();
         }
         self.settle()
     }
@@ -248,7 +280,67 @@ impl Stream {
     /// Removes mirror `id` from the log's stream. The other mirrors continue without it.
     pub(super) fn remove(&mut self, id: MemberId) -> Finished {
         self.members[id.0].state = MemberState::Gone;
+        self.copies_changed.notify_one();
         self.settle()
+    }
+
+    /// Removes all mirrors from the log's stream, which fails every record that is not acknowledged.
+    pub(super) fn remove_all(&mut self) -> Finished {
+        self.members.iter_mut().for_each(|member| member.state = MemberState::Gone);
+        self.copies_changed.notify_one();
+        self.settle()
+    }
+
+    /// Returns the counted mirrors that are in service, or `None` if the log accepts no more records.
+    pub(super) fn copies(&self, now: Duration) -> Option<Vec<LogCopy>> {
+        let copy = |member: &Member| LogCopy {
+            directory: member.mirror.directory().to_path_buf(),
+            is_listed: member.is_listed || !self.is_kept,
+            is_complete: member.mirror.has_packs(),
+            latency: member.latency,
+            busy_for: member.busy_since.map_or(Duration::ZERO, |since| now.saturating_sub(since)),
+            idle_for: member.busy_since.map_or(now.saturating_sub(member.finished_at), |_| Duration::ZERO),
+        };
+        let working = self.counted().filter(|member| member.mirror.in_service());
+        (self.is_alive() && !self.closing).then(|| working.map(copy).collect())
+    }
+
+    /// Lists those counted mirrors in `directories` that have every acknowledged record, and returns them.
+    pub(super) fn list(&mut self, directories: &[PathBuf]) -> Vec<PathBuf> {
+        let was_kept = std::mem::replace(&mut self.is_kept, true);
+        let mut listed = Vec::new();
+        for member in self.members.iter_mut().filter(|member| member.state == MemberState::Counted) {
+            member.is_listed |= !was_kept;
+            let directory = member.mirror.directory();
+            if directories.iter().any(|wanted| wanted == directory) && self.acknowledged <= member.durable {
+                if !std::mem::replace(&mut member.is_listed, true) {
+                    member.latency = Duration::ZERO;
+                }
+                listed.push(directory.to_path_buf());
+            }
+        }
+        listed
+    }
+
+    /// Unlists all mirrors except those in `directories`.
+    pub(super) fn unlist_others(&mut self, directories: &[PathBuf]) -> Finished {
+        for member in &mut self.members {
+            member.is_listed &= directories.iter().any(|kept| kept == member.mirror.directory());
+        }
+        self.settle()
+    }
+
+    /// Returns whether acknowledgements wait for a mirror in `directory`.
+    pub(super) fn is_listed(&self, directory: &Path) -> bool {
+        self.listed().any(|member| member.mirror.directory() == directory)
+    }
+
+    fn listed(&self) -> impl Iterator<Item = &Member> {
+        let is_listed = |member: &&Member| match self.is_kept {
+            true => member.is_listed,
+            false => member.state == MemberState::Counted,
+        };
+        self.members.iter().filter(is_listed)
     }
 
     /// Continues the log without mirror `id`, whose writer does not respond.
@@ -265,6 +357,7 @@ impl Stream {
             member.is_dismissed = is_pending && member.mirror.directory() != joining;
             member.state = MemberState::Gone;
         }
+        self.copies_changed.notify_one();
         self.settle()
     }
 
@@ -297,14 +390,12 @@ impl Stream {
             self.queued_bytes -= operation.size();
             self.base += 1;
         }
-        let mut durable: Vec<Sequence> = self.counted().map(|member| member.durable).collect();
-        durable.sort_unstable_by(|a, b| b.cmp(a));
-        if durable.is_empty() {
+        if !self.is_alive() {
             let waiters = self.waiters.drain(..).map(|(_, done)| done).collect();
             return Finished { waiters, acknowledged: false };
         }
-        let wanted = COPIES_WANTED.min(durable.len());
-        self.acknowledged = self.acknowledged.max(durable[wanted - 1]);
+        let durable = self.listed().map(|member| member.durable).min();
+        self.acknowledged = self.acknowledged.max(durable.unwrap_or(0));
         let mut waiters = Vec::new();
         while self.waiters.front().is_some_and(|(sequence, _)| *sequence <= self.acknowledged) {
             let (_, done) = self.waiters.pop_front().expect("checked non-empty above");

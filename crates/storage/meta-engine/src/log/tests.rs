@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use env::{Failure, SimFiles};
@@ -76,6 +77,7 @@ impl Model {
 
 fn open(files: &SimFiles, directories: &[PathBuf], seed: u64) -> Result<(MetaLog, Mirrors)> {
     let env = env_of(files, seed);
+    crate::mirror::refuse_stale(&env, directories)?;
     let mirrors = Mirrors::open(&env, directories, 3, None)?;
     let log = block_on(MetaLog::open(&env, &mirrors, CONFIG))?;
     for mirror in mirrors.in_service() {
@@ -456,12 +458,45 @@ fn a_lagging_mirror_holds_back_the_position_until_it_is_removed() {
     let add = |directory: &PathBuf| stream.add_counted(Mirror::vacant(&env_of(&files, 1), directory.clone()).unwrap());
     let members: Vec<MemberId> = all.iter().map(add).collect();
     stream.push(Operation::Write { offset: 0, bytes: Bytes::new(), last: 7 });
-    members[..2].iter().for_each(|member| stream.complete(*member, 1, Some(7)).announce());
+    members[..2].iter().for_each(|member| stream.complete(*member, 1, Some(7), Duration::ZERO).announce());
+    assert_eq!(stream.acknowledged(), 0, "all three mirrors are listed");
+    stream.list(&all);
+    stream.unlist_others(&all[..2]).announce();
+    assert_eq!(stream.list(&all), all[..2], "the third mirror lacks an acknowledged record");
     assert_eq!((stream.acknowledged(), stream.durable_everywhere()), (7, Some(0)));
     stream.remove(members[2]).announce();
     assert_eq!(stream.durable_everywhere(), Some(7));
     members[..2].iter().for_each(|member| stream.remove(*member).announce());
     assert_eq!(stream.durable_everywhere(), None);
+}
+
+#[test]
+fn a_listed_mirror_that_fails_stops_acknowledgements_until_it_is_unlisted() {
+    let (files, all) = (new_files(2, 1), directories(2));
+    let mut stream = Stream::new(0);
+    let add = |directory: &PathBuf| stream.add_counted(Mirror::vacant(&env_of(&files, 1), directory.clone()).unwrap());
+    let members: Vec<MemberId> = all.iter().map(add).collect();
+    assert_eq!(stream.list(&all), all);
+    stream.push(Operation::Write { offset: 0, bytes: Bytes::new(), last: 7 });
+    stream.remove(members[1]).announce();
+    stream.complete(members[0], 1, Some(7), Duration::ZERO).announce();
+    assert_eq!(stream.acknowledged(), 0);
+    stream.unlist_others(&all[..1]).announce();
+    assert_eq!(stream.acknowledged(), 7);
+}
+
+#[test]
+fn a_generation_of_an_outdated_mirror_never_supersedes_acknowledged_records() {
+    let (files, all) = (new_files(2, 1), directories(2));
+    block_on(open(&files, &all, 1).unwrap().0.close());
+    let (log, _) = open(&files, &all[..1], 2).unwrap();
+    run(&log, Model::default(), 0..10);
+    block_on(log.close());
+    // The second of these generations is higher than that of the first mirror, and the first has no record left.
+    (3..5).for_each(|seed| block_on(open(&files, &all[1..], seed).unwrap().0.close()));
+    let directory = all[1].join("log");
+    env::Files::remove(&files, &directory.join(&env::Files::list(&files, &directory).unwrap()[1])).unwrap();
+    assert!(matches!(open(&files, &all, 5), Err(Error::Diverged { .. })));
 }
 
 #[test]

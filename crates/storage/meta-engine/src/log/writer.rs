@@ -58,8 +58,9 @@ impl Writer {
             let in_service = self.mirror.in_service();
             let written = if in_service { self.write(&operations).await } else { Err(Error::Unavailable) };
             self.mirror.measure_space();
+            let now = self.shared.clock.monotonic();
             let finished = match written {
-                Ok(durable) => self.shared.state.lock().stream.complete(self.id, operations.len(), durable),
+                Ok(durable) => self.shared.state.lock().stream.complete(self.id, operations.len(), durable, now),
                 Err(error) => {
                     self.mirror.retire(&error);
                     self.leave()

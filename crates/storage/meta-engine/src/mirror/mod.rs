@@ -7,7 +7,7 @@
 mod identity;
 mod set;
 
-pub(crate) use set::Mirrors;
+pub(crate) use set::{Mirrors, refuse_stale};
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -31,7 +31,7 @@ impl Mirrors {
     ///
     /// # Errors
     ///
-    /// [`Error::ForeignMirror`], [`Error::StaleMirrors`], [`Error::Corrupt`], [`Error::Unsupported`], [`Error::Io`].
+    /// [`Error::ForeignMirror`], [`Error::Corrupt`], [`Error::Unsupported`], [`Error::Io`].
     pub(crate) fn open(env: &Env, candidates: &[PathBuf], count: usize, lineage_id: Option<u128>) -> Result<Self> {
         assert!(0 < count, "metadata needs at least one mirror");
         let mut found = inspect(env, candidates)?;
@@ -41,7 +41,6 @@ impl Mirrors {
             (None, Some(error)) => return Err(error),
             (None, None) => lineage_id.unwrap_or_else(|| env.random_u128()),
         };
-        refuse_stale(&found.mirrors)?;
         let mut members = found.mirrors;
         for mirror in found.vacant {
             if members.len() < count {
@@ -174,9 +173,9 @@ fn refuse_foreign(found: &Found, lineage_id: u128, directory: &Path) -> Result<(
 
 /// Fails if all mirrors are marked as retired. They lack later writes, so starting from them would restore an old
 /// state.
-fn refuse_stale(mirrors: &[Arc<Mirror>]) -> Result<()> {
+pub(crate) fn refuse_stale(env: &Env, candidates: &[PathBuf]) -> Result<()> {
     let mut stale = None;
-    for mirror in mirrors {
+    for mirror in inspect(env, candidates)?.mirrors {
         if !mirror.is_marked_retired()? {
             return Ok(());
         }
