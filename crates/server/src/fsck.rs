@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use cli::exit;
 use cli::terminal::{self, Tone, plain};
-use cluster::Cluster;
+use cluster::{Cluster, Proof};
 use s3_client::count;
 use serde::Serialize;
 use store::{FsckReport, Problem};
@@ -24,6 +24,10 @@ struct Checked {
     keys: KeyReport,
     /// The disks that were not given to `stonecrop fsck` or could not be opened.
     missing_disks: Vec<MissingDisk>,
+    /// Whether the disks prove that their metadata has every acknowledged change.
+    is_metadata_current: bool,
+    #[serde(skip)]
+    proof_text: String,
     #[serde(skip)]
     disk_count: usize,
     /// Number of shards that a stripe can lose in every pool.
@@ -59,7 +63,7 @@ pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
     } else {
         terminal::print(&text_of(&checked)?)
     }
-    Ok(exit::of_check(checked.report.is_clean() && checked.keys.is_clean()))
+    Ok(exit::of_check(checked.is_metadata_current && checked.report.is_clean() && checked.keys.is_clean()))
 }
 
 impl Checked {
@@ -74,6 +78,8 @@ impl Checked {
             report: report?,
             keys,
             missing_disks: missing.collect(),
+            is_metadata_current: cluster.proof().is_current(),
+            proof_text: proof_text(cluster.proof()),
             disk_count: health.disks.len(),
             parity: cluster.topology().tables().map(|table| table.profile().parity()).min().map_or(0, usize::from),
         })
@@ -92,9 +98,19 @@ impl Checked {
     }
 }
 
+/// Formats what the disks prove about the metadata, unless a server would start on them as usual.
+pub(crate) fn proof_text(proof: &Proof) -> String {
+    let consequence = match proof.is_current() {
+        true if proof.is_writable() => return String::new(),
+        true => "the metadata is current, but the node needs consent to accept changes",
+        false => "the metadata may be outdated, and the node needs consent to start",
+    };
+    format!("{consequence}, because {}\n", plain(&proof.to_string()))
+}
+
 fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
     let report = &checked.report;
-    let mut text = missing_disks(checked)?;
+    let mut text = missing_disks(checked)? + &checked.proof_text;
     writeln!(
         text,
         "{} in {}, {}, {}, {}, {}; {} with {}",
@@ -143,9 +159,11 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
 }
 
 /// Formats the final status line. It promises a repair only if the server can perform one.
-fn conclusion(Checked { report, missing_disks, keys, .. }: &Checked) -> String {
+fn conclusion(Checked { report, missing_disks, keys, is_metadata_current, .. }: &Checked) -> String {
     let has_damage = 0 < report.missing_shards + report.corrupt_shards;
-    let (tone, title, advice) = if report.is_clean() && keys.is_clean() {
+    let (tone, title, advice) = if !is_metadata_current {
+        (Tone::Bad, "UNPROVEN", "this result may describe an earlier state; repeat the check with more of the disks")
+    } else if report.is_clean() && keys.is_clean() {
         return Tone::Good.paint("clean");
     } else if report.is_clean() {
         (Tone::Bad, "KEYS MISSING", "the shards are intact, but cannot be decrypted without the keys")

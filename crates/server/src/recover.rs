@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use cli::terminal;
-use cluster::{LogState, StoppedNode};
+use cluster::{LogState, Proof, StoppedNode};
 use serde_json::{Value, json};
 
 use crate::arguments::RecoverArguments;
@@ -15,23 +15,24 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     crate::logging::start(None, "error")?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
-    let log_state = runtime.block_on(async {
-        let node = StoppedNode::open(&env::Env::real(), arguments.disks.clone()).await?;
-        let recovered = recover(&node, arguments).await;
-        node.close().await;
-        recovered
-    })?;
+    let (log_state, proof) = runtime.block_on(recover(&env::Env::real(), arguments))?;
     if arguments.json {
-        terminal::print_json(&json_of(&log_state, arguments.take_over))?;
+        let mut json = json_of(&log_state, arguments.take_over);
+        json["is_metadata_current"] = proof.is_current().into();
+        terminal::print_json(&json)?;
     } else {
+        terminal::print(&crate::fsck::proof_text(&proof));
         terminal::print(&text_of(&log_state, arguments.take_over)?);
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Makes the node the only voter with `--take-over`, and returns its Raft log state from before that.
-async fn recover(node: &StoppedNode, arguments: &RecoverArguments) -> anyhow::Result<LogState> {
-    let log_state = node.log_state()?;
+async fn recover(env: &env::Env, arguments: &RecoverArguments) -> anyhow::Result<(LogState, Proof)> {
+    let node = StoppedNode::open(env, arguments.disks.clone()).await?;
+    let (log_state, proof) = (node.log_state(), node.proof().clone());
+    node.close().await;
+    let log_state = log_state?;
     if arguments.take_over {
         if !arguments.yes {
             let (id, (term, index)) = (log_state.node.0, log_state.newest);
@@ -39,9 +40,9 @@ async fn recover(node: &StoppedNode, arguments: &RecoverArguments) -> anyhow::Re
                 "Make node {id} the only voter, and lose all writes after Raft term {term}, index {index}?"
             ))?;
         }
-        node.take_over().await?;
+        StoppedNode::take_over(env, arguments.disks.clone()).await?;
     }
-    Ok(log_state)
+    Ok((log_state, proof))
 }
 
 fn json_of(log_state: &LogState, took_over: bool) -> Value {

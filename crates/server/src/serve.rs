@@ -82,10 +82,15 @@ pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<Ex
         if !config.is_ephemeral {
             exit::end_on_second_interrupt()?;
         }
+        let mut config = config.clone();
         while serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await? == End::Again {
             // A restart would choose other ports.
             anyhow::ensure!(!config.is_ephemeral, "writes to the temporary directory failed: check its free space");
             tracing::warn!("the disks accept metadata writes again: restarting from the stored state");
+            // The cluster exists now, and `--init` would be refused.
+            if let Some(node) = config.cluster.node.as_mut().filter(|node| node.entry == Entry::Init) {
+                node.entry = Entry::Member { seeds: Vec::new() };
+            }
         }
         anyhow::Ok(())
     })?;
@@ -367,7 +372,7 @@ async fn open<'a>(
 ) -> anyhow::Result<Opened<'a>> {
     let stack: &Stack = slot.insert(Stack::open(env.clone(), stack_config(config, resources)).await?);
     let _quorum_wait = stack.cluster.suspend_timeouts();
-    let env = Env { clock: stack.cluster.clock(), ..env.clone() };
+    let env = Env { clock: stack.cluster.clock(), files: stack.cluster.files(), ..env.clone() };
     let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
     let master = keyring.master_key(&stack.store, &config.keys).await?;
     keyring.check_named_keys(&stack.store, &master, &config.keys).await?;
@@ -454,6 +459,7 @@ async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
 fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let mut cluster = config.cluster.clone();
     cluster.confirm_disks_without_parity = Some(confirm_at_start);
+    cluster.waits_for_disks = true;
     cluster.disk_files_max = resources.descriptors.disk_files_max;
     resources.memory.limit_cluster(&mut cluster);
     let usual = config.store.memory_size_max;

@@ -45,6 +45,7 @@ impl Stack {
     pub(crate) async fn open(env: Env, config: StackConfig) -> anyhow::Result<Self> {
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
+        let env = Env { files: cluster.files(), ..env };
         let opened = {
             let _quorum_wait = cluster.suspend_timeouts();
             Store::open(env, cluster.clone(), config.store).await
@@ -55,7 +56,8 @@ impl Stack {
             tracing::debug!(%error, "ignored an error while closing the storage");
         }
         let (store, maintenance, queues) = opened.context("cannot read the metadata")?;
-        let background = (config.work == Work::Background).then(|| Background::start(&maintenance, queues));
+        let has_background = config.work == Work::Background && !cluster.is_read_only();
+        let background = has_background.then(|| Background::start(&maintenance, queues));
         Ok(Self { cluster, store, maintenance, background })
     }
 

@@ -61,6 +61,13 @@ pub(super) struct BasicSettings {
     /// docs/operate/planning.md.
     #[arg(long, value_name = "K+M", env = "STONECROP_ERASURE")]
     erasure: Option<String>,
+
+    /// Start from this copy of the metadata, although the present disks cannot prove that it is current.
+    ///
+    /// A server that waits for disks, or serves only reads, prints the IDs. Changes that only the missing disks have
+    /// disappear. An ID is valid for one start. See docs/operate/failure-recovery.md.
+    #[arg(long, value_name = "ID", env = "STONECROP_ACCEPT_METADATA")]
+    accept_metadata: Option<String>,
 }
 
 /// The server's addresses.
@@ -105,6 +112,14 @@ impl BasicSettings {
             "--erasure takes data and parity shards such as 4+2, with 1 to 255 data shards and at most 256 in total";
         let profile = self.erasure.map(|value| value.parse().map_err(|_| Error::value(takes, value)));
         cluster.profile = profile.transpose()?;
+        let is_id = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if let Some(id) = self.accept_metadata.as_ref().filter(|id| !is_id(id)) {
+            return Err(Error::value(
+                "--accept-metadata takes the 12 digits and letters that the server prints",
+                id.clone(),
+            ));
+        }
+        cluster.accept_metadata = self.accept_metadata.map(|id| id.to_ascii_lowercase());
         Ok(addresses)
     }
 }

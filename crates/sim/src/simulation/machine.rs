@@ -325,6 +325,7 @@ impl Machine {
             Ok(cluster) => Arc::new(cluster),
             Err(error) => return error.into(),
         };
+        let env = Env { files: cluster.files(), ..env };
         let (store, maintenance, queues) =
             match Store::open(env.clone(), cluster.clone(), store_config(self.bundles_alone)).await {
                 Ok(opened) => opened,
@@ -335,7 +336,7 @@ impl Machine {
         if let Some(tier) = self.tier.get() {
             store.tiers().set_connector(Arc::new(tier.clone()));
         }
-        let _background = Background::start(&maintenance, queues);
+        let _background = (!cluster.is_read_only()).then(|| Background::start(&maintenance, queues));
         if let Some(old) = self.migration_source.get() {
             old.serve(&env, store.clone());
         }
@@ -358,10 +359,12 @@ impl Machine {
         }
         *self.node.lock() = Some(node.clone());
         let mut visits = self.door.open();
+        let mut writable_again = Box::pin(node.cluster.writable_again());
         loop {
             tokio::select! {
                 biased;
                 failure = node.cluster.failed() => return failure.into(),
+                () = &mut writable_again => return "the disks accept metadata writes again".into(),
                 Some(visit) = visits.recv() => drop(env.spawn.task("request", visit(node.clone()))),
             }
         }
@@ -385,6 +388,7 @@ impl Machine {
         config.disk_index_bytes = INDEX_SIZE;
         config.profile = Some(self.profile);
         config.absence_max = ABSENCE_MAX;
+        config.waits_for_disks = true;
         config.propose_deadline = PROPOSE_DEADLINE;
         config.log_reread_period = LOG_REREAD_PERIOD;
         config.meta = MetaConfig { highest_level: self.release().highest, ..meta_config() };

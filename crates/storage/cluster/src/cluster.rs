@@ -32,6 +32,7 @@ use crate::start;
 use crate::tables::TableKeeper;
 use crate::timekeeping::MovedClock;
 use crate::topology::{Publisher, Topology};
+use crate::witness::Witnesses;
 
 /// The state of a slot when a shard audit observed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +51,7 @@ pub struct SlotSeen {
 pub struct Cluster {
     pub(crate) cluster_id: u128,
     pub(crate) consensus: Arc<RaftConsensus>,
+    pub(crate) witnesses: Witnesses,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) tables: Arc<TableKeeper>,
     pub(crate) read_watermarks: Arc<ReadWatermarks>,
@@ -231,6 +233,19 @@ impl Cluster {
     /// node.
     pub async fn writable_again(&self) {
         self.consensus.writable_again().await;
+        if let Some(message) = self.witnesses.read_only() {
+            tracing::error!("{message}");
+        }
+        let mut restart = self.witnesses.restart().await;
+        while !Box::pin(restart.would_write()).await {
+            self.consensus.writable_again().await;
+        }
+    }
+
+    /// Returns the file system through which all access to this node's disks must go. It keeps changes in memory if the
+    /// node has started without the right to write.
+    pub fn files(&self) -> Arc<dyn env::Files> {
+        self.env.files.clone()
     }
 
     /// Notifies the other nodes that this one is about to stop, so that they stop relying on it. The node continues to
@@ -258,7 +273,9 @@ impl Cluster {
             let ended = task.join().await;
             watched = watched.and(ended);
         }
+        self.witnesses.prepare_stop().await;
         let decided = self.consensus.close().await;
+        self.witnesses.join().await;
         let parted = self.links.close().await;
         for (id, cluster_disk) in self.publisher.current().disks() {
             let Some(disk) = cluster_disk.local() else { continue };

@@ -18,8 +18,10 @@ const DERIVED_SHARDS_MAX: u8 = 16;
 pub enum Purpose {
     /// Normal operation: the node may create the cluster, admits new disks, and monitors its disks.
     Serve,
-    /// Inspection: the node changes neither its disks nor the placement.
+    /// Inspection: every change stays in memory, and the metadata is opened even if it may be outdated.
     Inspect,
+    /// Recovery from a lost quorum: the node changes its Raft log, and serves nothing.
+    TakeOver,
 }
 
 /// Settings of a node in a multi-node cluster.
@@ -91,6 +93,11 @@ pub struct ClusterConfig {
     /// A callback that asks the operator whether new storage directories may be added to a store without parity. It may
     /// block.
     pub confirm_disks_without_parity: Option<fn() -> bool>,
+    /// Whether a start waits for missing disks while it cannot prove its metadata current. Otherwise it fails, unless
+    /// the node can ask other voters.
+    pub waits_for_disks: bool,
+    /// The ID of the copy of the metadata that an operator has chosen, although it may be outdated.
+    pub accept_metadata: Option<String>,
     /// Largest size of a disk's extents, in bytes.
     pub extent_size_max: u64,
     /// Maximum number of files that each disk keeps open for reading.
@@ -125,6 +132,8 @@ impl ClusterConfig {
             profile: None,
             parity: None,
             confirm_disks_without_parity: None,
+            waits_for_disks: false,
+            accept_metadata: None,
             extent_size_max: 256 << 20,
             disk_files_max: 256,
             disk_queue_bytes: 64 << 20,

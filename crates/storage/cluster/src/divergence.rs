@@ -198,7 +198,7 @@ mod tests {
             let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
             let peers = door.peers(id, &known);
             let consensus =
-                RaftConsensus::start(&env, opened, id, peers.clone(), Duration::from_secs(10)).await.unwrap();
+                RaftConsensus::start(&env, opened, id, peers.clone(), Duration::from_secs(10), None).await.unwrap();
             consensus.serve(&listening.server);
             let lies = Arc::new(AtomicBool::new(false));
             let liar = Liar { marks: MarksHandler(consensus.clone()), lies: lies.clone() };

@@ -52,6 +52,30 @@ pub enum Error {
         /// The configured directories that are missing or unreadable.
         missing: Vec<PathBuf>,
     },
+    /// The present disks may lack changes that the node has acknowledged.
+    #[error(
+        "this node cannot prove that its metadata is current, because {proof}. Mount the missing disks, and specify \
+         all storage directories. If that is impossible, choose a copy of the metadata, and start the node once with \
+         its usual settings and the flag below. Changes that the chosen copy lacks disappear.\n{}",
+        details.join("\n")
+    )]
+    MetadataUnproven {
+        /// The count of the disks.
+        proof: crate::Proof,
+        /// One line for each copy of the metadata, and for each unreadable directory.
+        details: Vec<String>,
+    },
+    /// A blank directory is in the place of a disk of an existing store.
+    #[error(
+        "{path:?} is missing or empty, and the directories beside it list it as a disk of their store. Start that \
+         store with all its directories: {command}\nTo create a new store, choose another directory, or delete those."
+    )]
+    LostDirectory {
+        /// The directory.
+        path: PathBuf,
+        /// The command that starts the existing store.
+        command: String,
+    },
     /// A directory to inspect does not belong to the cluster.
     #[error("{path:?} is not part of the cluster: specify the directories that the server was started with")]
     NotMember {
@@ -399,6 +423,12 @@ impl From<meta_engine::Error> for Error {
 }
 
 impl Error {
+    /// Formats the error and its chain of causes on one line.
+    pub(crate) fn with_causes(&self) -> String {
+        let causes = std::iter::successors(std::error::Error::source(self), |cause| cause.source());
+        causes.fold(self.to_string(), |said, cause| format!("{said}: {cause}"))
+    }
+
     /// Returns whether the operation needs a feature that is available only after the upgrade is finished.
     pub fn needs_finished_upgrade(&self) -> bool {
         matches!(self, Self::Meta(meta::Error::UpgradeUnfinished))

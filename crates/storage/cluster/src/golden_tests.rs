@@ -84,6 +84,7 @@ fn release_of(method: Method) -> FeatureLevel {
         | Method::Metadata
         | Method::ShardAppendXxh3
         | Method::ShardReadXxh3 => 7,
+        Method::Position => 8,
         _ => level::FIRST,
     }
 }

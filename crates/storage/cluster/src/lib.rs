@@ -6,6 +6,7 @@
 //!
 //! * `membership/`: bootstrap, discovery, joining, the choice of voters, and recovery from a lost quorum.
 //! * `disks/`: the roster, disk states and handles, adding disks, and the monitor that detects failed disks.
+//! * `witness/`: the epochs with which a node proves that its metadata is current.
 //! * `health/`: detection of failed, stalled and full nodes, the health status, capacity and speed tests.
 //! * `raft/`: the consensus runtime. `timekeeping/` supplies its timestamps.
 //! * `rpc/`, `security/` and `shards/`: calls between nodes, their certificates, and access to remote disks.
@@ -19,7 +20,7 @@
 //! * A disk joins in the order format, roster, table, so that the next start can resume after a crash.
 //! * A group's fence is raised whenever one of its slots gets a different write target.
 //! * A topology has a table for each pool on disks that its classes list, including closed pools.
-//! * No acknowledged change is lost while one mirror of the metadata survives.
+//! * No acknowledged change is lost while one current mirror of the metadata survives.
 //!
 //! This crate is independent of the S3 API and does not handle objects.
 
@@ -37,7 +38,6 @@ mod follow;
 mod golden_tests;
 mod health;
 mod links;
-mod local;
 mod membership;
 mod node_queries;
 mod paused_work;
@@ -56,6 +56,7 @@ mod testing;
 mod timekeeping;
 mod topology;
 mod upgrade;
+mod witness;
 
 pub use admin::{
     DiskCommand, DiskOverview, FileSystemSpace, GroupOverview, NodeCommand, NodeOverview, Overview, PlannedPool,
@@ -89,3 +90,4 @@ pub use security::ClusterSecret;
 pub use shards::RemoteDisk;
 pub use topology::{NoGroup, Topology};
 pub use upgrade::{NodeReach, Upgrade};
+pub use witness::Proof;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use disk::{Disk, DiskConfig};
 use env::Env;
 use meta::{Consensus, query};
+use meta_engine::{MetaLog, Opened};
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId, Table};
 use tokio::sync::watch;
@@ -18,10 +19,11 @@ use crate::controller::Controller;
 use crate::disks::additions::Additions;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::monitor::{Monitor, SCRUB_INTERVAL_MIN};
-use crate::disks::opening::{OpenDisks, close_disks, open_disks, open_metadata};
+use crate::disks::opening::{OpenDisks, close_disks, open_disks};
 use crate::disks::probes::DiskProbes;
 use crate::disks::{
-    DiskSet, Found, Roster, RosterKeeper, Site, Step, confirm_new_disks, meta_directory, reconcile, refuse, survey,
+    DiskSet, Found, Roster, RosterKeeper, Site, Step, confirm_new_disks, is_left_alone, meta_directory, reconcile,
+    refuse, survey,
 };
 use crate::divergence::{Comparison, MarksHandler};
 use crate::documents;
@@ -33,7 +35,6 @@ use crate::health::liveness::Liveness;
 use crate::health::metadata::{MetadataHandler, MetadataWatcher};
 use crate::health::speed::SpeedMeter;
 use crate::links::Links;
-use crate::local::Local;
 use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, initial_profile};
 use crate::membership::certificate_renewal::Renewal;
 use crate::membership::join::JoinHandler;
@@ -50,6 +51,7 @@ use crate::tables::TableKeeper;
 use crate::timekeeping::{ClockHandler, ClockReader, Keeper};
 use crate::topology::Publisher;
 use crate::upgrade::Upgrader;
+use crate::witness::{Local, Place, PositionHandler, Witnesses, raise_vote, relocated_entries};
 
 /// Backoff between attempts to reach a quorum at startup.
 const WAIT_BACKOFF: Duration = Duration::from_millis(500);
@@ -59,40 +61,46 @@ pub(crate) async fn start(env: &Env, mut config: ClusterConfig) -> Result<Cluste
     let seeds = config.node.as_ref().map_or_else(Vec::new, |node| node.entry.seeds().to_vec());
     let secret = config.node.as_ref().and_then(|node| node.discovery.as_ref()).map(|all| all.secret.clone());
     let links = Arc::new(Links::new(env, config.meta.highest_level, seeds, secret));
-    let Local { sites, identity, disk_config, open } = Local::open(env, &mut config, &links).await?;
-    let disks: Vec<Arc<Disk>> = open.values().cloned().collect();
     let started = async {
-        let consensus = start_consensus(env, &config, &identity, &links, &sites, &open).await?;
-        let parts = Parts { env: env.clone(), config, identity, disk_config, links: links.clone(), consensus };
-        parts.finish(sites, open).await
-    };
-    match started.await {
-        Ok(cluster) => Ok(cluster),
-        Err(error) => {
-            if let Err(error) = links.close().await {
-                tracing::warn!(%error, "the listener for other nodes failed");
-            }
+        let Local { env, sites, identity, disk_config, mut open, opened, witnesses } =
+            Local::open(env, &mut config, &links).await?;
+        let mut disks: Vec<Arc<Disk>> = open.values().cloned().collect();
+        let started = async {
+            let consensus = start_consensus(&env, &config, &identity, &links, &opened, &witnesses).await?;
+            let (links, witnesses, log) = (links.clone(), witnesses.clone(), opened.log.clone());
+            let parts = Parts { env: env.clone(), config, identity, disk_config, links, consensus, witnesses, log };
+            parts.finish(sites, &mut open, &mut disks).await
+        };
+        let started = started.await;
+        if started.is_err() {
+            opened.engine.close().await;
+            witnesses.join().await;
             close_disks(disks).await;
-            Err(error)
         }
+        started
+    };
+    let started = started.await;
+    if started.is_err()
+        && let Err(error) = links.close().await
+    {
+        tracing::warn!(%error, "the listener for other nodes failed");
     }
+    started
 }
 
-/// Opens the metadata, connects to the other nodes, and starts Raft.
+/// Connects to the other nodes, and starts Raft on the `opened` metadata.
 async fn start_consensus(
     env: &Env,
     config: &ClusterConfig,
     identity: &Identity,
     links: &Arc<Links>,
-    sites: &[Site],
-    open: &OpenDisks,
+    opened: &Opened,
+    witnesses: &Witnesses,
 ) -> Result<Arc<RaftConsensus>> {
-    let mut config = config.clone();
-    config.meta.may_restore_from_peer =
-        identity.file.is_some() && config.node.is_some() && config.purpose == Purpose::Serve;
-    let opened = open_metadata(env, &config, sites, open).await?;
     links.levels.follow(opened.engine.clone());
     let listening = match (&identity.file, &config.node) {
+        // A node that has waited for its disks is listening already.
+        (Some(_), Some(_)) if links.server().is_some() => links.server(),
         (Some(file), Some(node)) if config.purpose == Purpose::Serve => {
             Some(links.open(&file.credentials, &node.address).await?)
         }
@@ -101,7 +109,7 @@ async fn start_consensus(
         }
         _ => None,
     };
-    let peers = links.peers.clone();
+    let (peers, floor) = (links.peers.clone(), witnesses.floor());
     if let Some(file) = identity.file.as_ref().filter(|_| listening.is_some() && opened.engine.is_damaged()) {
         let others = || file.peers.iter().filter(|(node, _)| *node != identity.node).cloned();
         links.expect(others());
@@ -109,25 +117,32 @@ async fn start_consensus(
         restore_from_peers(&opened.engine, &peers, &nodes, env.clock.as_ref()).await;
         opened.engine.check_gap()?;
     }
-    let consensus = RaftConsensus::start(env, opened, identity.node, peers, config.propose_deadline).await?;
+    raise_vote(opened, floor).await?;
+    let consensus =
+        RaftConsensus::start(env, opened.clone(), identity.node, peers, config.propose_deadline, floor.last).await?;
     if let (Some(server), Some(file)) = (listening, &identity.file) {
         // The addresses in the log are newer than those in the node file, and take precedence.
         let known = file.peers.iter().cloned().chain(consensus.addresses().await?);
         links.expect(known.filter(|(node, _)| *node != identity.node));
         consensus.serve(&server);
+        // Other nodes may ask for this while this node waits for a quorum.
+        let positions = PositionHandler { env: env.clone(), opened: opened.clone(), floor };
+        server.register(&[Method::Position], Arc::new(positions));
     }
     Ok(consensus)
 }
 
-/// Adapts the startup `steps` of the disks for an inspection: a replacement disk counts as missing, and a new directory
-/// is an error.
-fn without_admissions(steps: Vec<Step>) -> Result<Vec<Step>> {
-    let inspected = |step| match step {
-        Step::Admit { path, replaces: Some(disk), .. } => Ok(Step::Miss { disk, reason: format!("{path:?} is empty") }),
-        Step::Admit { path, replaces: None, .. } => Err(Error::NotMember { path }),
-        step => Ok(step),
+/// Adapts the startup `steps` of the disks for a node that writes nothing. A replacement disk counts as missing. A new
+/// directory is an error for an inspection, and a server leaves it for a later start.
+fn without_admissions(steps: Vec<Step>, purpose: Purpose) -> Result<Vec<Step>> {
+    let adapted = |step| match step {
+        Step::Admit { path, replaces: Some(disk), .. } => {
+            Some(Ok(Step::Miss { disk, reason: format!("{path:?} is empty") }))
+        }
+        Step::Admit { path, .. } => (purpose == Purpose::Inspect).then_some(Err(Error::NotMember { path })),
+        step => Some(Ok(step)),
     };
-    steps.into_iter().map(inspected).collect()
+    steps.into_iter().filter_map(adapted).collect()
 }
 
 /// The components of a starting node that have been started so far.
@@ -138,12 +153,15 @@ struct Parts {
     disk_config: DiskConfig,
     links: Arc<Links>,
     consensus: Arc<RaftConsensus>,
+    witnesses: Witnesses,
+    log: Arc<MetaLog>,
 }
 
 impl Parts {
-    async fn finish(self, sites: Vec<Site>, open: OpenDisks) -> Result<Cluster> {
+    /// Completes the start. `all` receives the further disks that are opened, so that a failed start can close them.
+    async fn finish(self, sites: Vec<Site>, open: &mut OpenDisks, all: &mut Vec<Arc<Disk>>) -> Result<Cluster> {
         let consensus = self.consensus.clone();
-        match self.bring_together(sites, open).await {
+        match self.bring_together(sites, open, all).await {
             Ok(cluster) => Ok(cluster),
             Err(error) => {
                 if let Err(error) = consensus.close().await {
@@ -167,7 +185,12 @@ impl Parts {
     }
 
     /// Reconciles the disks with the roster, admits new disks, and starts the background tasks.
-    async fn bring_together(self, mut sites: Vec<Site>, mut open: OpenDisks) -> Result<Cluster> {
+    async fn bring_together(
+        self,
+        mut sites: Vec<Site>,
+        open: &mut OpenDisks,
+        all: &mut Vec<Arc<Disk>>,
+    ) -> Result<Cluster> {
         if self.inspects() && self.consensus.has_other_voters(self.node()).await? {
             return Err(Error::NotAlone { node: self.node() });
         }
@@ -178,18 +201,21 @@ impl Parts {
         let consensus: Arc<dyn Consensus> = self.consensus.clone();
         self.wait_for_majority().await?;
         let _quorum_wait = self.links.server().map(|_| self.consensus.suspend_timeouts());
-        let clock = if self.inspects() { None } else { Some(self.read_clock(&open, is_new).await?) };
-        let keeper = RosterKeeper::load(consensus.clone(), self.node()).await?;
-        if !self.inspects() {
-            self.open_added(keeper.roster(), &mut sites, &mut open).await?;
-        }
+        let clock = if self.inspects() { None } else { Some(self.read_clock(open, is_new).await?) };
+        let mut keeper = RosterKeeper::load(consensus.clone(), self.node()).await?;
+        self.find_added(&mut keeper, &mut sites).await?;
+        let unwanted = sites.iter().filter(|site| is_left_alone(keeper.roster(), site));
+        let unwanted: BTreeSet<DiskId> = unwanted.filter_map(Site::disk).collect();
+        let opened = open_disks(&self.env, &mut sites, &self.disk_config, open, |disk| !unwanted.contains(&disk)).await;
+        *all = open.values().cloned().collect();
+        opened?;
         let renewal = if self.inspects() { None } else { self.become_member(&consensus, &sites).await? };
         refuse(keeper.roster(), &sites)?;
         let mut disks = DiskSet::new(self.env.clone(), self.disk_config.clone(), self.node(), keeper);
 
         let mut members: BTreeMap<DiskId, ClusterDisk> = BTreeMap::new();
         let steps = reconcile(disks.roster(), &sites);
-        let steps = if self.inspects() { without_admissions(steps)? } else { steps };
+        let steps = if self.witnesses.is_transient() { without_admissions(steps, self.config.purpose)? } else { steps };
         let existing = Pools::read(consensus.read().await?.view.as_ref())?;
         if let Some(pools) = existing {
             confirm_new_disks(&self.env, &self.config, pools.standard().table.profile(), &steps).await?;
@@ -197,11 +223,10 @@ impl Parts {
         let mut admitted = Vec::new();
         for step in steps {
             let is_new = matches!(step, Step::Admit { .. });
-            let (id, cluster_disk) = disks.perform(step, &mut open).await?;
+            let (id, cluster_disk) = disks.perform(step, open).await?;
             admitted.extend(is_new.then(|| cluster_disk.path.clone()));
             members.insert(id, cluster_disk);
         }
-        self.leave_alone(open).await;
         let pools = self.pools(consensus.as_ref(), members.len()).await?;
         let begins = pools.standard().version == 0;
         let publisher = Arc::new(Publisher::new(pools, members.clone()));
@@ -220,6 +245,7 @@ impl Parts {
             leaving: watch::Sender::new(false),
             cluster_id: self.identity.cluster_id,
             consensus: self.consensus.clone(),
+            witnesses: self.witnesses.clone(),
             publisher: publisher.clone(),
             tables: tables.clone(),
             read_watermarks: Arc::new(ReadWatermarks::new(self.env.clone(), self.node(), peers)),
@@ -235,15 +261,13 @@ impl Parts {
             return Ok(cluster);
         }
         disks.note_states(&members).await?;
-        let present = members.values().filter(|cluster_disk| cluster_disk.disk().is_some());
-        disks.begin_start(present.map(|cluster_disk| cluster_disk.path.clone()).collect()).await?;
         for path in admitted {
             // The new directories need a copy of the node file, which was written before they were formatted.
             let others =
                 members.values().map(|cluster_disk| cluster_disk.path.clone()).filter(|other| *other != path).collect();
             copy_node_file(&self.env, others, path).await;
         }
-        let monitor = Monitor {
+        let mut monitor = Monitor {
             env: self.env.clone(),
             config: self.config.clone(),
             cluster_id: self.identity.cluster_id,
@@ -253,6 +277,8 @@ impl Parts {
             disks,
             publisher,
             consensus: self.consensus.clone(),
+            witnesses: self.witnesses.clone(),
+            asides: BTreeMap::new(),
             scrub_at: self.env.clock.monotonic() + SCRUB_INTERVAL_MIN,
             reread_at: self.env.clock.monotonic() + self.config.log_reread_period,
             reclaim_at: Duration::ZERO,
@@ -262,6 +288,18 @@ impl Parts {
             added_lists: BTreeMap::new(),
             usages: BTreeMap::new(),
         };
+        monitor.note_acceptance().await?;
+        for (id, cluster_disk) in &members {
+            let Some(disk) = cluster_disk.local() else { continue };
+            match monitor.receive(*id, &cluster_disk.path).await {
+                Err(error @ (Error::Io { .. } | Error::Disk(_))) => {
+                    monitor.take_out(*id, cluster_disk, disk, error.with_causes()).await;
+                }
+                received => received?,
+            }
+        }
+        self.leave_alone(monitor.places(), std::mem::take(open)).await;
+        monitor.tell_witnesses().await;
         if let Some(clock) = clock {
             let keeping = clock.run(cluster.publisher.clone(), cluster.stopping.subscribe());
             cluster.tasks.lock().push(self.env.spawn.task("clock", Box::pin(keeping)));
@@ -312,7 +350,10 @@ impl Parts {
             // it has started.
             controller.work_at_start().await?;
         }
-        if begins {
+        if self.witnesses.is_transient() {
+            // The startup has committed its own changes in memory. No change of a client may follow them.
+            self.log.halt();
+        } else if begins {
             // An interrupted first start may have left only one metadata mirror, so the others are added now. Later
             // starts add mirrors in the background.
             monitor.mirror().await;
@@ -376,9 +417,18 @@ impl Parts {
         Ok(())
     }
 
-    /// Opens the disks that operators added at run time, as if their directories were configured.
-    async fn open_added(&self, roster: &Roster, sites: &mut Vec<Site>, open: &mut OpenDisks) -> Result<()> {
-        let mut paths = roster.added();
+    /// Finds the disks that operators added at run time, as if their directories were configured. The roster of a moved
+    /// or copied store gets its new paths first.
+    async fn find_added(&self, keeper: &mut RosterKeeper, sites: &mut Vec<Site>) -> Result<()> {
+        let (env, roster, found) = (self.env.clone(), keeper.roster().clone(), sites.clone());
+        let relocated = self.env.blocking(move || relocated_entries(&env, &roster, &found)).await;
+        let relocate = |roster: &mut Roster| {
+            for (entry, new) in roster.disks.iter_mut().filter_map(|(id, entry)| Some((entry, relocated.get(id)?))) {
+                (entry.path, entry.is_added) = (new.path.clone(), new.is_added);
+            }
+        };
+        keeper.change(relocate).await?;
+        let mut paths = keeper.roster().added();
         paths.retain(|path| sites.iter().all(|site| site.path != *path));
         let survey_env = self.env.clone();
         let others: Vec<PathBuf> = sites.iter().map(|site| site.path.clone()).collect();
@@ -390,17 +440,21 @@ impl Parts {
                 return Err(Error::DuplicateDisk { first: other.path.clone(), second: one.path.clone() });
             }
         }
-        open.extend(open_disks(&self.env, &mut added, &self.disk_config).await?);
         sites.append(&mut added);
         Ok(())
     }
 
-    /// Closes configured disks that were removed, or are offline and were declared lost. Their metadata is stale.
-    async fn leave_alone(&self, removed: OpenDisks) {
-        for disk in removed.values() {
+    /// Closes the disks that were removed, or are offline and were declared lost, but that the epoch still lists. They
+    /// get the epoch that excludes them first.
+    async fn leave_alone(&self, mut disks: BTreeMap<DiskId, Place>, removed: OpenDisks) {
+        for (id, disk) in &removed {
             tracing::warn!(path = %disk.path().display(), "ignoring a disk that was removed or is offline");
-            self.consensus.engine().retire_mirror(&meta_directory(disk.path()));
+            disks.insert(*id, Place { path: disk.path().into(), ..Place::default() });
         }
+        if !removed.is_empty() {
+            self.witnesses.update(disks, removed.keys().copied().collect()).await;
+        }
+        removed.values().for_each(|disk| self.consensus.engine().retire_mirror(&meta_directory(disk.path())));
         close_disks(removed.into_values()).await;
     }
 

@@ -9,8 +9,9 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// Why an operation on the metadata failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// All metadata mirrors have failed. Every write is refused until the node is restarted on working disks.
-    #[error("the metadata cannot be written: all metadata mirrors have failed")]
+    /// All metadata mirrors, or half of the node's disks, have failed. Every write is refused until the node is
+    /// restarted on working disks.
+    #[error("the metadata cannot be written: too many of the node's disks have failed")]
     Unavailable,
     /// A lookup restricted to memory ([`crate::InMemory`]) needs a page from disk. Retry on the full view, in a context
     /// that may block.

@@ -1,21 +1,19 @@
 //! The file on each disk that lists the disks that were added at run time (`docs/formats/node-document.md`).
 //!
-//! The roster lists them too, but it is part of the metadata, and the newest mirrors may be on the added disks. A start
-//! must therefore find those disks before it opens the metadata. The file is only a hint: a listed directory is used
-//! only if it contains the listed disk.
+//! The roster lists them too, but it is part of the metadata, and the newest mirrors may be on the added disks. Releases
+//! without epochs therefore find those disks through this file. It is only a hint: a listed directory is used only if it
+//! contains the listed disk.
 
 use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use disk::DiskIdentity;
 use env::Env;
 use placement::DiskId;
 
-use super::marker::newest_start;
 use super::monitor::Monitor;
-use super::{Found, Roster, Site, look, small_file};
+use super::{Roster, small_file};
 use crate::topology::Topology;
 
 const NAME: &str = "added-disks";
@@ -36,11 +34,11 @@ fn encode(roster: &Roster) -> Vec<u8> {
 }
 
 /// Returns the list on `disk`. A file that is unreadable or has another version counts as empty. Blocks.
-fn read(env: &Env, disk: &Path) -> List {
+pub(crate) fn read(env: &Env, disk: &Path) -> Vec<(DiskId, PathBuf)> {
     let bytes = small_file::read(env, disk, NAME).ok().flatten().unwrap_or_default();
     match postcard::from_bytes::<(u8, List)>(&bytes) {
-        Ok((VERSION, list)) => list,
-        Ok(_) | Err(_) => List::new(),
+        Ok((VERSION, list)) => list.into_iter().map(|(id, path)| (id, OsStr::from_bytes(&path).into())).collect(),
+        Ok(_) | Err(_) => Vec::new(),
     }
 }
 
@@ -48,27 +46,6 @@ fn read(env: &Env, disk: &Path) -> List {
 fn write(env: &Env, disk: &Path, bytes: &[u8]) -> io::Result<()> {
     let is_current = small_file::read(env, disk, NAME).is_ok_and(|old| old.unwrap_or_default() == bytes);
     if is_current { Ok(()) } else { small_file::replace(env, disk, NAME, bytes) }
-}
-
-/// Returns `sites`, followed by the added disks of the cluster `cluster_id` that they list. The lists of those disks
-/// are followed too, because a disk that is out of service has an old list. Blocks.
-pub(crate) fn with_added_disks(env: &Env, mut sites: Vec<Site>, cluster_id: u128) -> Vec<Site> {
-    let mut next = 0;
-    while let Some(site) = sites.get(next) {
-        let listed = if matches!(site.found, Found::Disk(_)) { read(env, &site.path) } else { List::new() };
-        for (id, path) in &listed {
-            let path = Path::new(OsStr::from_bytes(path));
-            let expected = DiskIdentity { cluster_id, disk_id: id.0 };
-            let has_disk = |site: &Site| matches!(site.found, Found::Disk(found) if found == expected);
-            if !sites.iter().any(|site| site.path == path || has_disk(site)) {
-                let known: Vec<PathBuf> = sites.iter().map(|site| site.path.clone()).collect();
-                // Any problem with the directory is reported later, when the roster's disks are opened.
-                sites.extend(look(env, path, newest_start(env, &known)).ok().filter(has_disk));
-            }
-        }
-        next += 1;
-    }
-    sites
 }
 
 impl Monitor {

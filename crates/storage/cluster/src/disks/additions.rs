@@ -78,7 +78,7 @@ impl Monitor {
     /// Adds a directory and sends the result to the requester.
     pub(crate) async fn handle_addition(&mut self, addition: Addition) {
         let Addition { path, kind, outcome } = addition;
-        let added = self.add(path, kind).await.map_err(|error| reason(&error));
+        let added = self.add(path, kind).await.map_err(|error| error.with_causes());
         // Sending the result fails if the requester has timed out. An added disk stays added.
         drop(outcome.send(added));
     }
@@ -91,7 +91,7 @@ impl Monitor {
         let view = self.consensus.read().await?.view;
         // Run a round of disk monitoring first, which releases any disk that was just removed.
         self.look().await?;
-        let (env, named, start) = (self.env.clone(), path.clone(), self.disks.start());
+        let (env, named, start) = (self.env.clone(), path.clone(), self.witnesses.start());
         let looked = self.env.blocking(move || look(&env, &resolve(&env, &named), start));
         let silent = || disk::Error::Failed { path: path.clone(), reason: "the disk is not responding".to_owned() };
         let site = with_timeout(&self.env, looked).await.ok_or_else(silent)??;
@@ -142,12 +142,6 @@ impl Monitor {
             Some(_) | None => Ok(Some(disk)),
         }
     }
-}
-
-/// Formats an error and its chain of causes on one line.
-fn reason(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(error.source(), |cause| cause.source());
-    causes.fold(error.to_string(), |said, cause| format!("{said}: {cause}"))
 }
 
 /// Returns whether one directory contains the other.

@@ -18,7 +18,7 @@ const NAME: &str = "joined";
 /// Each start of the node increments the start number on its disks twice, and finishes the first increment on all disks
 /// before the second. An interrupted start leaves disks one apart, whereas a disk that missed a whole start is two
 /// behind.
-const STEPS: u64 = 2;
+pub(crate) const STEPS: u64 = 2;
 
 /// Returns whether the disk has a marker file, which shows that the cluster's metadata exists. Blocks.
 ///
@@ -41,19 +41,6 @@ pub(crate) fn has_missed_start(env: &Env, disk: &Path, newest: u64) -> bool {
     last_start(env, disk).is_some_and(|last| last + STEPS <= newest)
 }
 
-/// Writes the marker file for the node's start after `newest` to all `disks`, and returns the number of that start.
-/// Durable on return. Blocks.
-///
-/// # Errors
-///
-/// [`Error::Io`].
-pub(crate) fn begin_start(env: &Env, disks: &[PathBuf], newest: u64) -> Result<u64> {
-    for number in newest + 1..=newest + STEPS {
-        disks.iter().try_for_each(|disk| mark(env, disk, number))?;
-    }
-    Ok(newest + STEPS)
-}
-
 /// Writes the marker file to the disk, with `start` as the number of the node's start. Durable on return. Blocks.
 ///
 /// # Errors
@@ -71,7 +58,7 @@ pub(crate) fn mark(env: &Env, disk: &Path, start: u64) -> Result<()> {
 
 /// Returns the number of the node's start that the disk's marker file records: 0 if there is none, `None` if the file
 /// is unreadable.
-fn last_start(env: &Env, disk: &Path) -> Option<u64> {
+pub(crate) fn last_start(env: &Env, disk: &Path) -> Option<u64> {
     let file = match env.files.open(&disk.join(NAME), OpenMode::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Some(0),
         file => file.ok()?,

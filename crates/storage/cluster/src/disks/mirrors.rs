@@ -88,6 +88,7 @@ impl Monitor {
                 }
             }
         }
+        self.tell_witnesses().await;
         // A disk without the list of added disks keeps its mirror, because it may be the only one on the command line.
         let listing = self.added_lists.keys().filter_map(|id| topology.disks().get(id)?.local());
         let listing: Vec<PathBuf> = listing.map(|disk| meta_directory(disk.path())).collect();
@@ -185,7 +186,7 @@ impl Monitor {
             let accepts_data = disk.state().takes_shards() && !is_draining;
             let is_preferred = self.disks.kind(*id) == Some(SSD) && (is_mirror || accepts_data);
             let device = self.devices.get(id).map(|device| device.number);
-            let is_usable = is_mirror || !self.is_backing_off(&directory);
+            let is_usable = is_mirror || (self.witnesses.is_witness(*id) && !self.is_backing_off(&directory));
             // The files of a retired mirror are deleted before its directory is filled again.
             let has_copy = mirrors.iter().any(|mirror| mirror.directory == directory);
             let space = self.usages.get(id).map(|usage| CandidateSpace {

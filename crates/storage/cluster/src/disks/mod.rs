@@ -4,14 +4,14 @@
 //! that the node is known to have. [`reconcile`] compares the two, and the [`DiskSet`] performs the resulting steps.
 //! The same steps run at startup and in the monitor.
 
-mod added_list;
+pub(crate) mod added_list;
 pub(crate) mod additions;
 pub(crate) mod cluster_disk;
 mod flags;
 pub(crate) mod handle;
 pub(crate) mod history;
 mod kind;
-mod marker;
+pub(crate) mod marker;
 pub(crate) mod metadata_disks;
 mod mirror_choice;
 pub(crate) mod mirrors;
@@ -28,15 +28,14 @@ pub(crate) mod small_file;
 pub(crate) mod state;
 pub(crate) mod substitutes;
 mod survey;
+mod witnessing;
 
-pub(crate) use added_list::with_added_disks;
 pub(crate) use kind::Device;
 pub use kind::{HDD, SSD, check_disk_kind};
-pub(crate) use marker::is_marked;
 pub use no_parity::NO_PARITY_WARNING;
 pub(crate) use no_parity::confirm_new_disks;
 pub(crate) use open::{format, meta_directory, open_known};
-pub(crate) use reconcile::{Step, reconcile, refuse};
+pub(crate) use reconcile::{Step, is_left_alone, reconcile, refuse};
 pub(crate) use roster::{Entry, Roster, RosterKeeper, roster_name};
 pub(crate) use set::{DiskSet, OFFLINE};
 pub(crate) use survey::{Found, Site, look, resolve, survey};

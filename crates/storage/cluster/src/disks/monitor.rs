@@ -26,6 +26,7 @@ use crate::membership::bootstrap::copy_node_file;
 use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::RaftConsensus;
 use crate::topology::Publisher;
+use crate::witness::{AsideCopy, Witnesses};
 
 /// Maximum backoff between attempts to return a disk or a mirror to service.
 const BACKOFF_MAX: Duration = Duration::from_secs(5 * 60);
@@ -58,6 +59,9 @@ pub(crate) struct Monitor {
     pub(crate) disks: DiskSet,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) consensus: Arc<RaftConsensus>,
+    pub(crate) witnesses: Witnesses,
+    /// The mirrors that are set aside on each open disk.
+    pub(crate) asides: BTreeMap<DiskId, Vec<AsideCopy>>,
     /// When the next metadata pack is scrubbed, on the monotonic clock.
     pub(crate) scrub_at: Duration,
     /// When the metadata log is next scrubbed, on the monotonic clock.
@@ -112,7 +116,11 @@ impl Monitor {
         self.disks.refresh(view.as_ref())?;
         for (id, cluster_disk) in self.publisher.current().disks().clone() {
             let Some(disk) = cluster_disk.local() else { continue };
-            match self.disks.reason_to_leave(id) {
+            if self.disks.reason_to_leave(id).is_some() {
+                // The disk gets the epoch that excludes it, so that the others need not be a majority.
+                self.tell_witnesses().await;
+            }
+            match self.disks.reason_to_leave(id).filter(|_| !self.witnesses.is_witness(id)) {
                 Some(reason) => self.take_out(id, &cluster_disk, disk, reason.to_owned()).await,
                 None => self.check(id, &cluster_disk, disk).await,
             }
@@ -121,6 +129,11 @@ impl Monitor {
                 disk.seal_if_sparse();
             }
         }
+        // Disks that fail together leave the epoch together.
+        self.tell_witnesses().await;
+        if self.witnesses.is_read_only() {
+            return Ok(());
+        }
         self.forget_removed();
         self.welcome().await?;
         self.note_desired_states(&documents::read(view.as_ref(), NODES)?);
@@ -128,6 +141,7 @@ impl Monitor {
         self.disks.note_states(&cluster_disks).await?;
         self.mirror().await;
         self.note_kinds().await?;
+        self.delete_confirmed_copies().await?;
         self.scrub_metadata().await;
         self.reread_log().await;
         Ok(())
@@ -209,7 +223,7 @@ impl Monitor {
         });
     }
 
-    async fn take_out(&mut self, id: DiskId, cluster_disk: &ClusterDisk, disk: &Disk, reason: String) {
+    pub(crate) async fn take_out(&mut self, id: DiskId, cluster_disk: &ClusterDisk, disk: &Disk, reason: String) {
         tracing::error!(disk = %id, path = %cluster_disk.path.display(), reason, "disk is out of service");
         CoveragePoint::DiskTakenOut.note();
         self.back_off(&cluster_disk.path);
@@ -248,7 +262,7 @@ impl Monitor {
     /// Drops removed disks from the topology. Their copies of the metadata become stale.
     fn forget_removed(&self) {
         let topology = self.publisher.current();
-        let own = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node == self.disks.node());
+        let own = topology.disks().iter().filter(|(_, disk)| disk.node == self.disks.node() && disk.local().is_none());
         let removed: Vec<DiskId> =
             own.map(|(id, _)| *id).filter(|id| self.disks.desired_state(*id) == DesiredState::Removed).collect();
         if !removed.is_empty() {
@@ -317,7 +331,7 @@ impl Monitor {
             let identity = DiskIdentity { cluster_id: self.cluster_id, disk_id: id.0 };
             return Site { path, found: Found::Disk(identity), is_mount_point: false };
         }
-        let (env, at, start) = (self.env.clone(), path.clone(), self.disks.start());
+        let (env, at, start) = (self.env.clone(), path.clone(), self.witnesses.start());
         let looked = match self.is_backing_off(&path) {
             true => None,
             false => {
@@ -349,10 +363,13 @@ impl Monitor {
 
     pub(crate) async fn take_in(&mut self, id: DiskId, cluster_disk: ClusterDisk) -> Result<()> {
         let path = cluster_disk.path.clone();
-        tracing::info!(disk = %id, path = %cluster_disk.path.display(), "disk is in service");
-        if let Err(error) = self.disks.mark(cluster_disk.path.clone()).await {
-            tracing::warn!(disk = %id, %error, "cannot mark the disk as joined");
+        if let Err(error) = self.receive(id, &path).await {
+            if let Some(disk) = cluster_disk.local() {
+                self.take_out(id, &cluster_disk, disk, error.with_causes()).await;
+            }
+            return Err(error);
         }
+        tracing::info!(disk = %id, path = %cluster_disk.path.display(), "disk is in service");
         let (node, roster) = (self.disks.node(), self.disks.roster());
         self.publisher.change_disks(|cluster_disks| {
             cluster_disks.insert(id, cluster_disk.clone());
@@ -362,7 +379,10 @@ impl Monitor {
         let others = topology.local_disks().map(|disk| disk.path().to_path_buf());
         let others = others.filter(|other| *other != path).collect();
         copy_node_file(&self.env, others, path).await;
-        self.run_disk_hook(id, &cluster_disk).await
+        // The disk becomes a witness last, because a start may then rely on its node file and its keys.
+        self.run_disk_hook(id, &cluster_disk).await?;
+        self.tell_witnesses().await;
+        Ok(())
     }
 
     async fn run_disk_hook(&mut self, id: DiskId, cluster_disk: &ClusterDisk) -> Result<()> {

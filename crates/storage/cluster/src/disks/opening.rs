@@ -1,4 +1,4 @@
-//! Opens the storage directories at startup: first all disks concurrently, then the metadata on them.
+//! Opens the storage directories at startup: all disks concurrently.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -7,14 +7,12 @@ use std::sync::Arc;
 
 use disk::{Disk, DiskConfig};
 use env::Env;
-use meta_engine::{MetaConfig, MetaEngine, Opened};
 use placement::DiskId;
 use tokio::sync::oneshot;
 
 use crate::config::ClusterConfig;
-use crate::disks::mirrors::MIRRORS_MAX;
-use crate::disks::{Found, Site, is_marked, meta_directory, open_known, survey};
-use crate::error::{Error, Result};
+use crate::disks::{Found, Site, open_known, survey};
+use crate::error::Result;
 
 /// The first mirrors are chosen by free space in units of this many bytes, so that equal disks keep their order.
 const FREE_SPACE_UNIT: u64 = 64 << 20;
@@ -32,14 +30,21 @@ pub(crate) async fn survey_all(env: &Env, config: &ClusterConfig) -> Result<Vec<
     env.blocking(move || survey(&look_env, &paths, &[])).await
 }
 
-/// Opens all disks concurrently. A disk that cannot be opened is treated as absent, unless its error is fatal.
-pub(crate) async fn open_disks(env: &Env, sites: &mut [Site], config: &DiskConfig) -> Result<OpenDisks> {
+/// Opens the wanted disks that `open` lacks concurrently, and adds them to it. A disk that cannot be opened is treated
+/// as absent, unless its error is fatal.
+pub(crate) async fn open_disks(
+    env: &Env,
+    sites: &mut [Site],
+    config: &DiskConfig,
+    open: &mut OpenDisks,
+    is_wanted: impl Fn(DiskId) -> bool,
+) -> Result<()> {
     let mut pending = Vec::new();
     for site in sites.iter() {
-        let Found::Disk(_) = site.found else {
+        if !site.disk().is_some_and(|disk| is_wanted(disk) && !open.contains_key(&disk)) {
             pending.push(None);
             continue;
-        };
+        }
         let (sender, receiver) = oneshot::channel();
         let (open_env, path, config) = (env.clone(), site.path.clone(), config.clone());
         env.spawn.blocking(Box::new(move || {
@@ -48,7 +53,6 @@ pub(crate) async fn open_disks(env: &Env, sites: &mut [Site], config: &DiskConfi
         }));
         pending.push(Some(receiver));
     }
-    let mut open = OpenDisks::new();
     let mut refused = None;
     for (site, receiver) in sites.iter_mut().zip(pending) {
         let Some(receiver) = receiver else { continue };
@@ -61,13 +65,7 @@ pub(crate) async fn open_disks(env: &Env, sites: &mut [Site], config: &DiskConfi
             }
         }
     }
-    match refused {
-        Some(error) => {
-            close_disks(open.into_values()).await;
-            Err(error.into())
-        }
-        None => Ok(open),
-    }
+    refused.map_or(Ok(()), |error| Err(error.into()))
 }
 
 /// Returns whether `error` aborts the startup. Such errors mean that the operator gave the wrong directory.
@@ -75,39 +73,8 @@ fn is_fatal(error: &disk::Error) -> bool {
     matches!(error, disk::Error::AnotherCluster { .. } | disk::Error::InUse { .. } | disk::Error::UnknownVersion { .. })
 }
 
-/// Opens the metadata on the open disks. Creates it only if it has never existed.
-pub(crate) async fn open_metadata(
-    env: &Env,
-    config: &ClusterConfig,
-    sites: &[Site],
-    open: &OpenDisks,
-) -> Result<Opened> {
-    let is_open = |site: &&Site| open.values().any(|disk| disk.path() == site.path);
-    let here: Vec<PathBuf> = sites.iter().filter(is_open).map(|site| site.path.clone()).collect();
-    let missing: Vec<PathBuf> = sites.iter().filter(|site| !is_open(site)).map(|site| site.path.clone()).collect();
-    let look_env = env.clone();
-    let candidates = env.blocking(move || metadata_directories(&look_env, &here, missing)).await?;
-    // The target number of mirrors depends on the metadata, so the monitor releases surplus mirrors later.
-    Ok(MetaEngine::open(env, &candidates, MetaConfig { mirrors_kept: MIRRORS_MAX, ..config.meta }).await?)
-}
-
-/// Returns the directories that may hold the metadata. Fails if the metadata once existed and is missing. Blocks.
-fn metadata_directories(env: &Env, here: &[PathBuf], missing: Vec<PathBuf>) -> Result<Vec<PathBuf>> {
-    let candidates: Vec<PathBuf> = here.iter().map(|path| meta_directory(path)).collect();
-    let exists = candidates.iter().any(|candidate| meta_engine::may_be_mirror(env, candidate));
-    for path in here {
-        if !exists && is_marked(env, path)? {
-            return Err(Error::MetadataMissing { present: here.len(), missing });
-        }
-    }
-    if candidates.is_empty() {
-        return Err(Error::MetadataMissing { present: 0, missing });
-    }
-    Ok(if exists { candidates } else { by_free_space(env, here).iter().map(|path| meta_directory(path)).collect() })
-}
-
 /// Returns `paths` by descending free space. Paths on one file system keep their order. Blocks.
-fn by_free_space(env: &Env, paths: &[PathBuf]) -> Vec<PathBuf> {
+pub(crate) fn by_free_space(env: &Env, paths: &[PathBuf]) -> Vec<PathBuf> {
     let mut measured = BTreeMap::new();
     let mut paths = paths.to_vec();
     paths.sort_by_cached_key(|path| {

@@ -58,7 +58,7 @@ pub(crate) fn reconcile(roster: &Roster, sites: &[Site]) -> Vec<Step> {
     let mut gone = Vec::new();
     for site in sites.iter().filter(|site| !is_left_alone(roster, site)) {
         let path = || site.path.clone();
-        let formatted = identity(site);
+        let formatted = site.disk();
         if let Some(disk) = formatted.filter(|disk| roster.disks.get(disk).is_some_and(|entry| !entry.state.is_lost()))
         {
             steps.push(Step::Keep { disk, path: path() });
@@ -103,23 +103,19 @@ fn lost_at<'a>(roster: &'a Roster, sites: &[Site], site: &Site) -> Option<(DiskI
 
 /// Returns whether the directory at `site` must be ignored. That applies if its disk was removed, even if the directory
 /// is now empty. It also applies if the disk is offline and was declared lost, because it would otherwise rejoin.
-fn is_left_alone(roster: &Roster, site: &Site) -> bool {
-    match identity(site) {
+pub(crate) fn is_left_alone(roster: &Roster, site: &Site) -> bool {
+    match site.disk() {
         Some(disk) => roster.disks.get(&disk).is_some_and(|entry| entry.state.is_lost() && !entry.state.is_wanted()),
         None => roster.at(&site.path).is_some_and(|(_, entry)| entry.state.is_removed()),
     }
 }
 
 fn is_present(sites: &[Site], disk: DiskId) -> bool {
-    sites.iter().any(|site| identity(site) == Some(disk))
+    sites.iter().any(|site| site.disk() == Some(disk))
 }
 
 fn is_unmounted(entry: &Entry, site: &Site) -> bool {
     entry.is_mount_point && !site.is_mount_point
-}
-
-fn identity(site: &Site) -> Option<DiskId> {
-    if let Found::Disk(identity) = &site.found { Some(DiskId(identity.disk_id)) } else { None }
 }
 
 #[cfg(test)]

@@ -10,7 +10,6 @@ use meta::{View, level};
 use placement::{DiskId, NodeId};
 
 use super::kind::detect_kind;
-use super::marker;
 use super::open::{admit, open_known, weight};
 use super::reconcile::Step;
 use super::roster::{Entry, Roster, RosterKeeper};
@@ -36,13 +35,11 @@ pub(crate) struct DiskSet {
     config: DiskConfig,
     node: NodeId,
     keeper: RosterKeeper,
-    /// The sequence number of the node's current start, which the marker files on its disks record.
-    start: u64,
 }
 
 impl DiskSet {
     pub(crate) fn new(env: Env, config: DiskConfig, node: NodeId, keeper: RosterKeeper) -> Self {
-        Self { env, config, node, keeper, start: 0 }
+        Self { env, config, node, keeper }
     }
 
     pub(crate) fn roster(&self) -> &Roster {
@@ -171,33 +168,6 @@ impl DiskSet {
             }
         };
         self.keeper.change(change).await
-    }
-
-    /// Returns the sequence number of the node's current start, or 0 before it is assigned.
-    pub(crate) fn start(&self) -> u64 {
-        self.start
-    }
-
-    /// Assigns the sequence number of the node's current start, and writes the marker file to the disks at `paths`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`](crate::Error::Io).
-    pub(crate) async fn begin_start(&mut self, paths: Vec<PathBuf>) -> Result<()> {
-        let env = self.env.clone();
-        let begun = self.env.blocking(move || marker::begin_start(&env, &paths, marker::newest_start(&env, &paths)));
-        self.start = begun.await?;
-        Ok(())
-    }
-
-    /// Writes the marker file with the current start number to the disk at `path`.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Io`](crate::Error::Io).
-    pub(crate) async fn mark(&self, path: PathBuf) -> Result<()> {
-        let (env, start) = (self.env.clone(), self.start);
-        self.env.blocking(move || marker::mark(&env, &path, start)).await
     }
 
     async fn open(&self, path: PathBuf) -> Result<Arc<Disk>> {

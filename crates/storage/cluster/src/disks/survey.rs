@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use disk::{Disk, DiskIdentity};
 use env::Env;
+use placement::DiskId;
 
 use super::marker::{has_missed_start, newest_start};
 use crate::error::{Error, Result};
@@ -34,6 +35,18 @@ pub(crate) struct Site {
     pub(crate) found: Found,
     /// Whether the directory is the root of its file system.
     pub(crate) is_mount_point: bool,
+}
+
+impl Site {
+    /// Returns the ID of the disk in the directory, if there is one.
+    pub(crate) fn disk(&self) -> Option<DiskId> {
+        if let Found::Disk(identity) = &self.found { Some(DiskId(identity.disk_id)) } else { None }
+    }
+
+    /// Treats the directory's disk as absent for `reason`.
+    pub(crate) fn fail(&mut self, reason: String) {
+        self.found = Found::Unreadable(disk::Error::Failed { path: self.path.clone(), reason });
+    }
 }
 
 /// Inspects the storage directories `paths`. Stale copies of disks are detected with the numbers of the node's starts

@@ -11,11 +11,13 @@ use crate::error::{Error, Result};
 use crate::links::Links;
 use crate::membership::join::JoinClient;
 use crate::security::{JoinToken, NodeFile, NodeKey, read_node_file, write_node_file};
+use crate::witness::refuse_lost_directory;
 
 /// The ID of the node that creates a cluster.
 pub(crate) const BOOTSTRAP_NODE: NodeId = NodeId(1);
 
 /// The identity of this node.
+#[derive(Clone)]
 pub(crate) struct Identity {
     pub(crate) cluster_id: u128,
     pub(crate) node: NodeId,
@@ -56,7 +58,7 @@ pub(crate) async fn identify(
             let node = file.as_ref().map_or(BOOTSTRAP_NODE, |file| file.credentials.node);
             Ok(Identity { cluster_id, node, file })
         }
-        None if config.purpose == Purpose::Inspect => Err(Error::NotMember { path: sites.swap_remove(0).path }),
+        None if config.purpose != Purpose::Serve => Err(Error::NotMember { path: sites.swap_remove(0).path }),
         None => match (&config.node, entry) {
             (Some(_), Some(Entry::Member { .. })) => Err(Error::NeitherInitNorJoin),
             (Some(node), Some(Entry::Join { seeds, token })) => {
@@ -72,6 +74,8 @@ pub(crate) async fn identify(
             }
             _ => {
                 refuse_unreadable(sites)?;
+                let (look_env, blank) = (env.clone(), sites.clone());
+                env.blocking(move || refuse_lost_directory(&look_env, &blank)).await?;
                 let profile = initial_profile(config, sites.len())?;
                 if let Some(node) = &config.node {
                     links.bind(&node.address).await?;

@@ -9,6 +9,7 @@ use meta::Consensus;
 use placement::NodeId;
 use tokio::sync::watch;
 
+use crate::disks::{Roster, roster_name};
 use crate::documents;
 use crate::error::Result;
 use crate::links::Links;
@@ -61,7 +62,9 @@ impl Renewal {
                 self.consensus.serve(&server);
             }
         }
-        keep_node_file(&self.env, self.directories.clone(), file).await
+        let roster: Roster = documents::read(self.consensus.engine().view().as_ref(), &roster_name(self.node))?;
+        let is_kept = |path: &&PathBuf| roster.at(path).is_none_or(|(_, entry)| !entry.state.is_removed());
+        keep_node_file(&self.env, self.directories.iter().filter(is_kept).cloned().collect(), file).await
     }
 
     /// Renews the certificate after each third of its lifetime, until `stopping` is set.

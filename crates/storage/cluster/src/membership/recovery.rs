@@ -19,11 +19,11 @@ use openraft::{BasicNode, Membership, Vote};
 use placement::NodeId;
 
 use crate::config::{ClusterConfig, Purpose};
-use crate::disks::opening::{close_disks, open_metadata};
+use crate::disks::opening::close_disks;
 use crate::error::{Error, Result};
 use crate::links::Links;
-use crate::local::Local;
 use crate::raft::offline::{append_membership, effective_membership, keep_vote, kept_vote, refuse_unreached};
+use crate::witness::{Local, Proof, Witnesses};
 
 /// The increase of the Raft term during recovery from a lost quorum.
 const TERMS: u64 = 1 << 32;
@@ -48,45 +48,41 @@ pub struct LogState {
 /// A stopped node whose directories are locked and open.
 pub struct StoppedNode {
     opened: Opened,
+    witnesses: Witnesses,
     node: NodeId,
     cluster_id: u128,
     disks: Vec<Arc<Disk>>,
 }
 
 impl StoppedNode {
-    /// Opens the `directories` of a stopped node. Makes only the repairs that every start makes.
+    /// Opens the `directories` of a stopped node for reading. No byte on them changes.
     ///
     /// # Errors
     ///
     /// An [`Error`] that tells the operator what to do. The directories of a running node are refused.
     pub fn open(env: &Env, directories: Vec<PathBuf>) -> BoxFuture<'_, Result<Self>> {
-        Box::pin(Self::open_all(env, directories))
+        Box::pin(Self::open_all(env, directories, Purpose::Inspect))
     }
 
-    async fn open_all(env: &Env, directories: Vec<PathBuf>) -> Result<Self> {
-        let mut config = ClusterConfig { purpose: Purpose::Inspect, ..ClusterConfig::new(directories) };
+    async fn open_all(env: &Env, directories: Vec<PathBuf>, purpose: Purpose) -> Result<Self> {
+        let mut config = ClusterConfig { purpose, ..ClusterConfig::new(directories) };
         let highest = config.meta.highest_level;
         let links = Links::new(env, highest, Vec::new(), None);
-        let Local { sites, identity, open, .. } = Local::open(env, &mut config, &links).await?;
-        let disks: Vec<Arc<Disk>> = open.values().cloned().collect();
-        let opened = async {
-            let opened = open_metadata(env, &config, &sites, &open).await?;
-            let log = opened.log.clone();
-            match env.blocking(move || refuse_unreached(&log, highest)).await {
-                Ok(()) => Ok(opened),
-                Err(error) => {
-                    opened.engine.close().await;
-                    Err(error)
-                }
-            }
-        };
-        match opened.await {
-            Ok(opened) => Ok(Self { opened, node: identity.node, cluster_id: identity.cluster_id, disks }),
+        let Local { identity, open, opened, witnesses, .. } = Local::open(env, &mut config, &links).await?;
+        let (log, disks) = (opened.log.clone(), open.into_values().collect());
+        let node = Self { opened, witnesses, node: identity.node, cluster_id: identity.cluster_id, disks };
+        match env.blocking(move || refuse_unreached(&log, highest)).await {
+            Ok(()) => Ok(node),
             Err(error) => {
-                close_disks(disks).await;
+                node.close().await;
                 Err(error)
             }
         }
+    }
+
+    /// Returns what the directories prove about the node's Raft log.
+    pub fn proof(&self) -> &Proof {
+        self.witnesses.proof()
     }
 
     /// Returns the state of the node's Raft log. Blocks on the disk.
@@ -107,14 +103,20 @@ impl StoppedNode {
         })
     }
 
-    /// Makes this node the only voter from its next start on. The other nodes become learners. Durable on return.
+    /// Makes the stopped node in `directories` the only voter from its next start on. The other nodes become learners.
+    /// Durable on return.
     ///
     /// # Errors
     ///
-    /// [`Error::NotNeeded`] when it is already the only voter, [`Error::NoMember`] when it is no longer a member;
-    /// otherwise as [`StoppedNode::log_state`], and the membership is then unchanged.
-    pub fn take_over(&self) -> BoxFuture<'_, Result<()>> {
-        Box::pin(self.vote_alone())
+    /// [`Error::NotNeeded`] when it is already the only voter, [`Error::NoMember`] when it is no longer a member,
+    /// [`Error::MetadataUnproven`]; otherwise as [`StoppedNode::open`]. The membership is then unchanged.
+    pub fn take_over(env: &Env, directories: Vec<PathBuf>) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let node = Self::open_all(env, directories, Purpose::TakeOver).await?;
+            let outcome = node.vote_alone().await;
+            node.close().await;
+            outcome
+        })
     }
 
     async fn vote_alone(&self) -> Result<()> {
@@ -126,7 +128,7 @@ impl StoppedNode {
             return Err(Error::NoMember { node });
         }
         let voted = kept_vote(&self.opened)?.map_or(0, |vote| vote.leader_id().term);
-        let vote = Vote::new(voted.max(newest_term) + TERMS, node.0);
+        let vote = Vote::new(voted.max(newest_term).max(self.witnesses.floor().vote.0) + TERMS, node.0);
         let nodes: BTreeMap<u64, BasicNode> =
             members.into_iter().map(|(id, address)| (id, BasicNode::new(address))).collect();
         // The Raft vote is stored before the membership entry, because the next start would refuse an entry from a term
@@ -138,6 +140,7 @@ impl StoppedNode {
     /// Closes everything.
     pub async fn close(self) {
         self.opened.engine.close().await;
+        self.witnesses.join().await;
         close_disks(self.disks).await;
     }
 }

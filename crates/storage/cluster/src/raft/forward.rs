@@ -66,6 +66,8 @@ pub(crate) struct ConsensusHandler {
     pub(super) admission: Arc<Admission>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) heartbeats: Arc<Heartbeats>,
+    /// The log position that a candidate must reach for this node's vote.
+    pub(super) floor: Option<openraft::LogId<u64>>,
     /// The queue of reads that wait for a ReadIndex round.
     pub(super) reads: mpsc::WeakSender<Waiting>,
 }
@@ -146,6 +148,9 @@ impl ConsensusHandler {
             }
             Method::RaftVote => {
                 let request: VoteRequest<u64> = call.parse()?;
+                if request.last_log_id < self.floor {
+                    return Some(Response::refusal());
+                }
                 Some(Response::new(&self.raft.vote(request).await))
             }
             Method::Propose => self.propose(call.parse()?).await,

@@ -59,6 +59,27 @@ pub(crate) fn effective_membership(opened: &Opened) -> Result<Membership<u64, Ba
     Ok(applied.map_err(unreadable)?.unwrap_or_default().membership().clone())
 }
 
+/// Applies all commands of the log, whether or not they are committed. The engine must be transient. Blocks.
+///
+/// # Errors
+///
+/// [`Error::Meta`], [`Error::Consensus`] when the log or the state cannot be read.
+pub(crate) fn replay(Opened { engine, log }: &Opened) -> Result<()> {
+    let (mut start, end) = (engine.applied().map_or(0, |id| id.index + 1), indexes(log).end);
+    while start < end {
+        for stored in log.read(start..end.min(start + STEP))? {
+            let id = stored.id;
+            if let Some(Entry { payload: EntryPayload::Normal(batch), .. }) =
+                entry::decode(stored, engine.highest_level()).map_err(unreadable)?
+            {
+                engine.apply_stamped(id, batch.content().stamp(id.index), &batch.content().commands)?;
+            }
+        }
+        start += STEP;
+    }
+    Ok(())
+}
+
 /// Returns this node's stored Raft vote, if it has ever voted.
 ///
 /// # Errors

@@ -33,6 +33,8 @@ pub(crate) enum Method {
     RaftVote,
     /// Raft's InstallSnapshot. The pages are fetched with [`Method::Pages`].
     RaftSnapshot,
+    /// Requests the node's vote, last log entry and voters. Not supported by releases up to 0.7.
+    Position,
     /// Forwards commands to the leader.
     Propose,
     /// Requests the log index that a linearizable read must see.
@@ -89,12 +91,13 @@ pub(crate) enum Method {
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 30] = [
+    pub(crate) const ALL: [Self; 31] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
         Self::RaftVote,
         Self::RaftSnapshot,
+        Self::Position,
         Self::Propose,
         Self::ReadIndex,
         Self::Offer,
@@ -130,6 +133,7 @@ impl Method {
             Self::RaftAppend => "raft/append",
             Self::RaftVote => "raft/vote",
             Self::RaftSnapshot => "raft/snapshot",
+            Self::Position => "raft/position",
             Self::Propose => "meta/propose",
             Self::ReadIndex => "meta/read-index",
             Self::Offer => "meta/offer",
@@ -182,7 +186,7 @@ impl Method {
         match self {
             Self::Join | Self::RaftVote | Self::Gossip | Self::EffectsMarks | Self::OldestReader => Class::Control,
             Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata => Class::Control,
-            Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
+            Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
             Self::Work | Self::RootSecret | Self::Layouts | Self::Activity | Self::Demands => Class::Metadata,
             Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 => Class::Bulk,

@@ -219,6 +219,10 @@ impl Shards {
     ///
     /// `DiskFull` or `TooFewDisks` when there is none. `Unavailable` when the pool was dropped.
     pub(crate) fn choose_targets(&self, ticket: &WriteTicket, number: u32) -> Result<ShardTargets> {
+        if self.cluster.is_read_only() {
+            // No commit can follow, and the shards might be kept in memory.
+            return Err(meta::Error::Unavailable.into());
+        }
         let (topology, stripe) = (self.cluster.topology(), StripeId { write_id: ticket.write_id.0, number });
         let chosen = topology.choose(ticket.pool, stripe).map(|(group, _)| group);
         let group = chosen.map_err(|reason| no_group(&topology, ticket.pool, reason, ticket.quorum))?;

@@ -64,8 +64,7 @@ impl RaftConsensus {
     /// The last mirror can be taken out of service without a failed write. A leader then refuses all commands, so Raft
     /// would never see an error, and the node would stay leader forever.
     async fn mirrors_or_task_lost(&self) -> &'static str {
-        let has_mirror = || self.engine.mirrors().iter().any(|mirror| mirror.in_service);
-        while has_mirror() || leads_alone(&self.raft.metrics().borrow()) {
+        while self.engine.is_writable() || leads_alone(&self.raft.metrics().borrow()) {
             if self.has_panicked() {
                 return PANICKED;
             }
@@ -81,8 +80,7 @@ impl RaftConsensus {
             let has_stopped = {
                 let metrics = self.raft.metrics();
                 let metrics = metrics.borrow();
-                let has_mirror = self.engine.mirrors().iter().any(|mirror| mirror.in_service);
-                leads_alone(&metrics) && !(has_mirror && metrics.running_state.is_ok())
+                leads_alone(&metrics) && !(self.engine.is_writable() && metrics.running_state.is_ok())
             };
             if !has_stopped || self.condemned.load(Ordering::Acquire) {
                 continue;

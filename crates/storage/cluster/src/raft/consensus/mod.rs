@@ -1,5 +1,6 @@
 //! [`RaftConsensus`]: starts and stops Raft, proposes commands, and performs linearizable reads.
 
+mod candidacy;
 mod failure;
 mod members;
 mod proposals;
@@ -55,7 +56,7 @@ const STEP_ASIDE_MAX: Duration = Duration::from_secs(4);
 
 /// The number of tasks, at the end of the consensus's task list, that run until Raft stops, so that closing aborts them
 /// instead of waiting.
-const FOLLOWERS: usize = 3;
+const FOLLOWERS: usize = 4;
 
 /// Maximum number of log entries in one call to a follower.
 const ENTRIES_PER_CALL_MAX: u64 = 64;
@@ -77,6 +78,8 @@ pub(crate) struct RaftConsensus {
     started_damaged: bool,
     /// The last entry in the log when this node started.
     inherited: Option<LogId<u64>>,
+    /// The log position that a candidate must reach for this node's vote.
+    floor: Option<LogId<u64>>,
     heartbeats: Arc<Heartbeats>,
     /// The number of guards that make requests wait indefinitely for a quorum. See [`Self::suspend_timeouts`].
     quorum_waits: Arc<AtomicUsize>,
@@ -95,6 +98,8 @@ impl RaftConsensus {
     /// Starts Raft for `node` on the `opened` metadata. Other nodes can reach it once it [serves](Self::serve). It
     /// commits nothing until it is [initialized](Self::begin) or a leader adds it as a member.
     ///
+    /// The node votes only for logs, including its own, that reach `floor`. It may have forgotten entries up to there.
+    ///
     /// # Errors
     ///
     /// [`Error::Consensus`] when the log or the state machine fails.
@@ -104,6 +109,7 @@ impl RaftConsensus {
         node: NodeId,
         peers: Arc<Peers>,
         deadline: Duration,
+        floor: Option<meta_engine::LogId>,
     ) -> Result<Arc<Self>> {
         let recent = Recent::default();
         let started_damaged = opened.engine.is_damaged();
@@ -113,7 +119,8 @@ impl RaftConsensus {
         let log_store = LogStore::new(env.clone(), log.clone(), recent.clone(), &opened.engine, heartbeats.clone());
         let state_machine = StateMachine::new(env.clone(), opened.engine.clone(), recent);
         let network = Network { env: env.clone(), node, peers: peers.clone(), heartbeats: heartbeats.clone() };
-        let raft = Raft::new(node.0, Arc::new(config(node)?), network, log_store, state_machine.clone()).await;
+        let config = Config { enable_elect: floor <= log.state().last, ..config(node)? };
+        let raft = Raft::new(node.0, Arc::new(config), network, log_store, state_machine.clone()).await;
         let raft = match raft {
             Ok(raft) => raft,
             Err(fatal) => {
@@ -143,6 +150,7 @@ impl RaftConsensus {
             peers: peers.clone(),
             leaders: leaders.clone(),
         };
+        let candidacy = candidacy::allow_from(floor, log.clone(), raft.clone(), env.clock.clone());
         let reader = Reader {
             raft: raft.clone(),
             log,
@@ -167,6 +175,7 @@ impl RaftConsensus {
             env.spawn.task("raft-leader-log", Box::pin(leader::log_changes(raft.metrics()))),
             env.spawn.task("raft-purge", Box::pin(purge)),
             env.spawn.task("raft-heartbeats", Box::pin(sender.run())),
+            env.spawn.task("raft-candidacy", Box::pin(candidacy)),
         ];
         Ok(Arc::new(Self {
             env: env.clone(),
@@ -181,6 +190,7 @@ impl RaftConsensus {
             condemned: AtomicBool::new(false),
             started_damaged,
             inherited,
+            floor: floor.map(entry::raft_log_id),
             heartbeats,
             quorum_waits: Arc::default(),
             queues: Mutex::new(Some(Queues { proposals, reads })),
@@ -230,6 +240,7 @@ impl RaftConsensus {
             admission: self.admission.clone(),
             clock: self.env.clock.clone(),
             heartbeats: self.heartbeats.clone(),
+            floor: self.floor,
             reads: reads.expect("called during startup"),
         }
     }
@@ -320,7 +331,7 @@ impl RaftConsensus {
 
     /// Returns whether commands can be committed: Raft is running, and there is a leader with a quorum.
     pub(crate) fn can_commit(&self) -> bool {
-        if self.has_panicked() {
+        if self.has_panicked() || (!self.engine.is_writable() && leads_alone(&self.raft.metrics().borrow())) {
             return false;
         }
         let metrics = self.raft.metrics();

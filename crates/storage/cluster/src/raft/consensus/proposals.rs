@@ -5,7 +5,7 @@ use std::time::Duration;
 use meta::{Command, Outcome};
 use tokio::sync::oneshot;
 
-use super::RaftConsensus;
+use super::{RaftConsensus, leads_alone};
 use crate::raft::batcher::{self, Proposal};
 
 /// The pause before a command is sent again after the leader has refused it for lack of space.
@@ -35,6 +35,9 @@ impl RaftConsensus {
         // Other nodes may not support the command until the feature level is raised.
         if !matches!(command, Command::RaiseLevel(_)) && self.engine.view().level() < command.level() {
             return Err(meta::Error::UpgradeUnfinished);
+        }
+        if !self.engine.is_writable() && leads_alone(&self.raft.metrics().borrow()) {
+            return Err(meta::Error::Unavailable);
         }
         if self.admission.is_overloaded() {
             return Err(meta::Error::Overloaded);

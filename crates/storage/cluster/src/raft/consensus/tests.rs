@@ -56,7 +56,8 @@ impl Node {
         let config = MetaConfig { lineage_id: Some(CLUSTER), ..MetaConfig::default() };
         let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
         let log = opened.log.clone();
-        let consensus = RaftConsensus::start(&env, opened, node, peers, Duration::from_millis(400)).await.unwrap();
+        let consensus =
+            RaftConsensus::start(&env, opened, node, peers, Duration::from_millis(400), None).await.unwrap();
         consensus.serve(&listening.server);
         Self { consensus, log, listening }
     }
@@ -250,7 +251,7 @@ async fn a_node_whose_disks_take_no_metadata_says_that_it_has_failed() {
         let alone = leader.consensus.propose(Command::SetDocument(set)).await;
         assert!(matches!(alone, Err(meta::Error::OutcomeUnknown)), "one of two is no majority: {alone:?}");
     });
-    assert!(reason.contains("all metadata mirrors have failed"), "{reason}");
+    assert!(reason.contains("too many of the node's disks have failed"), "{reason}");
     leader.kill().await;
     // Only the follower's listener needs to stop, because its Raft task has already ended.
     follower.listening.stop().await;

@@ -1,0 +1,106 @@
+//! [`Passes`]: writes an epoch to its disks, first as a proposal and then as their epoch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use disk::DiskIdentity;
+use env::Env;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use placement::DiskId;
+
+use super::epoch::{Epoch, start_of};
+use super::file;
+use crate::disks::marker;
+use crate::disks::probes::DiskProbes;
+use crate::error::Result;
+
+/// The time after which a pass stops waiting for disks that it does not need.
+const DISPENSABLE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// One of the two steps that make an epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pass {
+    Propose,
+    Commit,
+}
+
+/// The reason for which each disk has failed a pass.
+pub(super) type Failures = BTreeMap<DiskId, String>;
+
+/// The writer of a node's epochs. It has at most one write in progress on each disk.
+pub(super) struct Passes {
+    env: Env,
+    cluster_id: u128,
+    probes: DiskProbes,
+}
+
+impl Passes {
+    pub(super) fn new(env: &Env, cluster_id: u128) -> Self {
+        Self { env: env.clone(), cluster_id, probes: DiskProbes::new(env.clone()) }
+    }
+
+    /// Runs both passes on all disks of `epoch`.
+    ///
+    /// # Errors
+    ///
+    /// The disks that have failed. The others have the epoch or its proposal.
+    pub(super) async fn run_both(&self, epoch: &Epoch) -> std::result::Result<(), Failures> {
+        self.run(Pass::Propose, epoch, &|_| false).await?;
+        self.run(Pass::Commit, epoch, &|_| false).await
+    }
+
+    /// Runs `pass` on all disks of `epoch` concurrently. Slow disks fail early if the finished ones `suffice`.
+    ///
+    /// # Errors
+    ///
+    /// The disks that have failed. Their writes may still complete.
+    pub(super) async fn run(
+        &self,
+        pass: Pass,
+        epoch: &Epoch,
+        suffice: &(dyn Fn(&BTreeSet<DiskId>) -> bool + Sync),
+    ) -> std::result::Result<(), Failures> {
+        let shared = Arc::new(epoch.clone());
+        let mut writes = FuturesUnordered::new();
+        for (&disk, place) in &epoch.places {
+            let (env, epoch, path) = (self.env.clone(), shared.clone(), place.path().to_path_buf());
+            let identity = DiskIdentity { cluster_id: self.cluster_id, disk_id: disk.0 };
+            let written = self.probes.run(place.path(), move || write(&env, &path, identity, pass, &epoch));
+            writes.push(async move { (disk, written.await) });
+        }
+        let silent = |disk: &DiskId| (*disk, "the disk is not responding".to_owned());
+        let mut failures: Failures = epoch.places.keys().map(silent).collect();
+        let (mut finished, mut is_late) = (BTreeSet::new(), false);
+        let mut timeout = self.env.clock.sleep(DISPENSABLE_TIMEOUT);
+        while !(is_late && suffice(&finished)) {
+            tokio::select! {
+                biased;
+                next = writes.next() => match next {
+                    Some((disk, Some(Ok(())))) => drop((failures.remove(&disk), finished.insert(disk))),
+                    Some((disk, Some(Err(error)))) => drop(failures.insert(disk, error.with_causes())),
+                    Some((_, None)) => {}
+                    None => break,
+                },
+                () = &mut timeout, if !is_late => is_late = true,
+            }
+        }
+        if failures.is_empty() { Ok(()) } else { Err(failures) }
+    }
+}
+
+/// Performs `pass` on one disk. Blocks.
+fn write(env: &Env, path: &Path, identity: DiskIdentity, pass: Pass, epoch: &Epoch) -> Result<()> {
+    file::change(env, path, identity, |ledger| match pass {
+        Pass::Propose => ledger.propose(epoch),
+        Pass::Commit => ledger.commit(epoch),
+    })?;
+    // The marker follows the ledger. A marker that is ahead of all ledgers therefore reveals an earlier release.
+    let start = start_of(epoch.number);
+    match marker::last_start(env, path) {
+        Some(last) if last == start => Ok(()),
+        _ => marker::mark(env, path, if pass == Pass::Commit { start } else { start.saturating_sub(1) }),
+    }
+}

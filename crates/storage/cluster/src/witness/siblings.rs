@@ -1,0 +1,53 @@
+//! Keeps a start from creating a new store in the place of a lost directory of an existing one.
+
+use std::path::{Path, PathBuf};
+
+use env::Env;
+
+use super::epoch::Epoch;
+use super::file;
+use super::proof::quoted;
+use super::relocation::Relocation;
+use crate::disks::Site;
+use crate::error::{Error, Result};
+
+/// The maximum number of entries of one parent directory that are examined.
+const SIBLINGS_MAX: usize = 256;
+
+/// Fails if a directory beside one of the blank `sites` belongs to a node that lists that site as its disk. Blocks.
+///
+/// # Errors
+///
+/// [`Error::LostDirectory`].
+pub(crate) fn refuse_lost_directory(env: &Env, sites: &[Site]) -> Result<()> {
+    let mut parents: Vec<&Path> = Vec::new();
+    for site in sites {
+        let Some(parent) = site.path.parent().filter(|parent| !parents.contains(parent)) else { continue };
+        parents.push(parent);
+        let mut names = env.files.list(parent).unwrap_or_default();
+        // The disks of one node usually have similar names, so these come first.
+        let own = site.path.file_name().unwrap_or_default().to_string_lossy();
+        names.sort_by_key(|name| std::cmp::Reverse(name.bytes().zip(own.bytes()).take_while(|(a, b)| a == b).count()));
+        let stores = names.iter().take(SIBLINGS_MAX).filter_map(|name| directories_of(env, &parent.join(name)));
+        let lost =
+            |paths: &[PathBuf]| sites.iter().find(|site| paths.contains(&site.path)).map(|site| site.path.clone());
+        let listing = stores.filter(|(_, paths)| lost(paths).is_some()).max_by_key(|(number, _)| *number);
+        if let Some((path, paths)) = listing.and_then(|(_, paths)| Some((lost(&paths)?, paths))) {
+            return Err(Error::LostDirectory { path, command: format!("stonecrop server {}", quoted(&paths, " ")) });
+        }
+    }
+    Ok(())
+}
+
+/// Returns the number of the epoch of the disk at `path`, and the present directories of that epoch's witnesses.
+fn directories_of(env: &Env, path: &Path) -> Option<(u64, Vec<PathBuf>)> {
+    let disk = placement::DiskId(disk::Disk::inspect(env, path).ok()?.identity.disk_id);
+    let Epoch { number, places, witnesses, .. } = file::read(env, path).ok()?.epoch?;
+    let relocation = Relocation::of(env, disk, places.get(&disk)?.path(), path);
+    let recorded = witnesses.contains(&disk).then(|| witnesses.iter().filter_map(|witness| places.get(witness)))?;
+    let actual =
+        recorded.filter_map(|place| Relocation::candidates(relocation.as_ref(), place.path()).into_iter().next());
+    let mut paths: Vec<PathBuf> = actual.collect();
+    paths.sort();
+    Some((number, paths))
+}

@@ -1,0 +1,160 @@
+//! A node that cannot prove its log current asks the other voters what it may have forgotten (decision 0072).
+//!
+//! Such a node may have lost votes and entries that a leader has counted on. It therefore takes the highest vote of all
+//! voters as its own, and votes only for logs that reach the highest log position of all voters.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use env::Env;
+use futures_util::future::join_all;
+use meta_engine::Opened;
+use openraft::Vote;
+use placement::NodeId;
+use serde::{Deserialize, Serialize};
+
+use super::epoch::Floor;
+use crate::error::Result;
+use crate::links::Links;
+use crate::raft::offline::{effective_membership, keep_vote, kept_vote};
+use crate::rpc::{Call, CallError, Handler, HandlerFuture, Method, Response};
+
+/// Timeout for a node to report its position.
+const DEADLINE: Duration = Duration::from_secs(3);
+
+/// The Raft state of one node. It is the response to the call `raft/position`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Position {
+    /// The node's vote and last log entry.
+    pub(super) floor: Floor,
+    /// The voters of the latest membership in the node's log.
+    pub(super) voters: BTreeSet<u64>,
+    /// The address of each member of that membership.
+    pub(super) members: BTreeMap<u64, String>,
+}
+
+impl Position {
+    /// Reads the position from the log. Blocks.
+    pub(super) fn read(opened: &Opened) -> Result<Self> {
+        let last = opened.log.state().last;
+        let vote = kept_vote(opened)?.map_or((0, 0), |vote| (vote.leader_id().term, vote.leader_id().node_id));
+        let membership = effective_membership(opened)?;
+        Ok(Self {
+            floor: Floor { vote, last },
+            voters: membership.voter_ids().collect(),
+            members: membership.nodes().map(|(id, node)| (*id, node.addr.clone())).collect(),
+        })
+    }
+
+    /// Returns the position with what the node has learned about its forgotten past.
+    pub(super) fn above(self, floor: Floor) -> Self {
+        Self { floor: self.floor.and(floor), ..self }
+    }
+
+    pub(super) fn has_other_voters(&self, node: NodeId) -> bool {
+        self.voters.iter().any(|voter| *voter != node.0)
+    }
+}
+
+/// Returns the floor of `node` from the positions of all voters, including its own.
+pub(super) fn floor_of<'a>(node: NodeId, positions: impl IntoIterator<Item = &'a Position>) -> Floor {
+    let floor = positions.into_iter().map(|position| position.floor).fold(Floor::default(), Floor::and);
+    // A leader resumes its term at a start. With a shorter log, it would give the same IDs to other entries.
+    let (term, leader) = floor.vote;
+    Floor { vote: if leader == node.0 { (term + 1, 0) } else { floor.vote }, ..floor }
+}
+
+/// Asks all other voters for their positions, and returns the floor of `node`. The newest log decides who the voters
+/// are, because `own` may be outdated.
+///
+/// # Errors
+///
+/// The voters that have not responded.
+pub(super) async fn ask(links: &Links, node: NodeId, own: &Position) -> std::result::Result<Floor, Vec<u64>> {
+    let mut positions = BTreeMap::from([(node.0, own.clone())]);
+    let mut asked = BTreeSet::from([node.0]);
+    loop {
+        let newest = positions.values().max_by_key(|position| position.floor.last).unwrap_or(own).clone();
+        let new: Vec<u64> = newest.voters.difference(&asked).copied().collect();
+        if new.is_empty() {
+            let silent: Vec<u64> = newest.voters.into_iter().filter(|voter| !positions.contains_key(voter)).collect();
+            return if silent.is_empty() { Ok(floor_of(node, positions.values())) } else { Err(silent) };
+        }
+        let others = newest.members.into_iter().filter(|(id, address)| *id != node.0 && !address.is_empty());
+        links.expect(others.map(|(id, address)| (NodeId(id), address)));
+        let call = async |voter: u64| {
+            let response = links.peers.call(NodeId(voter), Call::new(Method::Position, &(), DEADLINE)).await;
+            match response.and_then(|response| response.parse::<Position>(NodeId(voter))) {
+                Ok(position) => Some((voter, position)),
+                Err(CallError::Behind { .. }) => {
+                    tracing::warn!(voter, "a voter of an earlier release cannot report its log: continuing without it");
+                    Some((voter, Position::default()))
+                }
+                Err(_) => None,
+            }
+        };
+        positions.extend(join_all(new.iter().copied().map(call)).await.into_iter().flatten());
+        asked.extend(new);
+    }
+}
+
+/// Raises the stored Raft vote to that of `floor`. Call it before Raft starts. Durable on return.
+///
+/// # Errors
+///
+/// As [`keep_vote`].
+pub(crate) async fn raise_vote(opened: &Opened, floor: Floor) -> Result<()> {
+    let vote = Vote::new(floor.vote.0, floor.vote.1);
+    if 0 < floor.vote.0 && kept_vote(opened)? < Some(vote) { keep_vote(opened, vote).await } else { Ok(()) }
+}
+
+/// Reports the position of a running node.
+pub(crate) struct PositionHandler {
+    pub(crate) env: Env,
+    pub(crate) opened: Opened,
+    pub(crate) floor: Floor,
+}
+
+impl Handler for PositionHandler {
+    fn handle(&self, _: NodeId, _: Call) -> HandlerFuture<'_> {
+        Box::pin(async {
+            let opened = self.opened.clone();
+            let position = self.env.blocking(move || Position::read(&opened)).await;
+            Some(position.map_or_else(|_| Response::refusal(), |position| Response::new(&position.above(self.floor))))
+        })
+    }
+}
+
+/// A node that waits for its disks reports the position of what it has, so that two such nodes do not wait for each
+/// other.
+impl Handler for Position {
+    fn handle(&self, _: NodeId, _: Call) -> HandlerFuture<'_> {
+        Box::pin(async { Some(Response::new(self)) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use meta_engine::LogId;
+
+    use super::*;
+
+    fn position(vote: (u64, u64), index: u64) -> Position {
+        let floor = Floor { vote, last: Some(LogId { term: 5, node: 1, index }) };
+        Position { floor, voters: [1, 2].into(), members: [(1, "a:1".to_owned())].into() }
+    }
+
+    #[test]
+    fn golden_position() {
+        let mut samples = golden::Samples::new("calls-position");
+        samples.add_postcard(8, "position-answer", &position((6, 2), 300));
+        samples.check();
+    }
+
+    #[test]
+    fn the_floor_is_the_highest_of_all_and_never_a_vote_for_the_node_itself() {
+        let positions = [position((5, 1), 9), position((6, 2), 7)];
+        assert_eq!(floor_of(NodeId(1), &positions), position((6, 2), 9).floor);
+        assert_eq!(floor_of(NodeId(2), &positions), position((7, 0), 9).floor);
+    }
+}
