@@ -19,6 +19,7 @@ SWEEPS = [
     (60, "--seed 1 --seconds 12 --sites"),
     (30, "--seed 1 --seconds 8 --tables"),
     (10, "--seed 1 --seconds 40"),
+    (200, "--seed 1 --careless"),
 ]
 # The exit code by which a script reports that it could not do its check.
 SKIPPED = 77

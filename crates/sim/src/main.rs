@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use parking_lot::Mutex;
-use sim::{PowerCuts, Report, Simulation};
+use sim::{Careless, PowerCuts, Report, Simulation};
 
 /// Run deterministic simulations with injected faults, and check the data for violations.
 #[derive(Parser)]
@@ -59,6 +59,9 @@ struct Arguments {
     /// The flags --runs, --jobs, --nodes, --seconds, --past, --shadow, --sites, --tables and --trace are then ignored.
     #[arg(long)]
     cuts: Option<u64>,
+    /// Start and inspect one multithreaded node on random subsets of its disks, 16 times in each run.
+    #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "trace", "cuts", "disks"])]
+    careless: bool,
     /// Set the number of disks of the node whose power cuts --cuts simulates. Ignored without --cuts.
     #[arg(long, default_value_t = 6)]
     disks: usize,
@@ -77,6 +80,7 @@ fn main() -> ExitCode {
     }
     let is_well = match arguments.cuts {
         Some(cuts) => cut_power(cuts, &arguments),
+        None if arguments.runs == 1 && arguments.careless => be_careless(arguments.seed),
         None if arguments.runs == 1 => {
             let Arguments { seed, nodes, seconds, past, shadow, sites, tables, trace, .. } = arguments;
             let span = Duration::from_secs(seconds);
@@ -151,8 +155,9 @@ fn run_apart(seed: u64, arguments: &Arguments) -> bool {
 
 /// Returns the flags that reproduce the run with this seed.
 fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
-    let Arguments { nodes, seconds, past, shadow, sites, tables, .. } = *arguments;
-    let kinds = [("--past", past), ("--shadow", shadow), ("--sites", sites), ("--tables", tables)];
+    let Arguments { nodes, seconds, past, shadow, sites, tables, careless, .. } = *arguments;
+    let kinds =
+        [("--past", past), ("--shadow", shadow), ("--sites", sites), ("--tables", tables), ("--careless", careless)];
     let mut flags = vec![format!("--seed={seed}"), format!("--seconds={seconds}")];
     flags.extend(nodes.map(|nodes| format!("--nodes={nodes}")));
     flags.extend(kinds.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.to_owned()));
@@ -177,11 +182,23 @@ fn print(arguments: &Arguments, report: &Report) -> bool {
     report.result.is_ok()
 }
 
+fn runtime() -> tokio::runtime::Runtime {
+    tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("the runtime can start its threads")
+}
+
+fn be_careless(seed: u64) -> bool {
+    let disk_count = [2, 3, 4, 6, 3][usize::try_from(seed % 5).expect("an index fits")];
+    let outcome = runtime().block_on(Careless { starts: 16, disk_count, seed }.run());
+    match &outcome {
+        Ok(outcomes) => println!("seed {seed}: {disk_count} disks, {outcomes:?}"),
+        Err(error) => println!("VIOLATION with seed {seed}: {error:#}"),
+    }
+    outcome.is_ok()
+}
+
 fn cut_power(cuts: u64, arguments: &Arguments) -> bool {
     let Arguments { seed, disks, .. } = *arguments;
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("the runtime can start its threads");
-    match runtime.block_on(PowerCuts { cuts, disk_count: disks, seed }.run()) {
+    match runtime().block_on(PowerCuts { cuts, disk_count: disks, seed }.run()) {
         Ok(counts) => {
             println!(
                 "{} power cuts, {} acknowledged operations, {} objects checked, 0 violations (seed {seed}, {disks} disks)",

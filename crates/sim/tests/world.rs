@@ -38,6 +38,16 @@ fn no_copy_loses_its_bytes_on_one_machine() {
     check_rewrites(&text);
 }
 
+#[test]
+fn a_careless_operator_gets_all_the_data_or_a_refusal() {
+    let (output, text) = simulate(&["--seed", "1", "--runs", "5", "--careless"]);
+    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+    for outcome in ["served", "read_only", "refused", "acknowledged"] {
+        let has_none = |line: &&str| line.contains(&format!("{outcome}: 0"));
+        assert!(text.lines().filter(has_none).count() < 5, "no run has an outcome `{outcome}`:\n{text}");
+    }
+}
+
 fn check_same_trace(seed: &str, nodes: &str) {
     let arguments = ["--seed", seed, "--nodes", nodes, "--seconds", "2", "--trace"];
     let ((_, first), (_, second)) = (simulate(&arguments), simulate(&arguments));

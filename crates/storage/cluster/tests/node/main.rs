@@ -12,4 +12,5 @@ mod pools;
 mod removal;
 mod start;
 mod time;
+mod witnesses;
 mod world;
