@@ -341,6 +341,8 @@ mod tests {
         let env = Env { files: Arc::new(files), ..Env::real() };
         let config = ClusterConfig { extent_size_max: 1 << 20, ..ClusterConfig::new(vec![PathBuf::from("/disk")]) };
         let cluster = Cluster::open(&env, config).await.unwrap();
+        // The log is written only while the handle of the epochs exists.
+        std::mem::forget(cluster.witnesses.clone());
         cluster.stopping.send_replace(true);
         let tasks = std::mem::take(&mut *cluster.tasks.lock());
         for task in tasks {

@@ -65,6 +65,12 @@ pub enum Error {
         /// One line for each copy of the metadata, and for each unreadable directory.
         details: Vec<String>,
     },
+    /// A mirror that was set aside cannot replace the log of a node that has other voters.
+    #[error("{path:?} cannot be accepted, because the other voters decide the metadata: remove --accept-metadata")]
+    AsideOfVoter {
+        /// The mirror.
+        path: PathBuf,
+    },
     /// A blank directory is in the place of a disk of an existing store.
     #[error(
         "{path:?} is missing or empty, and the directories beside it list it as a disk of their store. Start that \

@@ -279,6 +279,7 @@ impl Parts {
             consensus: self.consensus.clone(),
             witnesses: self.witnesses.clone(),
             asides: BTreeMap::new(),
+            leftovers: BTreeSet::new(),
             scrub_at: self.env.clock.monotonic() + SCRUB_INTERVAL_MIN,
             reread_at: self.env.clock.monotonic() + self.config.log_reread_period,
             reclaim_at: Duration::ZERO,

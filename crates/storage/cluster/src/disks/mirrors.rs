@@ -161,12 +161,16 @@ impl Monitor {
             let find = |directory: &PathBuf| mirrors.iter().find(|mirror| mirror.directory == *directory);
             let is_complete = |mirror: &MirrorHealth| mirror.in_service && mirror.complete;
             let is_replaced = chosen.iter().all(|candidate| find(&candidate.directory).is_some_and(is_complete));
-            let is_surplus = find(directory).is_some_and(|mirror| is_complete(mirror) || mirror.is_idle);
+            let is_surplus =
+                find(directory).map_or(self.leftovers.contains(directory), |it| is_complete(it) || it.is_idle);
             if !is_replaced || !is_surplus || self.is_backing_off(directory) {
                 continue;
             }
             match with_timeout(&self.env, engine.release_mirror(directory)).await {
-                Some(Ok(())) => tracing::info!(directory = %directory.display(), "released a surplus mirror"),
+                Some(Ok(())) => {
+                    self.leftovers.remove(directory);
+                    tracing::info!(directory = %directory.display(), "released a surplus mirror");
+                }
                 failed => {
                     tracing::warn!(directory = %directory.display(), ?failed, "cannot release a surplus mirror");
                     self.back_off(directory);

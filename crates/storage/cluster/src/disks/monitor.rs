@@ -3,7 +3,7 @@
 //! It takes failed disks out of service, reopens disks that return, admits empty directories as replacements, and marks
 //! missing disks as absent. It also keeps the metadata mirrored and scrubs it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,6 +62,8 @@ pub(crate) struct Monitor {
     pub(crate) witnesses: Witnesses,
     /// The mirrors that are set aside on each open disk.
     pub(crate) asides: BTreeMap<DiskId, Vec<AsideCopy>>,
+    /// The mirrors that disks had when they entered service. Those that the engine does not use are outdated.
+    pub(crate) leftovers: BTreeSet<PathBuf>,
     /// When the next metadata pack is scrubbed, on the monotonic clock.
     pub(crate) scrub_at: Duration,
     /// When the metadata log is next scrubbed, on the monotonic clock.
@@ -178,6 +180,7 @@ impl Monitor {
             return;
         }
         self.reread_at = now + self.config.log_reread_period;
+        self.witnesses.renew().await;
         match with_timeout(&self.env, self.consensus.engine().reread_log()).await {
             Some(Ok(0)) => {}
             Some(Ok(damaged)) => tracing::warn!(damaged, "metadata log scrub found and repaired corruption"),

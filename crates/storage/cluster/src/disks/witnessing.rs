@@ -7,6 +7,7 @@ use std::sync::Arc;
 use meta::Consensus;
 use placement::DiskId;
 
+use super::meta_directory;
 use super::monitor::Monitor;
 use crate::doubt::{self, Doubt, DoubtId, Doubts};
 use crate::error::Result;
@@ -41,13 +42,20 @@ impl Monitor {
     pub(crate) async fn receive(&mut self, id: DiskId, path: &Path) -> Result<()> {
         let silent = || disk::Error::Failed { path: path.into(), reason: "the disk is not responding".to_owned() };
         let arrival = self.probes.run(path, self.witnesses.receive(id, path)).await.ok_or_else(silent)??;
-        let mut reasons: Vec<(DoubtId, String)> = arrival.asides.iter().map(|it| (it.id, it.reason(id))).collect();
-        reasons.extend(arrival.alien.map(|doubt| (doubt, format!("{path:?} was used apart from the other disks"))));
-        for (doubt, reason) in reasons {
-            // With other voters, the cluster's log decides, and a node's own mirrors prove nothing against it.
-            let holds_collection = !self.consensus.has_other_voters(self.disks.node()).await?;
-            self.raise(doubt, &reason, holds_collection).await?;
+        // With other voters, the cluster's log decides, and a node's own mirrors prove nothing against it.
+        let has_doubts = !arrival.asides.is_empty() || arrival.alien.is_some();
+        let is_sole = has_doubts && !self.consensus.has_other_voters(self.disks.node()).await?;
+        for copy in &arrival.asides {
+            let mut reason = format!("{:?} may hold changes that the metadata in use lacks", copy.directory);
+            if is_sole {
+                reason += &format!(" (a start with `--accept-metadata {}` switches to it)", copy.accept_id(id));
+            }
+            self.raise(copy.id, &reason, is_sole).await?;
         }
+        if let Some(doubt) = arrival.alien {
+            self.raise(doubt, &format!("{path:?} was used apart from the other disks"), is_sole).await?;
+        }
+        self.leftovers.extend(arrival.has_mirror.then(|| meta_directory(path)));
         self.asides.insert(id, arrival.asides);
         Ok(())
     }

@@ -112,6 +112,9 @@ pub(super) struct HeartbeatSender {
     pub(super) raft: Raft<Types>,
     pub(super) peers: Arc<Peers>,
     pub(super) heartbeats: Arc<Heartbeats>,
+    pub(super) log: Arc<meta_engine::MetaLog>,
+    /// The position that the log must reach before this node stands for election.
+    pub(super) floor: Option<meta_engine::LogId>,
 }
 
 impl HeartbeatSender {
@@ -132,7 +135,8 @@ impl HeartbeatSender {
             }
             looked = now;
             let silent_since = awake_since.max(*self.heartbeats.heard.lock());
-            self.raft.runtime_config().elect(silent_since.is_zero() || silent_since + SILENCE_MIN <= now);
+            let is_silent = silent_since.is_zero() || silent_since + SILENCE_MIN <= now;
+            self.raft.runtime_config().elect(is_silent && self.floor <= self.log.state().last);
             let metrics = metrics.borrow().clone();
             for node in self.heartbeats.waiting(&metrics, now) {
                 self.heartbeats.note_sent(node, now);

@@ -22,13 +22,9 @@ pub(crate) struct AsideCopy {
 }
 
 impl AsideCopy {
-    /// Describes the copy on `disk` for the operator.
-    pub(crate) fn reason(&self, disk: DiskId) -> String {
-        format!(
-            "{:?} may hold changes that the metadata in use lacks (a start with `--accept-metadata {}` switches to it)",
-            self.directory,
-            copy_id(disk, self.id.0, true)
-        )
+    /// Returns the value for `--accept-metadata` that selects this copy on `disk`.
+    pub(crate) fn accept_id(&self, disk: DiskId) -> String {
+        copy_id(disk, self.id.0, true)
     }
 }
 

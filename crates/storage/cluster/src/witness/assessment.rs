@@ -119,7 +119,11 @@ impl Context {
             base,
         };
         count.judge();
-        count.verdict = verdict.unwrap_or(count.verdict);
+        count.verdict = verdict.unwrap_or(match count.verdict {
+            // An earlier release continues on half of its disks, so the other half proves nothing.
+            Verdict::Half | Verdict::Replaced => Verdict::Minority,
+            verdict => verdict,
+        });
         Ok(count)
     }
 }

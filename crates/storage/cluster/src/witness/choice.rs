@@ -71,13 +71,15 @@ impl Assessment {
         previews.into_iter().max_by_key(|(_, preview)| (preview.position.floor.last, preview.position.floor.vote))
     }
 
-    /// Returns the takeover that makes `choice` the metadata, whatever the count says.
-    pub(super) fn accept(&self, env: &Env, choice: Choice) -> Takeover {
+    /// Returns the takeover that makes `choice`, which has the state `preview`, the metadata.
+    pub(super) fn accept(&self, env: &Env, choice: Choice, preview: &Preview) -> Takeover {
         if self.count.verdict.has_sources() && self.count.sources.contains(&choice.disk) && !choice.is_aside {
             return Takeover { epoch: self.successor(env), chosen: None };
         }
-        let change = self.change(env, self.survey.disks.keys().copied().collect(), BTreeSet::from([choice.disk]));
-        Takeover { epoch: Epoch::first(change), chosen: Some(choice) }
+        let entry = |disk: &DiskId| preview.roster.as_ref()?.disks.get(disk);
+        let is_used = |disk: &DiskId| *disk == choice.disk || entry(disk).is_none_or(|it| !it.state.is_removed());
+        let witnesses = self.survey.disks.keys().copied().filter(is_used).collect();
+        Takeover { epoch: Epoch::first(self.change(env, witnesses, [choice.disk].into())), chosen: Some(choice) }
     }
 
     /// Returns the highest floor that a present disk records.

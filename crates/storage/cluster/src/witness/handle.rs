@@ -20,6 +20,7 @@ use super::keeper::{Keeper, Standing, Wish};
 use super::passes::Passes;
 use super::proof::Proof;
 use crate::config::{ClusterConfig, Purpose};
+use crate::disks::{marker, meta_directory};
 use crate::doubt::DoubtId;
 use crate::error::Result;
 
@@ -49,6 +50,8 @@ pub(super) struct Transience {
 /// What a disk brings along when it enters service.
 #[derive(Default)]
 pub(crate) struct Arrival {
+    /// Whether the disk has a mirror, which may be outdated.
+    pub(crate) has_mirror: bool,
     /// The mirrors that are set aside on the disk.
     pub(crate) asides: Vec<AsideCopy>,
     /// Set if the disk has run apart from this node's history, and has no mirror that shows it.
@@ -95,6 +98,7 @@ impl Witnesses {
             wishes: self.wishes.subscribe(),
             standing,
             number,
+            renewals: 0,
             uncommitted: Vec::new(),
             backoffs: BTreeMap::new(),
         };
@@ -124,26 +128,38 @@ impl Witnesses {
     /// the running metadata is known to have all acknowledged records of that mirror.
     pub(crate) fn receive(&self, disk: DiskId, path: &Path) -> impl FnOnce() -> Result<Arrival> + Send + use<> {
         let (env, path, wishes) = (self.context.env.clone(), path.to_path_buf(), self.wishes.clone());
-        let (epoch, is_transient) = (self.standing.borrow().proposed.clone(), self.transience.is_some());
+        let (standing, is_transient) = (self.standing.clone(), self.transience.is_some());
         move || {
             if is_transient {
                 return Ok(Arrival::default());
             }
             let ledger = file::read(&env, &path)?;
-            let relation = epoch.relation(disk, &ledger);
+            // The epoch is read after the ledger, because the keeper may be writing a newer one to this disk.
+            let relation = match marker::last_start(&env, &path) {
+                // A release without epochs has used the disk since its ledger was written.
+                Some(start) if start_of(file::read(&env, &path)?.number()) < start => Relation::Unlabelled,
+                _ => standing.borrow().proposed.relation(disk, &ledger),
+            };
             if relation != Relation::Known {
                 aside::set_aside(&env, &path)?;
             }
             wishes.send_modify(|wish| wish.number_seen = wish.number_seen.max(ledger.number()));
             let asides = aside::list(&env, &path)?;
             let alien = ledger.epoch.filter(|_| relation == Relation::Alien && asides.is_empty());
-            Ok(Arrival { asides, alien: alien.map(|epoch| DoubtId(epoch.id)) })
+            let has_mirror = meta_engine::may_be_mirror(&env, &meta_directory(&path));
+            Ok(Arrival { has_mirror, asides, alien: alien.map(|epoch| DoubtId(epoch.id)) })
         }
     }
 
     /// Lists the slow mirrors again, so that a start can use any mirror. Call it before the metadata is closed.
     pub(crate) async fn prepare_stop(&self) {
-        self.wish(|wish| wish.is_stopping = true).await;
+        self.wish(|wish| (wish.is_stopping, wish.renewals) = (true, wish.renewals + 1)).await;
+    }
+
+    /// Makes an epoch although nothing has changed. A start then recognizes earlier images of a disk, and corrupt
+    /// ledgers are rewritten.
+    pub(crate) async fn renew(&self) {
+        self.wish(|wish| wish.renewals += 1).await;
     }
 
     /// Waits until the keeper has ended. Call it after the metadata is closed, and before the disks are.

@@ -19,6 +19,10 @@ use crate::raft::offline::effective_membership;
 
 /// The interval between checks for slow mirrors.
 const PACE_INTERVAL: Duration = Duration::from_millis(100);
+/// The time after which a pass stops waiting for a disk, if the node would survive another loss without it.
+const DISPENSABLE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The same time for a disk without which the node could only just continue.
+const VALUABLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time after which a disk that has failed a pass may become a witness again.
 const FAILURE_BACKOFF: Duration = Duration::from_secs(4);
 
@@ -33,6 +37,8 @@ pub(super) struct Wish {
     pub(super) leaving: BTreeSet<DiskId>,
     /// The highest epoch number that a returning disk has brought along.
     pub(super) number_seen: u64,
+    /// The number of epochs that were requested without a change.
+    pub(super) renewals: u64,
     /// Whether slow mirrors are listed too, because the node is about to stop.
     pub(super) is_stopping: bool,
 }
@@ -61,6 +67,8 @@ pub(super) struct Keeper {
     pub(super) standing: watch::Sender<Standing>,
     /// The highest number that was proposed.
     pub(super) number: u64,
+    /// The number of renewals that were begun.
+    pub(super) renewals: u64,
     /// The witnesses of each epoch after the committed one that a disk may hold.
     pub(super) uncommitted: Vec<BTreeSet<DiskId>>,
     /// The time until which each disk that has failed a pass is left out.
@@ -99,8 +107,7 @@ impl Keeper {
     async fn settle(&mut self, wish: &Wish) -> Option<usize> {
         let (log, now) = (self.opened.log.clone(), self.env.clock.monotonic());
         self.backoffs.retain(|_, until| now < *until);
-        // The proposals of a failed pass would count at the next start, so another epoch must clear them.
-        let mut has_failed = false;
+        let mut is_due = std::mem::replace(&mut self.renewals, wish.renewals) != wish.renewals;
         loop {
             let committed = self.standing.borrow().committed.clone();
             let (mut change, copies) = self.plan(wish, &committed, log.copies()?);
@@ -116,7 +123,7 @@ impl Keeper {
             change.mirrors = disks_of(&change.places, &listed);
             let is_unchanged = (&change.witnesses, &change.mirrors) == (&committed.witnesses, &committed.mirrors)
                 && change.witnesses.iter().all(|disk| change.places.get(disk) == committed.places.get(disk));
-            if is_unchanged && !has_failed && self.uncommitted.is_empty() {
+            if is_unchanged && !is_due && self.uncommitted.is_empty() {
                 log.unlist_others(&listed);
                 return Some(copies.len());
             }
@@ -128,12 +135,13 @@ impl Keeper {
             self.number = self.number.max(wish.number_seen) + 1;
             (change.number, change.id) = (self.number, super::assessment::random_id(&self.env));
             let made = self.make(&committed, change).await;
-            has_failed = made.is_err();
+            // The proposals of a failed pass would count at the next start, so another epoch must clear them.
+            is_due = made.is_err();
             for (disk, reason) in made.err().unwrap_or_default() {
                 tracing::warn!(%disk, reason, "cannot record an epoch on the disk");
                 self.backoffs.insert(disk, self.env.clock.monotonic() + FAILURE_BACKOFF);
             }
-            if !has_failed {
+            if !is_due {
                 log.unlist_others(&listed);
             }
         }
@@ -160,9 +168,15 @@ impl Keeper {
     async fn make(&mut self, committed: &Epoch, change: Change) -> Result<(), Failures> {
         let epoch = Arc::new(self.standing.borrow().proposed.successor(&[], change));
         for pass in [Pass::Propose, Pass::Commit] {
-            let suffice =
-                |disks: &BTreeSet<DiskId>| self.is_majority(committed, disks) && !disks.is_disjoint(&epoch.mirrors);
-            self.passes.run(pass, &epoch, &suffice).await?;
+            let timeout = |disks: &BTreeSet<DiskId>| {
+                let mirror_count = disks.intersection(&epoch.mirrors).count();
+                match self.is_majority(committed, disks) && 0 < mirror_count {
+                    true if 2 < disks.len() && epoch.mirrors.len().min(2) <= mirror_count => Some(DISPENSABLE_TIMEOUT),
+                    true => Some(VALUABLE_TIMEOUT),
+                    false => None,
+                }
+            };
+            self.passes.run(pass, &epoch, &timeout).await?;
             if pass == Pass::Propose {
                 self.uncommitted.push(epoch.witnesses.clone());
                 self.standing.send_modify(|standing| standing.proposed = epoch.clone());

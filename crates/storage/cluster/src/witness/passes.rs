@@ -17,8 +17,8 @@ use crate::disks::marker;
 use crate::disks::probes::DiskProbes;
 use crate::error::Result;
 
-/// The time after which a pass stops waiting for disks that it does not need.
-const DISPENSABLE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The minimum time that a pass waits for the next disk.
+const GRACE: Duration = Duration::from_millis(500);
 
 /// One of the two steps that make an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,11 +48,12 @@ impl Passes {
     ///
     /// The disks that have failed. The others have the epoch or its proposal.
     pub(super) async fn run_both(&self, epoch: &Epoch) -> std::result::Result<(), Failures> {
-        self.run(Pass::Propose, epoch, &|_| false).await?;
-        self.run(Pass::Commit, epoch, &|_| false).await
+        self.run(Pass::Propose, epoch, &|_| None).await?;
+        self.run(Pass::Commit, epoch, &|_| None).await
     }
 
-    /// Runs `pass` on all disks of `epoch` concurrently. Slow disks fail early if the finished ones `suffice`.
+    /// Runs `pass` on all disks of `epoch` concurrently. `timeout` tells from the finished disks when the others
+    /// fail early.
     ///
     /// # Errors
     ///
@@ -61,7 +62,7 @@ impl Passes {
         &self,
         pass: Pass,
         epoch: &Epoch,
-        suffice: &(dyn Fn(&BTreeSet<DiskId>) -> bool + Sync),
+        timeout: &(dyn Fn(&BTreeSet<DiskId>) -> Option<Duration> + Sync),
     ) -> std::result::Result<(), Failures> {
         let shared = Arc::new(epoch.clone());
         let mut writes = FuturesUnordered::new();
@@ -73,18 +74,23 @@ impl Passes {
         }
         let silent = |disk: &DiskId| (*disk, "the disk is not responding".to_owned());
         let mut failures: Failures = epoch.places.keys().map(silent).collect();
-        let (mut finished, mut is_late) = (BTreeSet::new(), false);
-        let mut timeout = self.env.clock.sleep(DISPENSABLE_TIMEOUT);
-        while !(is_late && suffice(&finished)) {
+        let (mut finished, began) = (BTreeSet::new(), self.env.clock.monotonic());
+        loop {
+            let waited = self.env.clock.monotonic().saturating_sub(began);
+            let left = timeout(&finished).map(|timeout| timeout.saturating_sub(waited));
             tokio::select! {
                 biased;
                 next = writes.next() => match next {
-                    Some((disk, Some(Ok(())))) => drop((failures.remove(&disk), finished.insert(disk))),
+                    Some((disk, Some(Ok(())))) => {
+                        failures.remove(&disk);
+                        finished.insert(disk);
+                    }
                     Some((disk, Some(Err(error)))) => drop(failures.insert(disk, error.with_causes())),
                     Some((_, None)) => {}
                     None => break,
                 },
-                () = &mut timeout, if !is_late => is_late = true,
+                // Disks that were slow together get a moment to finish together.
+                () = self.env.clock.sleep(left.unwrap_or_default().max(GRACE)), if left.is_some() => break,
             }
         }
         if failures.is_empty() { Ok(()) } else { Err(failures) }

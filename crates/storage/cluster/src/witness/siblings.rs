@@ -45,8 +45,10 @@ fn directories_of(env: &Env, path: &Path) -> Option<(u64, Vec<PathBuf>)> {
     let Epoch { number, places, witnesses, .. } = file::read(env, path).ok()?.epoch?;
     let relocation = Relocation::of(env, disk, places.get(&disk)?.path(), path);
     let recorded = witnesses.contains(&disk).then(|| witnesses.iter().filter_map(|witness| places.get(witness)))?;
-    let actual =
-        recorded.filter_map(|place| Relocation::candidates(relocation.as_ref(), place.path()).into_iter().next());
+    let actual = recorded.filter_map(|place| match &relocation {
+        Some(relocation) => relocation.translate(place.path()),
+        None => Some(place.path().to_path_buf()),
+    });
     let mut paths: Vec<PathBuf> = actual.collect();
     paths.sort();
     Some((number, paths))

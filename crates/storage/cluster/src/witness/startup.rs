@@ -12,7 +12,7 @@ use placement::{DiskId, NodeId};
 use super::assessment::{Assessment, Context};
 use super::choice::{Choice, Takeover};
 use super::count::Verdict;
-use super::epoch::Epoch;
+use super::epoch::{Epoch, Floor};
 use super::handle::Witnesses;
 use super::keeper::disks_of;
 use super::passes::{Failures, Passes};
@@ -194,11 +194,7 @@ impl Startup<'_> {
         if assessment.is_new() && self.config.purpose == Purpose::Serve {
             return Ok(Plan::Create);
         }
-        let takeover = if let Some(choice) = self.accepted(assessment) {
-            let mut takeover = assessment.accept(env, choice);
-            if takeover.chosen.is_some() || !assessment.proof().is_current() {
-                takeover.doubt(env);
-            }
+        let takeover = if let Some(takeover) = self.accepted(assessment).await? {
             takeover
         } else if verdict != Verdict::Majority && own.has_other_voters(*node) && self.config.purpose == Purpose::Serve {
             let Some(takeover) = self.ask_voters(assessment, own).await? else { return Ok(Plan::Wait) };
@@ -207,29 +203,43 @@ impl Startup<'_> {
             Takeover { epoch: assessment.successor(env), chosen: None }
         } else {
             // Other members would keep the entries that a read-only leader has only in memory.
-            let may_read = verdict == Verdict::Half && own.members.len() <= 1 && self.config.purpose == Purpose::Serve;
+            let is_alone = self.identity.file.is_none() || own.members.keys().eq([&node.0]);
+            let may_read = verdict == Verdict::Half && is_alone && self.config.purpose == Purpose::Serve;
             return Ok(if may_read { Plan::Read(assessment.sources()) } else { Plan::Wait });
         };
-        // An epoch gives up the other mirrors, so the remaining ones must work.
-        match &takeover.chosen {
-            Some(choice) => drop(self.context.preview(std::slice::from_ref(&choice.directory)).await?),
-            None if !assessment.count.base.mirrors.is_subset(&takeover.epoch.mirrors) => {
-                self.context.preview(&assessment.sources()).await?;
-            }
-            None => {}
+        // The epoch gives up the missing mirrors, so the remaining ones must work.
+        if takeover.chosen.is_none() && !assessment.count.base.mirrors.is_subset(&takeover.epoch.mirrors) {
+            self.context.preview(&assessment.sources()).await?;
         }
         Ok(Plan::Write(Box::new(takeover)))
     }
 
-    /// Returns the copy that `--accept-metadata` names. A mirror is ignored if the disks prove the metadata current.
-    fn accepted(&self, assessment: &Assessment) -> Option<Choice> {
-        let id = self.config.accept_metadata.as_ref()?;
+    /// Returns the takeover of the copy that `--accept-metadata` names, unless the flag has no effect.
+    async fn accepted(&self, assessment: &Assessment) -> Result<Option<Takeover>> {
+        let (Context { env, node, .. }, Some(id)) = (&self.context, &self.config.accept_metadata) else {
+            return Ok(None);
+        };
         let is_needed = |choice: &Choice| choice.is_aside || assessment.count.verdict != Verdict::Majority;
-        let choice = assessment.choices().into_iter().find(|choice| choice.id == *id).filter(is_needed);
-        if choice.is_none() && self.remind_at == self.began {
-            tracing::warn!(id, "--accept-metadata has no effect: the ID is outdated, or the disks need no consent");
+        let Some(choice) = assessment.choices().into_iter().find(|choice| choice.id == *id).filter(is_needed) else {
+            if self.remind_at == self.began {
+                tracing::warn!(id, "--accept-metadata has no effect: the ID is outdated, or the disks need no consent");
+            }
+            return Ok(None);
+        };
+        let preview = self.context.preview(std::slice::from_ref(&choice.directory)).await?;
+        if choice.is_aside && preview.position.has_other_voters(*node) {
+            return Err(Error::AsideOfVoter { path: choice.directory });
         }
-        choice
+        let mut takeover = assessment.accept(env, choice, &preview);
+        if takeover.chosen.is_some() || !assessment.proof().is_current() {
+            takeover.doubt(env);
+        }
+        if 1 < preview.position.members.len() {
+            // A leader would resume its term, and give the IDs of forgotten entries to others.
+            let (term, _) = preview.position.above(assessment.floor()).floor.vote;
+            takeover.epoch.floor = Some(Floor { vote: (term + 1, 0), last: None });
+        }
+        Ok(Some(takeover))
     }
 
     /// Returns the takeover of the newest mirror, once all other voters have reported their positions.
@@ -255,7 +265,7 @@ impl Startup<'_> {
         let mut takeover = match verdict.has_sources() {
             true => Takeover { epoch: assessment.successor(env), chosen: None },
             false => match assessment.newest(&self.context).await {
-                Some((choice, _)) => assessment.accept(env, choice),
+                Some((choice, preview)) => assessment.accept(env, choice, &preview),
                 None => return Ok(None),
             },
         };
@@ -310,25 +320,28 @@ impl Startup<'_> {
     ) -> Result<std::result::Result<(Epoch, Opened), Failures>> {
         let (Context { env, meta, .. }, sites) = (&self.context, &assessment.survey.sites);
         let paths = sites.iter().filter(|site| site.disk().is_some()).map(|site| site.path.clone());
-        if let Some(takeover) = takeover {
-            let epoch = match takeover.perform(env, passes).await {
-                Ok(epoch) => epoch,
-                Err(failures) => return Ok(Err(failures)),
-            };
-            let is_listed =
-                |mirror: &_| !disks_of(&epoch.places, std::slice::from_ref(mirror)).is_disjoint(&epoch.mirrors);
-            let mirrors: Vec<_> = paths.map(|path| meta_directory(&path)).filter(is_listed).collect();
-            return Ok(Ok((epoch, MetaEngine::open(env, &mirrors, *meta).await?)));
-        }
-        // The metadata comes first, because an epoch without its mirrors would stop the next start.
-        let (look_env, paths): (_, Vec<_>) = (env.clone(), paths.collect());
-        let candidates = env.blocking(move || by_free_space(&look_env, &paths)).await;
-        let candidates: Vec<_> = candidates.iter().map(|path| meta_directory(path)).collect();
+        let (mut epoch, candidates) = match takeover {
+            Some(takeover) if takeover.chosen.is_some() || 0 < assessment.count.base.number => {
+                let epoch = match takeover.perform(env, passes).await {
+                    Ok(epoch) => epoch,
+                    Err(failures) => return Ok(Err(failures)),
+                };
+                let is_listed = |site: &&Site| site.disk().is_some_and(|disk| epoch.mirrors.contains(&disk));
+                let mirrors: Vec<_> = sites.iter().filter(is_listed).map(|site| meta_directory(&site.path)).collect();
+                return Ok(Ok((epoch, MetaEngine::open(env, &mirrors, *meta).await?)));
+            }
+            Some(takeover) => (takeover.epoch, assessment.sources()),
+            None => {
+                let (look_env, paths): (_, Vec<_>) = (env.clone(), paths.collect());
+                let paths = env.blocking(move || by_free_space(&look_env, &paths)).await;
+                let change = assessment.change(env, assessment.survey.disks.keys().copied().collect(), [].into());
+                (Epoch::first(change), paths.iter().map(|path| meta_directory(path)).collect())
+            }
+        };
+        // Before the first epoch, only the opening creates the mirrors or makes them equal.
         let opened = MetaEngine::open(env, &candidates, *meta).await?;
-        let mut change = assessment.change(env, assessment.survey.disks.keys().copied().collect(), [].into());
         let copies: Vec<_> = opened.log.copies().into_iter().flatten().map(|copy| copy.directory).collect();
-        change.mirrors = disks_of(&change.places, &copies);
-        let epoch = Epoch::first(change);
+        epoch.mirrors = disks_of(&epoch.places, &copies);
         let written = passes.run_both(&epoch).await;
         if written.is_err() {
             opened.engine.close().await;

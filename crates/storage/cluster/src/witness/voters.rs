@@ -46,9 +46,11 @@ impl Position {
         })
     }
 
-    /// Returns the position with what the node has learned about its forgotten past.
-    pub(super) fn above(self, floor: Floor) -> Self {
-        Self { floor: self.floor.and(floor), ..self }
+    /// Returns the position with the vote of `floor`. The log position stays, because every node that had the entries
+    /// of the floor may have forgotten them since.
+    pub(super) fn above(mut self, floor: Floor) -> Self {
+        self.floor.vote = self.floor.vote.max(floor.vote);
+        self
     }
 
     pub(super) fn has_other_voters(&self, node: NodeId) -> bool {

@@ -82,7 +82,7 @@ async fn mirrors_grow_with_the_disks_and_move_to_ssds_on_separate_devices() {
     world.wait_until(|| mirrored(&node) == [4, 5, 6].map(path)).await;
     node.close().await.unwrap();
 
-    [1, 2, 3, 4, 5].into_iter().for_each(|number| world.files.vanish(&path(number)));
+    (1..=5).for_each(|number| world.files.vanish(&path(number).join("meta")));
     let node = world.later().open(6).await;
     assert!(has_bucket(&node, "kept").await);
     node.close().await.unwrap();

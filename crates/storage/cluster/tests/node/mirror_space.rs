@@ -67,7 +67,7 @@ async fn a_mirror_leaves_a_disk_that_another_program_has_filled() {
     create_bucket(&node, "after").await.unwrap().unwrap();
     node.close().await.unwrap();
 
-    (1..=3).for_each(|number| world.files.vanish(&path(number)));
+    (1..=3).for_each(|number| world.files.vanish(&path(number).join("meta")));
     let node = world.later().open(4).await;
     assert!(has_bucket(&node, "before").await && has_bucket(&node, "after").await);
     node.close().await.unwrap();

@@ -204,8 +204,20 @@ async fn epochs_are_void_after_an_earlier_release_has_run() {
     for (bytes, file) in ledgers {
         world.files.open(&file, OpenMode::ReadWrite).unwrap().write_all_at(&[&bytes], 0).unwrap();
     }
-    assert_eq!(start(&mut world, &config_of(vec![1, 2]), "new").await, Start::Reads, "one of two working disks");
+    assert_eq!(start(&mut world, &config_of(vec![1, 2]), "new").await, Start::Waits, "one of two working disks");
     assert_eq!(start(&mut world, &config(3), "new").await, Start::Writes);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_late_disk_that_an_earlier_release_has_used_alone_keeps_its_mirror() {
+    let mut world = World::new(57);
+    run(&mut world, &config(3), "old").await;
+    let marker = world.files.open(&path(1).join("joined"), OpenMode::ReadWrite).unwrap();
+    marker.write_all_at(&[&4_u64.to_le_bytes(), &(!4_u64).to_le_bytes()], 0).unwrap();
+    run(&mut world, &config_of(vec![2, 3]), "new").await;
+    let node = world.later().open(3).await;
+    assert!(doubts(&node).holds_collection());
+    node.close().await.unwrap();
 }
 
 /// Returns a store whose settings name only the first of its three disks.
@@ -260,6 +272,8 @@ async fn a_lost_first_directory_makes_no_new_store() {
     assert!(error.to_string().contains("stonecrop server /srv/d1 /srv/d2 /srv/d3"), "{error}");
     assert_eq!(start(&mut world, &config(3), "photos").await, Start::Writes);
     run(&mut world, &config_of(vec![9]), "unrelated").await;
+    (2..=3).for_each(|number| world.files.rename(&path(number), &path(number + 10)).unwrap());
+    run(&mut world, &config(3), "in-the-place-of-a-renamed-store").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -80,7 +80,7 @@ impl MetaEngine {
     }
 
     /// Stops using the mirror in `directory`, if any, and empties the directory. A mirror that was retired on a full
-    /// disk is emptied too. One that has failed otherwise is left alone.
+    /// disk, or that the engine does not know, is emptied too. One that has failed otherwise is left alone.
     ///
     /// # Errors
     ///
@@ -90,7 +90,10 @@ impl MetaEngine {
     pub async fn release_mirror(&self, directory: &Path) -> Result<()> {
         let mirrors = &self.core.mirrors;
         let found = mirrors.all().into_iter().find(|mirror| mirror.directory() == directory);
-        let Some(mirror) = found.filter(|mirror| mirror.in_service() || mirror.is_idle()) else { return Ok(()) };
+        let mirror = found.unwrap_or_else(|| Mirror::unused(&self.env, directory.to_path_buf()));
+        if !mirror.in_service() && !mirror.is_idle() {
+            return Ok(());
+        }
         let has_enough_others = || {
             let others = mirrors.in_service().into_iter().filter(|other| other.directory() != directory);
             REMAINING_MIN <= others.filter(|other| other.has_packs()).count()

@@ -8,7 +8,7 @@ use env::{Bug, File, OpenMode};
 
 use super::record::Sequence;
 use super::scan::SegmentName;
-use super::shared::Shared;
+use super::shared::{Shared, State};
 use super::stream::{Finished, MemberId, Operation};
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
@@ -69,6 +69,10 @@ impl Writer {
             finished.announce();
             // Wake the appenders that wait for space in the queue.
             self.shared.space.notify_waiters();
+            // A mirror that waits for disk space delays acknowledgements until it sees that the others suffice.
+            if 0 < self.shared.state.lock().full_mirrors {
+                self.shared.work.notify_waiters();
+            }
         }
         // A mirror that was dropped for stalling is marked as retired even if its write succeeds in the end. It still
         // lacks what the others have written since.
@@ -181,15 +185,27 @@ impl Writer {
     /// Waits for new work or `WATCH_INTERVAL` while the disk is full. Returns whether to retry creating the log
     /// segment. There is no retry once two other mirrors have its record `last`.
     async fn wait_for_space(&mut self, last: Sequence) -> bool {
-        self.shared.state.lock().full_mirrors += 1;
+        let is_needed = |state: &State| {
+            self.mirror.in_service() && state.stream.is_wanted(self.id) && !state.stream.is_mirrored(last)
+        };
+        let mut work = std::pin::pin!(self.shared.work.notified());
+        // Register for the notification before checking, so that the progress of another mirror is not missed.
+        work.as_mut().enable();
+        {
+            let mut state = self.shared.state.lock();
+            if !is_needed(&state) {
+                return false;
+            }
+            state.full_mirrors += 1;
+        }
         tokio::select! {
             biased;
-            () = self.shared.work.notified() => {}
+            () = work => {}
             () = self.shared.clock.sleep(WATCH_INTERVAL) => {}
         }
         let mut state = self.shared.state.lock();
         state.full_mirrors -= 1;
-        self.mirror.in_service() && state.stream.is_wanted(self.id) && !state.stream.is_mirrored(last)
+        is_needed(&state)
     }
 
     fn try_begin(&mut self, name: SegmentName, size: u64, bytes: &[u8]) -> Result<()> {

@@ -133,6 +133,13 @@ impl Mirror {
         Ok(Arc::new(mirror))
     }
 
+    /// Returns a mirror in `directory` that is out of service although its disk works.
+    pub(crate) fn unused(env: &env::Env, directory: PathBuf) -> Arc<Self> {
+        let mirror = Self::new(env.files.clone(), directory);
+        mirror.withdraw();
+        Arc::new(mirror)
+    }
+
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }

@@ -1,6 +1,5 @@
 //! [`RaftConsensus`]: starts and stops Raft, proposes commands, and performs linearizable reads.
 
-mod candidacy;
 mod failure;
 mod members;
 mod proposals;
@@ -56,7 +55,7 @@ const STEP_ASIDE_MAX: Duration = Duration::from_secs(4);
 
 /// The number of tasks, at the end of the consensus's task list, that run until Raft stops, so that closing aborts them
 /// instead of waiting.
-const FOLLOWERS: usize = 4;
+const FOLLOWERS: usize = 3;
 
 /// Maximum number of log entries in one call to a follower.
 const ENTRIES_PER_CALL_MAX: u64 = 64;
@@ -150,10 +149,9 @@ impl RaftConsensus {
             peers: peers.clone(),
             leaders: leaders.clone(),
         };
-        let candidacy = candidacy::allow_from(floor, log.clone(), raft.clone(), env.clock.clone());
         let reader = Reader {
             raft: raft.clone(),
-            log,
+            log: log.clone(),
             node,
             peers: peers.clone(),
             leaders,
@@ -167,6 +165,8 @@ impl RaftConsensus {
             raft: raft.clone(),
             peers: peers.clone(),
             heartbeats: heartbeats.clone(),
+            log,
+            floor,
         };
         let purge = purge::run(opened.engine.durable(), raft.clone());
         let tasks = vec![
@@ -175,7 +175,6 @@ impl RaftConsensus {
             env.spawn.task("raft-leader-log", Box::pin(leader::log_changes(raft.metrics()))),
             env.spawn.task("raft-purge", Box::pin(purge)),
             env.spawn.task("raft-heartbeats", Box::pin(sender.run())),
-            env.spawn.task("raft-candidacy", Box::pin(candidacy)),
         ];
         Ok(Arc::new(Self {
             env: env.clone(),

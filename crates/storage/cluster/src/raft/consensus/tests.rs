@@ -52,12 +52,22 @@ struct Node {
 
 impl Node {
     async fn start(door: &Door, files: SimFiles, node: NodeId, peers: Arc<Peers>, listening: Listening) -> Self {
+        Self::start_above(None, door, files, node, (peers, listening)).await
+    }
+
+    async fn start_above(
+        floor: Option<meta_engine::LogId>,
+        door: &Door,
+        files: SimFiles,
+        node: NodeId,
+        (peers, listening): (Arc<Peers>, Listening),
+    ) -> Self {
         let env = Env { files: Arc::new(files), ..door.env.clone() };
         let config = MetaConfig { lineage_id: Some(CLUSTER), ..MetaConfig::default() };
         let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
         let log = opened.log.clone();
         let consensus =
-            RaftConsensus::start(&env, opened, node, peers, Duration::from_millis(400), None).await.unwrap();
+            RaftConsensus::start(&env, opened, node, peers, Duration::from_millis(400), floor).await.unwrap();
         consensus.serve(&listening.server);
         Self { consensus, log, listening }
     }
@@ -159,6 +169,31 @@ impl Handler for Claims {
         self.votes.lock().push(call.parse::<AppendEntriesRequest<Types>>().unwrap().vote);
         self.consensus.handle(from, call)
     }
+}
+
+#[tokio::test]
+async fn a_voter_below_its_floor_neither_stands_nor_votes_for_a_shorter_log() {
+    let Two { door, disks, leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    let (peers, last) = (follower.consensus.peers.clone(), follower.log.state().last.unwrap());
+    leader.kill().await;
+    follower.kill().await;
+    let floor = meta_engine::LogId { index: last.index + 5, ..last };
+    let again = Listening::start(&door, SECOND).await;
+    let follower = Node::start_above(Some(floor), &door, disks[1].kill(), SECOND, (peers, again)).await;
+    let before = follower.log.vote();
+    // The pause is longer than the lease of a leader and two election timeouts.
+    door.env.clock.sleep(Duration::from_secs(3)).await;
+    assert_eq!(follower.log.vote(), before, "the voter has stood for election");
+    for (candidate, is_refused) in [(last, true), (floor, false)] {
+        let request =
+            openraft::raft::VoteRequest::new(openraft::Vote::new(99, FIRST.0), Some(entry::raft_log_id(candidate)));
+        let (handler, call) =
+            (follower.consensus.handler(), Call::new(Method::RaftVote, &request, Duration::from_secs(5)));
+        assert_eq!(handler.handle(FIRST, call).await.unwrap().is_refusal, is_refused);
+    }
+    assert_ne!(follower.log.vote(), before);
+    follower.kill().await;
 }
 
 #[tokio::test]

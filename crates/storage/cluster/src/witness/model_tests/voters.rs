@@ -113,7 +113,7 @@ impl Cluster {
         // The connections of the earlier process are closed, but its messages may still be on their way.
         self.network.retain(|(_, to, message)| *to != number || !matches!(message, Message::Confirm(..)));
         let position = |voter: &Voter| Position {
-            floor: Floor { vote: voter.vote, last: last(&voter.log).max(voter.floor) },
+            floor: Floor { vote: voter.vote, last: last(&voter.log) },
             ..Position::default()
         };
         let positions: Vec<Position> = self.voters.iter().map(position).collect();
