@@ -18,7 +18,7 @@ pub(super) struct Testimony {
 /// The result of a count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// More than half of the witnesses are present. The node may make an epoch.
+    /// A quorum of the witnesses is present. The node may make an epoch.
     Majority,
     /// Exactly half are present, and empty disks have replaced others. The node may make an epoch.
     Replaced,
@@ -48,10 +48,17 @@ pub(super) struct Count {
     pub(super) sources: BTreeSet<DiskId>,
 }
 
-/// Compares the share of `disks` in each of the `lists` of witnesses with one half, and returns the worst result.
-pub(super) fn margin<'a>(disks: &BTreeSet<DiskId>, lists: impl IntoIterator<Item = &'a BTreeSet<DiskId>>) -> Ordering {
-    let compare = |list: &BTreeSet<DiskId>| (2 * list.intersection(disks).count()).cmp(&list.len());
-    lists.into_iter().map(compare).min().unwrap_or(Ordering::Greater)
+/// Returns the worst standing of `disks` in any of `epochs`: `Greater` for a quorum, and `Equal` for exactly half.
+///
+/// A quorum is more than half of the witnesses with a current mirror among them, or all current mirrors. It therefore
+/// shares a disk with every other quorum, and with every half that has a current mirror.
+pub(super) fn margin<'a>(disks: &BTreeSet<DiskId>, epochs: impl IntoIterator<Item = &'a Epoch>) -> Ordering {
+    let compare = |Epoch { witnesses, mirrors, .. }: &Epoch| match mirrors.intersection(disks).count() {
+        0 if !mirrors.is_empty() => Ordering::Less,
+        count if 0 < count && count == mirrors.len() => Ordering::Greater,
+        _ => (2 * witnesses.intersection(disks).count()).cmp(&witnesses.len()),
+    };
+    epochs.into_iter().map(compare).min().unwrap_or(Ordering::Greater)
 }
 
 impl Verdict {
@@ -98,8 +105,11 @@ impl Count {
 
     /// Sets the verdict from the other fields.
     pub(super) fn judge(&mut self) {
-        self.verdict = match margin(&self.present, self.lists()) {
+        self.verdict = match margin(&self.present, self.epochs()) {
             _ if self.sources.is_empty() => Verdict::NoMirror,
+            _ if Bug::UnlistedMirrorStarts.is_injected() && self.base.witnesses.len() < 2 * self.present.len() => {
+                Verdict::Majority
+            }
             Ordering::Greater => Verdict::Majority,
             _ if Bug::MinorityStarts.is_injected() => Verdict::Majority,
             // An empty disk never counts towards the half, because an unmounted disk can look like one.
@@ -111,15 +121,11 @@ impl Count {
 
     /// Returns whether the present and the replaced witnesses are a majority together.
     pub(super) fn has_majority_with_replacements(&self) -> bool {
-        margin(&(&self.present | &self.replaced), self.lists()).is_gt()
+        margin(&(&self.present | &self.replaced), self.epochs()).is_gt()
     }
 
     /// Returns the epochs whose witnesses are counted.
     pub(super) fn epochs(&self) -> impl Iterator<Item = &Epoch> {
         self.later.iter().chain([&self.base])
-    }
-
-    fn lists(&self) -> impl Iterator<Item = &BTreeSet<DiskId>> {
-        self.epochs().map(|epoch| &epoch.witnesses)
     }
 }

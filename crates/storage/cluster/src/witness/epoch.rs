@@ -20,6 +20,8 @@ pub(super) struct Epoch {
     pub(super) number: u64,
     /// A random ID, because disks that ran apart can reach the same number.
     pub(super) id: u64,
+    /// The ID of the preceding epoch, or 0 for the first.
+    pub(super) parent: u64,
     /// The number of the first epoch of this history. The history knows nothing of the epochs below it.
     pub(super) first: u64,
     /// The disks to which the epoch is written: the witnesses, and those that leave on purpose.
@@ -134,7 +136,14 @@ impl Epoch {
             }
         }
         departed.retain(|disk, _| !change.places.contains_key(disk));
-        Self { first: self.first, departed, doubt: self.doubt, floor: self.floor, ..Self::first(change) }
+        Self {
+            parent: self.id,
+            first: self.first,
+            departed,
+            doubt: self.doubt,
+            floor: self.floor,
+            ..Self::first(change)
+        }
     }
 
     /// Returns the relation of `disk`, which holds `ledger`, to the history that ends with this epoch.
@@ -161,9 +170,10 @@ impl Ledger {
         self.all().map(|epoch| epoch.number).max().unwrap_or(0)
     }
 
-    /// Performs pass 1. An earlier proposal with the same witnesses adds nothing to a count, and is dropped.
+    /// Performs pass 1. An earlier attempt at the same change was committed on no disk, and is dropped.
     pub(super) fn propose(&mut self, epoch: &Epoch) {
-        self.proposals.retain(|earlier| earlier.witnesses != epoch.witnesses);
+        self.proposals
+            .retain(|it| (it.parent, &it.witnesses, &it.mirrors) != (epoch.parent, &epoch.witnesses, &epoch.mirrors));
         self.proposals.push(epoch.clone());
     }
 

@@ -120,6 +120,7 @@ mod tests {
         let epoch = Epoch {
             number,
             id: 301,
+            parent: 299,
             first: 3,
             places: [(DiskId(2), Place { path: "/disk".into(), is_mount_point: true, is_added: false })].into(),
             witnesses: [DiskId(2)].into(),

@@ -69,8 +69,8 @@ pub(super) struct Keeper {
     pub(super) number: u64,
     /// The number of renewals that were begun.
     pub(super) renewals: u64,
-    /// The witnesses of each epoch after the committed one that a disk may hold.
-    pub(super) uncommitted: Vec<BTreeSet<DiskId>>,
+    /// The epochs after the committed one that a disk may hold.
+    pub(super) uncommitted: Vec<Epoch>,
     /// The time until which each disk that has failed a pass is left out.
     pub(super) backoffs: BTreeMap<DiskId, Duration>,
 }
@@ -128,7 +128,7 @@ impl Keeper {
                 return Some(copies.len());
             }
             let working: BTreeSet<DiskId> = change.places.keys().copied().collect();
-            if !self.is_majority(&committed, &working) && !self.has_other_voters().await {
+            if !self.is_quorum(&committed, &working) && !self.has_other_voters().await {
                 self.standing.send_modify(|standing| standing.remaining = Some(&working & &committed.witnesses));
                 return None;
             }
@@ -170,7 +170,7 @@ impl Keeper {
         for pass in [Pass::Propose, Pass::Commit] {
             let timeout = |disks: &BTreeSet<DiskId>| {
                 let mirror_count = disks.intersection(&epoch.mirrors).count();
-                match self.is_majority(committed, disks) && 0 < mirror_count {
+                match self.is_quorum(committed, disks) && 0 < mirror_count {
                     true if 2 < disks.len() && epoch.mirrors.len().min(2) <= mirror_count => Some(DISPENSABLE_TIMEOUT),
                     true => Some(VALUABLE_TIMEOUT),
                     false => None,
@@ -178,7 +178,7 @@ impl Keeper {
             };
             self.passes.run(pass, &epoch, &timeout).await?;
             if pass == Pass::Propose {
-                self.uncommitted.push(epoch.witnesses.clone());
+                self.uncommitted.push(Epoch::clone(&epoch));
                 self.standing.send_modify(|standing| standing.proposed = epoch.clone());
             }
         }
@@ -188,8 +188,8 @@ impl Keeper {
         Ok(())
     }
 
-    fn is_majority(&self, committed: &Epoch, disks: &BTreeSet<DiskId>) -> bool {
-        margin(disks, self.uncommitted.iter().chain([&committed.witnesses])).is_gt()
+    fn is_quorum(&self, committed: &Epoch, disks: &BTreeSet<DiskId>) -> bool {
+        margin(disks, self.uncommitted.iter().chain([committed])).is_gt()
     }
 
     /// Returns whether other voters exist. They keep a start from the missing disks from serving outdated metadata.

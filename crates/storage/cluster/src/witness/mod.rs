@@ -7,7 +7,7 @@
 //! 3. Every start, and every change of either list, makes an epoch. Pass 1 proposes it on all working disks, and pass 2
 //!    commits it there. A mirror stops receiving acknowledged records only after pass 2.
 //! 4. A start takes the highest epoch that it finds, and counts the witnesses of that epoch and of each later proposal.
-//!    With more than half it serves, with exactly half it serves reads, and with fewer it waits.
+//!    With more than half, or all current mirrors, it serves. With exactly half it serves reads. Otherwise it waits.
 //! 5. Empty replacements, the other voters or an operator can let a node continue without a majority.
 //! 6. An epoch records which epoch each departed disk may hold. A mirror beside any other epoch is set aside.
 //!

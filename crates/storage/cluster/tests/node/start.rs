@@ -173,7 +173,7 @@ async fn unmounted_disk_is_kept_out_and_works_again_once_mounted() {
     assert!(world.files.list(&path(2)).unwrap().is_empty(), "nothing is written below a mount point");
     world.files.remount(&path(2));
     world.wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.disk().is_some())).await;
-    assert!(node.health().is_whole());
+    world.wait_until(|| node.health().is_whole()).await;
     node.close().await.unwrap();
 }
 

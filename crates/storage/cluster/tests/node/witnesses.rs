@@ -89,10 +89,12 @@ async fn with_outdated_disk() -> World {
 async fn the_share_of_the_witnesses_decides_a_start() {
     use Start::*;
     // The number of disks, the disks that are lost in each run, the start without them, and that with empty disks.
-    let cases: [(usize, &[&[usize]], Start, Start); 8] = [
+    let cases: [(usize, &[&[usize]], Start, Start); 10] = [
         (3, &[&[1]], Writes, Writes),
         (4, &[&[1]], Writes, Writes),
         (6, &[&[1, 2]], Writes, Writes),
+        (6, &[&[4, 5, 6]], Writes, Writes),
+        (6, &[&[1, 5, 6]], Reads, Writes),
         (2, &[&[1]], Reads, Writes),
         (4, &[&[1, 2]], Reads, Writes),
         (4, &[&[1], &[2]], Writes, Writes),

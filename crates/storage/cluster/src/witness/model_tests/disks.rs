@@ -114,7 +114,7 @@ impl Node<'_> {
     /// Changes the working disks and the mirrors of the running node.
     fn reconfigure(&mut self, epoch: &Epoch, log: Log) -> Result<(), String> {
         let working = self.subset(&self.disks.keys().copied().collect());
-        if !margin(&working, [&epoch.witnesses]).is_gt() && !self.has_consent {
+        if !margin(&working, [epoch]).is_gt() && !self.has_consent {
             return Ok(());
         }
         for id in working.difference(&epoch.witnesses) {
@@ -149,7 +149,8 @@ impl Node<'_> {
     fn check(&self) -> Result<(), String> {
         let all: Disks = self.disks.keys().copied().collect();
         if self.count(&all).is_none_or(|count| count.verdict != Verdict::Majority) {
-            return Err("all disks together do not start".to_owned());
+            let ledgers: Vec<&Ledger> = self.disks.values().map(|disk| &disk.ledger).collect();
+            return Err(format!("all disks together do not start: {ledgers:?}"));
         }
         for count in (0..3).filter_map(|_| self.count(&self.subset(&all))) {
             let serves = count.verdict.may_write() || count.verdict == Verdict::Half;
