@@ -1,0 +1,122 @@
+"""A server whose disks are late, outdated or lost: what it serves, what it prints, and how it resumes."""
+
+import hashlib
+import re
+import subprocess
+
+import botocore.exceptions
+import pytest
+
+from cluster import SDK_RETRIES, join_token
+from stonecrop import binary, free_port, wait_until
+from support.classes import Operator
+
+
+def away(disk):
+    return disk.with_suffix(".away")
+
+
+def unplug(*disks):
+    for disk in disks:
+        disk.rename(away(disk))
+
+
+def plug(*disks):
+    for disk in disks:
+        away(disk).rename(disk)
+
+
+def contents(root):
+    files = (path for path in root.glob("disk*/**/*") if path.is_file())
+    return {path: (hashlib.sha256(path.read_bytes()).digest(), path.stat().st_mtime_ns) for path in files}
+
+
+def put(server, key):
+    server.client(**SDK_RETRIES).put_object(Bucket="data", Key=key, Body=key.encode())
+
+
+def keys(server):
+    return [entry["Key"] for entry in server.client(**SDK_RETRIES).list_objects_v2(Bucket="data")["Contents"]]
+
+
+def accepts(server, key):
+    try:
+        server.client().put_object(Bucket="data", Key=key, Body=b"")
+    except botocore.exceptions.ClientError as error:
+        assert error.response["ResponseMetadata"]["HTTPStatusCode"] == 503
+        return False
+    except botocore.exceptions.BotoCoreError:
+        # The server is restarting itself.
+        return False
+    return True
+
+
+def start_with_bucket(server):
+    server.start().client().create_bucket(Bucket="data")
+    put(server, "early")
+    return server
+
+
+def test_an_outdated_disk_is_not_trusted_and_the_server_starts_when_the_others_appear(make_server):
+    server = start_with_bucket(make_server(disks=3))
+    outdated, *late = server.disks
+    server.stop()
+    unplug(outdated)
+    put(server.start(), "later")
+    server.kill()
+    plug(outdated)
+    unplug(*late)
+    before = contents(server.root)
+
+    checked = subprocess.run([binary(), "fsck", outdated], capture_output=True, text=True, timeout=120)
+    assert checked.returncode == 1 and "UNPROVEN" in checked.stdout and "intact" not in checked.stdout
+    server.spawn()
+    wait_until(lambda: "--accept-metadata" in server.log(), what="the report of the missing disks")
+    assert (server.health("live"), server.health("ready")) == (200, 503)
+    assert contents(server.root) == before
+
+    plug(*late)
+    assert keys(server.wait_until_ready()) == ["early", "later"]
+
+
+def test_half_of_the_disks_serve_reads_until_the_rest_returns_or_the_printed_command_runs(make_server):
+    server = start_with_bucket(make_server(disks=2))
+    server.stop()
+    unplug(server.disks[0])
+    before = contents(server.root)
+    assert keys(server.start()) == ["early"] and not accepts(server, "refused")
+    assert contents(server.root) == before
+    plug(server.disks[0])
+    wait_until(lambda: accepts(server, "returned"), what="writes on both disks")
+
+    server.lose_disk(1)
+    operator = Operator(server)
+    wait_until(lambda: "--accept-metadata" in operator.overview()["verdict"]["sentence"], what="the command in the status")
+    assert not accepts(server, "refused")
+    server.flags += re.search(r"--accept-metadata \w+", operator.overview()["verdict"]["sentence"])[0].split()
+    put(server.restart(), "alone")
+    assert keys(server) == ["alone", "early", "returned"]
+
+
+@pytest.mark.parametrize("is_running", [False, pytest.param(True, marks=pytest.mark.nightly)])
+def test_three_nodes_of_two_disks_lose_a_disk_on_two_nodes_without_a_command(make_server, is_running):
+    first = make_server(disks=2, flags=["--node-address", f"127.0.0.1:{free_port()}", "--erasure", "2+2", "--init"]).start()
+    wait_until(lambda: "stonecrop1." in first.output(), what="a token")
+    flags = ["--join", first.flags[1], "--token", join_token(first.output_path)]
+    nodes = [first, *(make_server(disks=2, flags=["--node-address", f"127.0.0.1:{free_port()}", *flags]).start() for _ in range(2))]
+    first.flags.remove("--init")
+    wait_until(lambda: sum(node["votes"] for node in Operator(first).overview()["nodes"]) == 3, what="three voters")
+    first.client(**SDK_RETRIES).create_bucket(Bucket="data")
+    put(first, "early")
+
+    for node in [] if is_running else nodes:
+        node.kill()
+    for node in nodes[:2]:
+        node.lose_disk(0)
+    if is_running:
+        wait_until(lambda: sum(disk["state"] == "absent" for disk in Operator(first).overview()["disks"]) == 2, what="two absent disks")
+    else:
+        for node in [node.spawn() for node in nodes]:
+            node.wait_until_ready()
+    put(first, "later")
+    assert [keys(node) for node in nodes] == [["early", "later"]] * 3
