@@ -85,7 +85,10 @@ impl Count {
             .collect();
         // Pass 1 reaches every witness before any disk has the epoch. A witness without it was restored from a copy.
         let is_restored = |id: &DiskId| base.witnesses.contains(id) && disks[id].ledger.number() < base.number;
-        let is_witness = |id: &DiskId| later.values().chain([&base]).any(|epoch| epoch.witnesses.contains(id));
+        let may_join = |id: &DiskId| !disks[id].has_mirror || base.relation(*id, &disks[id].ledger) == Relation::Known;
+        let is_witness = |id: &DiskId| {
+            base.witnesses.contains(id) || (may_join(id) && later.values().any(|epoch| epoch.witnesses.contains(id)))
+        };
         let present: BTreeSet<DiskId> = disks.keys().copied().filter(|id| is_witness(id) && !is_restored(id)).collect();
         let gone = base.witnesses.difference(&present).copied();
         let is_current = |id: &DiskId| base.mirrors.contains(id) || Bug::UnlistedMirrorStarts.is_injected();

@@ -130,7 +130,10 @@ impl Epoch {
         let mut departed = self.departed.clone();
         let reached = Departure { number: self.number, later: BTreeSet::new() };
         departed.extend(self.places.keys().map(|disk| (*disk, reached.clone())));
-        for proposal in later {
+        let (mut later, mut history): (Vec<&Self>, _) = (later.iter().collect(), BTreeSet::from([self.id]));
+        later.sort_by_key(|proposal| proposal.number);
+        // A disk can also hold the proposal of another history, which had other records.
+        for proposal in later.into_iter().filter(|it| history.contains(&it.parent) && history.insert(it.id)) {
             for disk in proposal.places.keys() {
                 departed.entry(*disk).or_default().later.insert(proposal.id);
             }
