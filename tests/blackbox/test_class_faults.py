@@ -93,7 +93,7 @@ def test_unreadable_objects_are_named_and_keep_their_old_shards(make_server):
 @pytest.fixture
 def racks(tmp_path):
     """A 4+2 cluster of three nodes, each with two disks and in its own rack."""
-    cluster = Cluster(tmp_path / "nodes", loopback=True)
+    cluster = Cluster(tmp_path / "nodes", loopback=True, settings={"STONECROP_CLUSTER_ERASURE": "4+2"})
     try:
         cluster.up(3, 2)
         for node in cluster.nodes:

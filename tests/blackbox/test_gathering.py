@@ -60,7 +60,7 @@ def test_nobody_begins_alone_and_a_wiped_first_machine_joins(machines):
         said = server.output()
         note = r"(\d directories are on \d file systems? and count as \d disks?\. )?"
         states = rf"HEALTHY: {note}Tolerates the loss of 1 disk\b|AT RISK: {note}Does not tolerate the loss of a disk\."
-        assert re.search(rf"6 disks, 4\+2\. ({states})", said), said
+        assert re.search(rf"6 disks, 3\+2\. ({states})", said), said
     s3_client(first.endpoint, ACCESS_KEY, SECRET_KEY).create_bucket(Bucket="shared")
     exchange(machines)
     before = nodes(second)

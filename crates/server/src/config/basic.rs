@@ -56,8 +56,8 @@ pub(super) struct BasicSettings {
     ///
     /// The value applies at the first start. Change it later with `stonecrop admin class set STANDARD --erasure K+M`.
     /// The server starts with any code that the store has or had, and refuses another. The default is 1+0 (no
-    /// redundancy) for one disk, 1+1 for two, 1+2 for three, 2+2 for four or five, and 4+2 for more. It is 8+4 for at
-    /// least 12 disks on at least three nodes. With --init and join tokens, only the disks of the first node count. See
+    /// redundancy) for one disk, 1+1 for two, 1+2 for three, 2+2 for four or five, and 4+2 for more. Three or more
+    /// nodes get a code of up to 8+4 under which reads and writes continue without any one node. See
     /// docs/operate/planning.md.
     #[arg(long, value_name = "K+M", env = "STONECROP_ERASURE")]
     erasure: Option<String>,

@@ -148,19 +148,22 @@ impl ClusterConfig {
         }
     }
 
-    /// Returns the erasure coding profile of a new cluster that has `disks` disks on `nodes` nodes.
+    /// Returns the erasure coding profile of a new cluster that has `disks` disks on `nodes` equal nodes.
     ///
     /// # Errors
     ///
     /// [`Error::TooFewDisks`] if the requested parity leaves no disk for a data shard.
     pub(crate) fn first_profile(&self, disks: usize, nodes: usize) -> Result<Profile> {
+        let disk_counts = vec![disks / nodes; nodes];
         match (self.profile, self.parity) {
             (Some(profile), _) => Ok(profile),
-            (None, None) => Ok(Profile::default_for(disks, nodes)),
-            (None, Some(parity)) => profile_with_parity(parity, disks, nodes).ok_or_else(|| {
-                let profile = Profile::new(1, parity).expect("1+255 is a valid profile");
-                Error::TooFewDisks { profile, disks }
-            }),
+            (None, None) => Ok(Profile::default_for_nodes(&disk_counts)),
+            (None, Some(parity)) => {
+                let narrowest = Profile::new(1, parity).expect("1+255 is a valid profile");
+                let widest = profile_with_parity(parity, disks, nodes);
+                let widest = widest.ok_or(Error::TooFewDisks { profile: narrowest, disks })?;
+                Ok(widest.narrowed_for(&disk_counts).unwrap_or(widest))
+            }
         }
     }
 }
@@ -183,6 +186,25 @@ pub fn profile_with_parity(parity: u8, disks: usize, nodes: usize) -> Option<Pro
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_parity_of_a_new_cluster_gets_a_width_that_tolerates_the_loss_of_a_node() {
+        for (parity, disks, nodes, expected) in [
+            (4, 12, 3, "6+4"),
+            (2, 6, 3, "3+2"),
+            (4, 16, 4, "10+4"),
+            (4, 32, 4, "12+4"),
+            (4, 12, 1, "8+4"),
+            (0, 3, 3, "3+0"),
+        ] {
+            let config = ClusterConfig { parity: Some(parity), ..ClusterConfig::new(Vec::new()) };
+            assert_eq!(
+                config.first_profile(disks, nodes).unwrap().to_string(),
+                expected,
+                "{disks} disks, {nodes} nodes"
+            );
+        }
+    }
 
     #[test]
     fn a_parity_has_the_width_of_a_minio_erasure_set() {

@@ -24,6 +24,7 @@ mod error;
 mod fault_tolerance;
 mod fleet;
 mod identity;
+mod node_loss;
 mod planner;
 mod profile;
 mod table;

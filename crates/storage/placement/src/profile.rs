@@ -25,7 +25,8 @@ impl Profile {
         if 0 < data && data as u16 + parity as u16 <= SHARDS_MAX { Some(Self { data, parity }) } else { None }
     }
 
-    /// Returns the default profile for `disks` disks on `nodes` nodes.
+    /// Returns the widest default profile for `disks` disks on `nodes` nodes. [`Profile::default_for_nodes`] narrows it
+    /// where a cluster would otherwise depend on one node.
     ///
     /// 8+4 requires three nodes, so that the loss of one node costs at most four shards of a stripe.
     pub const fn default_for(disks: usize, nodes: usize) -> Self {

@@ -4,6 +4,7 @@
 //! operator's consent if it lowers the fault tolerance. One metadata command then opens the new pool and closes the old
 //! one. The rewriter (`maintenance::rewrite`) moves the existing data.
 
+mod node_loss;
 mod planner;
 mod request;
 mod space;
@@ -82,9 +83,15 @@ impl StorageClasses<'_> {
         topology.classes().tier(topology.classes().open_pool(class)).is_some()
     }
 
-    /// Returns the default profile for the disks in service, if it is better than the present profile of `STANDARD`.
-    /// Returns `None` while the feature level does not allow a change, or a disk with data is unavailable.
+    /// Returns a better profile than the present one of `STANDARD` for the disks in service. Returns `None` while the
+    /// feature level does not allow a change, or a disk with data is unavailable.
     pub fn suggestion(&self) -> Option<Profile> {
+        let (present, disks) = self.changeable_standard()?;
+        node_loss::remedy(present, &disks).or_else(|| spread::better_profile(present, &disks))
+    }
+
+    /// Returns the profile of `STANDARD` and its disks in service, unless its profile cannot be changed now.
+    fn changeable_standard(&self) -> Option<(Profile, Vec<spread::Place>)> {
         self.store.require_level(level::CLASSES).ok()?;
         let topology = self.store.cluster().topology();
         if topology.disks().iter().any(|(id, disk)| !disk.state().is_responsive() && topology.has_slot(*id)) {
@@ -92,12 +99,12 @@ impl StorageClasses<'_> {
         }
         let settings = topology.classes().disk_pool(topology.classes().standard_pool())?;
         let disks = self.store.cluster().disks_for(settings).ok()?;
-        spread::better_profile(topology.standard_table().profile(), &disks.into_values().collect::<Vec<_>>())
+        Some((topology.standard_table().profile(), disks.into_values().collect()))
     }
 
     /// Returns the command that applies [`StorageClasses::suggestion`].
     pub fn suggested_command(&self) -> Option<String> {
-        self.suggestion().map(|profile| format!("stonecrop admin class set STANDARD --erasure {profile}"))
+        self.suggestion().map(command_for)
     }
 
     /// Fails until the feature level allows classes, and the write index shows the pool of every write.
@@ -106,6 +113,11 @@ impl StorageClasses<'_> {
         level::require(view.as_ref(), level::CLASSES)?;
         if query::are_manifests_gathered(view.as_ref())? { Ok(()) } else { Err(Error::UpgradeUnfinished) }
     }
+}
+
+/// Returns the command that changes `STANDARD` to `profile`.
+fn command_for(profile: Profile) -> String {
+    format!("stonecrop admin class set STANDARD --erasure {profile}")
 }
 
 /// Converts a failure of the cluster layer to `Unavailable`.

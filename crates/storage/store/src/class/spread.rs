@@ -14,7 +14,7 @@ pub(super) type Place = (NodeId, RackId);
 const AMPLE_PARITY: u8 = 2;
 
 /// Returns the number of disks in each failure domain. `domains` has the domain of each disk.
-fn disk_counts<Domain: Ord>(domains: impl Iterator<Item = Domain>) -> Vec<usize> {
+pub(super) fn disk_counts<Domain: Ord>(domains: impl Iterator<Item = Domain>) -> Vec<usize> {
     let mut counts = BTreeMap::new();
     domains.for_each(|domain| *counts.entry(domain).or_default() += 1);
     counts.into_values().collect()
@@ -57,7 +57,7 @@ pub(super) fn check(class: StorageClass, profile: Profile, settings: &DiskPool, 
 /// use more space only while `present` has little parity, because a wide profile is the operator's choice.
 pub(super) fn better_profile(present: Profile, disks: &[Place]) -> Option<Profile> {
     let (nodes, racks): (Vec<NodeId>, Vec<RackId>) = disks.iter().copied().unzip();
-    let best = Profile::default_for(disks.len(), disk_counts(nodes.iter()).len());
+    let best = Profile::default_for_nodes(&disk_counts(nodes.iter()));
     let survived = |it: Profile| [it.safe_shards(&nodes), it.safe_shards(&racks)].map(|safe| safe == it.shards());
     let keeps_domains = survived(best).into_iter().zip(survived(present)).all(|(best, present)| best || !present);
     let (best_space, present_space) =
@@ -110,14 +110,15 @@ mod tests {
 
     #[test]
     fn only_a_safer_or_smaller_profile_is_suggested() {
-        let cases: [(&str, &[usize], Option<&str>); 12] = [
+        let cases: [(&str, &[usize], Option<&str>); 13] = [
             ("1+0", &[1], None),
             ("1+0", &[], None),
             ("1+0", &[2], Some("1+1")),
             ("1+0", &[6], Some("4+2")),
             ("1+1", &[3], Some("1+2")),
             ("2+2", &[6], Some("4+2")),
-            ("4+2", &[4, 4, 4], Some("8+4")),
+            ("4+2", &[4, 4, 4], Some("6+3")),
+            ("4+2", &[5, 5, 5], Some("8+4")),
             ("4+2", &[5], None),
             ("6+2", &[8], None),
             ("14+2", &[6, 6, 6], None),
