@@ -22,7 +22,7 @@ pub(crate) use publisher::Publisher;
 pub enum NoGroup {
     /// Too many disks are absent for any placement group to store the required shards.
     TooFewDisks,
-    /// Enough disks are present, but too many of them are full.
+    /// Enough disks respond, but too many of them are full, even if the missing disks return.
     DisksFull,
     /// The pool has no placement table: it is a tier, it was dropped, or this node has not applied its creation yet.
     NoPool,
@@ -123,7 +123,14 @@ impl Topology {
     /// [`NoGroup`] when no group qualifies.
     pub fn choose(&self, pool: PoolId, stripe: StripeId) -> Result<(GroupId, &Group), NoGroup> {
         let (table, groups) = self.table_of(pool).zip(self.groups.get(&pool)).ok_or(NoGroup::NoPool)?;
-        row_for(table, &groups.writable, stripe).ok_or_else(|| no_group(&self.groups_with_quorum(table, is_present)))
+        row_for(table, &groups.writable, stripe).ok_or_else(|| {
+            // The return of a missing disk or node may be enough, so the client should retry instead of deleting data.
+            if self.groups_with_quorum(table, has_space).is_empty() {
+                no_group(&self.groups_with_quorum(table, takes_shards_unless_full))
+            } else {
+                NoGroup::TooFewDisks
+            }
+        })
     }
 
     /// Chooses a group of `pool` in which the disk of every slot accepts shards, and returns it with its row.
@@ -249,8 +256,8 @@ fn takes_shards_unless_full(cluster_disk: &ClusterDisk) -> bool {
     takes_shards(cluster_disk) || (cluster_disk.is_responsive() && cluster_disk.state().is_full())
 }
 
-fn is_present(cluster_disk: &ClusterDisk) -> bool {
-    cluster_disk.disk().is_some()
+fn has_space(cluster_disk: &ClusterDisk) -> bool {
+    !cluster_disk.state().is_full()
 }
 
 fn row_for<'a>(table: &'a Table, groups: &WritableGroups, stripe: StripeId) -> Option<(GroupId, &'a Group)> {

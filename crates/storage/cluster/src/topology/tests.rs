@@ -43,6 +43,21 @@ fn stripes_find_a_group_while_disks_outside_of_it_make_up_for_those_that_fail() 
 }
 
 #[test]
+fn the_disks_count_as_full_only_if_no_missing_node_would_help() {
+    let silent = ObservedState::Unreachable { full: false };
+    for (observed, reason) in [
+        ([silent, silent, WORKS, WORKS, WORKS, WORKS], NoGroup::TooFewDisks),
+        ([silent, silent, FULL, FULL, FULL, FULL], NoGroup::TooFewDisks),
+        ([silent, FULL, WORKS, WORKS, WORKS, WORKS], NoGroup::TooFewDisks),
+        ([silent, FULL, FULL, WORKS, WORKS, WORKS], NoGroup::DisksFull),
+        ([FULL, FULL, WORKS, WORKS, WORKS, WORKS], NoGroup::DisksFull),
+    ] {
+        let topology = topology(&[TestPool::standard((4, 2), 6)], observed, 2);
+        assert_eq!(topology.choose(PoolId::FIRST, stripe(0)).err(), Some(reason), "{observed:?}");
+    }
+}
+
+#[test]
 fn a_node_is_down_whatever_was_wrong_with_its_disks_before() {
     let is_down = |observed| topology(&[TestPool::standard((1, 1), 2)], observed, 2).is_down(NodeId(0));
     let silent = ObservedState::Unreachable { full: false };

@@ -33,7 +33,7 @@ pub(crate) struct CompleteStripe(WrittenStripe);
 ///
 /// # Errors
 ///
-/// `DiskFull` if a disk has no space. `TooFewDisks` or `Unavailable` if no placement group has all its disks, or if a
+/// `DiskFull` if only space is missing. `TooFewDisks` or `Unavailable` if no placement group has all its disks, or if a
 /// disk fails or does not respond. Some shards may have been stored.
 pub(crate) async fn write_complete_stripe(
     shards: &Shards,
@@ -96,7 +96,7 @@ async fn append_to_slots(
 }
 
 fn failure(faults: &[AppendFault], shard_count: usize) -> Error {
-    if faults.contains(&AppendFault::Full) {
+    if faults.contains(&AppendFault::Full) && !faults.contains(&AppendFault::Unavailable) {
         return Error::DiskFull;
     }
     let written = shard_count - faults.len();

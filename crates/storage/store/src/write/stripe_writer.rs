@@ -318,7 +318,13 @@ impl<'a> StripeWrite<'a> {
     fn failure(&self) -> Error {
         let full = |settled: &ShardOutcome| matches!(settled, ShardOutcome::Failed(AppendFault::Full));
         let full_count = self.settled.values().filter(|settled| full(settled)).count();
-        if self.ticket.quorum <= self.durable() + full_count {
+        let topology = self.shards.cluster().topology();
+        let is_missing = |disk: &DiskId| {
+            self.unavailable.contains(disk) || topology.disks().get(disk).is_none_or(|disk| !disk.is_responsive())
+        };
+        let missing_count = self.targets.holders().into_iter().flatten().filter(is_missing).count();
+        // If the return of the missing disks would be enough, the client should retry instead of deleting data.
+        if self.durable() + missing_count < self.ticket.quorum && self.ticket.quorum <= self.durable() + full_count {
             return Error::DiskFull;
         }
         let reason = format!(
