@@ -29,8 +29,8 @@ pub use clock::{Clock, ManualClock, RealClock, UnixMillis};
 pub use descriptors::raise_open_files;
 pub use entropy::{Entropy, RealEntropy, SeededEntropy};
 pub use file::{
-    CountedFiles, DirectoryId, Failure, File, FileCounts, FileLock, Files, Flip, OpenMode, OverlayFiles, RealFiles,
-    SimFiles, Space,
+    CountedFiles, DirectoryId, DirectoryStamp, Failure, File, FileCounts, FileLock, Files, Flip, OpenMode,
+    OverlayFiles, RealFiles, SimFiles, Space,
 };
 pub use memory::{memory_allowed, memory_installed};
 pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive};

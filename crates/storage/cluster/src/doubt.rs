@@ -4,6 +4,7 @@
 //! data. A doubt stays in a document until an operator confirms the metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
 
 use meta::{Consensus, View};
@@ -20,6 +21,19 @@ const DOUBTS: &str = "cluster/doubts";
 /// Identifies the event behind a [`Doubt`], so that a confirmed event raises no doubt again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct DoubtId(pub u64);
+
+impl DoubtId {
+    /// Parses the text that an ID is displayed as.
+    pub fn parse(text: &str) -> Option<Self> {
+        u64::from_str_radix(text, 16).ok().map(Self).filter(|id| id.to_string() == text)
+    }
+}
+
+impl fmt::Display for DoubtId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:016x}", self.0)
+    }
+}
 
 /// One sign that the metadata may be outdated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,6 +79,39 @@ impl Doubts {
     pub fn holds_collection(&self) -> bool {
         self.open.values().any(|doubt| doubt.holds_collection)
     }
+
+    /// Reads the doubts of `cluster`, with every change that was acknowledged before the call.
+    ///
+    /// # Errors
+    ///
+    /// As [`Doubts::read`].
+    pub async fn current(cluster: &Cluster) -> Result<Self> {
+        Self::read(cluster.consensus().read().await?.view.as_ref())
+    }
+
+    /// Records `doubt`, unless `id` is already open or confirmed. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub async fn raise(cluster: &Cluster, id: DoubtId, doubt: Doubt) -> Result<()> {
+        raise(&cluster.consensus(), id, doubt).await
+    }
+
+    /// Confirms the open doubts among `ids`, and returns them. Each node then deletes the mirrors that it has set aside
+    /// under these IDs. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub async fn confirm(cluster: &Cluster, ids: &BTreeSet<DoubtId>) -> Result<BTreeMap<DoubtId, Doubt>> {
+        documents::change(&cluster.consensus(), DOUBTS, |doubts: &mut Self| {
+            let confirmed: BTreeMap<_, _> = ids.iter().filter_map(|id| doubts.open.remove_entry(id)).collect();
+            doubts.confirmed.extend(confirmed.keys());
+            Ok(confirmed)
+        })
+        .await
+    }
 }
 
 /// Records `doubt`, unless `id` is already open or confirmed. Durable on return.
@@ -82,27 +129,24 @@ pub(crate) async fn raise(consensus: &Arc<dyn Consensus>, id: DoubtId, doubt: Do
     .await
 }
 
-impl Cluster {
-    /// Records `doubt`, unless `id` is already open or confirmed. Durable on return.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Meta`](crate::Error::Meta).
-    pub async fn raise_doubt(&self, id: DoubtId, doubt: Doubt) -> Result<()> {
-        raise(&self.consensus(), id, doubt).await
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_parsed_only_in_the_form_in_which_it_is_shown() {
+        assert_eq!(DoubtId(0xab).to_string(), "00000000000000ab");
+        assert_eq!(DoubtId::parse("00000000000000ab"), Some(DoubtId(0xab)));
+        assert_eq!(["ab", "+0000000000000ab", ""].map(DoubtId::parse), [None; 3]);
     }
 
-    /// Confirms the open doubts among `ids`. Each node then deletes the mirrors that it has set aside under these IDs.
-    /// Durable on return.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Meta`](crate::Error::Meta).
-    pub async fn confirm_doubts(&self, ids: &BTreeSet<DoubtId>) -> Result<()> {
-        documents::change(&self.consensus(), DOUBTS, |doubts: &mut Doubts| {
-            doubts.confirmed.extend(ids.iter().filter(|id| doubts.open.remove(id).is_some()));
-            Ok(())
-        })
-        .await
+    #[test]
+    fn golden_doubts() {
+        let doubt = Doubt { reason: "reason".to_owned(), holds_collection: true };
+        let doubts = Doubts { open: [(DoubtId(300), doubt)].into(), confirmed: [DoubtId(301)].into() };
+        assert_eq!(Doubts::decode(&Document::encode(&doubts)).unwrap(), doubts);
+        let mut samples = golden::Samples::new("document-doubts");
+        samples.add(8, DOUBTS, Document::encode(&doubts));
+        samples.check();
     }
 }

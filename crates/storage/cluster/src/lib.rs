@@ -13,6 +13,8 @@
 //! * `admin/`: operator queries and commands.
 //! * `controller` and `tables`: the leader's management of voters, lost disks and the placement tables.
 //! * `pools` and `topology/`: the storage classes, the table of each pool, and their publication on this node.
+//! * `doubt`, `future_shards` and `copy/`: the findings that stop deletions, because the metadata may be outdated or
+//!   the store is a copy.
 //!
 //! Invariants:
 //!
@@ -28,12 +30,14 @@ mod admin;
 mod cluster;
 mod config;
 mod controller;
+mod copy;
 mod disks;
 mod divergence;
 mod documents;
 mod doubt;
 mod error;
 mod follow;
+mod future_shards;
 #[cfg(test)]
 mod golden_tests;
 mod health;
@@ -64,6 +68,7 @@ pub use admin::{
 };
 pub use cluster::{Cluster, SlotSeen};
 pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose, profile_with_parity};
+pub use copy::{CopyCheck, Provenance};
 pub use disks::cluster_disk::ClusterDisk;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
 pub use disks::history::{DiskErrors, DiskEvent, DiskHistory};
@@ -74,6 +79,7 @@ pub use disks::state::{DesiredState, DiskState, ObservedState};
 pub use disks::{HDD, NO_PARITY_WARNING, SSD, check_disk_kind};
 pub use doubt::{Doubt, DoubtId, Doubts};
 pub use error::{Error, Result};
+pub use future_shards::FutureShards;
 pub use health::capacity::{Capacity, DiskSpace};
 pub use health::metadata::MetadataReport;
 pub use health::speed::{DiskSpeed, LinkSpeed};
@@ -88,6 +94,6 @@ pub use raft::QuorumWait;
 pub use read_watermark::ReadWatermark;
 pub use security::ClusterSecret;
 pub use shards::RemoteDisk;
-pub use topology::{NoGroup, Topology};
+pub use topology::{NoGroup, SeenDisks, Topology};
 pub use upgrade::{NodeReach, Upgrade};
 pub use witness::Proof;

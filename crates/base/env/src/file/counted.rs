@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 
-use super::{DirectoryId, File, FileLock, Files, OpenMode, Space};
+use super::{DirectoryId, DirectoryStamp, File, FileLock, Files, OpenMode, Space};
 
 /// The counters of a [`CountedFiles`], cumulative since its creation.
 #[derive(Debug, Default)]
@@ -96,6 +96,10 @@ impl Files for CountedFiles {
 
     fn directory_id(&self, path: &Path) -> io::Result<DirectoryId> {
         self.inner.directory_id(path)
+    }
+
+    fn directory_stamp(&self, path: &Path) -> Option<DirectoryStamp> {
+        self.inner.directory_stamp(path)
     }
 
     fn is_rotational(&self, path: &Path) -> Option<bool> {

@@ -63,6 +63,15 @@ pub struct DirectoryId {
     pub is_mount_point: bool,
 }
 
+/// The properties of a directory that a rename and a reboot keep, and that a copy of its files does not have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DirectoryStamp {
+    /// The inode number.
+    pub inode: u64,
+    /// The creation time in nanoseconds since the Unix epoch, if the file system records it.
+    pub created: Option<i128>,
+}
+
 /// An exclusive advisory lock on a file, held until dropped (or the process ends).
 pub trait FileLock: Send + Sync {}
 
@@ -169,6 +178,11 @@ pub trait Files: Send + Sync + 'static {
     ///
     /// As `stat(2)`.
     fn directory_id(&self, path: &Path) -> io::Result<DirectoryId>;
+
+    /// Returns the stamp of directory `path`, or `None` if it cannot be determined.
+    fn directory_stamp(&self, _path: &Path) -> Option<DirectoryStamp> {
+        None
+    }
 
     /// Returns whether the device that holds directory `path` has rotating platters. Returns `None` if the kernel does
     /// not report it, as for network and memory file systems.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{DirectoryId, File, FileLock, Files, OpenMode, Space, parent};
+use super::{DirectoryId, DirectoryStamp, File, FileLock, Files, OpenMode, Space, parent};
 
 /// The unit in which a changed file is copied to memory, in bytes.
 const BLOCK_SIZE: usize = 4096;
@@ -172,6 +172,10 @@ impl Files for OverlayFiles {
         let mut id = self.lower.directory_id(ancestor)?;
         id.is_mount_point &= ancestor == path;
         Ok(id)
+    }
+
+    fn directory_stamp(&self, path: &Path) -> Option<DirectoryStamp> {
+        self.lower.directory_stamp(path)
     }
 
     fn is_rotational(&self, path: &Path) -> Option<bool> {

@@ -12,7 +12,7 @@ use rustix::io::ReadWriteFlags;
 use super::detach::detach;
 use super::direct::DirectFile;
 use super::system_files::is_system_file;
-use super::{DirectoryId, File, FileLock, Files, OpenMode, Space, rotational};
+use super::{DirectoryId, DirectoryStamp, File, FileLock, Files, OpenMode, Space, rotational};
 use crate::buffer::Buffers;
 
 /// The most buffers one `pwritev(2)` takes (Linux `IOV_MAX`).
@@ -179,6 +179,14 @@ impl Files for RealFiles {
         let parent = fs::metadata(path.join(".."))?;
         let is_mount_point = own.dev() != parent.dev() || own.ino() == parent.ino();
         Ok(DirectoryId { device: file_system(path).unwrap_or(own.dev()), is_mount_point })
+    }
+
+    fn directory_stamp(&self, path: &Path) -> Option<DirectoryStamp> {
+        let found = rustix::fs::statx(rustix::fs::CWD, path, AtFlags::empty(), StatxFlags::BTIME).ok();
+        let time = found.filter(|found| found.stx_mask & StatxFlags::BTIME.bits() != 0).map(|found| found.stx_btime);
+        let created = time.map(|time| i128::from(time.tv_sec) * 1_000_000_000 + i128::from(time.tv_nsec));
+        // Some tools that create file systems leave the time at zero.
+        Some(DirectoryStamp { inode: fs::metadata(path).ok()?.ino(), created: created.filter(|nanos| *nanos != 0) })
     }
 
     fn is_rotational(&self, path: &Path) -> Option<bool> {

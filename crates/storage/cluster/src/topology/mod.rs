@@ -1,6 +1,7 @@
 //! [`Topology`]: an immutable view of the pools and the disks, for the read and write paths.
 
 mod publisher;
+mod seen;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use crate::disks::state::ObservedState;
 use crate::pools::{Pools, is_of_kind};
 
 pub(crate) use publisher::Publisher;
+pub use seen::SeenDisks;
 
 /// The reason why no placement group accepts new stripes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -160,7 +160,7 @@ async fn accepting_an_outdated_mirror_keeps_the_newer_ones_until_it_is_confirmed
     assert!(has_bucket(&node, "new").await);
     let asides = || contents(&world, Path::new("/srv")).iter().any(|(it, _)| it.to_str().unwrap().contains("aside"));
     assert!(asides());
-    node.confirm_doubts(&doubts(&node).open.into_keys().collect::<BTreeSet<_>>()).await.unwrap();
+    Doubts::confirm(&node, &doubts(&node).open.into_keys().collect::<BTreeSet<_>>()).await.unwrap();
     world.let_rounds_pass().await;
     node.close().await.unwrap();
     assert!(!asides());
