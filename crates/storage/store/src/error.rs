@@ -242,6 +242,14 @@ impl Error {
         tracing::error!(%error, "metadata is unavailable");
         Self::Unavailable { reason: error.to_string() }
     }
+
+    /// Converts a failure to read or change a document of the cluster layer.
+    pub(crate) fn of_document(error: cluster::Error) -> Self {
+        match error {
+            cluster::Error::Meta(error) => error.into(),
+            error => Self::metadata(&error),
+        }
+    }
 }
 
 /// The error message for an append in a bucket that has, or had, versioning.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Cluster, HealthStatus};
+use cluster::{Cluster, HealthStatus, Provenance};
 use disk::Disk;
 use env::Env;
 use meta::level;
@@ -88,6 +88,8 @@ pub struct StoreConfig {
     pub scan_rest_min: Duration,
     /// Maximum interval between two garbage collection scans, however long the first one took.
     pub scan_interval_max: Duration,
+    /// Whether the operator has declared the store a copy, which deletes nothing at its tiers.
+    pub provenance: Provenance,
 }
 
 impl Default for StoreConfig {
@@ -118,6 +120,7 @@ impl Default for StoreConfig {
             scan_run_size_max: 32 << 20,
             scan_rest_min: Duration::ZERO,
             scan_interval_max: Duration::from_secs(24 * 3600),
+            provenance: Provenance::Detected,
         }
     }
 }

@@ -69,6 +69,8 @@ impl Background {
             spawn("lifecycle", Box::pin(lifecycle(maintenance.clone()))),
             spawn("collect", Box::pin(collect(maintenance.clone()))),
             spawn("orphans", Box::pin(orphan_passes::run(maintenance.garbage_collector().orphans.clone()))),
+            spawn("newest shards", Box::pin(maintenance.garbage_collector().hold.clone().run())),
+            spawn("copy check", Box::pin(check_for_copy(maintenance.clone()))),
             spawn("advance-epoch", Box::pin(advance_epoch(maintenance.clone()))),
             spawn("follow-epoch", Box::pin(follow_epoch(maintenance.clone()))),
             spawn("snapshots", Box::pin(snapshots(maintenance.clone()))),
@@ -296,6 +298,10 @@ async fn collect(maintenance: Maintenance) {
         maintenance.shared.store.env().clock.sleep(maintenance.shared.store.config().epoch_period).await;
         log_failure("collect", maintenance.garbage_collector().run_recent().await);
     }
+}
+
+async fn check_for_copy(maintenance: Maintenance) {
+    maintenance.shared.store.bodies().tiers.copy_check.run().await;
 }
 
 async fn advance_epoch(maintenance: Maintenance) {

@@ -6,6 +6,8 @@
 //! * Segments that an overwrite or a deletion retired, and that no read on any node can still see (`free_retired`, on
 //!   the leader).
 //! * Orphaned and stray shards on this node's disks ([`OrphanSearch`]).
+//!
+//! The last two kinds wait for the end of a [`CollectionHold`].
 
 use env::CoveragePoint;
 use futures_util::future::join_all;
@@ -14,6 +16,7 @@ use meta::record::{RetiredId, WriteId};
 use meta::{Command, Reply, query};
 
 use crate::error::Result;
+use crate::maintenance::hold::CollectionHold;
 use crate::maintenance::intent_epochs::IntentEpochs;
 use crate::maintenance::orphans::OrphanSearch;
 use crate::store::Store;
@@ -39,6 +42,7 @@ pub struct GarbageCollector {
     pub(crate) store: Store,
     pub(crate) intent_epochs: IntentEpochs,
     pub(crate) orphans: OrphanSearch,
+    pub(crate) hold: CollectionHold,
 }
 
 impl GarbageCollector {
@@ -104,7 +108,7 @@ impl GarbageCollector {
             let up_to = newest.min(elsewhere);
             let retired =
                 self.store.metadata().query(move |view| query::retired_segments(view, up_to, PAGE_SIZE)).await?;
-            if retired.is_empty() {
+            if retired.is_empty() || self.hold.is_held().await? {
                 return Ok(freed);
             }
             let ids: Vec<RetiredId> = retired.into_iter().map(|(id, _)| id).collect();

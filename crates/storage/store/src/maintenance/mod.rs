@@ -8,7 +8,8 @@
 //!   [`scrub`] finds corruption by rereading the disks. [`throttle`] limits the rate of background I/O.
 //! * [`garbage`] deletes the shards that can no longer be needed. [`orphans`] searches the disks for them, and
 //!   [`orphan_passes`] schedules the full searches. [`intent_epochs`] determines which writes can still be committed.
-//!   [`reclaim`] retires the writes that [`unreferenced`] finds.
+//!   [`reclaim`] retires the writes that [`unreferenced`] finds. [`hold`] stops all deletions while the metadata may be
+//!   outdated, and [`warnings`] reports that.
 //! * [`expiration`] enforces lifecycle rules. [`snapshots`] takes and deletes snapshots on schedule.
 //! * [`rewrite`] copies writes to the pool of their storage class, and removes the pools that become empty.
 //! * [`bundles`] packs small bodies into bundles, and rewrites the bundles that have dead members.
@@ -31,6 +32,7 @@ mod shard_audit;
 
 mod expiration;
 mod garbage;
+pub(crate) mod hold;
 mod intent_epochs;
 mod orphan_passes;
 mod orphans;
@@ -50,6 +52,7 @@ mod backups;
 mod cluster_status;
 mod shard_work;
 mod status;
+mod warnings;
 mod work_progress;
 mod work_report;
 
@@ -64,6 +67,7 @@ use crate::store::Store;
 use expiration::Expirer;
 use fsck::Fsck;
 use garbage::GarbageCollector;
+use hold::CollectionHold;
 use intent_epochs::IntentEpochs;
 use orphans::{OrphanSearch, StrayDeletion};
 use rebuild::Rebuilder;
@@ -131,13 +135,15 @@ impl Maintenance {
         let budget = MemoryBudget::new(repair_size, repair_size, store.config().timeout, clock);
         let (progress, stray_deletion) = (Arc::<WorkProgress>::default(), StrayDeletion::default());
         let intent_epochs = IntentEpochs::new(store.clone());
+        let hold = CollectionHold::new(store.clone());
         let garbage_collector = GarbageCollector {
             store: store.clone(),
             intent_epochs: intent_epochs.clone(),
-            orphans: OrphanSearch { store: store.clone(), stray_deletion: stray_deletion.clone() },
+            orphans: OrphanSearch { store: store.clone(), stray_deletion: stray_deletion.clone(), hold: hold.clone() },
+            hold: hold.clone(),
         };
         let rewriter = Rewriter::new(store.clone(), progress.clone(), budget.clone(), garbage_collector.clone());
-        let packer = Packer::new(store.clone(), rewriter.clone());
+        let packer = Packer::new(store.clone(), rewriter.clone(), hold.clone());
         let repairer = Repairer {
             store: store.clone(),
             progress: progress.clone(),
@@ -163,7 +169,7 @@ impl Maintenance {
                 requests: Arc::default(),
             },
             expirer: Expirer { store: store.clone() },
-            reclaimer: Reclaimer::new(store.clone()),
+            reclaimer: Reclaimer::new(store.clone(), hold),
             reclaim_requests: ReclaimRequests::default(),
             heal_requests: watch::Sender::default(),
             store,

@@ -17,7 +17,7 @@ use placement::DiskId;
 use tokio::sync::{Mutex, MutexGuard};
 
 use crate::error::Result;
-use crate::metadata::first_write_id_at;
+use crate::maintenance::hold::{CollectionHold, last_shard_before};
 use crate::shards::Stripe;
 use crate::store::Store;
 
@@ -51,6 +51,7 @@ impl StrayDeletion {
 pub(crate) struct OrphanSearch {
     pub(crate) store: Store,
     pub(crate) stray_deletion: StrayDeletion,
+    pub(crate) hold: CollectionHold,
 }
 
 /// The shards in one page of an inventory that their disk may not need.
@@ -72,9 +73,7 @@ impl OrphanSearch {
     /// Examines the shards of recent writes, and returns how many it has deleted.
     pub(crate) async fn search_recent(&self) -> Result<u64> {
         let span = u64::try_from((self.store.config().epoch_period * RECENT_EPOCHS).as_millis()).unwrap_or(u64::MAX);
-        let first = first_write_id_at(UnixMillis(self.store.env().clock.now().0.saturating_sub(span)));
-        let last_of = |write_id| ShardIdentity { write_id, stripe: u32::MAX, index: u8::MAX };
-        self.search(first.0.checked_sub(1).map(last_of)).await
+        self.search(last_shard_before(UnixMillis(self.store.env().clock.now().0.saturating_sub(span)))).await
     }
 
     /// Examines the shards above `start` on each local disk.
@@ -96,11 +95,16 @@ impl OrphanSearch {
     }
 
     async fn search_page(&self, disk: &Arc<Disk>, page: Vec<InventoryEntry>) -> Result<u64> {
+        // The search continues during a hold, so that one confirmation covers all shards from future intent epochs.
+        self.hold.examine(disk, &page).await?;
         let (topology, id) = (self.store.cluster().topology(), DiskId(disk.identity().disk_id));
         let tables = topology.clone();
         let findings = self.store.metadata().query(move |view| examine(view, &tables, id, &page)).await?;
         if let Some(error) = findings.undecodable {
             tracing::warn!(disk = %disk.path().display(), %error, "cannot search a disk for stray shards");
+        }
+        if (findings.orphans.is_empty() && findings.misplaced.is_empty()) || self.hold.is_held().await? {
+            return Ok(0);
         }
         if !findings.orphans.is_empty() {
             CoveragePoint::OrphanDeleted.note();

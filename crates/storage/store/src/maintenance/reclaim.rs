@@ -23,6 +23,7 @@ use meta::{Command, Refusal, Reply};
 use parking_lot::Mutex;
 
 use crate::error::{Error, ProposeError, Result};
+use crate::maintenance::hold::CollectionHold;
 use crate::maintenance::unreferenced::{Batch, ScanError, UnreferencedScan};
 use crate::store::Store;
 
@@ -55,6 +56,7 @@ pub struct Retired {
 #[derive(Clone)]
 pub struct Reclaimer {
     pub(crate) store: Store,
+    hold: CollectionHold,
     /// The lock that is held during a scan, so that a requested and a scheduled one do not run at the same time.
     scanning: Arc<tokio::sync::Mutex<()>>,
     /// The monotonic time at which the next garbage collection scan is due, unless space is short.
@@ -66,10 +68,11 @@ pub struct Reclaimer {
 }
 
 impl Reclaimer {
-    pub(crate) fn new(store: Store) -> Self {
+    pub(crate) fn new(store: Store, hold: CollectionHold) -> Self {
         Self {
             due: Arc::new(Mutex::new(store.env().clock.monotonic() + interval_min(&store))),
             store,
+            hold,
             scanning: Arc::default(),
             is_faulty: Arc::default(),
             damaging: Arc::default(),
@@ -110,7 +113,8 @@ impl Reclaimer {
         available <= used.saturating_add(available) / SHORT_SHARE
     }
 
-    /// Retires all unreferenced writes and members. Skips the scan if there cannot be any.
+    /// Retires all unreferenced writes and members. Skips the scan if there cannot be any, or if the metadata is in
+    /// doubt.
     ///
     /// # Errors
     ///
@@ -118,7 +122,7 @@ impl Reclaimer {
     pub async fn run(&self) -> Result<Retired> {
         let _turn = self.scanning.lock().await;
         self.gather_manifests().await?;
-        if !self.may_find().await? {
+        if !self.may_find().await? || self.hold.is_held().await? {
             return Ok(Retired::default());
         }
         let started = self.store.env().clock.monotonic();

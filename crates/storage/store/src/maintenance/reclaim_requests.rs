@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use crate::error::{Error, Result};
+use crate::maintenance::hold::HELD;
 use crate::maintenance::{BundleSelection, Maintenance, Retired, Rewritten};
 
 /// Timeout for a caller that waits for its request.
@@ -79,6 +80,9 @@ impl Maintenance {
     }
 
     async fn scan_and_rewrite(&self, selection: BundleSelection) -> Result<Reclaimed, String> {
+        if self.garbage_collector().hold.is_held().await.map_err(|error| error.to_string())? {
+            return Err(HELD.to_owned());
+        }
         let retired = self.reclaimer().run().await.map_err(|error| format!("the scan has failed ({error})"))?;
         if self.reclaimer().is_faulty() {
             return Err("garbage collection on this node has stopped because of a bug; see its log".to_owned());

@@ -10,6 +10,7 @@
 //!
 //! * A tier receives no names and no plaintext, and every byte that is read from it is authenticated.
 //! * Data counts as lost only if its tier responds. A tier that fails makes it unavailable.
+//! * A copy of a store deletes only the objects of its own failed uploads and tests.
 //! * A request to a tier has a deadline, and holds no memory that requests for local data need.
 
 mod audit;
@@ -32,7 +33,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster::Cluster;
+use cluster::{Cluster, CopyCheck};
 use env::Env;
 use meta::query::{self, Classes};
 use meta::record::{PoolState, TierPool, WriteId};
@@ -58,6 +59,10 @@ pub use request::{TierAddress, TierRequest};
 pub use sweep::{SweepMode, SweepReport};
 pub(crate) use upload::{delete, repair, upload};
 
+/// The reason why a copy of a store deletes nothing at its tiers, with the remedy, as a phrase.
+pub(crate) const COPIED: &str = "this store is a copy, so it deletes nothing at its tiers (if the original is gone \
+    for good, run `stonecrop admin class sweep --claim`)";
+
 /// The connections of this process to tiers, and the memory for requests to them.
 pub(crate) struct Tiers {
     env: Env,
@@ -74,6 +79,8 @@ pub(crate) struct Tiers {
     upload_memory: Semaphore,
     /// The signal that this node has found a loss or has repaired one, which outdates the last audit.
     pub(crate) changes: Notify,
+    /// The check whether another store may need the objects at the tiers.
+    pub(crate) copy_check: CopyCheck,
 }
 
 /// Connects a store to tiers, and deletes the objects that crashes have left there.
@@ -94,12 +101,18 @@ impl RemoteTiers<'_> {
     pub fn set_connector(self, connector: Arc<dyn TierConnector>) {
         self.store.bodies().tiers.connector.get_or_init(|| connector);
     }
+
+    /// Returns whether the store is a copy of another, which may need the objects at the tiers.
+    pub(crate) async fn is_copy(self) -> Result<bool> {
+        self.store.bodies().tiers.copy_check.is_copy().await.map_err(Error::of_document)
+    }
 }
 
 impl Tiers {
     pub(crate) fn new(env: &Env, cluster: Arc<Cluster>, config: &StoreConfig, keys: ObjectKeys) -> Self {
         Self {
             env: env.clone(),
+            copy_check: CopyCheck::new(cluster.clone(), config.provenance),
             cluster,
             keys,
             timeout: config.timeout,

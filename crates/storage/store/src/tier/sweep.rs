@@ -8,11 +8,12 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use meta::record::WriteId;
 use meta::{View, level, query};
 
-use super::RemoteTiers;
 use super::connection::{Connection, Listed};
 use super::objects::ObjectName;
 use super::request::TierRequest;
-use crate::error::Result;
+use super::{COPIED, RemoteTiers};
+use crate::error::{Error, Result};
+use crate::maintenance::hold::{HELD, is_doubted};
 use crate::store::Store;
 
 /// Number of deletions that a sweep sends concurrently.
@@ -25,6 +26,8 @@ pub enum SweepMode {
     DryRun,
     /// The sweep deletes them.
     Delete,
+    /// The sweep declares that no other copy of the store exists, and deletes them.
+    Claim,
 }
 
 /// The result of a sweep of a tier.
@@ -45,12 +48,26 @@ impl RemoteTiers<'_> {
     ///
     /// # Errors
     ///
-    /// `ClassRefused` if the request is invalid; `TierUnavailable`; `UpgradeUnfinished`.
+    /// `ClassRefused` if the request is invalid, the metadata is in doubt or the store is a copy; `TierUnavailable`;
+    /// `UpgradeUnfinished`.
     pub async fn sweep(self, request: &TierRequest, mode: SweepMode) -> Result<SweepReport> {
         self.store.require_level(level::CLASSES)?;
         let connection = self.store.bodies().tiers.connect(request).await?;
+        if mode != SweepMode::DryRun {
+            refuse_doubt(self.store).await?;
+        }
+        if mode == SweepMode::Claim {
+            self.store.bodies().tiers.copy_check.claim().await.map_err(Error::of_document)?;
+        }
+        if mode == SweepMode::Delete && self.is_copy().await? {
+            return Err(Error::ClassRefused { reason: COPIED.to_owned() });
+        }
         sweep(self.store, &connection, mode).await
     }
+}
+
+async fn refuse_doubt(store: &Store) -> Result<()> {
+    if is_doubted(store).await? { Err(Error::ClassRefused { reason: HELD.to_owned() }) } else { Ok(()) }
 }
 
 pub(super) async fn sweep(store: &Store, connection: &Connection, mode: SweepMode) -> Result<SweepReport> {
@@ -61,7 +78,9 @@ pub(super) async fn sweep(store: &Store, connection: &Connection, mode: SweepMod
         let Some(page) = listing.next().await? else { return Ok(report) };
         let orphans;
         (orphans, report) = store.metadata().query_on(reading, move |view| find_orphans(view, &page, report)).await?;
-        if mode == SweepMode::Delete {
+        if mode != SweepMode::DryRun && !orphans.is_empty() {
+            // A disk that returns during a long sweep can raise a doubt.
+            refuse_doubt(store).await?;
             let deletions = stream::iter(orphans).map(|name| connection.delete(name));
             deletions.buffered(DELETIONS_MAX).try_collect::<()>().await?;
         }

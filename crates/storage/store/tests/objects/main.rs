@@ -17,6 +17,7 @@ mod class_writes;
 mod compression;
 mod conditions;
 mod degraded;
+mod doubts;
 mod encryption;
 mod full;
 mod garbage;

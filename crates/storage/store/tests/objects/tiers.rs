@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::{CopyCheck, Provenance};
 use encryption::Protection;
 use env::{Entropy, SeededEntropy};
 use replication_wire::readability::{Cause, Depth, Readability};
@@ -239,6 +240,43 @@ async fn a_retired_layout_is_deleted_once_the_tier_accepts_deletions() {
     tiered.tier.set_fault(None);
     tiered.settle().await;
     assert!(tiered.tier.objects().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nothing_is_deleted_at_a_tier_while_the_metadata_is_in_doubt() {
+    let tiered = Tiered::start().await;
+    tiered.put("key", &bytes(1, 100_000), None).await;
+    tiered.settle().await;
+    crate::doubts::raise(&tiered.node, 1, true).await;
+    tiered.node.put("key", Vec::new()).await.unwrap();
+    tiered.settle().await;
+    for mode in [SweepMode::Delete, SweepMode::Claim] {
+        let refused = tiered.node.store.tiers().sweep(&request(), mode).await.unwrap_err();
+        assert!(refused.to_string().contains("metadata confirm"), "{refused}");
+    }
+    assert_eq!(tiered.sweep(SweepMode::DryRun).await.kept, 1);
+    crate::doubts::confirm_all(&tiered.node).await;
+    tiered.settle().await;
+    assert!(tiered.tier.objects().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_deletes_nothing_at_a_tier_until_it_claims_it() {
+    let tiered = Tiered::start().await;
+    tiered.put("key", &bytes(1, 100_000), None).await;
+    tiered.settle().await;
+    CopyCheck::new(tiered.node.cluster.clone(), Provenance::Copy).is_copy().await.unwrap();
+    tiered.set(CLASS, ClassRequest::Remove).await.unwrap();
+    assert!(tiered.node.maintenance.deletion_warnings().await.unwrap()[0].contains("is a copy"));
+    tiered.node.finish_rewriting().await;
+    tiered.end_intent_epoch().await;
+    let refused = tiered.node.store.tiers().sweep(&request(), SweepMode::Delete).await.unwrap_err();
+    assert!(refused.to_string().contains("--claim"), "{refused}");
+    assert_eq!(tiered.tier.objects().len(), 1);
+
+    assert_eq!(tiered.sweep(SweepMode::Claim).await.objects, 1);
+    assert!(tiered.tier.objects().is_empty());
+    assert_eq!(tiered.sweep(SweepMode::Delete).await.objects, 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

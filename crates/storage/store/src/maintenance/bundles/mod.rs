@@ -28,6 +28,7 @@ use tokio::sync::Notify;
 
 use crate::error::Result;
 use crate::maintenance::Rewriter;
+use crate::maintenance::hold::CollectionHold;
 use crate::store::Store;
 
 pub use sparse::{BundleSelection, Rewritten};
@@ -73,6 +74,7 @@ pub struct Packer {
 struct Shared {
     store: Store,
     rewriter: Rewriter,
+    hold: CollectionHold,
     state: Mutex<State>,
     /// The locks that keep two callers on this node from doing the same work.
     packing: tokio::sync::Mutex<()>,
@@ -90,10 +92,11 @@ struct State {
 }
 
 impl Packer {
-    pub(crate) fn new(store: Store, rewriter: Rewriter) -> Self {
+    pub(crate) fn new(store: Store, rewriter: Rewriter, hold: CollectionHold) -> Self {
         let shared = Shared {
             store,
             rewriter,
+            hold,
             state: Mutex::default(),
             packing: tokio::sync::Mutex::default(),
             rewriting: tokio::sync::Mutex::default(),

@@ -27,7 +27,7 @@ impl Rewriter {
         let classes = self.classes();
         let listed = self.pools_with_deletions(classes.disk_pools().map(|(pool, ..)| pool).collect()).await?;
         let closed = self.closed_for(&classes);
-        if listed.is_empty() && closed.is_empty() {
+        if (listed.is_empty() && closed.is_empty()) || self.shared.garbage_collector.hold.is_held().await? {
             return Ok(false);
         }
         let nodes = self.query_nodes(Question::Report).await?;

@@ -67,8 +67,8 @@ impl Rewriter {
         let classes = self.classes();
         let tiers = classes.pools.keys().copied().filter(|pool| classes.tier(*pool).is_some()).collect();
         let tiers = self.pools_with_deletions(tiers).await?;
-        let up_to =
-            if tiers.is_empty() { None } else { self.query_nodes(Question::Report).await?.switched_everywhere() };
+        let is_idle = tiers.is_empty() || self.shared.garbage_collector.hold.is_held().await?;
+        let up_to = if is_idle { None } else { self.query_nodes(Question::Report).await?.switched_everywhere() };
         let mut obstacle = None;
         if let Some(up_to) = up_to {
             for freed in join_all(tiers.into_iter().map(|pool| self.free_at_tier(pool, up_to))).await {
@@ -87,6 +87,11 @@ impl Rewriter {
             let read = move |view: &dyn View| query::deletions(view, pool, up_to, after, TIER_PAGE_SIZE);
             let page: Vec<(DeletionId, Segment)> = self.store().metadata().query(read).await?;
             after = page.last().map(|(id, _)| *id);
+            if !page.is_empty() && self.store().tiers().is_copy().await? {
+                // The original may still need the objects. A sweep deletes them once the copy has claimed the tier.
+                self.free(page.into_iter().map(|(id, _)| id).collect()).await?;
+                continue;
+            }
             let deletions: Vec<_> =
                 page.iter().map(|(_, layout)| tier::delete(self.store().bodies(), layout)).collect();
             let mut confirmed = Vec::new();

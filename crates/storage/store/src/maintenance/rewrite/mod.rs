@@ -16,6 +16,7 @@
 //!
 //! * A new layout is proposed once, and only after it was read back.
 //! * A new layout is deleted only after a definite refusal.
+//! * Nothing is rewritten or deleted while the metadata is in doubt, and a copy of a store deletes no layout at a tier.
 //! * A pool is dropped only after a scan that began after its sealing has found no live layout in it.
 
 mod hints;
@@ -60,6 +61,7 @@ use tier_audit::TierFindings;
 
 pub(crate) use hints::RewriteHints;
 pub use report::{ClassReport, Freshness, PoolReport, RewriteReport, UnreadableWrite};
+pub(crate) use schedule::has_tier;
 pub(crate) use survey::{Holding, count};
 
 /// Rewrites the writes that are not in their home pool, and reports the progress. Clones share their state.

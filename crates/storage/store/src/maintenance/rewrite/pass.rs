@@ -151,7 +151,7 @@ impl Rewriter {
         let entries = self.store().metadata().query(look_up).await?;
         if !entries.is_empty() {
             self.refresh_limits_if_stale().await?;
-            batch.rewrite_all(entries).await;
+            batch.rewrite_all(entries).await?;
         }
         Ok(())
     }
@@ -197,7 +197,7 @@ impl<'a> Batch<'a> {
                 page.retain(|Entry { write_id, position, .. }| {
                     position.is_misplaced() && share.contains(*write_id) && parity(position) == wanted
                 });
-                self.rewrite_all(page).await;
+                self.rewrite_all(page).await?;
             }
         }
         Ok(())
@@ -207,9 +207,13 @@ impl<'a> Batch<'a> {
         self.rewriter.store().cluster().paused_work().rebalance || Homes::of(&self.rewriter.classes()) != self.homes
     }
 
-    async fn rewrite_all(&self, entries: Vec<Entry>) {
+    async fn rewrite_all(&self, entries: Vec<Entry>) -> Result<()> {
+        if entries.is_empty() || self.rewriter.shared.garbage_collector.hold.is_held().await? {
+            return Ok(());
+        }
         let rewrites = stream::iter(entries).map(|entry| self.rewrite(entry).boxed());
         rewrites.buffer_unordered(WRITES_AT_ONCE).boxed().collect::<()>().await;
+        Ok(())
     }
 
     async fn rewrite(&self, entry: Entry) {

@@ -15,6 +15,7 @@ use super::pass::UNREADABLE_MAX;
 use super::survey::{Amount, Homes, Position, Survey};
 use super::{Rewriter, current_classes, has_several_pools};
 use crate::error::Result;
+use crate::maintenance::hold::{HELD, is_doubted};
 use crate::maintenance::lost_versions::describe_write;
 
 /// The time for which a report waits for a survey. The survey then runs in the background.
@@ -141,7 +142,10 @@ impl Rewriter {
         self.add_sizes(&mut report, &classes, &amounts);
         let rate = report.bytes_per_second;
         report.time_left = (0 < report.bytes_left && 0 < rate).then(|| Duration::from_secs(report.bytes_left / rate));
-        report.obstacle = if report.is_finished { None } else { self.obstacle(&report, &classes, &nodes) };
+        if !report.is_finished {
+            let is_held = is_doubted(self.store()).await?;
+            report.obstacle = if is_held { Some(HELD.to_owned()) } else { self.obstacle(&report, &classes, &nodes) };
+        }
         self.add_unreadable(&mut report, &classes, &nodes).await?;
         self.add_tier_findings(&mut report, &classes, &nodes).await?;
         Ok(report)

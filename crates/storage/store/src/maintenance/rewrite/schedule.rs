@@ -65,6 +65,7 @@ impl Rewriter {
                 () = clock.sleep(pause.longest) => {}
                 _ = self.wait_for_classes(|now| *now != *classes) => {}
                 Ok(()) = paused.changed() => {}
+                () = self.shared.garbage_collector.hold.released() => {}
                 Ok(()) = topology_changed => {}
             }
         }
@@ -199,7 +200,7 @@ impl Rewriter {
     }
 }
 
-pub(super) fn has_tier(classes: &Classes) -> bool {
+pub(crate) fn has_tier(classes: &Classes) -> bool {
     classes.pools.keys().any(|pool| classes.tier(*pool).is_some())
 }
 
