@@ -55,14 +55,18 @@ class GrowingStore:
 
     def add_nodes(self):
         address = f"127.0.0.1:{free_port()}"
-        self.first.flags += ["--node-address", address]
+        self.first.flags += ["--node-address", address, "--init"]
         self.first.restart()
+        self.first.flags.remove("--init")
         token = self.operator("admin", "token").strip()
         for name in ("node2", "node3"):
             flags = [*self.flags, "--node-address", f"127.0.0.1:{free_port()}"]
             node = self.mounted(name, disks=2, flags=[*flags, "--join", address, "--token", token]).start()
             node.flags = flags
             self.nodes.append(node)
+        wait_until(lambda: len(self.operator.overview()["disks"]) == 10, what="the new disks")
+        self.operator.set_class("STANDARD", "--erasure", "3+2", "--wait")
+        assert self.operator.codes() == ["3+2"]
 
     def tolerance(self):
         """Waits until all data is in place, and returns the losses that the health status then allows."""

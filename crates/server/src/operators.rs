@@ -81,6 +81,7 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         warnings: Arc::new(move || warnings.clone().find().boxed()),
         reports: Arc::new(reports),
         s3_address,
+        named_directories: stack.named_directories.clone(),
     }
 }
 

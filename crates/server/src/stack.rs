@@ -37,15 +37,19 @@ pub(crate) struct Stack {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) store: Store,
     pub(crate) maintenance: Maintenance,
+    /// The configured storage directories, without symbolic links.
+    pub(crate) named_directories: Arc<[PathBuf]>,
     background: Option<Background>,
 }
 
 impl Stack {
     /// Opens the disks and the metadata, then the object store. Closes them again if the object store cannot be opened.
     pub(crate) async fn open(env: Env, config: StackConfig) -> anyhow::Result<Self> {
+        let named = config.cluster.disks.clone();
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
         let env = Env { files: cluster.files(), ..env };
+        let named_directories = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path)).collect();
         let opened = {
             let _quorum_wait = cluster.suspend_timeouts();
             Store::open(env, cluster.clone(), config.store).await
@@ -58,7 +62,7 @@ impl Stack {
         let (store, maintenance, queues) = opened.context("cannot read the metadata")?;
         let has_background = config.work == Work::Background && !cluster.is_read_only();
         let background = has_background.then(|| Background::start(&maintenance, queues));
-        Ok(Self { cluster, store, maintenance, background })
+        Ok(Self { cluster, store, maintenance, named_directories, background })
     }
 
     /// Stops background work, then flushes and closes the metadata and the disks.

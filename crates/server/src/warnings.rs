@@ -1,4 +1,4 @@
-//! Collects replication, notification and backup failures for the cluster status.
+//! Collects doubts about the metadata, and replication, notification and backup failures, for the cluster status.
 //!
 //! No other server is contacted. The failures are read from the metadata, so every node reports the same ones. Identity
 //! replication is the exception: each node reports the result of its own last check.
@@ -30,12 +30,21 @@ pub(crate) struct Warnings {
 impl Warnings {
     /// Returns one warning for each failure that is found. A source of warnings that cannot be read is a warning too.
     pub(crate) async fn find(self) -> Vec<String> {
-        let (keys, replication, targets, backups) =
-            tokio::join!(self.keys(), self.replication(), self.targets(), self.backups());
+        let (metadata, keys, replication, targets, backups) = tokio::join!(
+            self.maintenance.deletion_warnings(),
+            self.keys(),
+            self.replication(),
+            self.targets(),
+            self.backups()
+        );
         let mut all = Vec::new();
-        for (kind, found) in
-            [("keys", keys), ("replication", replication), ("notifications", targets), ("backups", backups)]
-        {
+        for (kind, found) in [
+            ("the metadata", metadata.map_err(anyhow::Error::from)),
+            ("keys", keys),
+            ("replication", replication),
+            ("notifications", targets),
+            ("backups", backups),
+        ] {
             let mut found = found.unwrap_or_else(|error| vec![format!("the state of {kind} is unknown ({error})")]);
             let omitted = found.len().saturating_sub(WARNINGS_MAX);
             found.truncate(WARNINGS_MAX);

@@ -20,7 +20,11 @@ pub(crate) fn classes(report: &RewriteReport, store: &Store) -> Classes {
 
 pub(crate) fn suggestion(store: &Store) -> Option<Suggestion> {
     let classes = store.classes();
-    Some(Suggestion { erasure: classes.suggestion()?.to_string(), command: classes.suggested_command()? })
+    Some(Suggestion {
+        erasure: classes.suggestion()?.to_string(),
+        command: classes.suggested_command()?,
+        adds_node_tolerance: classes.node_loss_remedy().is_some(),
+    })
 }
 
 pub(crate) fn class(report: &ClassReport) -> Class {

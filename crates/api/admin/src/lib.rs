@@ -23,6 +23,7 @@ mod peers;
 mod permission;
 mod refused;
 mod report;
+mod start_command;
 mod v1;
 
 pub use api::root::RootRotator;

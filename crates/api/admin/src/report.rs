@@ -49,6 +49,7 @@ pub(crate) fn overview(
         heal_obstacle: None,
         suggestion: None,
         small_objects: None,
+        start_command: None,
     }
 }
 

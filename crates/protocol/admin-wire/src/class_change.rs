@@ -128,6 +128,9 @@ pub struct Sweep {
     /// Whether to count the unknown objects without deleting them.
     #[serde(default)]
     pub dry_run: bool,
+    /// Whether to declare that no other copy of this store exists. A copy deletes nothing at its tiers until then.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub claim: bool,
 }
 
 /// The result of sweeping a tier.

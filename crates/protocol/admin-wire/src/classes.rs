@@ -181,6 +181,9 @@ pub struct Suggestion {
     pub erasure: String,
     /// The command that changes `STANDARD` to the suggested erasure code.
     pub command: String,
+    /// Whether reads and writes would continue without any one node, which they do not with the present erasure code.
+    #[serde(default)]
+    pub adds_node_tolerance: bool,
 }
 
 /// A request to set the rate limit of the rewriter.

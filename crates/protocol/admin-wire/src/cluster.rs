@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use crate::bundles::SmallObjects;
 use crate::classes::{Class, Rewrite, Suggestion};
-use crate::disks::{DiskErrors, DiskEvent, DiskSpace};
+use crate::disks::{DiskErrors, DiskEvent, DiskSpace, StartCommand};
 use crate::words::words;
 use crate::work::{Progress, Unreadable};
 
@@ -62,6 +62,9 @@ pub struct Overview {
     /// The bodies of small objects. Null if the store has no bundles and nothing to convert. Not reported by releases
     /// up to 0.6.1.
     pub small_objects: Option<SmallObjects>,
+    /// The directories that the start command of the responding node should name. Null if the command names enough of
+    /// them. Not reported by releases up to 0.7.
+    pub start_command: Option<StartCommand>,
 }
 
 impl Overview {

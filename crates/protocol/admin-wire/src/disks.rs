@@ -130,6 +130,20 @@ impl From<Directory> for DirectoryText {
 pub struct ChangedDisk {
     /// The disk id, in hexadecimal.
     pub disk: String,
+    /// After the addition of a disk, the directories that the start command of its node should name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub start_command: Option<StartCommand>,
+}
+
+/// The directories that the start command of a node should name. A node finds an added disk only through another disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct StartCommand {
+    /// The node number.
+    pub node: u64,
+    /// The number of working disks that the present command names. Null if the node is not the responding node.
+    pub named: Option<u64>,
+    /// The directories of all disks of the node. Bytes that are not valid UTF-8 are replaced.
+    pub directories: Vec<String>,
 }
 
 /// The response to a change of a node, which names that node.

@@ -19,6 +19,7 @@ pub mod cluster;
 pub mod disks;
 pub mod imports;
 pub mod limits;
+pub mod metadata;
 pub mod notify;
 pub mod permissions;
 pub mod refusal;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use cli::arguments::{read_size, read_span};
+use cluster::Provenance;
 use s3_client::ETags;
 use serde::Deserialize;
 use store::StoreConfig;
@@ -75,6 +76,13 @@ pub(super) struct BackgroundSettings {
     /// ETags are not MD5 digests, as with `minio server --no-compat`.
     #[arg(long, env = "STONECROP_SHADOW_OPAQUE_ETAGS")]
     shadow_opaque_etags: bool,
+
+    /// Mark the store as a copy of another, so that it deletes nothing at the tiers that both use.
+    ///
+    /// Use this for a clone of a virtual machine or of a volume. A copy of the files is detected without the flag. The
+    /// mark persists until `stonecrop admin class sweep --claim`.
+    #[arg(long, env = "STONECROP_COPY")]
+    copy: bool,
 }
 
 impl BackgroundSettings {
@@ -83,6 +91,7 @@ impl BackgroundSettings {
     }
 
     pub(super) fn check(self, store: &mut StoreConfig, s3: &mut s3::Config) -> Result<(), Error> {
+        store.provenance = if self.copy { Provenance::Copy } else { Provenance::Detected };
         store.scrub_period = check_scrub_days(self.scrub_days.unwrap_or(14))?;
         store.repair_rate = self.repair_rate.as_deref().map(check_repair_rate).transpose()?;
         store.snapshots = check_schedule(self.snapshots.as_deref().unwrap_or_default())?;

@@ -147,7 +147,7 @@ pub(crate) async fn set_rewrite_rate(
 
 /// Deletes this cluster's objects at a tier that no data refers to. Crashes can leave such objects.
 ///
-/// On a copy of a cluster, this request would delete what the original has uploaded since.
+/// A copy of a store refuses the request without `claim`, because it would delete the data of the original.
 #[utoipa::path(
     post,
     path = "/admin/v2/tiers/sweep",
@@ -157,9 +157,14 @@ pub(crate) async fn set_rewrite_rate(
 )]
 pub(crate) async fn sweep_tier(
     State(state): State<AdminState>,
-    Sent(Sweep { tier, dry_run }): Sent<Sweep>,
+    Sent(Sweep { tier, dry_run, claim }): Sent<Sweep>,
 ) -> ApiResult<Swept> {
-    let mode = if dry_run { SweepMode::DryRun } else { SweepMode::Delete };
+    let mode = match (dry_run, claim) {
+        (true, true) => return Err(Refused::invalid("`claim` cannot be combined with `dry_run`")),
+        (true, false) => SweepMode::DryRun,
+        (false, true) => SweepMode::Claim,
+        (false, false) => SweepMode::Delete,
+    };
     let SweepReport { objects, bytes, kept, recent } = state.store.tiers().sweep(&tier_request(tier), mode).await?;
     if !dry_run {
         // A new audit clears the warning about unknown objects.

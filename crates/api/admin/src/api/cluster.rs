@@ -10,7 +10,7 @@ use store::Freshness;
 use super::{AdminState, ApiResult, bundles};
 use crate::permission::Caller;
 use crate::refused::Refused;
-use crate::{class_report, disk_report, metrics, report};
+use crate::{class_report, disk_report, metrics, report, start_command};
 
 /// The validity period of a join token.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -42,7 +42,8 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
     // Raft remembers its last leader after the quorum is lost.
     let leader = overview.leader.filter(|_| state.cluster.health().can_commit);
     let heal_obstacle = disk_report::heal_obstacle(&state.cluster);
-    Ok(Json(Overview { leader, heal_obstacle, suggestion, small_objects, ..overview }))
+    let start_command = start_command::of_own_node(&state);
+    Ok(Json(Overview { leader, heal_obstacle, suggestion, small_objects, start_command, ..overview }))
 }
 
 /// Creates a token with which nodes can join the cluster for 24 hours.

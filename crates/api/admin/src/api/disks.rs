@@ -10,6 +10,7 @@ use axum::extract::{Path, State};
 use cluster::DiskCommand;
 
 use super::{AdminState, ApiResult, Sent};
+use crate::start_command;
 
 /// Adds a directory as a disk of a running node.
 #[utoipa::path(
@@ -27,7 +28,7 @@ pub(crate) async fn add_disk(
 ) -> ApiResult<ChangedDisk> {
     let directory = PathBuf::from(OsString::from_vec(new.directory.into_bytes()));
     let disk = state.cluster.add_disk(node, &directory, new.kind.as_deref()).await?;
-    Ok(Json(ChangedDisk { disk }))
+    Ok(Json(ChangedDisk { disk, start_command: start_command::after_addition(&state, node, &directory) }))
 }
 
 /// Removes a disk permanently. The disk must be empty, or its shards must have been rebuilt on other disks.
@@ -111,10 +112,10 @@ pub(crate) async fn label_disk(
     Sent(DiskLabel { kind }): Sent<DiskLabel>,
 ) -> ApiResult<ChangedDisk> {
     let disk = state.cluster.label_disk(&disk, &kind).await?;
-    Ok(Json(ChangedDisk { disk }))
+    Ok(Json(ChangedDisk { disk, start_command: None }))
 }
 
 async fn command(state: &AdminState, disk: &str, command: DiskCommand) -> ApiResult<ChangedDisk> {
     let disk = state.cluster.command_disk(disk, command).await?;
-    Ok(Json(ChangedDisk { disk }))
+    Ok(Json(ChangedDisk { disk, start_command: None }))
 }

@@ -12,6 +12,7 @@ pub(crate) mod cluster;
 pub(crate) mod disks;
 mod imports;
 mod limits;
+mod metadata;
 pub(crate) mod nodes;
 mod permissions;
 pub(crate) mod root;
@@ -24,6 +25,7 @@ pub(crate) mod trace;
 pub(crate) mod work;
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::cluster::Cluster;
@@ -79,6 +81,8 @@ pub struct AdminState {
     pub reports: Arc<dyn services::ServiceReports>,
     /// The S3 address of this node.
     pub s3_address: SocketAddr,
+    /// The storage directories that the start command of this node names, without symbolic links.
+    pub named_directories: Arc<[PathBuf]>,
 }
 
 /// The result of an admin API handler: a JSON body or an error.
@@ -111,6 +115,8 @@ fn documented() -> OpenApiRouter<AdminState> {
         (routes!(activity::certificates), AnyOf(&[Action::AdminServerInfo])),
         (routes!(cluster::upgrade), AnyOf(&[Action::AdminServerInfo, Action::AdminServerUpdate])),
         (routes!(cluster::finish_upgrade), AnyOf(&[Action::AdminServerUpdate])),
+        (routes!(metadata::list_doubts), AnyOf(&[Action::AdminServerInfo, Action::AdminConfigUpdate])),
+        (routes!(metadata::confirm_metadata), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(nodes::remove_node), AnyOf(&[Action::AdminDecommission])),
         (routes!(nodes::drain_node), AnyOf(&[Action::AdminDecommission])),
         (routes!(nodes::undrain_node), AnyOf(&[Action::AdminDecommission])),

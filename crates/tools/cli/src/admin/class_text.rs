@@ -79,8 +79,9 @@ pub(super) fn unreadable(Rewrite { unreadable_count, unreadable_objects, .. }: &
     )
 }
 
-pub(super) fn suggestion(Suggestion { erasure, command }: &Suggestion) -> String {
-    format!("the disks allow the erasure code {erasure}: change to it with `{command}`\n")
+pub(super) fn suggestion(Suggestion { erasure, command, adds_node_tolerance }: &Suggestion) -> String {
+    let gain = if *adds_node_tolerance { ", under which reads and writes continue without any one node" } else { "" };
+    format!("the disks allow the erasure code {erasure}{gain}: change to it with `{command}`\n")
 }
 
 fn rate_limit(rate: u64) -> String {

@@ -28,6 +28,8 @@ use crate::terminal::{self, Consent, StatusLine};
 /// outlasts a restart of the queried node.
 const FAILED_LOOKS_MAX: u64 = 600;
 
+const CLAIM_QUESTION: &str = "Every other copy of this store will lose data at the tiers. Is this store the only copy?";
+
 pub(super) async fn run(
     session: &Session,
     arguments: &AdminArguments,
@@ -40,14 +42,17 @@ pub(super) async fn run(
             apply(session, arguments, change, request).await?;
         }
         ClassAction::Remove(change) => apply(session, arguments, change, class_request(Method::DELETE, change)).await?,
-        ClassAction::Sweep { tier, credentials_file, dry_run } => {
+        ClassAction::Sweep { tier, credentials_file, dry_run, claim } => {
+            if *claim {
+                consent(arguments.yes).confirm(CLAIM_QUESTION)?;
+            }
             if !dry_run && Consent::if_attended(arguments.yes) == Consent::Ask {
-                let trial = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: true };
+                let trial = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: true, claim: false };
                 let found: Swept = read(&session.request_scan(Request::post("tiers/sweep").with(&trial)).await?)?;
                 let objects = s3_client::count(found.objects, "unknown object");
                 Consent::Ask.confirm(&format!("Permanently delete {objects} ({}) at {tier}?", bytes(found.bytes)))?;
             }
-            let sweep = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: *dry_run };
+            let sweep = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: *dry_run, claim: *claim };
             report(arguments, &session.request_scan(Request::post("tiers/sweep").with(&sweep)).await?)?;
         }
     }

@@ -16,6 +16,7 @@ mod identities;
 mod inventory;
 mod limits;
 mod lost;
+mod metadata;
 mod overview;
 mod parity;
 mod probe;
@@ -24,6 +25,7 @@ mod root_secret;
 mod session;
 mod shadow;
 mod speedtest;
+mod start_command;
 mod syntax;
 mod table;
 mod targets;
@@ -43,8 +45,8 @@ use anyhow::Context;
 use serde_json::Value;
 
 use crate::arguments::{
-    AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, LimitAction, RebalanceAction, ScrubAction,
-    Watch,
+    AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, LimitAction, MetadataAction, RebalanceAction,
+    ScrubAction, Watch,
 };
 use crate::dispatch::shell::consent_on_terminal;
 use crate::hooks::ServerHooks;
@@ -98,6 +100,9 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
         }
         if let AdminCommand::Heal(HealAction::Lost) = &arguments.command {
             return lost::run(&session, arguments).await;
+        }
+        if let AdminCommand::Metadata(MetadataAction::Confirm) = &arguments.command {
+            return metadata::confirm(&session, arguments).await.map(|()| ExitCode::SUCCESS);
         }
         if let AdminCommand::Bundle = &arguments.command {
             return bundles::convert(&session, arguments).await;

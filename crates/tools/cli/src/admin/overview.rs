@@ -6,7 +6,7 @@ use admin_wire::cluster::{Capacity, Disk, DiskState, Node, NodeState, Overview, 
 use admin_wire::work::Progress;
 use env::Env;
 
-use super::{class_text, lost};
+use super::{class_text, lost, start_command};
 use crate::terminal::quantity::{bytes, pace, span, tally, time_left};
 use crate::terminal::{Column, Table, Tone, plain};
 
@@ -51,6 +51,7 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     work(&mut out, seen, "rebalancing", &seen.rebalance)?;
     out.extend(seen.rewrite.iter().filter(|rewrite| rewrite.has_work()).map(class_text::progress));
     out.extend(seen.suggestion.iter().map(class_text::suggestion));
+    out.extend(seen.start_command.iter().map(start_command::advice));
     if let Some(seconds) = seen.unproven_seconds.filter(|seconds| CLOCK_ERROR_SECONDS < *seconds) {
         writeln!(
             out,

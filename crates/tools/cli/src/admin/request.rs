@@ -72,6 +72,7 @@ impl Request {
             AdminCommand::Rebalance(RebalanceAction::Resume(_)) => Self::post("rebalance/resume"),
             AdminCommand::Scrub(ScrubAction::Status(_)) => Self::get("scrub"),
             AdminCommand::Scrub(ScrubAction::Start) => Self::post("scrub/start"),
+            AdminCommand::Metadata(_) => Self::get("metadata/doubts"),
             AdminCommand::Held => Self::get("held"),
             AdminCommand::Reclaim(ReclaimScope { all: false }) => Self::post("reclaim"),
             AdminCommand::Reclaim(ReclaimScope { all: true }) => Self::post("reclaim").with_query("all=true"),

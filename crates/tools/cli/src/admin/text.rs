@@ -9,7 +9,9 @@ use anyhow::Context;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::{activity, buckets, bundles, class_text, inventory, limits, overview, table, upgrade, work};
+use super::{
+    activity, buckets, bundles, class_text, inventory, limits, metadata, overview, start_command, table, upgrade, work,
+};
 use crate::arguments::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
 use crate::terminal::{Column, Table, Tone};
 
@@ -37,12 +39,15 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         AdminCommand::Disk(DiskAction::List) => inventory::disks(&read(response)?),
         AdminCommand::Node(NodeAction::List) => inventory::nodes(&read(response)?),
         AdminCommand::Disk(action) => {
-            format!("disk {} {}\n", read::<ChangedDisk>(response)?.disk, disk_outcome(action))
+            let changed: ChangedDisk = read(response)?;
+            let advice = changed.start_command.as_ref().map(start_command::advice).unwrap_or_default();
+            format!("disk {} {}\n{advice}", changed.disk, disk_outcome(action))
         }
         AdminCommand::Node(action) => node_outcome(action),
         AdminCommand::Heal(action) => work::heal(action, response)?,
         AdminCommand::Rebalance(action) => work::rebalance(action, response)?,
         AdminCommand::Scrub(action) => work::scrub(action, response)?,
+        AdminCommand::Metadata(action) => metadata::text(action, &read(response)?),
         AdminCommand::Held => work::held(&read(response)?),
         AdminCommand::Reclaim(_) => bundles::reclaimed(&read(response)?),
         AdminCommand::Table(TableAction::Show) => table::of(&read(response)?)?,

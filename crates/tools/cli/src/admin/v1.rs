@@ -23,7 +23,7 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::Token => (Method::POST, "token".to_owned()),
         // Release 0.1 lacks the routes of the following commands, and responds to them with an error.
         AdminCommand::Class(_) => (Method::GET, "classes".to_owned()),
-        AdminCommand::Limit(_) => return Request::of(command),
+        AdminCommand::Limit(_) | AdminCommand::Metadata(_) => return Request::of(command),
         AdminCommand::Activity => (Method::GET, "activity".to_owned()),
         AdminCommand::Certificates => (Method::GET, "certificates".to_owned()),
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),

@@ -207,6 +207,9 @@ pub(crate) enum AdminCommand {
     ///
     /// The sizes exclude parity, and are upper bounds of what deleting the snapshots would free.
     Held,
+    /// List the doubts about the metadata, or confirm the metadata so that garbage collection resumes.
+    #[command(subcommand)]
+    Metadata(MetadataAction),
     /// Show or finish a rolling upgrade.
     #[command(subcommand)]
     Upgrade(UpgradeAction),
@@ -300,6 +303,18 @@ pub(crate) enum ScrubAction {
     Status(Watch),
     /// Reread all disks of all nodes now to detect corruption, from the beginning and at full speed.
     Start,
+}
+
+/// The subcommands of `stonecrop admin metadata`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum MetadataAction {
+    /// List the doubts, which are signs that the metadata may lack acknowledged changes.
+    List,
+    /// Accept the metadata as it is, and permanently delete the data that it does not reference.
+    ///
+    /// The command lists the doubts, asks for confirmation, and confirms only the listed ones. Metadata mirrors that
+    /// were set aside are deleted, and garbage collection resumes. Check first that the newest objects are present.
+    Confirm,
 }
 
 /// The subcommands of `stonecrop admin upgrade`.

@@ -30,7 +30,7 @@ pub(crate) enum ClassAction {
     Remove(ClassChange),
     /// Delete this cluster's objects at a remote tier that no data refers to. Crashes can leave such objects.
     ///
-    /// Do not run this command on a copy of a cluster: it would delete what the original has uploaded since.
+    /// A copy of a store refuses the command without --claim, because it would delete the data of the original.
     #[command(override_usage = "stonecrop admin class sweep --tier <URL> --credentials-file <FILE>")]
     Sweep {
         /// Sweep the tier at this URL, as it was given to `class set`.
@@ -42,6 +42,11 @@ pub(crate) enum ClassAction {
         /// Count the unknown objects, and delete nothing.
         #[arg(long)]
         dry_run: bool,
+        /// Declare that this store is the only remaining copy, so that it deletes data at all its tiers again.
+        ///
+        /// The original, and every other copy, then loses the objects that this store does not need.
+        #[arg(long, conflicts_with = "dry_run")]
+        claim: bool,
     },
 }
 

@@ -30,7 +30,7 @@ pub use text_file::read_text;
 
 pub(crate) use access_keys::{AccessKeyAction, KeySettings};
 pub(crate) use admin::{
-    AccountAction, AdminCommand, BucketAction, HealAction, RebalanceAction, ReclaimScope, ScrubAction,
+    AccountAction, AdminCommand, BucketAction, HealAction, MetadataAction, RebalanceAction, ReclaimScope, ScrubAction,
     SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
 };
 pub(crate) use bench::{BenchArguments, BenchOperation, BenchPayload};

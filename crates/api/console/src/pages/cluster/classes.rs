@@ -98,10 +98,12 @@ fn cells(pool: &Pool, bytes: u64) -> Markup {
 }
 
 /// Renders the suggested erasure code, with its command and a link to the form that applies it.
-pub(super) fn suggestion(request: &PageRequest, Suggestion { erasure, command }: &Suggestion) -> Markup {
+pub(super) fn suggestion(request: &PageRequest, suggestion: &Suggestion) -> Markup {
+    let Suggestion { erasure, command, adds_node_tolerance } = suggestion;
     html! {
         p.notice.plain {
             "The disks allow a better erasure code. "
+            @if *adds_node_tolerance { "With it, reads and writes continue without any one node. " }
             @if request.may_open("class") {
                 a href=(class::link("STANDARD", erasure)) { "Change to " (erasure) } ", or run " code { (command) } "."
             }

@@ -1,0 +1,41 @@
+//! Advises the operator to name all disks of a grown node in its start command.
+//!
+//! A node finds the disks that were added at run time through those that its command names. The loss of the named
+//! disks therefore stops the node, although the erasure code may tolerate it.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use admin_wire::disks::StartCommand;
+
+use crate::api::AdminState;
+
+/// Returns the advice for this node, if its command omits disks and names no more than may be lost.
+pub(crate) fn of_own_node(state: &AdminState) -> Option<StartCommand> {
+    let (node, topology) = (state.cluster.node(), state.cluster.topology());
+    let working = topology.disks().values().filter(|disk| disk.node == node && disk.is_responsive());
+    let (named, omitted): (Vec<_>, Vec<_>) = working.partition(|disk| state.named_directories.contains(&disk.path));
+    // A store without parity is usually about to get some.
+    let tolerated = usize::from(topology.standard_table().profile().parity()).max(1);
+    let is_fragile = !omitted.is_empty() && named.len() <= tolerated;
+    is_fragile.then(|| command(node.0, Some(named.len() as u64), directories(state, node.0)))
+}
+
+/// Returns the advice for `node` after it has added the directory `added`. The command of another node is unknown.
+pub(crate) fn after_addition(state: &AdminState, node: u64, added: &Path) -> Option<StartCommand> {
+    if node == state.cluster.node().0 {
+        return of_own_node(state);
+    }
+    let mut directories = directories(state, node);
+    directories.insert(added.to_path_buf());
+    Some(command(node, None, directories))
+}
+
+fn directories(state: &AdminState, node: u64) -> BTreeSet<PathBuf> {
+    let disks = state.cluster.health().disks.into_iter();
+    disks.filter(|disk| disk.node.0 == node).map(|disk| disk.path).collect()
+}
+
+fn command(node: u64, named: Option<u64>, directories: BTreeSet<PathBuf>) -> StartCommand {
+    StartCommand { node, named, directories: directories.iter().map(|path| path.display().to_string()).collect() }
+}

@@ -1,0 +1,46 @@
+//! `stonecrop admin metadata`: lists the doubts about the metadata, and confirms them.
+
+use admin_wire::metadata::{Doubts, MetadataConfirmation};
+use s3_client::count;
+
+use super::report;
+use super::request::Request;
+use super::session::Session;
+use super::text::read;
+use crate::arguments::{AdminArguments, MetadataAction};
+use crate::dispatch::shell::consent;
+use crate::terminal;
+
+const NO_DOUBTS: &str = "there are no doubts about the metadata\n";
+const MIRRORS: &str = "A confirmation permanently deletes the metadata mirrors that were set aside for these doubts.\n";
+const COLLECTION: &str = "It also resumes garbage collection, which permanently deletes all data that the metadata \
+    does not reference. That includes every object that only newer metadata has.\n";
+
+/// Shows the open doubts on standard error, and confirms exactly those if the user agrees.
+pub(super) async fn confirm(session: &Session, arguments: &AdminArguments) -> anyhow::Result<()> {
+    let response = session.request(Request::of(&arguments.command)).await?;
+    let open: Doubts = read(&terminal::plain_response(&response))?;
+    if open.doubts.is_empty() {
+        return report(arguments, &response);
+    }
+    eprint!("{}", list(&open));
+    consent(arguments.yes).confirm(&format!("{}: Confirm the metadata?", session.url))?;
+    let confirmation = MetadataConfirmation { ids: open.doubts.into_iter().map(|doubt| doubt.id).collect() };
+    report(arguments, &session.request(Request::post("metadata/confirm").with(&confirmation)).await?)
+}
+
+/// Formats the `doubts` that `action` has listed or confirmed.
+pub(super) fn text(action: &MetadataAction, doubts: &Doubts) -> String {
+    match (action, doubts.doubts.len()) {
+        (_, 0) => NO_DOUBTS.to_owned(),
+        (MetadataAction::List, _) => list(doubts),
+        (MetadataAction::Confirm, confirmed) => format!("confirmed {}\n", count(confirmed as u64, "doubt")),
+    }
+}
+
+/// Formats one line for each doubt, and the effects of their confirmation.
+fn list(Doubts { doubts }: &Doubts) -> String {
+    let lines = doubts.iter().map(|doubt| format!("{}  {}\n", doubt.id, doubt.reason));
+    let collection = if doubts.iter().any(|doubt| doubt.holds_collection) { COLLECTION } else { "" };
+    format!("{}{MIRRORS}{collection}", String::from_iter(lines))
+}
