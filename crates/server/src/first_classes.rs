@@ -15,6 +15,7 @@ use store::class::{ClassRequest, Consent, DiskRequest, PoolId, Profile, StorageC
 
 use crate::config::Config;
 use crate::stack::Stack;
+use crate::tasks::Tasks;
 
 /// The name of the cluster-wide value, and its two states.
 const STATE: &str = "first-classes";
@@ -22,7 +23,7 @@ const PENDING: &[u8] = b"pending";
 const DONE: &[u8] = b"done";
 
 /// The node that creates a cluster. Its settings define the classes.
-const FIRST_NODE: u64 = 1;
+pub(crate) const FIRST_NODE: u64 = 1;
 
 /// Interval between attempts while the cluster lacks disks.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -66,15 +67,16 @@ impl FirstClasses {
         Ok(None)
     }
 
-    /// Tries once to define the classes. Returns them if they are still pending.
-    pub(crate) async fn attempt(self) -> Option<Self> {
-        let error = self.define().await.err()?;
-        tracing::warn!("cannot define the storage classes of MinIO's variables yet, retrying: {error:#}");
-        Some(self)
+    /// Tries once to define the classes, and starts a task that retries if they are still pending.
+    pub(crate) async fn begin(self, tasks: &mut Tasks, clock: Arc<dyn Clock>) {
+        if let Err(error) = self.define().await {
+            tracing::warn!("cannot define the storage classes of MinIO's variables yet, retrying: {error:#}");
+            tasks.start("first classes", self.retry(clock));
+        }
     }
 
     /// Repeats the attempt until it succeeds.
-    pub(crate) async fn retry(self, clock: Arc<dyn Clock>) {
+    async fn retry(self, clock: Arc<dyn Clock>) {
         loop {
             clock.sleep(RETRY_INTERVAL).await;
             match self.define().await {

@@ -23,6 +23,7 @@ mod credentials;
 mod descriptors;
 mod ephemeral;
 mod first_classes;
+mod first_code;
 mod fsck;
 mod fsck_keys;
 mod hooks;

@@ -386,13 +386,12 @@ async fn open<'a>(
         _ => None,
     };
     let first_classes = FirstClasses::pending(config, stack).await?;
+    crate::first_code::start(&env, tasks, config, stack).await?;
     let cors_origins = cors::origins(config, &stack.cluster).await?;
     carry_out(&config.plan, &env, stack, &directory).await;
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
-    if let Some(classes) = first_classes
-        && let Some(pending) = classes.attempt().await
-    {
-        tasks.start("first classes", pending.retry(env.clock.clone()));
+    if let Some(classes) = first_classes {
+        classes.begin(tasks, env.clock.clone()).await;
     }
     let directory = Arc::new(directory);
     Ok(Opened { env, stack, directories, pair, origin, token, directory, keyring, may_lack_keys, cors_origins })

@@ -39,6 +39,8 @@ pub(crate) struct Stack {
     pub(crate) maintenance: Maintenance,
     /// The configured storage directories, without symbolic links.
     pub(crate) named_directories: Arc<[PathBuf]>,
+    /// Whether no other node had disks when this one started.
+    pub(crate) is_alone_at_start: bool,
     background: Option<Background>,
 }
 
@@ -49,6 +51,7 @@ impl Stack {
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
         let env = Env { files: cluster.files(), ..env };
+        let is_alone_at_start = cluster.topology().disks().values().all(|disk| disk.node == cluster.node());
         let named_directories = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path)).collect();
         let opened = {
             let _quorum_wait = cluster.suspend_timeouts();
@@ -62,7 +65,7 @@ impl Stack {
         let (store, maintenance, queues) = opened.context("cannot read the metadata")?;
         let has_background = config.work == Work::Background && !cluster.is_read_only();
         let background = has_background.then(|| Background::start(&maintenance, queues));
-        Ok(Self { cluster, store, maintenance, named_directories, background })
+        Ok(Self { cluster, store, maintenance, named_directories, is_alone_at_start, background })
     }
 
     /// Stops background work, then flushes and closes the metadata and the disks.
