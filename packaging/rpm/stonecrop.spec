@@ -42,6 +42,7 @@ fi
 %config(noreplace) /etc/default/stonecrop
 /usr/bin/stonecrop
 /usr/lib/systemd/system/stonecrop.service
+/usr/lib/systemd/system-generators/stonecrop-mounts
 /usr/share/bash-completion/completions/stonecrop
 /usr/share/fish/vendor_completions.d/stonecrop.fish
 /usr/share/zsh/site-functions/_stonecrop

@@ -1,6 +1,8 @@
 """What packages rely on: notices to systemd, the URL for health checks, and the program under the name `mc`."""
 
 import json
+import os
+import shutil
 import socket
 import subprocess
 import tempfile
@@ -8,7 +10,7 @@ import tempfile
 import pytest
 import urllib3
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary
+from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary
 
 HTTP = urllib3.PoolManager(retries=False)
 
@@ -76,3 +78,31 @@ def test_init_jobs_mean_what_they_mean_to_mc(make_server, mc, tmp_path):
     mc("version enable store/assets")
     assert own.client().get_bucket_versioning(Bucket="assets")["Status"] == "Enabled"
     assert "stonecrop server --help" in mc("admin config set store api", code=1)
+
+
+@pytest.mark.skipif(shutil.which("systemd-escape") is None, reason="systemd is not installed")
+def test_the_service_is_ordered_after_the_mounts_that_can_hold_its_disks(tmp_path):
+    points = ["/", "none", "/var", "/home", "/mntx", "/mnt/disk-1", "/srv/my\\040disk/", "/tank/a"]
+    lines = ["# /dev/sdz /mnt/commented ext4", "", *(f"/dev/sda {point} ext4 nofail 0 2" for point in points)]
+    (tmp_path / "fstab").write_text("\n".join(lines))
+    (tmp_path / "units/stonecrop.service.d").mkdir(parents=True)
+    (tmp_path / "units/stonecrop.service.d/override.conf").write_text("[Service]\nReadWritePaths=/other -/tank/\n")
+    (tmp_path / "units/data-b.mount").write_text("[Mount]\nWhere=/data/b\n")
+    variables = {"SYSTEMD_FSTAB": str(tmp_path / "fstab"), "STONECROP_TEST_UNITS": str(tmp_path / "units")}
+    subprocess.run([ROOT / "packaging/systemd/stonecrop-mounts", tmp_path / "out"], env=os.environ | variables, check=True)
+    units = ["data-b", "var", "mnt-disk\\x2d1", "srv-my\\x20disk", "tank-a"]
+    written = (tmp_path / "out/stonecrop.service.d/mounts.conf").read_text()
+    assert written.splitlines() == ["[Unit]", *(f"After={unit}.mount" for unit in units)]
+
+
+def test_the_service_creates_no_second_store_when_its_disks_are_replaced(make_server, tmp_path):
+    server = make_server(disks=2, environment={"STATE_DIRECTORY": str(tmp_path / "state")})
+    default, dedicated = [tmp_path / "state/data"], server.disks
+    server.disks = default
+    server.start().client().create_bucket(Bucket="kept")
+    server.stop()
+    server.disks = dedicated
+    with pytest.raises(RuntimeError, match="state/data.* has the store of an earlier start"):
+        server.start()
+    server.disks = default + dedicated
+    server.start().client().head_bucket(Bucket="kept")

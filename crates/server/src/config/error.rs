@@ -32,6 +32,11 @@ pub(crate) enum Error {
     NotEphemeral { argument: String },
     #[error("{directory:?} belongs to an ephemeral server and will be deleted: rename it to keep a store in it")]
     EphemeralDisk { directory: PathBuf },
+    #[error(
+        "{path:?} has the store of an earlier start, and all configured disks are empty: list that directory in \
+         STONECROP_DISKS too, or delete it to create a new store"
+    )]
+    StoreLeftBehind { path: PathBuf },
     /// Settings conflict, or one lacks another that it requires.
     #[error("{0}")]
     Together(&'static str),

@@ -27,6 +27,7 @@ mod minio_services;
 mod minio_targets;
 mod nodes;
 mod observers;
+mod packaged;
 mod ranges;
 mod root;
 mod targets;
@@ -144,6 +145,9 @@ impl Config {
             config.cluster.disks.iter().find_map(|disk| crate::ephemeral::enclosing_directory(disk))
         {
             return Err(Error::EphemeralDisk { directory });
+        }
+        if let Some(directory) = environment().get(packaged::STATE_DIRECTORY) {
+            packaged::check(directory.as_ref(), &config.cluster.disks, files)?;
         }
         config.cluster.parity = minio.classes.standard_parity.filter(|_| config.cluster.profile.is_none());
         Ok(Self { minio, unknown_variables, ..config })
