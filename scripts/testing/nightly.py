@@ -8,8 +8,10 @@ from . import checks, clients
 from .report import Outcome, Result
 from .run import Finished, Run
 
-# The first release, and the latest one.
-OLDER_RELEASES = {"0.1": "66881e6", "0.6": "1355549"}
+# The first release, the last one without tables, and the latest one.
+OLDER_RELEASES = {"0.1": "66881e6", "0.6": "1355549", "0.7": "5fa96318"}
+# The releases for the tests with the marker `before_0_7`.
+BEFORE_0_7 = ("0.1", "0.6")
 # The number of seeds, and the options of `sim`. The first seeds of each mode are also those of crates/sim/tests/world.rs.
 SWEEPS = [
     (100, "--seed 1000 --seconds 4"),
@@ -56,7 +58,8 @@ def sweeps(run: Run) -> None:
 def upgrade_from(run: Run, release: str, older: str) -> None:
     """Upgrades one node and a cluster from an older release, and rolls the upgrade back."""
     newer = str(run.target / "release/stonecrop")
-    selection, binaries = ["tests/blackbox", "-m", "older_binary"], {"STONECROP_BINARY": newer, "STONECROP_OLDER_BINARY": older}
+    markers = "older_binary" if release in BEFORE_0_7 else "older_binary and not before_0_7"
+    selection, binaries = ["tests/blackbox", "-m", markers], {"STONECROP_BINARY": newer, "STONECROP_OLDER_BINARY": older}
     clients.pytest(run, f"upgrade of one node from {release}", *selection, suffix=f" (from {release})", **binaries)
     for scenario in ("finished", "taken-back"):
         command = ["scripts/upgrade", older, "--newer", newer, "--only", scenario, "--seconds", "5"]

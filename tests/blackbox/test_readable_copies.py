@@ -343,6 +343,7 @@ def test_a_target_that_serves_a_newer_kept_version_is_not_proven(make_server):
 
 @pytest.mark.nightly
 @pytest.mark.older_binary
+@pytest.mark.before_0_7
 @pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
 def test_an_older_site_is_compared_and_never_proven(make_server, tmp_path):
     here, older = with_vault(Side(make_server().start())), Server(tmp_path / "older", binary=OLDER).start()

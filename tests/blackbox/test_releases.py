@@ -15,19 +15,23 @@ from kept_description import ENDING, describe, differences
 from kept_store import RELEASES, KeptStore, addresses_held
 from machine_clock import machine_clock
 from stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
+from support import kept_services
 from support.classes import Operator
 from support.kept_sites import ARCHIVE_NAME, EVENTS, LINKS, PAIRS, TARGETS, KeptSites, Site
 from support.receiver import Receiver
 from test_identities import Identity, allow, code, policy
+from warehouse import Warehouse
 
 SITE_ARCHIVES = sorted(RELEASES.glob(f"*/{ARCHIVE_NAME}.tar.xz"))
-ARCHIVES = sorted(set(RELEASES.glob("*/*.tar.xz")) - set(SITE_ARCHIVES))
+SERVICE_ARCHIVES = sorted(RELEASES.glob(f"*/{kept_services.ARCHIVE_NAME}.tar.xz"))
+ARCHIVES = sorted(set(RELEASES.glob("*/*.tar.xz")) - set(SITE_ARCHIVES) - set(SERVICE_ARCHIVES))
 # The default tier opens one archive of each release and of each shape. The nightly tier opens all, and also re-encodes them.
 DEFAULT_ARCHIVES = [RELEASES / f"{name}.tar.xz" for name in ("0.1/three", "level-4/six-killed", "level-5/one-killed")]
 
 
 def test_releases_are_kept():
-    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "level-4", "level-5"}
+    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "level-4", "level-5", "0.7"}
+    assert {archive.parent.name for archive in SERVICE_ARCHIVES} >= {"0.7"}
     assert {archive.parent.name for archive in SITE_ARCHIVES} >= {"0.6"}
 
 
@@ -100,7 +104,8 @@ def reencode(node):
     """Finishes the upgrade, and rewrites all data twice: with another erasure code, and then with compression."""
     operator = Operator(node)
     erasure = "1+1" if len(node.disks) == 1 else "3+3"
-    operator.set_class("STANDARD", "--compress", code=1, said="finish the upgrade first: `stonecrop admin upgrade finish`")
+    if json.loads(operator("admin", "upgrade", "status", "--json"))["level"] < 7:
+        operator.set_class("STANDARD", "--compress", code=1, said="finish the upgrade first: `stonecrop admin upgrade finish`")
     operator("admin", "upgrade", "finish")
     if len(node.disks) == 1:
         node.disks.append(node.root / "disk2")
@@ -187,6 +192,32 @@ def write(node, manifest):
         assert reader.get_object(Bucket=bucket, Key="no/user")["Body"].read() == b"no/user"
         assert code(reader.get_object, Bucket=bucket, Key="no/group") == "AccessDenied"
     return written
+
+
+@pytest.mark.parametrize("archive", SERVICE_ARCHIVES, ids=lambda archive: archive.parent.name)
+def test_services_of_an_earlier_release_continue_their_work(archive, tmp_path):
+    manifest = json.loads((archive.parent / f"{kept_services.ARCHIVE_NAME}.json").read_text())
+    with addresses_held():
+        store = kept_services.KeptServices(tmp_path).unpack(archive)
+        home = store.home
+        try:
+            assert store.start().contents() == manifest
+            assert [pool["erasure"] for pool in store.classes()["closed_pools"]] == ["2+2"]
+            assert 0 < Operator(home).overview()["small_objects"]["packed_bytes"]
+            home.run("admin", "rebalance", "resume")
+            home.run("admin", "class", "set", "STANDARD", "--wait")
+            home.run("reclaim", "--all")
+            assert len(store.tier.objects("cold")) == 2
+            home.run("admin", "class", "delete", "GLACIER_IR", "--yes", "--wait")
+            assert store.tier.objects("cold") == {} and store.classes()["closed_pools"] == []
+            home.restart()
+            assert store.contents() == manifest
+            assert Warehouse(home, "lake").load("db.sales").append(4).amounts() == [*manifest["rows"], 4]
+            home.stop()
+            report = home.fsck()
+            assert report.returncode == 0, report.stdout
+        finally:
+            store.kill()
 
 
 @pytest.mark.parametrize("archive", SITE_ARCHIVES, ids=lambda archive: archive.parent.name)

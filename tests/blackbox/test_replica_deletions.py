@@ -182,6 +182,7 @@ def test_a_promotion_warns_of_unreadable_versions_and_of_an_unfinished_first_rou
 
 @pytest.mark.nightly
 @pytest.mark.older_binary
+@pytest.mark.before_0_7
 @pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
 def test_an_older_target_that_serves_a_deleted_version_is_incomplete(make_server, tmp_path):
     source, older = Side(make_server().start()), Server(tmp_path / "older", binary=OLDER).start()

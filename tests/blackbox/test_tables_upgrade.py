@@ -28,6 +28,7 @@ LEGACY = {".stonecrop/catalog/warehouse.json": b"mine", ".stonecrop/catalog/name
 pytestmark = [
     pytest.mark.nightly,
     pytest.mark.older_binary,
+    pytest.mark.before_0_7,
     pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release"),
 ]
 

@@ -334,6 +334,7 @@ def test_no_default_retention_is_dated_by_a_wrong_clock(make_server, tmp_path):
 
 @pytest.mark.nightly
 @pytest.mark.older_binary
+@pytest.mark.before_0_7
 @pytest.mark.skipif("STONECROP_OLDER_BINARY" not in os.environ, reason="needs an older release")
 def test_an_older_leader_does_not_trust_the_base_during_a_return_pass(make_server):
     here, there = Side(make_server(binary=os.environ["STONECROP_OLDER_BINARY"]).start()), Side(make_server().start())
