@@ -14,6 +14,7 @@
 //! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
 //! | 7 | 0.7 | classes; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3; tables |
+//! | 8 | unreleased | the handoff index; the replay limit |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
@@ -40,7 +41,7 @@ pub type FeatureLevel = u16;
 pub const FIRST: FeatureLevel = 1;
 
 /// The highest feature level that this release supports.
-pub const HIGHEST: FeatureLevel = 7;
+pub const HIGHEST: FeatureLevel = 8;
 
 /// The feature level from which a manifest belongs to its write and is stored in the write index. Any number of records
 /// may reference it, in trees that are copies of each other. The manifest inside such a record shows the state at
@@ -94,6 +95,12 @@ pub const TABLES: FeatureLevel = 7;
 
 /// The feature level from which inventory reports can be Parquet files.
 pub const PARQUET_INVENTORIES: FeatureLevel = 7;
+
+/// The feature level from which the handoff index lists the stripes that have shards on handoff disks.
+pub const HANDOFF_INDEX: FeatureLevel = 8;
+
+/// The feature level from which a command is refused if the result of an earlier attempt may have been forgotten.
+pub const REPLAY_LIMIT: FeatureLevel = 8;
 
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);

@@ -285,6 +285,9 @@ pub enum Refusal {
     /// The key belongs to a table, and cannot be restored or merged on its own.
     #[error("the key belongs to a table")]
     TableKey,
+    /// So many results were remembered since the command's first proposal that its own may have been forgotten.
+    #[error("the result of an earlier attempt may have been forgotten")]
+    ResultForgotten,
 }
 
 impl Refusal {
@@ -329,6 +332,7 @@ impl Refusal {
             | Self::HasCatalog
             | Self::UncoversRecord
             | Self::TableKey
+            | Self::ResultForgotten
             | Self::QuotaExceeded => true,
             Self::NoSuchBucket
             | Self::InvalidName

@@ -390,6 +390,7 @@ impl From<Refusal> for Error {
             | Refusal::Incomplete
             | Refusal::BundleChanged
             | Refusal::NotBundling
+            | Refusal::ResultForgotten
             | Refusal::StillNamed(_) => Self::Unavailable { reason: refusal.to_string() },
             Refusal::InvalidManifest(_) => {
                 tracing::error!(%refusal, "the metadata service rejected a manifest that this node created");

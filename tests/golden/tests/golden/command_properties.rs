@@ -103,6 +103,7 @@ Command::ChangeObjects level=7 adds replayable quota cause complete=300 segments
 Command::ChangeObjects.2 level=7 replayable cause complete=300 segments=1
 Command::PromoteBucket level=7 bound=Allowed
 Command::CopySnapshot level=7 adds
+Command::IndexHandoffs level=8 replayable
 ObjectDetail::Tags level=1 adds cause
 ObjectDetail::Acl level=1 adds cause
 ObjectDetail::Retention level=1 adds cause
@@ -132,10 +133,10 @@ QueueCommand::StopListening level=7 replayable
 QueueCommand::ReportReads level=7 adds
 ";
 
-/// Returns the golden samples without a cause, and further samples for properties that depend on a command's fields.
+/// Returns the golden samples without a wrapper, and further samples for properties that depend on a command's fields.
 fn samples() -> Vec<(String, Command)> {
     let mut samples = commands();
-    samples.retain(|(_, command)| !matches!(command, Command::Caused(_)));
+    samples.retain(|(_, command)| !matches!(command, Command::Caused(_) | Command::Counted(_)));
     let varied = samples.iter().filter_map(|(name, command)| Some((format!("{name}+"), vary(command.clone())?)));
     samples.extend(varied.collect::<Vec<_>>());
     samples.extend(queue_commands().into_iter().map(|(name, command)| (name, Command::Queue(command))));

@@ -20,7 +20,7 @@ use crate::class_commands::POOL;
 use crate::event_commands::cause;
 use crate::snapshot_commands::{copy_key, copy_object, copy_part, drop, fork, restore, set, take};
 use crate::values::*;
-use crate::{class_commands, replica_commands, table_commands};
+use crate::{class_commands, handoff_commands, replica_commands, table_commands};
 
 const BUCKET: BucketId = BucketId(300);
 const EPOCH: IntentEpoch = IntentEpoch(7);
@@ -335,6 +335,8 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
         ChangeObjects: [table_commands::change(false), table_commands::change(true)],
         PromoteBucket: [table_commands::promote()],
         CopySnapshot: [table_commands::copy_snapshot()],
+        IndexHandoffs: [Command::IndexHandoffs(IndexHandoffs { limit: 300 })],
+        Counted: [handoff_commands::counted_deletion()],
     });
     let retention = Retention { mode: RetentionMode::Governance, until: UnixMillis(1_700_000_000_000) };
     let details = variants!(ObjectDetail {

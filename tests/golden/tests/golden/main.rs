@@ -9,6 +9,7 @@ mod class_commands;
 mod command_properties;
 mod commands;
 mod event_commands;
+mod handoff_commands;
 mod history;
 mod peer_messages;
 mod replica_commands;

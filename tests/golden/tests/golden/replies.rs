@@ -120,6 +120,7 @@ fn refusals() -> Vec<(String, Refusal)> {
         HasCatalog: [Refusal::HasCatalog],
         UncoversRecord: [Refusal::UncoversRecord],
         TableKey: [Refusal::TableKey],
+        ResultForgotten: [Refusal::ResultForgotten],
     })
 }
 
@@ -151,6 +152,7 @@ fn since(refusal: &Refusal) -> u16 {
         | Refusal::HasCatalog
         | Refusal::UncoversRecord
         | Refusal::TableKey => 7,
+        Refusal::ResultForgotten => 8,
         Refusal::BucketExists(bucket) if 0 < bucket.epoch => 7,
         _ => 1,
     }

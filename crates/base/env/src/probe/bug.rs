@@ -209,11 +209,21 @@ pub enum Bug {
     OldBodyKept,
     /// Injected bug: a sparse bundle is not rewritten while the disks are full.
     RewriteWithoutReserve,
+    /// Injected bug: a stripe with a handoff shard is not entered into the handoff index.
+    HandoffNotIndexed,
+    /// Injected bug: the fault tolerance counts a handoff shard on the disk of its slot.
+    HandoffCountedAtSlot,
+    /// Injected bug: the fault tolerance counts the shards that a manifest lists as missing.
+    MissingShardsIgnored,
+    /// Injected bug: the fault tolerance counts a node that has not responded yet.
+    UnheardNodeCounted,
+    /// Injected bug: the fault tolerance assumes that every disk of a node holds a metadata mirror.
+    MirrorsIgnored,
 }
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 101] = [
+    pub const ALL: [Self; 106] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -315,6 +325,11 @@ impl Bug {
         Self::AppendNotNoted,
         Self::OldBodyKept,
         Self::RewriteWithoutReserve,
+        Self::HandoffNotIndexed,
+        Self::HandoffCountedAtSlot,
+        Self::MissingShardsIgnored,
+        Self::UnheardNodeCounted,
+        Self::MirrorsIgnored,
     ];
 
     /// Returns whether this bug has been injected with [`Bug::inject`].

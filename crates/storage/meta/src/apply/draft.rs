@@ -9,7 +9,7 @@ use env::{Bug, UnixMillis};
 use super::quota::Growth;
 use super::replica;
 use super::version::Key;
-use crate::command::{Cause, LogStamp, Replica};
+use crate::command::{Cause, LogStamp, Replica, ResultCounts};
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::outcome::{Refusal, Reply};
@@ -20,9 +20,8 @@ use crate::record::{
 use crate::record::{ImportedId, StateRecord, UnknownFields, Versioning, WriteId};
 use crate::view::{BucketId, Edit, Edits, TreeId, View, read};
 
-/// Number of put and delete results that are remembered to deduplicate replays. A proposer may retry a command until
-/// this many others have been applied. At 5000 commands a second that is 13 s, longer than any request's commit
-/// timeout.
+/// Number of put and delete results that are remembered to deduplicate replays. A [`Counted`](crate::command::Counted)
+/// command is refused once this many others have been applied since its first proposal.
 const WRITE_RESULT_COUNT: u64 = 1 << 16;
 
 /// Number of results of completed uploads that are remembered. Clients may retry a completion minutes later.
@@ -92,6 +91,8 @@ pub(super) struct Draft<'a> {
     pub(super) events: Vec<Event>,
     /// The client request that caused the command, as its events report it.
     pub(super) cause: Option<&'a Cause>,
+    /// The result counts at the command's first proposal, if the command carries them.
+    pub(super) counts: Option<ResultCounts>,
     /// The bucket that the command changes, if it is bound to a replication source.
     pub(super) bound: Cell<Option<BucketId>>,
     /// Writes that this command has marked as shared. Kept here because reads do not see pending edits.
@@ -117,6 +118,7 @@ impl<'a> Draft<'a> {
             observed: Cell::new(None),
             events: Vec::new(),
             cause: None,
+            counts: None,
             bound: Cell::new(None),
             shared: BTreeSet::new(),
         })
@@ -302,10 +304,22 @@ impl<'a> Draft<'a> {
         self.read(TreeId::Objects(bucket), &keys::object(key))
     }
 
-    /// Returns the reply to an earlier proposal of the same command, if it is remembered.
-    pub(super) fn remembered(&self, result: &ResultKey) -> Result<Option<Reply>> {
+    /// Returns the result of an earlier proposal of the same command, if it is remembered. Refuses if there may have
+    /// been one that is forgotten. Commands call this before any check that depends on the state, because the proposer
+    /// takes a permanent refusal as proof that no attempt had an effect.
+    fn earlier_result(&self, result: &ResultKey) -> Decision<Option<ResultRecord>> {
         let (ResultKey::Write(key) | ResultKey::Upload(key)) = result;
-        let record: Option<ResultRecord> = self.read(TreeId::Internal, key)?;
+        let record = self.read(TreeId::Internal, key)?;
+        let is_covered = self.counts.is_none_or(|counts| match result {
+            ResultKey::Write(_) => self.remembers_since(counts.writes),
+            ResultKey::Upload(_) => self.state.upload_results.saturating_sub(counts.uploads) <= UPLOAD_RESULT_COUNT,
+        });
+        if record.is_some() || is_covered { Ok(record) } else { Err(Refusal::ResultForgotten.into()) }
+    }
+
+    /// Returns the reply to an earlier proposal of the same command, if it is remembered.
+    pub(super) fn remembered(&self, result: &ResultKey) -> Decision<Option<Reply>> {
+        let record = self.earlier_result(result)?;
         Ok(record.filter(|_| !Bug::OutcomesForgotten.is_injected()).map(|record| record.reply.into()))
     }
 
@@ -317,9 +331,7 @@ impl<'a> Draft<'a> {
     /// Returns the reply to an earlier proposal of the same command. Refuses if the remembered result has a different
     /// fingerprint.
     pub(super) fn remembered_of(&self, result: &ResultKey, fingerprint: u128) -> Decision<Option<Reply>> {
-        let (ResultKey::Write(key) | ResultKey::Upload(key)) = result;
-        let record: Option<ResultRecord> = self.read(TreeId::Internal, key)?;
-        let Some(record) = record else { return Ok(None) };
+        let Some(record) = self.earlier_result(result)? else { return Ok(None) };
         if record.fingerprint == Some(fingerprint) {
             Ok(Some(record.reply.into()))
         } else {

@@ -50,14 +50,23 @@ pub(super) fn advance_intent_epoch(draft: &mut Draft<'_>, command: &AdvanceInten
 pub(super) fn raise_level(draft: &mut Draft<'_>, command: &RaiseLevel) -> Decision<Reply> {
     let before = draft.state.level;
     draft.state.level = before.max(command.to);
-    if before < level::OWN_MANIFESTS && level::OWN_MANIFESTS <= draft.state.level {
-        let prefix = keys::writes();
-        let mut cursor = draft.view().cursor(TreeId::Internal)?;
-        cursor.seek(&prefix)?;
-        let has_writes = cursor.next()?.is_some_and(|(key, _)| key.starts_with(&prefix));
-        draft.state.ungathered = has_writes.then_some(WriteId(0));
+    let reaches = |level| before < level && level <= command.to;
+    if reaches(level::OWN_MANIFESTS) {
+        draft.state.ungathered = start_of_pass(draft)?;
+    }
+    if reaches(level::HANDOFF_INDEX) {
+        draft.state.unindexed = start_of_pass(draft)?;
     }
     Ok(Reply::Done)
+}
+
+/// Returns where a pass over the write index starts; `None` if the index is empty.
+fn start_of_pass(draft: &Draft<'_>) -> Decision<Option<WriteId>> {
+    let prefix = keys::writes();
+    let mut cursor = draft.view().cursor(TreeId::Internal)?;
+    cursor.seek(&prefix)?;
+    let has_writes = cursor.next()?.is_some_and(|(key, _)| key.starts_with(&prefix));
+    Ok(has_writes.then_some(WriteId(0)))
 }
 
 pub(super) fn set_document(draft: &mut Draft<'_>, command: &SetDocument) -> Decision<Reply> {

@@ -3,7 +3,8 @@
 //! Three invariants hold for every segment that an object, a part or the retire list references:
 //!
 //! * The write index has an entry for it.
-//! * Each of its stripes with missing shards is in the repair index (I7). Retired segments have no entries there.
+//! * Each of its stripes with missing shards is in the repair index (I7), and each with handoff shards is in the
+//!   handoff index (`handoff`). Retired segments have no entries there.
 //! * Its write is not pinned.
 //!
 //! **When shards are deleted.** Any number of records may reference a write, and there are no reference counts. (The
@@ -22,7 +23,7 @@ use std::collections::BTreeSet;
 use env::{Bug, CoveragePoint, UnixMillis};
 
 use super::draft::{Decision, Draft};
-use super::pool;
+use super::{handoff, pool};
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::level;
@@ -162,7 +163,8 @@ fn owns_manifests(draft: &Draft<'_>) -> bool {
 }
 
 /// Registers the first reference to a new, validated and stamped segment, from the record under `key` of `tree`. Adds
-/// its incomplete stripes to the repair index and unpins the write. The write gets the storage class `class`.
+/// its incomplete stripes to the repair and handoff indexes, and unpins the write. The write gets the storage class
+/// `class`.
 pub(super) fn adopt(
     draft: &mut Draft<'_>,
     segment: &Segment,
@@ -183,6 +185,7 @@ pub(super) fn adopt(
     draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
     for (&stripe, exception) in &segment.exceptions {
         add_repair(draft, segment, stripe, exception);
+        handoff::add(draft, segment, stripe, exception);
     }
     unpin(draft, segment.write_id)
 }
@@ -296,6 +299,7 @@ pub(super) fn enter_deletion(draft: &mut Draft<'_>, layout: &Segment) {
 fn list_for_deletion(draft: &mut Draft<'_>, key: Vec<u8>, layout: &Segment) {
     for (&stripe, exception) in &layout.exceptions {
         remove_repair(draft, layout, stripe, exception);
+        handoff::remove(draft, layout, stripe, exception);
     }
     let write = WriteRecord::referenced_by(TreeId::Internal, key.clone());
     draft.put(TreeId::Internal, keys::write(layout.write_id), &write);

@@ -5,6 +5,7 @@
 //! * `bucket`, `object`, `append`, `rename`, `annotation`, `upload`, `repair` and `internal` apply one family of
 //!   commands each. `change` puts and deletes several objects atomically.
 //! * `manifest` validates manifests and tracks references to segments. `version` orders the versions of a key.
+//! * `handoff` indexes the stripes that have shards on handoff disks.
 //! * `lock` enforces object lock, `lifecycle` indexes due versions, `expiration` expires them, and `quota` enforces
 //!   quotas.
 //! * `snapshot`, `restore` and `fork` copy trees, and `copy` copies single records. `unreferenced` retires the writes
@@ -31,6 +32,7 @@ mod draft;
 mod event;
 mod expiration;
 mod fork;
+mod handoff;
 mod imported_id;
 mod internal;
 mod layout;
@@ -124,7 +126,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::SetShadow(command) => shadow::set(&mut draft, command),
         Command::DrainShadow(command) => shadow::drain(&mut draft, command),
         Command::Queue(command) => queue::apply(&mut draft, command),
-        Command::Caused(_) | Command::Imported(_) => unreachable!("the command was unwrapped"),
+        Command::Caused(_) | Command::Imported(_) | Command::Counted(_) => unreachable!("the command was unwrapped"),
         Command::RaiseLevel(command) => internal::raise_level(&mut draft, command),
         Command::TakeSnapshot(command) => snapshot::take(&mut draft, command),
         Command::CopySnapshot(command) => snapshot::copy(&mut draft, command),
@@ -154,6 +156,7 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::RestoreMember(command) => bundle::restore(&mut draft, command),
         Command::ChangeObjects(command) => change::change(&mut draft, command),
         Command::PromoteBucket(command) => binding::promote(&mut draft, command),
+        Command::IndexHandoffs(command) => handoff::index(&mut draft, command),
     };
     let decision = decision.and_then(|reply| binding::settle(&draft, command).map(|()| reply));
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));
@@ -169,6 +172,10 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
 /// Returns the command inside any wrappers, and notes their contents in `draft`.
 fn unwrapped<'a>(draft: &mut Draft<'a>, command: &'a Command) -> &'a Command {
     match command {
+        Command::Counted(counted) => {
+            draft.counts = Some(counted.counts);
+            unwrapped(draft, &counted.command)
+        }
         Command::Caused(caused) => {
             draft.cause = Some(&caused.cause);
             unwrapped(draft, &caused.command)

@@ -1,10 +1,11 @@
-//! Updates manifests and the repair index when shards are reported missing or repaired.
+//! Updates manifests, the repair index and the handoff index when shards are reported missing or repaired.
 
 use std::collections::BTreeMap;
 
 use env::Bug;
 
 use super::draft::{Decision, Draft};
+use super::handoff;
 use super::manifest::{add_repair, remove_repair, repair_key};
 use crate::command::{RepairDone, RepairedStripe, ReportMissing};
 use crate::error::Error;
@@ -151,6 +152,10 @@ fn replace_exception(
         remove_repair(draft, segment, stripe, before);
     }
     add_repair(draft, segment, stripe, &after);
+    if after.overrides.is_empty() {
+        handoff::remove(draft, segment, stripe, before);
+    }
+    handoff::add(draft, segment, stripe, &after);
     let without_effect = after.missing.is_empty() && after.overrides.is_empty();
     if without_effect {
         segment.exceptions.remove(&stripe);

@@ -101,6 +101,13 @@ pub struct RepairedStripe {
     pub elsewhere: BTreeMap<u8, DiskId>,
 }
 
+/// Adds the handoff shards of the next batch of layouts to the handoff index.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct IndexHandoffs {
+    /// Maximum number of write index entries to examine.
+    pub limit: u32,
+}
+
 /// Removes segments from the retire list once their shards are deleted, or are left to be collected as orphans.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FreeRetired {

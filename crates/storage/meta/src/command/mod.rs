@@ -9,6 +9,7 @@ mod bundle;
 mod change;
 mod class;
 mod copy;
+mod counted;
 mod event;
 mod imported;
 mod internal;
@@ -36,11 +37,12 @@ pub use self::bundle::{BeginBundling, BundleBodies, PackBundle, RestoreMember, R
 pub use self::change::{CHANGE_CONDITIONS_MAX, CHANGE_KEYS_MAX, ChangeObjects, Condition, NewObject};
 pub use self::class::{ClassChange, DropPool, FreeLayouts, SealPool, SetClass, SetPoolTable, SwitchLayout};
 pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
+pub use self::counted::{Counted, ResultCounts};
 pub use self::event::{Cause, Caused, EVENT_STEP_MAX, ObjectRead, QueueCommand, Transfer};
 pub use self::imported::Imported;
 pub use self::internal::{
-    AdvanceIntentEpoch, DocumentState, FreeRetired, PinWrite, RaiseLevel, RepairDone, RepairedStripe, ReportMissing,
-    SetDocument, SetDocuments, SetTable, UnpinWrite,
+    AdvanceIntentEpoch, DocumentState, FreeRetired, IndexHandoffs, PinWrite, RaiseLevel, RepairDone, RepairedStripe,
+    ReportMissing, SetDocument, SetDocuments, SetTable, UnpinWrite,
 };
 pub use self::object::{
     AppendObject, DeleteObject, DeleteVersion, EtagCondition, ObjectBase, ObjectDetail, Precondition, PutObject,
@@ -217,6 +219,11 @@ pub enum Command {
     PromoteBucket(PromoteBucket),
     /// Returns [`Reply::BucketCreated`](crate::Reply::BucketCreated).
     CopySnapshot(CopySnapshot),
+    /// Adds older stripes to the handoff index. Returns [`Reply::Drained`](crate::Reply::Drained), which is finished
+    /// once the index is complete.
+    IndexHandoffs(IndexHandoffs),
+    /// Wraps a command with the limit for its replays. Returns the reply of the wrapped command.
+    Counted(Box<Counted>),
 }
 
 /// The log position and times with which a command is applied. Identical on every replica.

@@ -5,8 +5,8 @@
 
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
 use crate::level::{
-    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, IMPORTED_IDS, LISTENERS, OWN_MANIFESTS, PAIRS, REPLICAS,
-    SHARED_PARTS, SITES, TABLES,
+    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, HANDOFF_INDEX, IMPORTED_IDS, LISTENERS, OWN_MANIFESTS, PAIRS,
+    REPLAY_LIMIT, REPLICAS, SHARED_PARTS, SITES, TABLES,
 };
 use crate::record::{EventKind, Queue, WriteId};
 use crate::view::BucketId;
@@ -29,7 +29,8 @@ struct Properties<'a> {
 /// Whether a command may be proposed again while its outcome is unknown.
 #[derive(PartialEq)]
 enum ReplayRule {
-    /// The command is idempotent. Either its result is remembered, or its effect can happen only once.
+    /// The command is idempotent. Either its effect can happen only once, or its result is remembered and it is listed
+    /// in `remembered_commands!`.
     Retry,
     /// The command must not be retried: a replay could restore data that was freed since, undo a later change, or act
     /// on a reused name.
@@ -157,6 +158,10 @@ fn properties(command: &Command) -> Properties<'_> {
             (TABLES,        Retry, NoAdds, Exempt,  Guarded, Caused,  Quiet,   Plain,    Needs(it.bucket)),
         C::ChangeObjects(it) =>
             (TABLES,        Retry, Adds,   Limited, Guarded, Caused,  Quiet,   Plain,    Needs(it.bucket)),
+        C::Counted(it) => {
+            let wrapped = properties(&it.command);
+            return Properties { level: wrapped.level.max(REPLAY_LIMIT), cause: NoCause, ..wrapped };
+        }
 
         // Multipart uploads.
         C::CreateUpload(_) =>
@@ -275,6 +280,8 @@ fn properties(command: &Command) -> Properties<'_> {
             (FIRST,         Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::GatherManifests(_) | C::RetireUnnamed(_) | C::EndWalk(_) =>
             (OWN_MANIFESTS, Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
+        C::IndexHandoffs(_) =>
+            (HANDOFF_INDEX, Retry, NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
 
         // Storage classes and layouts. A switch may use the reserve, so that data can leave a full disk.
         C::SetClass(_) | C::SetPoolTable(_) =>

@@ -31,6 +31,7 @@ impl Command {
             Self::SwitchLayout(switch) => vec![&mut switch.layout],
             Self::PackBundle(pack) => vec![&mut pack.segment],
             Self::Caused(caused) => caused.command.segments_mut(),
+            Self::Counted(counted) => counted.command.segments_mut(),
             Self::CreateBucket(_)
             | Self::DeleteBucket(_)
             | Self::DeleteObject(_)
@@ -64,6 +65,7 @@ impl Command {
             | Self::CopySnapshot(_)
             | Self::DropSnapshot(_)
             | Self::GatherManifests(_)
+            | Self::IndexHandoffs(_)
             | Self::RetireUnnamed(_)
             | Self::EndWalk(_)
             | Self::SetSnapshot(_)

@@ -7,6 +7,7 @@ mod bundle;
 mod catalog;
 mod class;
 mod events;
+mod handoff;
 mod imported_id;
 mod internal;
 mod objects;
@@ -28,6 +29,7 @@ pub(crate) use self::class::{
 pub(crate) use self::events::{
     FEEDS, LISTENER_QUEUES, PENDING_RESTORES, TARGET_QUEUES, event, parse_queue, pending_restore, queue,
 };
+pub(crate) use self::handoff::{HANDOFFS, handoff, parse_handoff};
 pub(crate) use self::imported_id::{imported_id, imported_ids, imported_version, imported_versions};
 pub(crate) use self::internal::{
     STATE_KEY, document, draining, draining_buckets, due, dues, fence, fences, forward, forwards, lifecycle,

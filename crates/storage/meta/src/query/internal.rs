@@ -7,6 +7,7 @@ use placement::{GroupId, PoolId};
 
 use super::manifests::Manifests;
 use super::scan;
+use crate::command::ResultCounts;
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::record::{
@@ -290,6 +291,15 @@ pub(super) fn read_segments(view: &dyn View, owner: &WriteRecord) -> Result<Vec<
 ///
 /// [`crate::Error`] when the state cannot be read.
 pub fn result_count(view: &dyn View) -> Result<u64> {
-    let state: Option<StateRecord> = read(view, TreeId::Internal, &keys::state())?;
-    Ok(state.map_or(0, |state| state.write_results))
+    Ok(result_counts(view)?.writes)
+}
+
+/// Returns how many results of each kind have ever been remembered for replays.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn result_counts(view: &dyn View) -> Result<ResultCounts> {
+    let state: StateRecord = read(view, TreeId::Internal, &keys::state())?.unwrap_or_default();
+    Ok(ResultCounts { writes: state.write_results, uploads: state.upload_results })
 }

@@ -6,6 +6,7 @@ mod bundle;
 mod changes;
 mod class;
 mod events;
+mod handoff;
 mod imported_id;
 mod internal;
 mod layout;
@@ -50,11 +51,12 @@ pub(crate) use events::{entries, horizon};
 pub use events::{
     event_count, events, feeds, listened_kinds, present, queue_head, target_queues, unexpanded_restores, wanted_reads,
 };
+pub use handoff::{HandoffEntry, are_handoffs_indexed, handoffs, has_handoff};
 pub use imported_id::{has_imported_ids, imported_id, imported_version, public_id};
 pub use internal::{
     RepairEntry, are_manifests_gathered, document, documents, group_fence, intent_epochs, is_blank, is_referenced,
-    last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, result_count, retired_segments,
-    segment_of, segments, unreferenced_since, write_record,
+    last_change, object_of, pinned_write, pinned_writes, placement_table, repair_queue, result_count, result_counts,
+    retired_segments, segment_of, segments, unreferenced_since, write_record,
 };
 pub(crate) use layout::later_layout;
 pub use layout::{LiveWrite, deletions, forwarded_layout, live_write, live_writes, write_entry, write_of_layout};

@@ -47,6 +47,9 @@ pub struct StateRecord {
     pub last_pool: PoolId,
     /// The counter and the totals of members; `None` until bundling begins.
     pub bundling: Option<Bundling>,
+    /// The first layout whose handoff shards may be absent from the handoff index, because they predate
+    /// [`level::HANDOFF_INDEX`]; `None` below that level, and once the index is complete.
+    pub unindexed: Option<WriteId>,
     /// Unknown fields from a newer release, which are preserved.
     pub unknown: UnknownFields,
 }
@@ -74,6 +77,7 @@ impl Default for StateRecord {
             snapshots: 0,
             last_pool: PoolId::FIRST,
             bundling: None,
+            unindexed: None,
             unknown: UnknownFields::default(),
         }
     }
@@ -238,6 +242,7 @@ impl Record for StateRecord {
         fields.option(9, Some(&self.snapshots).filter(|count| **count != 0));
         fields.option(10, self.has_pools().then_some(&self.last_pool));
         fields.option(11, self.bundling.as_ref());
+        fields.option(12, self.unindexed.as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -265,6 +270,7 @@ impl Record for StateRecord {
             pool => pool.unwrap_or_default(),
         };
         let bundling = fields.option(11)?;
+        let unindexed = fields.option(12)?;
         let unknown = fields.finish(encoded)?;
         Ok(Self {
             clock,
@@ -279,6 +285,7 @@ impl Record for StateRecord {
             snapshots,
             last_pool,
             bundling,
+            unindexed,
             unknown,
         })
     }
@@ -314,7 +321,7 @@ impl Record for FenceRecord {
     }
 }
 
-fn narrow_epoch(epoch: u64) -> Result<Epoch, CodecError> {
+pub(super) fn narrow_epoch(epoch: u64) -> Result<Epoch, CodecError> {
     u32::try_from(epoch).map(Epoch).map_err(|_| CodecError::Invalid("epoch"))
 }
 

@@ -461,6 +461,7 @@ fn golden_records() {
     let state = StateRecord {
         last_pool: placement::PoolId::FIRST,
         bundling: None,
+        unindexed: None,
         clock: time,
         next_bucket: 1,
         intent_epoch: IntentEpoch(3),

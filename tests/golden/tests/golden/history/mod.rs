@@ -8,6 +8,7 @@ mod buckets;
 mod bundles;
 mod classes;
 mod events;
+mod handoffs;
 mod objects;
 mod paired;
 mod received;
@@ -204,6 +205,11 @@ fn a_log_of_level_6_has_the_effects_that_it_had() {
 #[test]
 fn a_log_of_level_7_has_the_effects_that_it_had() {
     check(7);
+}
+
+#[test]
+fn a_log_of_level_8_has_the_effects_that_it_had() {
+    check(8);
 }
 
 #[test]

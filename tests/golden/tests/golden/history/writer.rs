@@ -107,12 +107,18 @@ impl Writer {
             _ => self.time,
         };
         let confirmed = (1 < self.level).then_some(UnixMillis(self.time - 5000));
-        let commands = if self.count == 1 { self.beginning() } else { self.commands(view) };
+        let commands = match self.count {
+            1 => self.beginning(),
+            super::handoffs::RAISING_ENTRY if 8 <= self.level => {
+                vec![Command::RaiseLevel(RaiseLevel { to: self.level })]
+            }
+            _ => self.commands(view),
+        };
         Entry { time: UnixMillis(time), confirmed, commands }
     }
 
     fn beginning(&mut self) -> Vec<Command> {
-        let raise = (1 < self.level).then_some(Command::RaiseLevel(RaiseLevel { to: self.level }));
+        let raise = (1 < self.level).then_some(Command::RaiseLevel(RaiseLevel { to: self.level.min(7) }));
         let fence = |group| GroupFence { group: GroupId(group), epoch: Epoch(1), accepted_from: Epoch(1) };
         let table = SetTable { based_on: 0, table: b"table".to_vec(), fences: (0..GROUP_COUNT).map(fence).collect() };
         let buckets = ["plain", "simple", "versioned", "locked"];
@@ -138,8 +144,11 @@ impl Writer {
         let classes: &[_] = if self.level < 7 { &[] } else { &super::classes::MAKERS };
         let bundles: &[_] = if self.level < 7 { &[] } else { &super::bundles::MAKERS };
         let tables: &[_] = if self.level < 7 { &[] } else { &super::tables::MAKERS };
+        let handoffs: &[_] = if view.level() < 8 { &[] } else { &super::handoffs::MAKERS };
         let makers = || {
-            [&MAKERS, newer, newest, replicas, events, received, paired, classes, bundles, tables].into_iter().flatten()
+            [&MAKERS, newer, newest, replicas, events, received, paired, classes, bundles, tables, handoffs]
+                .into_iter()
+                .flatten()
         };
         let total: u64 = makers().map(|(weight, _)| weight).sum();
         let mut commands = Vec::new();
@@ -151,7 +160,7 @@ impl Writer {
                 found
             });
             let (_, make) = maker.expect("below the sum of weights");
-            commands.extend(make(self, view));
+            commands.extend(make(self, view).map(|command| self.counted(view, command)));
         }
         commands
     }

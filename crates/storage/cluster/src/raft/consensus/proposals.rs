@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use meta::{Command, Outcome};
+use meta::{Command, InMemory, Outcome, Refusal, level, query};
 use tokio::sync::oneshot;
 
 use super::RaftConsensus;
@@ -13,20 +13,42 @@ const REFUSAL_PAUSE: Duration = Duration::from_millis(100);
 
 impl RaftConsensus {
     /// Commits `command`, and returns its outcome.
-    pub(super) async fn enqueue(&self, command: Command) -> meta::Result<Outcome> {
+    pub(super) async fn enqueue(&self, mut command: Command) -> meta::Result<Outcome> {
         let (clock, grace) = (self.env.clock.as_ref(), self.deadline / 2);
         let grace_end = clock.monotonic() + grace;
         loop {
             self.admit(&command, grace).await?;
-            if !command.adds() {
+            // No earlier round had an effect: the batcher reports an unknown outcome if any attempt may have had one.
+            command = self.counted(command).await?;
+            if !command.adds() && !command.has_remembered_result() {
                 return self.submit(command).await;
             }
+            let may_repeat = || clock.monotonic() < grace_end;
             match self.submit(command.clone()).await {
                 // The leader can know of a shortage of space before this node does.
-                Err(meta::Error::Full) if clock.monotonic() < grace_end => clock.sleep(REFUSAL_PAUSE).await,
+                Err(meta::Error::Full) if may_repeat() => clock.sleep(REFUSAL_PAUSE).await,
+                // The counts came from a state that was far behind the leader's.
+                Ok(Err(Refusal::ResultForgotten)) if may_repeat() => self.catch_up().await?,
+                Ok(Err(Refusal::ResultForgotten)) => return Err(meta::Error::Overloaded),
                 outcome => return outcome,
             }
         }
+    }
+
+    /// Attaches this node's present result counts to a command whose result is remembered. They limit its replays.
+    async fn counted(&self, command: Command) -> meta::Result<Command> {
+        if !command.has_remembered_result() {
+            return Ok(command);
+        }
+        let view = self.engine.view();
+        if view.level() < level::REPLAY_LIMIT {
+            return Ok(command);
+        }
+        let counts = match query::result_counts(&InMemory(view.as_ref())) {
+            Err(meta::Error::NotInMemory) => self.env.blocking(move || query::result_counts(view.as_ref())).await,
+            counts => counts,
+        };
+        Ok(command.counted_from(counts?))
     }
 
     /// Checks that `command` may enter the log. It waits for space during the first `grace` of a shortage.

@@ -58,7 +58,8 @@ impl RaftConsensus {
             return self.enqueue(command).await;
         }
         // Setting a document is a compare-and-swap. A repeat fails with a version conflict, and the caller rereads it.
-        let is_repeatable = command.is_replayable() || command.sets_document();
+        // A repeat of a command with a remembered result would get new result counts, and so escape the replay limit.
+        let is_repeatable = (command.is_replayable() && !command.has_remembered_result()) || command.sets_document();
         loop {
             match self.enqueue(command.clone()).await {
                 Err(meta::Error::OutcomeUnknown) if !is_repeatable => return Err(meta::Error::OutcomeUnknown),

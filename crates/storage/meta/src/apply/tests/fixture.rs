@@ -353,6 +353,19 @@ fn check_invariants(Fixture { view, knows_places, .. }: &Fixture) {
     let queued = query::repair_queue(view, None, usize::MAX).unwrap().into_iter();
     let queued = queued.map(|entry| (entry.spare_shards, entry.since, entry.write_id, entry.stripe, entry.missing));
     assert_eq!(queued.collect::<BTreeSet<_>>(), repairs, "the repair index equals the manifests");
+    check_handoff_index(view);
+}
+
+/// Checks that the handoff index has only entries that live manifests require, and all of them once it is complete.
+fn check_handoff_index(view: &MemoryView) {
+    let segments = query::segments(view, None, usize::MAX).unwrap();
+    let required: Vec<_> = segments.iter().flat_map(query::HandoffEntry::required_by).collect();
+    let listed = query::handoffs(view, None, usize::MAX).unwrap();
+    assert!(listed.iter().all(|entry| required.contains(entry)), "{listed:?} are not among {required:?}");
+    if query::are_handoffs_indexed(view).unwrap() {
+        assert_eq!(listed.len(), required.len(), "the handoff index equals the manifests");
+    }
+    assert!(level::HANDOFF_INDEX <= view.level() || listed.is_empty(), "the handoff index precedes its level");
 }
 
 fn is_listed_for_deletion(key: &[u8]) -> bool {

@@ -12,12 +12,12 @@ use crate::record::{Segment, WriteId};
 
 const MIB: u64 = 1 << 20;
 
-fn report(write_id: WriteId, stripes: &[(u32, &[u8])]) -> Command {
+pub(super) fn report(write_id: WriteId, stripes: &[(u32, &[u8])]) -> Command {
     let stripes = stripes.iter().map(|(stripe, missing)| (*stripe, missing.iter().copied().collect())).collect();
     Command::ReportMissing(ReportMissing { write_id, stripes })
 }
 
-fn repaired(write_id: WriteId, stripe: u32, at_slot: &[u8], elsewhere: &[(u8, DiskId)]) -> Command {
+pub(super) fn repaired(write_id: WriteId, stripe: u32, at_slot: &[u8], elsewhere: &[(u8, DiskId)]) -> Command {
     let at_slot = at_slot.iter().copied().collect();
     let stripes =
         BTreeMap::from([(stripe, RepairedStripe { at_slot, elsewhere: elsewhere.iter().copied().collect() })]);
