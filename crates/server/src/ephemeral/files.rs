@@ -84,6 +84,10 @@ impl Files for VolatileFiles {
         self.files.read().is_rotational(path)
     }
 
+    fn drives(&self, path: &Path) -> Vec<String> {
+        self.files.read().drives(path)
+    }
+
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         self.files.read().canonical(path)
     }

@@ -98,6 +98,10 @@ impl Files for CountedFiles {
         self.inner.is_rotational(path)
     }
 
+    fn drives(&self, path: &Path) -> Vec<String> {
+        self.inner.drives(path)
+    }
+
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         self.inner.canonical(path)
     }

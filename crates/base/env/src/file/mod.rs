@@ -6,6 +6,7 @@
 mod counted;
 mod detach;
 mod direct;
+mod drives;
 mod gather;
 pub(crate) mod huge_pages;
 mod real;
@@ -164,6 +165,12 @@ pub trait Files: Send + Sync + 'static {
     /// Returns whether the device that holds directory `path` has rotating platters. Returns `None` if the kernel does
     /// not report it, as for network and memory file systems.
     fn is_rotational(&self, path: &Path) -> Option<bool>;
+
+    /// Returns the names of the drives that hold directory `path`. Directories that share a name fail together,
+    /// although they may be on different file systems. The list is empty if the kernel does not report the drives.
+    fn drives(&self, _path: &Path) -> Vec<String> {
+        Vec::new()
+    }
 
     /// Returns the absolute form of `path`, with symbolic links resolved.
     ///

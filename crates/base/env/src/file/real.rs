@@ -12,7 +12,7 @@ use rustix::io::ReadWriteFlags;
 use super::detach::detach;
 use super::direct::DirectFile;
 use super::system_files::is_system_file;
-use super::{DirectoryId, File, FileLock, Files, OpenMode, Space, rotational};
+use super::{DirectoryId, File, FileLock, Files, OpenMode, Space, drives, rotational};
 use crate::buffer::Buffers;
 
 /// The most buffers one `pwritev(2)` takes (Linux `IOV_MAX`).
@@ -181,6 +181,14 @@ impl Files for RealFiles {
         let device = fs::metadata(path).ok()?.dev();
         // A file system that can span devices, such as btrfs, has a device number that belongs to no block device.
         rotational::of_device(device).or_else(|| rotational::of_device(source_device(path)?))
+    }
+
+    fn drives(&self, path: &Path) -> Vec<String> {
+        if let Some(pool) = mount_of(path).and_then(|(mounts, id)| drives::zfs_pool(&mount_fields(&mounts, id)?)) {
+            return vec![pool];
+        }
+        let own = fs::metadata(path).ok().and_then(|metadata| drives::of_device(metadata.dev()));
+        own.or_else(|| drives::of_device(source_device(path)?)).unwrap_or_default()
     }
 
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
