@@ -69,8 +69,7 @@ def test_unreadable_objects_are_named_and_keep_their_old_shards(make_server):
     server.stop()
     absent = server.disks.pop()
     absent.rename(server.root / "unplugged")
-    # A server with unreadable data serves requests, but is not ready.
-    server.spawn()
+    server.start()
     wait_until(lambda: "UNAVAILABLE" in server.output(), what="the start")
     unreadable = {f"{BUCKET}/{key}" for key in objects if code(s3.get_object, Bucket=BUCKET, Key=key)}
     assert 0 < len(unreadable) < len(objects)

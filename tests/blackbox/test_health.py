@@ -48,17 +48,12 @@ def unreadable(s3):
     return keys
 
 
-def start_unready(server):
-    server.spawn()
-    wait_until(lambda: admin(server.admin_port, "info").returncode == 0)
-
-
 def lose_objects(server, disks):
     """Empties disks of a store, and returns the keys that are lost once the status has counted all of them."""
     server.stop()
     for disk in disks:
         server.blank_disk(disk)
-    start_unready(server)
+    server.start()
     keys = unreadable(server.client())
     assert keys
     wait_until(lambda: (info(server)["unreadable"] or {}).get("count") == len(keys), what="all lost objects to be counted")
@@ -88,7 +83,7 @@ def test_lost_objects_are_called_lost_until_they_are_restored(make_server):
     assert set(json.loads(server.fsck("--json").stdout)["lost_objects"]) == names
 
     # A noncurrent version keeps the lost data.
-    start_unready(server)
+    server.start()
     kept = min(keys)
     for key in keys - {kept}:
         s3.put_object(Bucket="photos", Key=key, Body=body(SIZE, int(key)))
@@ -108,7 +103,7 @@ def test_objects_are_not_lost_while_an_absent_disk_may_have_their_shards(make_se
     server.stop()
     away = server.disks[0].rename(server.root / "away")
     server.blank_disk(1)
-    start_unready(server)
+    server.start()
     assert len(unreadable(s3)) == 4
     said = text(server, "info")
     assert said.startswith("UNAVAILABLE") and "lost" not in said.lower().replace(str(server.root).lower(), ""), said
@@ -144,7 +139,7 @@ def test_the_list_of_lost_objects_is_incomplete_until_repair_has_run(make_server
     server.stop()
     server.blank_disk(1)
     server.blank_disk(2)
-    start_unready(server)
+    server.start()
     listed = admin(server.admin_port, "heal", "lost")
     assert listed.returncode == 1 and b"The list is incomplete" in listed.stderr, listed
     assert admin(server.admin_port, "heal", "start", "--wait").returncode == 1

@@ -406,7 +406,7 @@ async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
         let health_status = cluster.health_status();
         let is_wanting = HealthState::AtRisk <= health_status.state && !health_status.missing.is_empty();
         let is_forming = is_wanting && (node.discovery.is_some() || !health_status.is_incomplete);
-        if !is_forming || started + FORMING_MAX <= clock.monotonic() {
+        if (!is_forming && health_status.is_tolerance_known) || started + FORMING_MAX <= clock.monotonic() {
             return;
         }
         clock.sleep(FORMING_INTERVAL).await;

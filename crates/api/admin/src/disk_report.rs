@@ -6,7 +6,8 @@ use cluster::{Cluster, DiskOverview};
 
 /// Describes a disk.
 pub(crate) fn disk(disk: DiskOverview) -> Disk {
-    let DiskOverview { id, node, path, state, full, weight, slots, kind, is_draining, space, history } = disk;
+    let DiskOverview { id, node, path, state, full, weight, slots, kind, is_draining, has_mirror, space, history } =
+        disk;
     Disk {
         space: space.map(|space| DiskSpace { used: space.used, free: space.free }),
         errors: history.as_ref().map(|history| DiskErrors { io: history.errors.io, corrupt: history.errors.corrupt }),
@@ -14,6 +15,7 @@ pub(crate) fn disk(disk: DiskOverview) -> Disk {
         state: state.to_owned().into(),
         slots: slots as u64,
         draining: is_draining,
+        mirror: has_mirror,
         id,
         node,
         path,

@@ -62,6 +62,7 @@ fn verdict(health_status: cluster::HealthStatus) -> Verdict {
         sentence: health_status.sentence(),
         reads: health_status.tolerance.reads.filter(|_| health_status.state < HealthState::Unavailable).map(losses),
         writes: health_status.tolerance.writes.map(losses),
+        tolerance_unknown: !health_status.is_tolerance_known,
         missing: health_status.missing,
         warnings: health_status.warnings,
     }
@@ -137,6 +138,7 @@ pub(crate) fn heal(report: HealReport, obstacle: Option<String>) -> HealStatus {
         obstacle,
         queue: report.queue.into_iter().map(waiting).collect(),
         queue_truncated: report.queue_truncated,
+        handoff_shards: report.handoff_shards,
         slots_rebuilding: report.slots_rebuilding as u64,
         slots_vacant: report.slots_vacant as u64,
         repair: shard_work(report.repair),

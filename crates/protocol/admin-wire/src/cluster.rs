@@ -95,6 +95,10 @@ pub struct Verdict {
     /// The further losses of disks, nodes or racks that are tolerated, at a minimum, while new objects remain writable.
     /// Null if objects over 16 KiB cannot be written.
     pub writes: Option<Losses>,
+    /// Whether `reads` and `writes` are only lower bounds, for example because a node has not responded yet. Not
+    /// reported by releases up to 0.7.
+    #[serde(default)]
+    pub tolerance_unknown: bool,
 }
 
 words! {
@@ -214,6 +218,9 @@ pub struct Disk {
     /// Whether a drain was ordered, also if the disk is absent or offline. Not reported by releases up to 0.6.1.
     #[serde(default)]
     pub draining: bool,
+    /// Whether the disk holds a complete mirror of its node's metadata. Null if the node does not respond. Not reported
+    /// by releases up to 0.7.
+    pub mirror: Option<bool>,
     /// The used and free space. Null if the disk does not respond. Not reported by releases up to 0.6.1.
     pub space: Option<DiskSpace>,
     /// The errors of the disk. Null below feature level 7.

@@ -52,7 +52,7 @@ pub struct ShardWork {
 pub struct HealStatus {
     /// Whether an operator has stopped repair.
     pub stopped: bool,
-    /// Whether every node has completed a shard audit and no shard is missing.
+    /// Whether every node has completed a shard audit, and no shard is missing or on a handoff disk.
     #[serde(rename = "whole")]
     pub complete: bool,
     /// The reason why repair cannot restore full redundancy now, as a human-readable phrase. Null if there is none.
@@ -61,6 +61,10 @@ pub struct HealStatus {
     pub queue: Vec<WaitingStripes>,
     /// Whether more stripes are queued for repair than `queue` reports.
     pub queue_truncated: bool,
+    /// The number of shards that wait on handoff disks until the disks of their slots can take them. At most 100,000
+    /// stripes are counted. Zero below feature level 8.
+    #[serde(default)]
+    pub handoff_shards: u64,
     /// The number of placement slots that are being rebuilt.
     pub slots_rebuilding: u64,
     /// The number of placement slots that are not assigned to a disk.

@@ -284,6 +284,18 @@ pub enum Error {
         /// The disk.
         disk: placement::DiskId,
     },
+    /// The disk was removed, but its node has not confirmed that the metadata no longer depends on it.
+    #[error(
+        "disk {disk} was removed, but node {} still counts it as a witness of its metadata: check that node with \
+         `admin info` before you detach the disk",
+        node.0
+    )]
+    StillWitness {
+        /// The disk.
+        disk: placement::DiskId,
+        /// The disk's node.
+        node: placement::NodeId,
+    },
     /// The node would have no working disk left. Remove the node, or add another disk to it first.
     #[error("node {} would have no working disk left for its metadata: remove or stop the node instead", node.0)]
     LastDisk {

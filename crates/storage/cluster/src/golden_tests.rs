@@ -12,6 +12,7 @@ use crate::disks::state::ObservedState;
 use crate::disks::{Entry as DiskEntry, Roster};
 use crate::documents::Document;
 use crate::health::capacity::DiskCapacity;
+use crate::health::disk_reports::DiskReport;
 use crate::health::metadata::MetadataReport;
 use crate::health::speed::{DiskSpeed, LinkSpeed, MeasureRequest};
 use crate::membership::nodes::{Agreed, NodeRecord, Nodes};
@@ -84,6 +85,7 @@ fn release_of(method: Method) -> FeatureLevel {
         | Method::Metadata
         | Method::ShardAppendXxh3
         | Method::ShardReadXxh3 => 7,
+        Method::MetadataDisks => 8,
         _ => level::FIRST,
     }
 }
@@ -112,6 +114,15 @@ fn golden_plain_calls() {
     samples.add_postcard(3, "measure-disk-answer", &Ok::<_, String>(DiskSpeed { write: 300, read: 301 }));
     let link = LinkSpeed { rate: 300, round_trip: std::time::Duration::new(1, 2) };
     samples.add_postcard(3, "measure-link-answer", &Ok::<_, String>(link));
+    samples.add_postcard(8, "metadata-disks", &[None, Some(300_u64)]);
+    let disks = DiskReport {
+        witnesses: [DiskId(8), DiskId(9)].into(),
+        mirrors: [DiskId(9)].into(),
+        read_only: Some("reason".to_owned()),
+        drives: [(DiskId(9), 300)].into(),
+        released: [DiskId(8)].into(),
+    };
+    samples.add_postcard(8, "metadata-disks-answer", &disks);
     let report = MetadataReport {
         is_stalled: true,
         stored_bytes: 300,

@@ -27,11 +27,13 @@ use crate::divergence::{Comparison, MarksHandler};
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::follow::Follower;
-use crate::health::availability::{AvailabilityTracker, Watcher};
+use crate::health::availability::AvailabilityTracker;
 use crate::health::capacity::CapacityHandler;
+use crate::health::disk_reports::DiskReports;
 use crate::health::liveness::Liveness;
 use crate::health::metadata::{MetadataHandler, MetadataWatcher};
 use crate::health::speed::SpeedMeter;
+use crate::health::watcher::Watcher;
 use crate::links::Links;
 use crate::local::Local;
 use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, initial_profile};
@@ -281,7 +283,7 @@ impl Parts {
         let members = watch::Sender::new(BTreeSet::new());
         let (liveness, gossip, down) =
             Liveness::new(&self.env, self.node(), self.links.peers.clone(), members.subscribe());
-        let watcher = Watcher::begin(&self.env, self.node(), &cluster.publisher, &cluster.availability_tracker).await;
+        let watcher = Watcher::begin(cluster).await;
         let follower = Follower {
             node: self.node(),
             consensus: self.consensus.clone(),
@@ -326,7 +328,7 @@ impl Parts {
         };
         let clocks = ClockReader::new(self.env.clone(), self.node(), self.consensus.clone(), self.links.peers.clone());
         let mut tasks = vec![
-            self.env.spawn.task("availability", Box::pin(watcher.run(self.links.peers.clone(), stopping()))),
+            self.env.spawn.task("availability", Box::pin(watcher.run(stopping()))),
             self.env.spawn.task("clocks", Box::pin(clocks.run(stopping()))),
             self.env.spawn.task("upgrade", Box::pin(upgrader.run(stopping()))),
             self.env.spawn.task("disk-monitor", Box::pin(monitor.run(stopping()))),
@@ -344,6 +346,7 @@ impl Parts {
             server.register(&[Method::Measure], cluster.speed_meter.clone());
             server.register(&[Method::AddDisk, Method::AddDiskOfKind], cluster.additions.clone());
             server.register(&[Method::DiskRooms], Arc::new(capacities));
+            server.register(&[Method::MetadataDisks], Arc::new(DiskReports::of(cluster)));
             let join = JoinHandler {
                 env: Env { clock: cluster.clock(), ..self.env.clone() },
                 cluster_id: self.identity.cluster_id,

@@ -30,7 +30,7 @@ mod table;
 
 pub use choose::WritableGroups;
 pub use error::{Error, Result};
-pub use fault_tolerance::{FaultTolerance, LiveDisk, LiveVoter, Losses, Voters};
+pub use fault_tolerance::{FaultTolerance, IrregularStripe, LiveDisk, LiveVoter, Losses, Voters, Witnesses};
 pub use fleet::{DiskSpec, DiskState, RackId};
 pub use identity::{DiskId, Epoch, GroupId, NodeId, PoolId, StripeId};
 pub use planner::{plan, plan_early_replacement};

@@ -31,6 +31,7 @@ pub(crate) async fn add_disk(
 }
 
 /// Removes a disk permanently. The disk must be empty, or its shards must have been rebuilt on other disks.
+/// The response waits until the disk can be detached.
 #[utoipa::path(
     delete,
     path = "/admin/v2/disks/{disk}",
@@ -39,7 +40,7 @@ pub(crate) async fn add_disk(
     responses((status = 200, body = ChangedDisk))
 )]
 pub(crate) async fn remove_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> ApiResult<ChangedDisk> {
-    command(&state, &disk, DiskCommand::Remove).await
+    Ok(Json(ChangedDisk { disk: state.cluster.remove_disk(&disk).await? }))
 }
 
 /// Moves the data of a disk to other disks. The disk's state is `empty` when the move is complete.

@@ -53,7 +53,7 @@ pub(crate) async fn undrain_node(State(state): State<AdminState>, Path(node): Pa
     responses((status = 200, body = Safety))
 )]
 pub(crate) async fn safe_to_stop(State(state): State<AdminState>, Path(node): Path<u64>) -> ApiResult<Safety> {
-    let cluster::Safety { node, safe, reasons } = state.maintenance.judge_stop(node).await?;
+    let cluster::Safety { node, safe, reasons, .. } = state.maintenance.judge_stop(node).await?;
     Ok(Json(Safety { node, safe, reasons }))
 }
 

@@ -70,6 +70,12 @@ const HEALTH: &[Metric] = &[
     (Gauge, "stonecrop_writable", &[], "1 if objects over 16 KiB can be written, otherwise 0."),
     (
         Gauge,
+        "stonecrop_tolerance_known",
+        &[],
+        "1 if the fault tolerance is known, or 0 if its gauges are lower bounds.",
+    ),
+    (
+        Gauge,
         "stonecrop_disks_may_fail",
         &[],
         "Number of further disks that can fail, in the worst case, while all objects remain readable.",

@@ -13,6 +13,7 @@ pub(super) fn set_all(seen: &Observation) {
     set("stonecrop_verdict", health_status.state as u64);
     set("stonecrop_warnings", health_status.warnings.len() as u64);
     set("stonecrop_writable", u64::from(health_status.tolerance.writes.is_some()));
+    set("stonecrop_tolerance_known", u64::from(health_status.is_tolerance_known));
     let Losses { disks, nodes, racks } = health_status.tolerance.reads.unwrap_or_default();
     set("stonecrop_disks_may_fail", disks as u64);
     set("stonecrop_nodes_may_fail", nodes as u64);

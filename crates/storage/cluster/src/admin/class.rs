@@ -43,7 +43,8 @@ impl Cluster {
     ///
     /// [`Error::Meta`](crate::Error::Meta).
     pub fn disks_for(&self, pool: &DiskPool) -> Result<BTreeMap<DiskId, (NodeId, RackId)>> {
-        let specs = Fleet::read(self.consensus.newest().view.as_ref())?.specs_for(pool, &self.down_nodes());
+        let specs = Fleet::read(self.consensus.newest().view.as_ref())?
+            .specs_for(pool, &self.availability_tracker.down_nodes());
         let in_service = specs.into_iter().filter(|disk| disk.state == DiskState::In);
         Ok(in_service.map(|DiskSpec { id, node, rack, .. }| (id, (node, rack))).collect())
     }
@@ -54,7 +55,7 @@ impl Cluster {
     ///
     /// [`Error::Meta`](crate::Error::Meta), [`Error::Placement`](crate::Error::Placement).
     pub async fn plan_pool(&self, id: PoolId, profile: Profile, pool: DiskPool) -> Result<PlannedPool> {
-        let (view, down) = (self.consensus.read().await?.view, self.down_nodes());
+        let (view, down) = (self.consensus.read().await?.view, self.availability_tracker.down_nodes());
         let planned = self.env.blocking(move || tables::first_table(view.as_ref(), &down, id, profile, &pool));
         let (table, command) = planned.await?;
         let tolerance = self.evidence().with_mirror_count(self.mirrors().target_with(profile)).tolerance_of(&table);

@@ -1,6 +1,7 @@
 //! Operator commands for one disk: drain, undrain, offline, online, remove and label.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use meta::{Consensus, level};
 use placement::{DiskId, NodeId};
@@ -10,10 +11,15 @@ use crate::cluster::Cluster;
 use crate::disks::{Entry, Roster, check_disk_kind, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
+use crate::health::disk_reports::DiskReports;
 use crate::membership::fleet::Fleet;
 
 /// Maximum attempts of a disk command when the node's list of disks (the roster) changes during the safety checks.
 const ATTEMPTS_MAX: usize = 4;
+
+/// The interval between two queries for the witnesses of a node that has lost a disk, and the limit of the whole wait.
+const RELEASE_INTERVAL: Duration = Duration::from_millis(100);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// An operator command for a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +106,32 @@ impl Cluster {
     /// would lose data; [`Error::RackNeeded`]; [`Error::DiskChanged`]; [`Error::Meta`].
     pub async fn command_disk(&self, disk: &str, command: DiskCommand) -> Result<String> {
         Change::Command(command).apply(self, disk).await
+    }
+
+    /// Removes a disk as [`DiskCommand::Remove`] does, and waits until it can be detached: until its node no longer
+    /// counts it among the witnesses of its metadata. A node that is down is not waited for.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cluster::command_disk`]. [`Error::StillWitness`] if the wait times out. The disk is then removed
+    /// nevertheless.
+    pub async fn remove_disk(&self, disk: &str) -> Result<String> {
+        let (node, id) = self.find_disk(disk).await?;
+        let removed = self.command_disk(&id.to_string(), DiskCommand::Remove).await?;
+        let (reports, deadline) = (DiskReports::of(self), self.env.clock.monotonic() + RELEASE_TIMEOUT);
+        loop {
+            let is_released = match reports.fetch(node, None).await {
+                Some(report) => report.disks().is_none_or(|report| !report.witnesses.contains(&id)),
+                None => self.availability_tracker.is_down(node),
+            };
+            if is_released {
+                return Ok(removed);
+            }
+            if deadline <= self.env.clock.monotonic() {
+                return Err(Error::StillWitness { disk: id, node });
+            }
+            self.env.clock.sleep(RELEASE_INTERVAL).await;
+        }
     }
 
     /// Sets the kind of the disk whose hexadecimal ID starts with `disk`, and returns the full ID.

@@ -15,6 +15,7 @@ use crate::error::Result;
 use crate::health::capacity::{Capacity, DiskSpace};
 use crate::health::metadata::MetadataReport;
 use crate::health::status::HealthStatus;
+use crate::health::watcher::Watcher;
 use crate::membership::fleet::Fleet;
 use crate::topology::Topology;
 
@@ -94,6 +95,8 @@ pub struct DiskOverview {
     pub slots: usize,
     /// Whether a drain was ordered, also if the disk is absent or offline.
     pub is_draining: bool,
+    /// Whether the disk holds a complete mirror of its node's metadata. `None` if the node has not reported it.
+    pub has_mirror: Option<bool>,
     /// The disk's used and free space. `None` if the disk does not respond.
     pub space: Option<DiskSpace>,
     /// The disk's errors and events. `None` until its node has recorded them.
@@ -108,9 +111,11 @@ impl Cluster {
     /// [`Error::Meta`](crate::Error::Meta) when the metadata cannot be read.
     pub async fn overview(&self) -> Result<Overview> {
         let newest = if self.consensus.can_commit() { self.consensus.read().await.ok() } else { None };
+        // Without a quorum, another node could not catch up with this one.
+        let index = newest.as_ref().map_or(0, |reading| reading.index);
         let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
         let fleet = Fleet::read(view.as_ref())?;
-        let capacities = self.capacities().await;
+        let (capacities, disk_reports) = tokio::join!(biased; self.capacities(), Watcher::refresh(self, Some(index)));
         let (capacity, spaces) = (capacities.of_objects(self).await, capacities.spaces());
         let health_status = self.health_status();
         let topology = self.topology();
@@ -131,7 +136,9 @@ impl Cluster {
         }
         let disk = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             let (state, slots) = (disk_state(&fleet, &topology, node, id, entry), held.get(&id).copied().unwrap_or(0));
-            let is_mirror_needed = state.is_draining() && self.mirrors().depends_on(&fleet, id);
+            let report = disk_reports.get(&node);
+            let is_mirror_needed =
+                state.is_draining() && state.is_responsive() && !report.is_some_and(|report| report.has_released(id));
             DiskOverview {
                 id: id.to_string(),
                 node: node.0,
@@ -142,6 +149,7 @@ impl Cluster {
                 weight: entry.weight,
                 slots,
                 is_draining: state.is_draining(),
+                has_mirror: report.and_then(|report| Some(report.disks()?.mirrors.contains(&id))),
                 space: spaces.get(&id).copied(),
                 history: histories.remove(&id),
             }

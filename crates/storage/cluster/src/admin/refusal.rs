@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use meta::Consensus;
 use meta::record::{DiskPool, PoolState, StorageClass};
 use placement::{DiskId, DiskSpec, DiskState, NodeId, Profile};
 
@@ -11,6 +12,8 @@ use crate::disks::monitor::with_timeout;
 use crate::disks::substitutes::{Use, find_use};
 use crate::error::{Error, Result};
 use crate::health::capacity::DiskCapacities;
+use crate::health::disk_reports::{DiskReports, NodeReport};
+use crate::health::watcher::Watcher;
 use crate::membership::fleet::Fleet;
 use crate::pools::is_of_kind;
 
@@ -124,7 +127,8 @@ impl SafetyChecks<'_> {
     }
 
     /// Refuses to take disks out of service immediately if reads or writes would then fail.
-    fn refuse_shortfall(&self, taken: Taken) -> Result<()> {
+    async fn refuse_shortfall(&self, taken: Taken) -> Result<()> {
+        Watcher::refresh(self.cluster, None).await;
         let gone = self.fleet.disks().filter(|(node, id, _)| taken.includes(*node, *id)).map(|(_, id, _)| id).collect();
         let shortfall = self.cluster.evidence().without_disks(gone).shortfall();
         shortfall.map_or(Ok(()), |shortfall| Err(Error::Shortfall { shortfall }))
@@ -138,7 +142,7 @@ impl SafetyChecks<'_> {
             DiskCommand::Offline => {
                 refuse_last(self.fleet, node, disk)?;
                 self.refuse_too_few(taken)?;
-                self.refuse_shortfall(taken)
+                self.refuse_shortfall(taken).await
             }
             DiskCommand::Remove => self.refuse_removal(node, disk).await,
             DiskCommand::Undrain | DiskCommand::Online => Ok(()),
@@ -160,15 +164,26 @@ impl SafetyChecks<'_> {
         if !self.fleet.rosters[&node].disks[&disk].state.is_draining() {
             return Err(Error::NotDrained { disk });
         }
-        if self.cluster.mirrors().depends_on(self.fleet, disk) {
-            return Err(Error::MirrorLeft { disk });
-        }
+        self.refuse_mirror(node, disk).await?;
         let Cluster { env, consensus, tables, .. } = self.cluster;
         match find_use(env, consensus.as_ref(), tables, &BTreeSet::from([disk])).await? {
             Some(Use::Slots(slots)) => Err(Error::DiskInUse { disk, slots }),
             Some(Use::Substitutes(shards)) => Err(Error::SubstitutesLeft { disk, shards }),
             None => Ok(()),
         }
+    }
+
+    /// Refuses to remove a disk that responds, unless its `node` confirms that it needs no mirror there.
+    async fn refuse_mirror(&self, node: NodeId, disk: DiskId) -> Result<()> {
+        if self.cluster.topology().disks().get(&disk).is_none_or(|cluster_disk| !cluster_disk.is_responsive()) {
+            return Ok(());
+        }
+        let index = self.cluster.consensus.newest().index;
+        let report = DiskReports::of(self.cluster).fetch(node, Some(index)).await;
+        // A node whose disks are all draining has released them, but it needs one mirror for as long as it runs.
+        let is_only_mirror = |report: &NodeReport| report.disks().is_some_and(|it| it.mirrors.iter().eq([&disk]));
+        let is_released = report.is_some_and(|report| report.has_released(disk) && !is_only_mirror(&report));
+        if is_released { Ok(()) } else { Err(Error::MirrorLeft { disk }) }
     }
 
     /// Refuses to take away `disk` unless the hook that prepares disks succeeds for another disk of this node. A single

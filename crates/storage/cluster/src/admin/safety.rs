@@ -8,6 +8,8 @@ use serde::Serialize;
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
+use crate::health::disk_reports::DiskReports;
+use crate::health::stripes::StripeCounter;
 use crate::membership::fleet::Fleet;
 
 /// Whether a node can be stopped safely.
@@ -19,6 +21,9 @@ pub struct Safety {
     pub safe: bool,
     /// Why it would not be safe to stop the node.
     pub reasons: Vec<String>,
+    /// Whether handoff shards that only a shard audit can find may be among the reasons.
+    #[serde(skip)]
+    pub needs_audit: bool,
 }
 
 impl Safety {
@@ -33,7 +38,8 @@ impl Cluster {
     /// Checks whether `node` can be stopped, based on this node's view.
     ///
     /// A stop is safe if reads, writes and metadata commits work without the node, and no move or rebuild uses its
-    /// disks.
+    /// disks. The check uses the current places of all shards, and counts only the nodes that respond to it. It reads
+    /// all manifests if the handoff index is incomplete.
     ///
     /// # Errors
     ///
@@ -43,12 +49,19 @@ impl Cluster {
         if !fleet.nodes.members.contains_key(&node) {
             return Err(Error::NoSuchNode { node });
         }
-        let mut safety = Safety { node, safe: true, reasons: Vec::new() };
+        self.refresh_topology()?;
+        let stripes = StripeCounter::of(self).count_thoroughly().await?;
+        DiskReports::of(self).fetch_all(None).await;
+        let mut safety = Safety { node, safe: true, reasons: Vec::new(), needs_audit: false };
         let topology = self.topology();
         let cluster_disks = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node.0 == node);
         let disks: BTreeSet<DiskId> = cluster_disks.map(|(id, _)| *id).collect();
-        if let Some(shortfall) = self.evidence().without_node(NodeId(node)).shortfall() {
+        let evidence = self.evidence().with_stripes(stripes.clone()).without_node(NodeId(node));
+        if let Some(shortfall) = evidence.shortfall() {
             safety.object(format!("without this node, {shortfall}"));
+            safety.reasons.extend(evidence.unknowns());
+            let has_handoffs = stripes.stripes.iter().any(|stripe| !stripe.handoffs.is_empty());
+            safety.needs_audit = stripes.lacks_handoff_index && has_handoffs;
         }
         let is_filled = |slot: &Slot| slot.settled().is_some() && slot.read_sources().any(|disk| disks.contains(&disk));
         let filled = topology.slots().filter(is_filled).count();

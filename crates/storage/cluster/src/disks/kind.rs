@@ -1,12 +1,16 @@
 //! Disk kinds: the labels by which a storage class selects its disks.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use env::Env;
 use meta::level;
+use placement::DiskId;
 
 use super::monitor::Monitor;
+use super::probes::DiskProbes;
 use crate::error::{Error, Result};
+use crate::topology::Topology;
 
 /// The kind of a disk that the kernel reports as not rotational.
 pub const SSD: &str = "ssd";
@@ -30,11 +34,13 @@ pub fn check_disk_kind(kind: &str) -> Result<()> {
 }
 
 /// The kernel's description of the device that holds a storage directory.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Device {
     /// The device number of the file system.
     pub(super) number: u64,
-    kind: Option<&'static str>,
+    /// The names of the drives below the file system, as far as the kernel reports them.
+    pub(super) drives: Vec<String>,
+    pub(super) kind: Option<&'static str>,
 }
 
 /// Returns the kind of the device that holds `path`, if the kernel reports it. Blocks.
@@ -42,27 +48,31 @@ pub(super) fn detect_kind(env: &Env, path: &Path) -> Option<&'static str> {
     env.files.is_rotational(path).map(|is_rotational| if is_rotational { HDD } else { SSD })
 }
 
-impl Monitor {
-    /// Inspects the device of each open disk once, and forgets the devices of disks that are no longer open.
-    pub(super) async fn inspect_devices(&mut self) {
-        let topology = self.publisher.current();
-        self.devices.retain(|id, _| topology.disks().get(id).is_some_and(|disk| disk.local().is_some()));
-        for (id, disk) in topology.disks().iter().filter(|(_, disk)| disk.local().is_some()) {
-            if self.devices.contains_key(id) {
-                continue;
-            }
-            let (env, path) = (self.env.clone(), disk.path.clone());
-            let inspect = move || {
-                let number = env.files.directory_id(&path).ok()?.device;
-                Some(Device { number, kind: detect_kind(&env, &path) })
-            };
-            // A device that cannot be inspected is tried again in the next round.
-            if let Some(Some(device)) = self.probes.run(&disk.path, inspect).await {
-                self.devices.insert(*id, device);
-            }
+/// Adds the device of each open disk that is not in `devices`, and forgets the disks that are no longer open.
+pub(crate) async fn inspect_devices(
+    env: &Env,
+    probes: &DiskProbes,
+    topology: &Topology,
+    devices: &mut BTreeMap<DiskId, Device>,
+) {
+    devices.retain(|id, _| topology.disks().get(id).is_some_and(|disk| disk.local().is_some()));
+    for (id, disk) in topology.disks().iter().filter(|(_, disk)| disk.local().is_some()) {
+        if devices.contains_key(id) {
+            continue;
+        }
+        let (env, path) = (env.clone(), disk.path.clone());
+        let inspect = move || {
+            let number = env.files.directory_id(&path).ok()?.device;
+            Some(Device { number, drives: env.files.drives(&path), kind: detect_kind(&env, &path) })
+        };
+        // A device that cannot be inspected is tried again in the next call.
+        if let Some(Some(device)) = probes.run(&disk.path, inspect).await {
+            devices.insert(*id, device);
         }
     }
+}
 
+impl Monitor {
     /// Records the detected kind of each disk that has none, because it joined at a lower feature level.
     ///
     /// # Errors

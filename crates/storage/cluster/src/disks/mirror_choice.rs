@@ -13,6 +13,8 @@ pub(super) struct Candidate {
     pub(super) is_preferred: bool,
     /// The device number of the disk's file system, if it is known.
     pub(super) device: Option<u64>,
+    /// The number that the disk shares with the disks on the same drive, if it is known.
+    pub(super) drive: Option<u64>,
     /// The space on the disk's file system, if it is known.
     pub(super) space: Option<CandidateSpace>,
 }
@@ -71,8 +73,8 @@ impl Candidate {
 /// Splits `candidates` into the `count` that should hold a mirror of `stored_bytes`, and the others.
 ///
 /// Draining disks come last, because they are about to be removed, and before them the disks that are too full. A
-/// separate file system matters most otherwise, because directories on one file system fail together. Ample space comes
-/// next, and then an SSD. Among equals, an existing mirror stays, and a new one goes to the most free space.
+/// separate drive matters most otherwise, because directories on one drive fail together. Ample space comes next, and
+/// then an SSD. Among equals, an existing mirror stays, and a new one goes to the most free space.
 pub(super) fn choose(
     mut candidates: Vec<Candidate>,
     count: usize,
@@ -81,12 +83,14 @@ pub(super) fn choose(
     let mut chosen: Vec<Candidate> = Vec::new();
     while chosen.len() < count {
         let cost = |candidate: &Candidate| {
-            let sharing = || chosen.iter().filter(|other| other.device.is_some() && other.device == candidate.device);
-            let taken = stored_bytes * sharing().filter(|other| !other.is_mirror).count() as u64;
+            let sharing = chosen.iter().filter(|other| other.device.is_some() && other.device == candidate.device);
+            let taken = stored_bytes * sharing.filter(|other| !other.is_mirror).count() as u64;
+            let on_drive =
+                chosen.iter().filter(|other| other.drive.is_some() && other.drive == candidate.drive).count();
             let room = candidate.room(stored_bytes, taken);
             let free = Reverse(candidate.space.map(|space| space.free));
             let (is_draining, is_too_full) = (candidate.is_draining, room == Room::Insufficient);
-            (is_draining, is_too_full, sharing().count(), room, !candidate.is_preferred, !candidate.is_mirror, free)
+            (is_draining, is_too_full, on_drive, room, !candidate.is_preferred, !candidate.is_mirror, free)
         };
         let Some(best) = (0..candidates.len()).min_by_key(|index| cost(&candidates[*index])) else { break };
         chosen.push(candidates.remove(best));
@@ -100,6 +104,7 @@ mod tests {
 
     /// Returns the disks that are chosen for metadata of 20 bytes, which needs 15 free bytes. Each word of `disks` is a
     /// device number, then `s` for an SSD, `m` for a mirror and `d` for a draining disk, and the free bytes after `:`.
+    /// The devices with a `p` are partitions of one drive.
     fn chosen(disks: &str, count: usize) -> String {
         let candidate = |(index, word): (usize, &str)| Candidate {
             directory: index.to_string().into(),
@@ -107,6 +112,7 @@ mod tests {
             is_draining: word.contains('d'),
             is_preferred: word.contains('s'),
             device: word[..1].parse().ok(),
+            drive: if word.contains('p') { Some(0) } else { word[..1].parse().ok() },
             space: Some(CandidateSpace {
                 free: word.split_once(':').map_or(1000, |(_, free)| free.parse().unwrap()),
                 floor: 5,
@@ -129,6 +135,7 @@ mod tests {
             ("1m 1m 1m 2 3", 3, "034"),
             ("?m ?m ?m ?", 3, "012"),
             ("1m 2", 3, "01"),
+            ("1pm 2pm 3pm 4 5", 3, "034"),
             ("1smd 2m 3m 3", 3, "123"),
             ("1d 2md 3md 4md 5", 3, "124"),
         ];

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Bug;
-use meta_engine::MirrorHealth;
+use meta_engine::{MetaEngine, MirrorHealth};
 use placement::{DiskId, NodeId, Profile};
 
 use super::cluster_disk::ClusterDisk;
-use super::kind::{HDD, SSD};
+use super::drives::drive_numbers;
+use super::kind::{HDD, SSD, inspect_devices};
 use super::mirror_choice::{Candidate, CandidateSpace, choose, collection_space};
 use super::monitor::{Monitor, with_timeout};
 use super::open::meta_directory;
@@ -21,18 +22,12 @@ use crate::membership::fleet::Fleet;
 use crate::raft::RaftConsensus;
 use crate::topology::Topology;
 
-/// Maximum number of mirrors that the parity of a storage class can require. Every mirror receives every log write.
-pub(crate) const MIRRORS_MAX: usize = 5;
-
 /// The interval between collections of the metadata on a full disk is one second for this many bytes of packs, so that
 /// marking takes a small share of the time.
 const RECLAIM_BYTES_PER_SECOND: u64 = 32 << 20;
 const RECLAIM_INTERVAL_MIN: Duration = Duration::from_secs(5);
 
 /// The metadata mirrors of the nodes, compared with the target number under one topology.
-///
-/// A storage class can raise the target, and the nodes create the further mirrors afterwards. The health status
-/// therefore counts the further mirrors of another node only after that node has reported them.
 pub struct MetadataMirrors<'a> {
     cluster: &'a Cluster,
     topology: Arc<Topology>,
@@ -40,30 +35,56 @@ pub struct MetadataMirrors<'a> {
     pub(crate) target: usize,
 }
 
-/// Returns the number of mirrors on each node with which a quorum of `voters` survives the loss of `parity` disks.
-fn mirrors_for(parity: u8, voters: usize) -> usize {
-    let fatal_voters = voters.div_ceil(2).max(1);
-    (usize::from(parity) + 1).div_ceil(fatal_voters).min(MIRRORS_MAX)
+/// Returns the number of mirrors on each of `nodes` with which the metadata outlasts the stripes of `profile`.
+///
+/// A quorum of `voters` must survive the loss of as many disks as there are parity shards. A node that loses all its
+/// mirrors also takes its shards with it, so it needs a mirror for each of its shards of a stripe. The planner gives
+/// a node up to as many shards as the parity, and more if the nodes are few.
+fn mirrors_for(profile: Profile, voters: usize, nodes: usize) -> usize {
+    let fatal_disks = usize::from(profile.parity()) + 1;
+    let for_quorum = fatal_disks.div_ceil(voters.div_ceil(2).max(1));
+    for_quorum.max(profile.shards().div_ceil(nodes.max(1)).clamp(fatal_disks - 1, fatal_disks))
 }
 
 /// Returns the number of mirrors that a node needs for a pool with `profile`.
-fn mirrors_of_profile(profile: Profile, consensus: &RaftConsensus) -> usize {
-    mirrors_for(profile.parity(), consensus.metrics().borrow().membership_config.voter_ids().count())
+fn mirrors_of_profile(profile: Profile, topology: &Topology, consensus: &RaftConsensus) -> usize {
+    let nodes: BTreeSet<NodeId> = topology.disks().values().map(|disk| disk.node).collect();
+    mirrors_for(profile, consensus.metrics().borrow().membership_config.voter_ids().count(), nodes.len())
 }
 
-/// Returns the target number of mirrors: `configured`, or more if a storage class with more parity was set.
-fn mirrors_wanted(configured: usize, topology: &Topology, consensus: &RaftConsensus) -> usize {
-    if topology.classes().is_initial() {
-        return configured;
-    }
-    topology.tables().map(|table| mirrors_of_profile(table.profile(), consensus)).fold(configured, usize::max)
+/// Returns the target number of mirrors: `configured`, or more if the parity of a pool requires it.
+pub(crate) fn mirrors_wanted(configured: usize, topology: &Topology, consensus: &RaftConsensus) -> usize {
+    topology.tables().map(|table| mirrors_of_profile(table.profile(), topology, consensus)).fold(configured, usize::max)
+}
+
+/// Returns the draining disks of this `node` on which it needs no mirror. Such a disk holds none, or the disks that
+/// stay have all their mirrors: `target`, or one each.
+pub(crate) fn released_disks(
+    node: NodeId,
+    engine: &MetaEngine,
+    topology: &Topology,
+    fleet: &Fleet,
+    target: usize,
+) -> BTreeSet<DiskId> {
+    let mirrors = engine.mirrors();
+    let mirror_on = |id: &DiskId| {
+        let directory = meta_directory(topology.disks().get(id)?.local()?.path());
+        mirrors.iter().find(|mirror| mirror.in_service && mirror.directory == directory)
+    };
+    let own = fleet.disks().filter(|(owner, _, _)| *owner == node);
+    let states = own.map(|(_, id, entry)| (id, fleet.state(node, entry, &BTreeSet::new())));
+    let (draining, others): (Vec<_>, Vec<_>) = states.partition(|(_, state)| state.is_draining());
+    let staying = || others.iter().filter(|(_, state)| state.is_responsive()).map(|(id, _)| id);
+    let complete = staying().filter_map(mirror_on).filter(|mirror| mirror.complete).count();
+    let is_replaced = target.min(staying().count()) <= complete;
+    draining.into_iter().map(|(id, _)| id).filter(|id| is_replaced || mirror_on(id).is_none()).collect()
 }
 
 impl Monitor {
     /// Adds metadata mirrors on the disks that should hold one, and then releases the surplus mirrors. Finally, keeps
     /// shards out of the space that the mirrors need.
     pub(crate) async fn mirror(&mut self) {
-        self.inspect_devices().await;
+        inspect_devices(&self.env, &self.probes, &self.publisher.current(), &mut self.devices).await;
         let topology = self.publisher.current();
         // The next start must find a mirror on an added disk.
         self.list_added_disks(&topology).await;
@@ -177,14 +198,14 @@ impl Monitor {
     /// Returns the open disks of this node, except those on which a mirror has recently failed.
     fn candidates(&self, topology: &Topology, stored_bytes: u64) -> Vec<Candidate> {
         let engine = self.consensus.engine();
-        let mirrors = engine.mirrors();
+        let (mirrors, drives) = (engine.mirrors(), drive_numbers(&self.devices));
         let candidate = |(id, disk): (&DiskId, &ClusterDisk)| {
             let directory = meta_directory(disk.local()?.path());
             let is_mirror = mirrors.iter().any(|mirror| mirror.in_service && mirror.directory == directory);
             let is_draining = disk.state().is_draining();
             let accepts_data = disk.state().takes_shards() && !is_draining;
             let is_preferred = self.disks.kind(*id) == Some(SSD) && (is_mirror || accepts_data);
-            let device = self.devices.get(id).map(|device| device.number);
+            let (device, drive) = (self.devices.get(id).map(|device| device.number), drives.get(id).copied());
             let is_usable = is_mirror || !self.is_backing_off(&directory);
             // The files of a retired mirror are deleted before its directory is filled again.
             let has_copy = mirrors.iter().any(|mirror| mirror.directory == directory);
@@ -193,7 +214,7 @@ impl Monitor {
                 floor: engine.space_floor(usage.total),
                 growth: if has_copy { 0 } else { stored_bytes + engine.log_copy_bytes() },
             });
-            is_usable.then_some(Candidate { directory, is_mirror, is_draining, is_preferred, device, space })
+            is_usable.then_some(Candidate { directory, is_mirror, is_draining, is_preferred, device, drive, space })
         };
         topology.disks().iter().filter_map(candidate).collect()
     }
@@ -224,90 +245,28 @@ impl MetadataMirrors<'_> {
         self.target.min(self.topology.local_disks().count()) <= self.own_count()
     }
 
-    /// Returns whether `disk` holds a mirror of this node, and the disks that are not draining do not have all their
-    /// mirrors yet. The mirrors of other nodes are not known.
-    pub(crate) fn depends_on(&self, fleet: &Fleet, disk: DiskId) -> bool {
-        let mirrors = self.cluster.engine().mirrors();
-        let mirror_on = |id: DiskId| {
-            let directory = meta_directory(self.topology.disks().get(&id)?.local()?.path());
-            mirrors.iter().find(|mirror| mirror.in_service && mirror.directory == directory)
-        };
-        let staying = || {
-            fleet.disks().filter(|&(node, id, entry)| {
-                let state = fleet.state(node, entry, &BTreeSet::new());
-                node == self.cluster.node() && id != disk && state.is_responsive() && !state.is_draining()
-            })
-        };
-        let complete = || staying().filter_map(|(_, id, _)| mirror_on(id)).filter(|mirror| mirror.complete).count();
-        mirror_on(disk).is_some() && complete() < self.target.min(staying().count())
-    }
-
-    /// Records that `node` has reported complete mirrors, and that it knew the pools of this topology at that time.
-    pub fn confirm(&self, node: NodeId) {
-        self.cluster.availability_tracker.see_mirrors(node, self.expected(node).max(self.cluster.mirror_count));
-    }
-
-    /// Records that `node` has not reached the target. Only the configured number of its mirrors counts then.
-    pub fn revoke(&self, node: NodeId) {
-        self.cluster.availability_tracker.see_mirrors(node, self.cluster.mirror_count);
-    }
-
-    /// Returns whether another voter should have more mirrors than it has reported.
-    pub fn awaits_confirmation(&self) -> bool {
-        let counts = self.counts();
-        let count = |node: &NodeId| counts.get(node).copied().unwrap_or(self.cluster.mirror_count);
-        let membership = self.cluster.consensus.metrics().borrow().membership_config.clone();
-        let voters: Vec<NodeId> = membership.voter_ids().map(NodeId).collect();
-        voters.iter().any(|node| *node != self.cluster.node() && count(node) < self.expected(*node))
+    /// Returns the draining disks of this node on which it needs no mirror.
+    pub(crate) fn released(&self, fleet: &Fleet) -> BTreeSet<DiskId> {
+        released_disks(self.cluster.node(), self.cluster.engine(), &self.topology, fleet, self.target)
     }
 
     /// Returns the target number of mirrors once a further pool with `profile` exists.
     pub(crate) fn target_with(&self, profile: Profile) -> usize {
-        let profiles = self.topology.tables().map(|table| table.profile()).chain([profile]);
-        profiles.map(|profile| mirrors_of_profile(profile, &self.cluster.consensus)).fold(self.target, usize::max)
+        self.target.max(mirrors_of_profile(profile, &self.topology, &self.cluster.consensus))
     }
 
     /// Returns the bytes of `space` that further mirrors can take once a pool with `profile` exists. Each new mirror
     /// starts a log segment on all mirrors of its node. The size of the metadata itself is not included.
     pub fn growth(&self, profile: Profile, space: &FileSystemSpace) -> u64 {
         let target = self.target_with(profile).min(self.working_disks(space.node));
-        let present = match space.node == self.cluster.node() {
-            true => self.own_count(),
-            false => self.counts().get(&space.node).copied().unwrap_or(self.cluster.mirror_count),
-        };
+        let reported = self.reports().get(&space.node).map(|report| usize::from(report.mirror_count));
+        let present = reported.unwrap_or(self.cluster.mirror_count);
         let segments = target.saturating_sub(present) * target.min(space.disks.len());
         self.cluster.log_segment_bytes.saturating_mul(segments as u64)
     }
 
-    /// Returns the number of mirrors that the health status counts for each node. It is never more than the node has
-    /// last reported, because a node may lack the space for all its mirrors.
-    pub(crate) fn reported_counts(&self) -> BTreeMap<NodeId, usize> {
-        let mut counts = self.counts();
-        for (node, report) in self.reports() {
-            let count = counts.entry(node).or_insert(self.cluster.mirror_count);
-            *count = usize::from(report.mirror_count).min(*count).max(1);
-        }
-        counts
-    }
-
-    /// Returns the number of mirrors of each node for which it is known. The other nodes are assumed to have the
-    /// configured number, as are all nodes until a storage class is set.
-    fn counts(&self) -> BTreeMap<NodeId, usize> {
-        if self.topology.classes().is_initial() {
-            return BTreeMap::new();
-        }
-        let mut counts = self.cluster.availability_tracker.limit_mirrors(self.target);
-        counts.insert(self.cluster.node(), self.own_count().min(self.target).max(1));
-        counts
-    }
-
     fn own_count(&self) -> usize {
         self.cluster.engine().mirrors().iter().filter(|mirror| mirror.in_service && mirror.complete).count()
-    }
-
-    /// Returns the number of mirrors that `node` can have on its working disks.
-    fn expected(&self, node: NodeId) -> usize {
-        self.target.min(self.working_disks(node))
     }
 
     fn working_disks(&self, node: NodeId) -> usize {
@@ -320,10 +279,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mirrors_survive_as_many_disk_losses_as_the_parity_up_to_the_limit() {
-        let cases = [(0, 1, 1), (2, 1, 3), (4, 1, 5), (8, 1, 5), (4, 2, 5), (4, 3, 3), (6, 3, 4), (8, 5, 3), (4, 0, 5)];
-        for (parity, voters, expected) in cases {
-            assert_eq!(mirrors_for(parity, voters), expected, "parity {parity}, {voters} voters");
+    fn mirrors_survive_as_many_disk_losses_as_the_parity() {
+        let cases = [
+            ("1+0", 1, 1, 1),
+            ("4+2", 1, 1, 3),
+            ("8+4", 1, 1, 5),
+            ("8+8", 1, 1, 9),
+            ("8+4", 0, 0, 5),
+            ("8+4", 2, 2, 5),
+            ("8+4", 3, 3, 4),
+            ("8+4", 3, 4, 4),
+            ("4+2", 3, 3, 2),
+            ("12+3", 3, 4, 4),
+        ];
+        for (profile, voters, nodes, expected) in cases {
+            let found = mirrors_for(profile.parse().unwrap(), voters, nodes);
+            assert_eq!(found, expected, "{profile}, {voters} voters, {nodes} nodes");
         }
     }
 }

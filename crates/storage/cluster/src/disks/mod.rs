@@ -7,10 +7,11 @@
 mod added_list;
 pub(crate) mod additions;
 pub(crate) mod cluster_disk;
+pub(crate) mod drives;
 mod flags;
 pub(crate) mod handle;
 pub(crate) mod history;
-mod kind;
+pub(crate) mod kind;
 mod marker;
 pub(crate) mod metadata_disks;
 mod mirror_choice;

@@ -12,7 +12,6 @@ use placement::DiskId;
 use tokio::sync::oneshot;
 
 use crate::config::ClusterConfig;
-use crate::disks::mirrors::MIRRORS_MAX;
 use crate::disks::{Found, Site, is_marked, meta_directory, open_known, survey};
 use crate::error::{Error, Result};
 
@@ -88,7 +87,7 @@ pub(crate) async fn open_metadata(
     let look_env = env.clone();
     let candidates = env.blocking(move || metadata_directories(&look_env, &here, missing)).await?;
     // The target number of mirrors depends on the metadata, so the monitor releases surplus mirrors later.
-    Ok(MetaEngine::open(env, &candidates, MetaConfig { mirrors_kept: MIRRORS_MAX, ..config.meta }).await?)
+    Ok(MetaEngine::open(env, &candidates, MetaConfig { mirrors_kept: usize::MAX, ..config.meta }).await?)
 }
 
 /// Returns the directories that may hold the metadata. Fails if the metadata once existed and is missing. Blocks.

@@ -72,10 +72,10 @@ impl DiskRecorder {
         let rebuilding = topology.slots().filter(|slot| matches!(slot, Slot::Rebuilding(_)));
         let rebuilding: BTreeSet<DiskId> = rebuilding.filter_map(|slot| slot.write_target()).collect();
         self.counted.retain(|id, _| topology.disks().contains_key(id));
-        let mut observations = BTreeMap::new();
+        let (mut observations, released) = (BTreeMap::new(), cluster.mirrors().released(&fleet));
         for (node, id, entry) in fleet.all_disks().filter(|(node, _, _)| *node == cluster.node()) {
             let (state, seen) = (disk_state(&fleet, &topology, node, id, entry), topology.disks().get(&id));
-            let is_used = state.is_draining() && (topology.has_slot(id) || cluster.mirrors().depends_on(&fleet, id));
+            let is_used = state.is_draining() && (topology.has_slot(id) || !released.contains(&id));
             let reason = seen.map_or("", ClusterDisk::reason);
             let (word, reason) = match state.shown(usize::from(is_used)) {
                 // The disk is returning to service, and either the roster or the topology does not show that yet.

@@ -1,23 +1,17 @@
-//! [`AvailabilityTracker`]: tracks since when nodes and disks have been unavailable, and which directories share a file
-//! system.
+//! [`AvailabilityTracker`]: what this node has observed of nodes, disks and stripes, for the health status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Env;
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId, RackId};
-use tokio::sync::watch;
 
 use crate::disks::cluster_disk::ClusterDisk;
-use crate::disks::monitor::with_timeout;
 use crate::health::capacity::DiskCapacities;
-use crate::rpc::Peers;
-use crate::topology::{Publisher, Topology};
-
-/// Interval between queries for the disks' file systems, while some are unknown.
-const QUERY_INTERVAL: Duration = Duration::from_secs(10);
+use crate::health::disk_reports::NodeReport;
+use crate::health::stripes::StripeSummary;
+use crate::topology::Topology;
 
 /// A shared tracker of the availability of nodes and disks.
 #[derive(Clone, Default)]
@@ -34,8 +28,12 @@ pub(crate) struct Availability {
     pub(crate) silent: BTreeMap<DiskId, Duration>,
     /// The file system of each disk that has reported it. The number is meaningful only on the disk's node.
     pub(crate) file_systems: BTreeMap<DiskId, u64>,
-    /// The number of metadata mirrors of each node that has reported on them.
-    pub(crate) mirrors: BTreeMap<NodeId, usize>,
+    /// The drive of each disk that has reported it. The number is meaningful only on the disk's node.
+    pub(crate) drives: BTreeMap<DiskId, u64>,
+    /// The latest report of each other node that is up and has responded to its last poll.
+    pub(crate) reports: BTreeMap<NodeId, NodeReport>,
+    /// The stripes with missing shards or handoff shards.
+    pub(crate) stripes: Arc<StripeSummary>,
 }
 
 impl AvailabilityTracker {
@@ -47,6 +45,7 @@ impl AvailabilityTracker {
     /// Records the racks of all nodes, and which nodes are `down`.
     pub(crate) fn see_nodes(&self, now: Duration, racks: BTreeMap<NodeId, RackId>, down: &BTreeSet<NodeId>) {
         let mut availability = self.0.lock();
+        availability.reports.retain(|node, _| racks.contains_key(node) && !down.contains(node));
         availability.racks = racks;
         keep_since(&mut availability.down, now, down.iter().copied());
     }
@@ -62,19 +61,56 @@ impl AvailabilityTracker {
         self.0.lock().file_systems.extend(capacities.file_systems());
     }
 
-    /// Records the number of metadata mirrors of `node`.
-    pub(crate) fn see_mirrors(&self, node: NodeId, count: usize) {
-        self.0.lock().mirrors.insert(node, count);
+    /// Records the drives of some disks.
+    pub(crate) fn see_drives(&self, drives: &BTreeMap<DiskId, u64>) {
+        self.0.lock().drives.extend(drives);
     }
 
-    /// Lowers the recorded numbers of mirrors to `target`, because nodes release their surplus. Returns the numbers.
-    pub(crate) fn limit_mirrors(&self, target: usize) -> BTreeMap<NodeId, usize> {
+    /// Returns the drive of each open disk of this node for which it is known.
+    pub(crate) fn own_drives(&self, topology: &Topology) -> BTreeMap<DiskId, u64> {
+        let availability = self.0.lock();
+        let open = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.local().is_some());
+        open.filter_map(|(id, _)| Some((*id, *availability.drives.get(id)?))).collect()
+    }
+
+    /// Records the response of `node` to a poll, or that there was none. A node that is down keeps no report, so that
+    /// it counts again only after it has responded since its return.
+    pub(crate) fn see_report(&self, node: NodeId, report: Option<NodeReport>) {
         let mut availability = self.0.lock();
-        availability.mirrors.values_mut().for_each(|count| *count = target.min(*count));
-        availability.mirrors.clone()
+        if let Some(NodeReport::Disks(report)) = &report {
+            availability.drives.extend(&report.drives);
+        }
+        match report.filter(|_| !availability.down.contains_key(&node)) {
+            Some(report) => availability.reports.insert(node, report),
+            None => availability.reports.remove(&node),
+        };
     }
 
-    fn is_complete(&self, topology: &Topology) -> bool {
+    /// Returns the latest report of another node.
+    pub(crate) fn report(&self, node: NodeId) -> Option<NodeReport> {
+        self.0.lock().reports.get(&node).cloned()
+    }
+
+    /// Returns the nodes that the failure detector considers down.
+    pub(crate) fn down_nodes(&self) -> BTreeSet<NodeId> {
+        self.0.lock().down.keys().copied().collect()
+    }
+
+    /// Returns whether the failure detector considers `node` down.
+    pub(crate) fn is_down(&self, node: NodeId) -> bool {
+        self.0.lock().down.contains_key(&node)
+    }
+
+    /// Records the summary of the stripes, unless that of a newer state is recorded.
+    pub(crate) fn see_stripes(&self, stripes: Arc<StripeSummary>) {
+        let mut availability = self.0.lock();
+        if availability.stripes.index <= stripes.index {
+            availability.stripes = stripes;
+        }
+    }
+
+    /// Returns whether the file system of every disk that responds is known.
+    pub(crate) fn has_file_systems(&self, topology: &Topology) -> bool {
         let availability = self.0.lock();
         let is_known = |(disk, cluster_disk): (&DiskId, &ClusterDisk)| {
             !cluster_disk.is_responsive() || availability.file_systems.contains_key(disk)
@@ -91,66 +127,4 @@ fn keep_since<Id: Ord>(since: &mut BTreeMap<Id, Duration>, now: Duration, found:
         let at = before.remove(&id).unwrap_or(now);
         (id, at)
     }));
-}
-
-/// The task that tracks the availability and file systems of disks.
-pub(crate) struct Watcher {
-    env: Env,
-    node: NodeId,
-    publisher: Arc<Publisher>,
-    availability_tracker: AvailabilityTracker,
-}
-
-impl Watcher {
-    /// Creates the watcher, and records the file systems of the disks of this `node`.
-    pub(crate) async fn begin(
-        env: &Env,
-        node: NodeId,
-        publisher: &Arc<Publisher>,
-        availability_tracker: &AvailabilityTracker,
-    ) -> Self {
-        if let Some(capacities) = with_timeout(env, DiskCapacities::of_node(env, node, publisher)).await {
-            availability_tracker.see_file_systems(&capacities);
-        }
-        Self {
-            env: env.clone(),
-            node,
-            publisher: publisher.clone(),
-            availability_tracker: availability_tracker.clone(),
-        }
-    }
-
-    /// Tracks the availability and file systems of disks until `stopping` is set.
-    pub(crate) async fn run(self, peers: Arc<Peers>, mut stopping: watch::Receiver<bool>) {
-        tokio::select! {
-            biased;
-            _ = stopping.wait_for(|stopping| *stopping) => {}
-            () = self.date_silence() => {}
-            () = self.learn_file_systems(&peers) => {}
-        }
-    }
-
-    async fn date_silence(&self) {
-        let mut topologies = self.publisher.subscribe();
-        loop {
-            let topology = topologies.borrow_and_update().clone();
-            self.availability_tracker.see_disks(self.env.clock.monotonic(), &topology);
-            if topologies.changed().await.is_err() {
-                return;
-            }
-        }
-    }
-
-    async fn learn_file_systems(&self, peers: &Peers) {
-        let mut topologies = self.publisher.subscribe();
-        loop {
-            // Waiting for a topology change fails only when the node stops.
-            if topologies.wait_for(|topology| !self.availability_tracker.is_complete(topology)).await.is_err() {
-                return;
-            }
-            let capacities = DiskCapacities::query(&self.env, self.node, &self.publisher, peers).await;
-            self.availability_tracker.see_file_systems(&capacities);
-            self.env.clock.sleep(QUERY_INTERVAL).await;
-        }
-    }
 }

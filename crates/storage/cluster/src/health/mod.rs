@@ -3,11 +3,14 @@
 
 pub(crate) mod availability;
 pub(crate) mod capacity;
+pub(crate) mod disk_reports;
 pub(crate) mod liveness;
 pub(crate) mod metadata;
 pub(crate) mod speed;
 pub(crate) mod status;
 pub(crate) mod stored_bytes;
+pub(crate) mod stripes;
+pub(crate) mod watcher;
 
 use std::path::PathBuf;
 

@@ -77,6 +77,9 @@ pub(crate) enum Method {
     /// Requests the size and the free space of the node's metadata, and whether the node is stalled. Not supported by
     /// releases up to 0.6.1.
     Metadata,
+    /// Requests the disks that hold the node's metadata, and the drives below its disks. Not supported by releases up
+    /// to 0.7.
+    MetadataDisks,
     /// As [`Method::ShardAppend`], for a shard with XXH3 block checksums. Used from feature level 7 on.
     ShardAppendXxh3,
     /// As [`Method::ShardRead`], with an XXH3 checksum of the bytes. Used on channels.
@@ -89,7 +92,7 @@ pub(crate) enum Method {
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 30] = [
+    pub(crate) const ALL: [Self; 31] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -116,6 +119,7 @@ impl Method {
         Self::Layouts,
         Self::AddDiskOfKind,
         Self::Metadata,
+        Self::MetadataDisks,
         Self::ShardAppendXxh3,
         Self::ShardReadXxh3,
         Self::Activity,
@@ -151,6 +155,7 @@ impl Method {
             Self::Layouts => "node/layouts",
             Self::AddDiskOfKind => "node/add-disk-of-kind",
             Self::Metadata => "node/metadata",
+            Self::MetadataDisks => "node/metadata-disks",
             Self::ShardAppendXxh3 => "shard/append-xxh3",
             Self::ShardReadXxh3 => "shard/read-xxh3",
             Self::Activity => "node/activity",
@@ -181,7 +186,9 @@ impl Method {
     pub(crate) fn class(self) -> Class {
         match self {
             Self::Join | Self::RaftVote | Self::Gossip | Self::EffectsMarks | Self::OldestReader => Class::Control,
-            Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata => Class::Control,
+            Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata | Self::MetadataDisks => {
+                Class::Control
+            }
             Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
             Self::Work | Self::RootSecret | Self::Layouts | Self::Activity | Self::Demands => Class::Metadata,

@@ -75,12 +75,14 @@ async fn a_mirror_leaves_a_disk_that_another_program_has_filled() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_status_does_not_count_a_mirror_that_has_no_space() {
-    let world = world_of(104, &[64; 3]);
-    let config = ClusterConfig { profile: Some(Profile::new(1, 2).unwrap()), ..config(3) };
+    let world = world_of(104, &[64; 4]);
+    let config = ClusterConfig { profile: Some(Profile::new(1, 2).unwrap()), ..config(4) };
     let node = world.try_open(&config).await.unwrap();
     let tolerated_disks = || node.health_status().tolerance.reads.unwrap().disks;
     assert_eq!(tolerated_disks(), 2);
-    world.files.set_capacity(&path(1), world.files.used(&path(1)));
+    for full in [1, 4].map(path) {
+        world.files.set_capacity(&full, world.files.used(&full));
+    }
     node.engine().flush().await.unwrap();
     world.let_rounds_pass().await;
     assert_eq!((mirrored(&node), tolerated_disks()), ([2, 3].map(path).to_vec(), 1));

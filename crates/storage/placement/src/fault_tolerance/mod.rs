@@ -1,9 +1,12 @@
 //! [`FaultTolerance`]: how many more disks, nodes or racks may fail in the current state of the cluster.
 
-use std::collections::BTreeMap;
+mod domains;
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::domains::{Holder, bearable, losses_of};
 use crate::fleet::RackId;
-use crate::identity::{DiskId, NodeId};
+use crate::identity::{DiskId, GroupId, NodeId};
 use crate::table::{Slot, Table};
 
 /// A reachable disk, as input to the calculation of fault tolerance. Unreachable disks are omitted.
@@ -13,8 +16,11 @@ pub struct LiveDisk {
     pub node: NodeId,
     /// The rack of the disk's node.
     pub rack: RackId,
-    /// The underlying device. Storage directories on the same file system of a node share a number and fail together.
+    /// The underlying device. Storage directories on the same drive of a node share a number and fail together.
     pub device: u64,
+    /// The number of devices that mirror the metadata of the disk's node. If all of them fail, the node stops, and its
+    /// other disks become unreachable too.
+    pub node_mirrors: usize,
     /// Whether the disk accepts new shards.
     pub takes_shards: bool,
 }
@@ -35,12 +41,36 @@ pub struct Voters {
     pub count: usize,
     /// The reachable voters.
     pub live: Vec<LiveVoter>,
+    /// The witnesses of a sole voter. A voter that has other voters needs none of its witnesses.
+    pub witnesses: Option<Witnesses>,
+}
+
+/// The disks by which a sole voter proves that its metadata is current. Writes need more than half of them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Witnesses {
+    /// Total number of witnesses, working or not.
+    pub count: usize,
+    /// The device of each working witness.
+    pub devices: Vec<u64>,
+    /// Whether half of the witnesses suffice for reads. Otherwise reads need as many as writes.
+    pub half_serves_reads: bool,
+}
+
+/// A stripe whose shards are not all where the placement table has them.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct IrregularStripe {
+    /// The placement group that holds the stripe now.
+    pub group: GroupId,
+    /// The indices of the missing shards.
+    pub missing: BTreeSet<u8>,
+    /// The shards that are on a handoff disk, and not on the disk of their slot.
+    pub handoffs: BTreeMap<u8, DiskId>,
 }
 
 /// The number of failures tolerated in the worst case, for each kind of failure domain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
-    /// The number of disks that may fail. Storage directories on one file system count as one disk.
+    /// The number of disks that may fail. Storage directories on one drive count as one disk.
     pub disks: usize,
     /// Nodes.
     pub nodes: usize,
@@ -83,10 +113,32 @@ impl FaultTolerance {
 
     fn of_slots(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>, voters: &Voters, seen_as: fn(Slot) -> Slot) -> Self {
         let Some(quorum) = losses_of_voters(voters) else { return Self { reads: None, writes: None } };
-        Self {
+        let of_shards = Self {
             reads: losses_of_readers(table, disks, seen_as).map(|losses| losses.and(quorum)),
             writes: losses_of_writers(table, disks).map(|losses| losses.and(quorum)),
-        }
+        };
+        voters.witnesses.as_ref().map_or(of_shards, |witnesses| of_shards.and(witnesses.tolerance()))
+    }
+
+    /// Lowers the tolerance of `table` to the failures after which `stripes` are readable too. Stripes of other pools
+    /// are ignored.
+    #[must_use]
+    pub fn with_stripes<'a>(
+        self,
+        table: &Table,
+        disks: &BTreeMap<DiskId, LiveDisk>,
+        stripes: impl IntoIterator<Item = &'a IrregularStripe>,
+    ) -> Self {
+        let lower = |least: Losses, stripe: &IrregularStripe| {
+            let Some(group) = table.group(stripe.group) else { return Some(least) };
+            let place = |(slot, index): (&Slot, u8)| match stripe.handoffs.get(&index) {
+                _ if stripe.missing.contains(&index) => Slot::Vacant,
+                Some(disk) => Slot::Stable(*disk),
+                None => *slot,
+            };
+            Some(least.and(losses_of_stripe(table, disks, group.slots.iter().zip(0..=u8::MAX).map(place))?))
+        };
+        Self { reads: self.reads.and_then(|reads| stripes.into_iter().try_fold(reads, lower)), ..self }
     }
 
     /// Returns the failures that both `self` and `other` tolerate.
@@ -94,6 +146,20 @@ impl FaultTolerance {
     pub fn and(self, other: Self) -> Self {
         let both = |one: Option<Losses>, other: Option<Losses>| Some(one?.and(other?));
         Self { reads: both(self.reads, other.reads), writes: both(self.writes, other.writes) }
+    }
+}
+
+impl Witnesses {
+    /// Returns the failures that leave enough witnesses for reads, and for writes.
+    fn tolerance(&self) -> FaultTolerance {
+        let leaving = |needed: usize| {
+            let spare = self.devices.len().checked_sub(needed)?;
+            Some(Losses { disks: bearable(self.devices.iter().zip(0..).collect(), spare), nodes: 0, racks: 0 })
+        };
+        let writes = leaving(self.count / 2 + 1);
+        // A running node goes on serving reads with fewer witnesses, but nothing more can be promised then.
+        let with_half = || Some(leaving(self.count.div_ceil(2)).unwrap_or_default());
+        FaultTolerance { reads: if self.half_serves_reads { with_half() } else { writes }, writes }
     }
 }
 
@@ -107,23 +173,22 @@ fn losses_of_voters(voters: &Voters) -> Option<Losses> {
     Some(Losses { disks: fatal.saturating_sub(1), nodes: spare, racks: bearable(racks, spare) })
 }
 
-/// An item that fault tolerance counts (a slot or a write target) by its index, and a disk whose failure loses that
-/// item.
-type Holder = (usize, LiveDisk);
-
 /// Returns how many failures still leave every placement group with enough shards to decode its stripes.
 fn losses_of_readers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>, seen_as: fn(Slot) -> Slot) -> Option<Losses> {
-    let data = usize::from(table.profile().data());
-    let mut least: Option<Losses> = None;
-    let mut holders: Vec<Holder> = Vec::with_capacity(2 * table.profile().shards());
-    for (_, group) in table.groups() {
-        holders.clear();
-        let is_intact = |(index, slot): &(usize, &Slot)| add_holders(*index, seen_as(**slot), disks, &mut holders);
-        let intact = group.slots.iter().enumerate().filter(is_intact).count();
-        let losses = losses_of(&holders, intact.checked_sub(data)?);
-        least = Some(least.map_or(losses, |least| least.and(losses)));
-    }
-    least
+    let mut groups = table.groups().map(|(_, group)| group.slots.iter().copied().map(seen_as));
+    let first = losses_of_stripe(table, disks, groups.next()?)?;
+    groups.try_fold(first, |least, slots| Some(least.and(losses_of_stripe(table, disks, slots)?)))
+}
+
+/// Returns how many failures still leave enough shards to decode a stripe whose shards are in `slots`.
+fn losses_of_stripe(
+    table: &Table,
+    disks: &BTreeMap<DiskId, LiveDisk>,
+    slots: impl Iterator<Item = Slot>,
+) -> Option<Losses> {
+    let mut holders: Vec<Holder> = Vec::with_capacity(table.profile().shards());
+    let intact = slots.enumerate().filter(|(index, slot)| add_holders(*index, *slot, disks, &mut holders)).count();
+    Some(losses_of(&holders, intact.checked_sub(usize::from(table.profile().data()))?))
 }
 
 /// Adds the disks that together hold the shards of a slot. Returns whether the slot is complete and all of them are
@@ -160,31 +225,6 @@ fn losses_of_writers(table: &Table, disks: &BTreeMap<DiskId, LiveDisk>) -> Optio
     let spare_in_group = most.len().checked_sub(usize::from(profile.data()))?;
     let each = |disks: Vec<LiveDisk>| disks.into_iter().enumerate().collect::<Vec<Holder>>();
     Some(losses_of(&each(takers), spare).and(losses_of(&each(most), spare_in_group)))
-}
-
-/// Returns how many disks, nodes or racks may fail without losing more than `spare` of the slots or write targets in
-/// `holders`.
-fn losses_of(holders: &[Holder], spare: usize) -> Losses {
-    Losses {
-        disks: bearable(holders.iter().map(|(thing, disk)| ((disk.node, disk.device), *thing)).collect(), spare),
-        nodes: bearable(holders.iter().map(|(thing, disk)| (disk.node, *thing)).collect(), spare),
-        racks: bearable(holders.iter().map(|(thing, disk)| (disk.rack, *thing)).collect(), spare),
-    }
-}
-
-/// Returns how many failure domains may fail, in the worst case, without losing more than `spare` items (slots or write
-/// targets). `members` lists the items of each domain.
-fn bearable<Domain: Ord>(mut members: Vec<(Domain, usize)>, spare: usize) -> usize {
-    members.sort_unstable();
-    members.dedup();
-    let mut sizes: Vec<usize> = members.chunk_by(|one, other| one.0 == other.0).map(<[_]>::len).collect();
-    sizes.sort_unstable_by(|one, other| other.cmp(one));
-    let mut gone = 0;
-    let is_borne = |size: &&usize| {
-        gone += **size;
-        gone <= spare
-    };
-    sizes.iter().take_while(is_borne).count()
 }
 
 #[cfg(test)]

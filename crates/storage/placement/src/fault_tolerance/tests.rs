@@ -33,7 +33,8 @@ fn disks_in(rack: u32) -> Disks {
 
 fn live(disk: u32) -> LiveDisk {
     let node = node_of(disk);
-    LiveDisk { node: NodeId(node.into()), rack: RackId(node / 2), device: disk.into(), takes_shards: true }
+    let (rack, node_mirrors) = (RackId(node / 2), DISKS_PER_NODE as usize);
+    LiveDisk { node: NodeId(node.into()), rack, device: disk.into(), node_mirrors, takes_shards: true }
 }
 
 fn table(profile: &str) -> Table {
@@ -53,7 +54,7 @@ fn judge(table: &Table, answering: Disks) -> FaultTolerance {
     let mirrors = |node: u32| (0..DISKS).filter(answering).filter(|disk| node_of(*disk) == node).count();
     let voters = (0..VOTERS).filter(|node| 0 < mirrors(*node));
     let voters = voters.map(|node| LiveVoter { rack: RackId(node / 2), mirrors: mirrors(node) });
-    FaultTolerance::of(table, &disks, &Voters { count: VOTERS as usize, live: voters.collect() })
+    FaultTolerance::of(table, &disks, &Voters { count: VOTERS as usize, live: voters.collect(), witnesses: None })
 }
 
 /// For every set of reachable disks, computes how many more `domains` may fail in the worst case while `is_served`
@@ -114,7 +115,7 @@ fn every_set_of_missing_disks_is_judged_as_by_trying_out_all_losses() {
 #[test]
 fn directories_on_one_file_system_are_one_disk() {
     let table = table("8+4");
-    let voters = Voters { count: 3, live: vec![LiveVoter { rack: RackId(0), mirrors: 3 }; 3] };
+    let voters = Voters { count: 3, live: vec![LiveVoter { rack: RackId(0), mirrors: 3 }; 3], witnesses: None };
     let bears = |device: fn(u32) -> u64| {
         let disks = (0..DISKS).map(|disk| (DiskId(disk.into()), LiveDisk { device: device(disk), ..live(disk) }));
         FaultTolerance::of(&table, &disks.collect(), &voters).reads.unwrap().disks
@@ -130,7 +131,7 @@ fn metadata_is_lost_with_its_mirrors() {
     let disks = (0..DISKS).map(|disk| (DiskId(disk.into()), live(disk))).collect();
     let bears = |count, mirrors: &[usize]| {
         let live = mirrors.iter().map(|mirrors| LiveVoter { rack: RackId(0), mirrors: *mirrors }).collect();
-        numbers(FaultTolerance::of(&table, &disks, &Voters { count, live }).reads)
+        numbers(FaultTolerance::of(&table, &disks, &Voters { count, live, witnesses: None }).reads)
     };
     assert_eq!(bears(1, &[3]), [2, 0, 0], "the only voter has it on three disks");
     assert_eq!(bears(3, &[3, 3, 3]), [4, 1, 0]);
@@ -155,10 +156,68 @@ fn a_slot_that_moves_is_lost_with_either_disk_and_full_disks_take_nothing() {
         assert_eq!(judge(&table, ALL & !bit(one) & !other).reads.unwrap().disks, 0, "without {one} and another");
     }
 
-    let voters = Voters { count: 1, live: vec![LiveVoter { rack: RackId(0), mirrors: 3 }] };
+    let voters = Voters { count: 1, live: vec![LiveVoter { rack: RackId(0), mirrors: 3 }], witnesses: None };
     let writes = |full: u32| {
         let disk = |disk: u32| (DiskId(disk.into()), LiveDisk { takes_shards: full <= disk, ..live(disk) });
         FaultTolerance::of(&table, &(0..DISKS).map(disk).collect(), &voters).writes.is_some()
     };
     assert!(writes(4) && !writes(14));
+}
+
+/// Returns voters that outlast all shards.
+fn many_voters() -> Voters {
+    let live = (0..9).map(|rack| LiveVoter { rack: RackId(rack), mirrors: 9 }).collect();
+    Voters { count: 9, live, witnesses: None }
+}
+
+#[test]
+fn a_node_that_loses_its_mirrors_takes_its_other_disks_with_it() {
+    // Each node holds three shards of each stripe, and five lost shards are fatal.
+    let table = table("8+4");
+    let bears = |mirrors: [usize; 4]| {
+        let disk = |disk: u32| LiveDisk { node_mirrors: mirrors[node_of(disk) as usize], ..live(disk) };
+        let disks = (0..DISKS).map(|number| (DiskId(number.into()), disk(number))).collect();
+        FaultTolerance::of(&table, &disks, &many_voters()).reads.unwrap().disks
+    };
+    assert_eq!([[3, 3, 3, 3], [2, 3, 3, 3], [1, 3, 3, 3], [2, 2, 3, 3], [1, 1, 3, 3]].map(bears), [4, 3, 2, 3, 1]);
+}
+
+#[test]
+fn a_missing_shard_counts_nowhere_and_a_handoff_shard_only_on_its_disk() {
+    // Each node holds one shard of each stripe.
+    let table = table("2+2");
+    let (group, Group { slots, .. }) = table.groups().next().unwrap();
+    let holder = |index: usize| slots[index].write_target().unwrap();
+    let beside = |index: usize| DiskId(holder(index).0 ^ 1);
+    let bears = |missing: &[u8], handoffs: &[(u8, DiskId)], absent: Option<DiskId>| {
+        let disks = (0..DISKS).map(|disk| (DiskId(disk.into()), live(disk)));
+        let disks = disks.filter(|(id, _)| Some(*id) != absent).collect();
+        let (missing, handoffs) = (missing.iter().copied().collect(), handoffs.iter().copied().collect());
+        let of_table = FaultTolerance::of(&table, &disks, &many_voters());
+        let found = of_table.with_stripes(&table, &disks, &[IrregularStripe { group, missing, handoffs }]);
+        assert_eq!(found.writes, of_table.writes);
+        found.reads.map(|losses| (losses.disks, losses.nodes))
+    };
+    assert_eq!(bears(&[], &[], None), Some((2, 2)));
+    assert_eq!(bears(&[3], &[], None), Some((1, 1)));
+    assert_eq!(bears(&[], &[(0, beside(0))], None), Some((2, 2)), "a handoff within the node lowers nothing");
+    assert_eq!(bears(&[], &[(0, beside(1))], None), Some((2, 1)), "one node holds two shards");
+    assert_eq!(bears(&[3], &[(0, beside(0))], Some(beside(0))), Some((0, 0)), "the slot's disk has no copy");
+    assert_eq!(bears(&[2, 3], &[], Some(holder(0))), None);
+}
+
+#[test]
+fn a_sole_voter_needs_its_witnesses() {
+    let bears = |count, devices: &[u64], half_serves_reads| {
+        let FaultTolerance { reads, writes } =
+            Witnesses { count, devices: devices.into(), half_serves_reads }.tolerance();
+        [reads, writes].map(|losses| numbers(losses)[0])
+    };
+    assert_eq!(bears(2, &[1, 2], true), [1, 0]);
+    assert_eq!(bears(3, &[1, 2, 3], true), [1, 1]);
+    assert_eq!(bears(4, &[1, 2, 3, 4], true), [2, 1]);
+    assert_eq!(bears(4, &[1, 2, 3, 4], false), [1, 1]);
+    assert_eq!(bears(4, &[1, 1, 3, 4], true), [1, 0], "two witnesses share a drive");
+    assert_eq!(bears(4, &[1, 2], true), [0, -1]);
+    assert_eq!(bears(4, &[1, 2], false), [-1, -1]);
 }

@@ -31,9 +31,10 @@ fn first_table(profile: &str, disks: &[DiskSpec]) -> Table {
 
 /// Returns whether all data stays readable after the loss of any one node. All `disks` are assumed to be reachable.
 fn bears_any_node(table: &Table, disks: &[DiskSpec]) -> bool {
-    let live = |disk: &DiskSpec| LiveDisk { node: disk.node, rack: disk.rack, device: 0, takes_shards: true };
+    let live =
+        |disk: &DiskSpec| LiveDisk { node: disk.node, rack: disk.rack, device: 0, node_mirrors: 1, takes_shards: true };
     let live = disks.iter().map(|disk| (disk.id, live(disk))).collect();
-    let voters = Voters { count: 3, live: vec![LiveVoter { rack: RackId(0), mirrors: 1 }; 3] };
+    let voters = Voters { count: 3, live: vec![LiveVoter { rack: RackId(0), mirrors: 1 }; 3], witnesses: None };
     FaultTolerance::of(table, &live, &voters).reads.is_some_and(|losses| 0 < losses.nodes)
 }
 

@@ -1,6 +1,6 @@
 //! The status of background work in the whole cluster: queries every node, and reports the nodes that did not respond.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::{Safety, Topic, UnreadableObjects, Work};
@@ -13,12 +13,11 @@ use serde::Serialize;
 
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::Maintenance;
 use crate::maintenance::shard_work::{ShardWork, Tally, seconds_left};
 use crate::maintenance::work_report::{Question, WorkReport};
-use crate::shards::Stripe;
+use crate::maintenance::{Maintenance, handoffs};
 
-/// Maximum number of repair index entries that a report reads.
+/// Maximum number of entries that a report reads from the repair index, and from the handoff index.
 const QUEUE_MAX: usize = 100_000;
 
 /// Repair index entries read at a time.
@@ -41,13 +40,15 @@ pub struct NodeWork {
 pub struct HealReport {
     /// Whether an operator has paused repair.
     pub stopped: bool,
-    /// Whether every node has completed a shard audit and no shard is missing.
+    /// Whether every node has completed a shard audit, and no shard is missing or on a handoff disk.
     #[serde(rename = "whole")]
     pub complete: bool,
     /// Stripes that await repair, those with the fewest spare shards first.
     pub queue: Vec<Waiting>,
     /// Whether the repair index has more entries than `queue` counts.
     pub queue_truncated: bool,
+    /// Shards that wait on handoff disks for their return to their slots. A very long index is counted only in part.
+    pub handoff_shards: u64,
     /// Slots that are being rebuilt.
     pub slots_rebuilding: usize,
     /// Slots that have no disk.
@@ -200,7 +201,8 @@ impl Maintenance {
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub async fn heal_report(&self) -> Result<HealReport> {
-        let queue = self.shared.store.metadata().query(|view| Queue::read(view)).await?;
+        let read = |view: &dyn View| Ok((Queue::read(view)?, handoffs::count_shards(view, QUEUE_MAX)?));
+        let (queue, handoff_shards) = self.shared.store.metadata().query(read).await?;
         let (objects, nodes) = tokio::join!(self.unreadable_objects(), self.query_all(Question::Report));
         let objects = objects?;
         let (mut repair, rebuild) = (sum(&nodes, |report| report.repair), sum(&nodes, |report| report.rebuild));
@@ -213,12 +215,13 @@ impl Maintenance {
         let rebuild = of_slots(rebuild, slots_rebuilding);
         let slots_vacant = slots(|slot| matches!(slot, Slot::Vacant));
         let is_counted = audits().count() == nodes.len();
-        let is_complete = queue.waiting.is_empty() && slots_rebuilding + slots_vacant == 0;
+        let is_complete = queue.waiting.is_empty() && handoff_shards == 0 && slots_rebuilding + slots_vacant == 0;
         let unreadable = queue.waiting.range(..0).map(|(_, waiting)| waiting.stripes);
         Ok(HealReport {
             stopped: self.shared.store.cluster().paused_work().repair,
             complete: is_counted && is_complete && lost_shards + unknown_shards == 0,
             queue_truncated: queue.truncated,
+            handoff_shards,
             slots_rebuilding,
             slots_vacant,
             seconds_left: longest(&[repair, rebuild]),
@@ -269,47 +272,16 @@ impl Maintenance {
         Ok(self.query_all(Question::Heal).await)
     }
 
-    /// Returns whether `node` can be stopped now without affecting clients.
+    /// Returns whether `node` can be stopped now without affecting clients. Starts shard audits if they may
+    /// remove the obstacle.
     ///
     /// # Errors
     ///
     /// [`cluster::Error::NoSuchNode`], [`cluster::Error::Meta`].
     pub async fn judge_stop(&self, node: u64) -> cluster::Result<Safety> {
-        let mut safety = self.shared.store.cluster().judge_stop(node).await?;
-        let topology = self.shared.store.cluster().topology();
-        let cluster_disks = topology
-            .disks()
-            .iter()
-            .filter(|(_, cluster_disk)| cluster_disk.node.0 != node && cluster_disk.is_responsive());
-        let others: BTreeSet<_> = cluster_disks.map(|(disk, _)| *disk).collect();
-        let endangered = move |view: &dyn View| {
-            let mut count = 0_u64;
-            let mut after: Option<RepairEntry> = None;
-            let mut manifests = Manifests::of(view);
-            loop {
-                let page = query::repair_queue(view, after.as_ref(), PAGE_SIZE)?;
-                for entry in &page {
-                    let Some(segment) = manifests.find(entry.write_id)? else { continue };
-                    let stripe = Stripe::of(segment, entry.stripe);
-                    let is_left = |index: &u8| {
-                        let is_there = stripe.locations(&topology, *index).iter().any(|disk| others.contains(disk));
-                        let waits = stripe.is_being_rebuilt(&topology, *index) && !stripe.is_elsewhere(*index);
-                        !stripe.is_missing(*index) && !waits && is_there
-                    };
-                    count += u64::from(stripe.indices().filter(is_left).count() < stripe.geometry.data_count());
-                }
-                match page.last() {
-                    Some(last) if page.len() == PAGE_SIZE => after = Some(last.clone()),
-                    _ => return Ok(count),
-                }
-            }
-        };
-        match self.shared.store.metadata().query(endangered).await {
-            Ok(0) => {}
-            Ok(count) => safety.object(format!(
-                "data that is waiting for repair would be unreadable without this node (affected stripes: {count})"
-            )),
-            Err(error) => safety.object(format!("the repair queue cannot be read: {error}")),
+        let safety = self.shared.store.cluster().judge_stop(node).await?;
+        if safety.needs_audit {
+            self.query_all(Question::Heal).await;
         }
         Ok(safety)
     }

@@ -4,6 +4,7 @@
 //!
 //! * [`background`] has the tasks and their schedules.
 //! * [`repair`] reconstructs missing shards from the rest of their stripe. [`rebuild`] fills a slot on its new disk.
+//!   [`handoffs`] returns shards from handoff disks to their slots.
 //! * [`shard_audit`] is the shard audit, which finds missing shards by comparing the manifests with the disk indexes.
 //!   [`scrub`] finds corruption by rereading the disks. [`throttle`] limits the rate of background I/O.
 //! * [`garbage`] deletes the shards that can no longer be needed. [`orphans`] searches the disks for them, and
@@ -23,6 +24,7 @@
 mod background;
 mod queues;
 
+mod handoffs;
 mod rebuild;
 mod repair;
 
@@ -64,6 +66,7 @@ use crate::store::Store;
 use expiration::Expirer;
 use fsck::Fsck;
 use garbage::GarbageCollector;
+use handoffs::Handoffs;
 use intent_epochs::IntentEpochs;
 use orphans::{OrphanSearch, StrayDeletion};
 use rebuild::Rebuilder;
@@ -185,6 +188,11 @@ impl Maintenance {
     /// Returns the worker that fills slots that are being rebuilt or moved.
     pub fn rebuilder(&self) -> &Rebuilder {
         &self.shared.rebuilder
+    }
+
+    /// Returns the worker that returns shards from handoff disks to their slots.
+    pub fn handoffs(&self) -> Handoffs {
+        Handoffs { store: self.shared.store.clone(), repairer: self.shared.repairer.clone() }
     }
 
     /// Returns the worker that runs shard audits.

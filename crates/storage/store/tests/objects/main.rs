@@ -35,6 +35,7 @@ mod rewrite;
 mod rot;
 mod round_trip;
 mod tiers;
+mod tolerance;
 mod unreferenced;
 mod versions;
 mod workload;

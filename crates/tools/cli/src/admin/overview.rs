@@ -158,6 +158,7 @@ pub(super) fn disks(seen: &Overview, node: u64) -> String {
         Column::Left("ERRORS"),
         Column::Right("WEIGHT"),
         Column::Left("KIND"),
+        Column::Left("METADATA"),
         Column::Left(""),
         Column::Left("DIRECTORY"),
     ];
@@ -181,6 +182,7 @@ pub(super) fn disks(seen: &Overview, node: u64) -> String {
             errors,
             (format!("{} GiB", disk.weight), Tone::Plain),
             (disk.kind.clone().unwrap_or_default(), Tone::Plain),
+            (if disk.mirror == Some(true) { "mirror" } else { "" }.to_owned(), Tone::Plain),
             (full.to_owned(), Tone::Bad),
             (disk.path.clone(), Tone::Plain),
         ]);

@@ -100,6 +100,9 @@ fn heal_status(status: &HealStatus) -> Result<String, Error> {
     if status.queue_truncated {
         writeln!(out, "the repair queue is longer than shown here")?;
     }
+    if 0 < status.handoff_shards {
+        writeln!(out, "shards waiting on handoff disks: {}", status.handoff_shards)?;
+    }
     if let Some(unreadable) = &status.unreadable {
         out.push_str(&lost::summary(unreadable)?);
     } else {

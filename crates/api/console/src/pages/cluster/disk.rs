@@ -69,6 +69,9 @@ fn details(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Markup {
                 dt { "Directory" } dd { (short(&disk.path, 1000)) }
                 dt { "Disk ID" } dd { code { (disk.id) } }
                 dt { "Kind" } dd { (short(disk.kind.as_deref().unwrap_or("Unknown"), 64)) }
+                @if let Some(has_mirror) = disk.mirror {
+                    dt { "Metadata mirror" } dd { @if has_mirror { "Yes" } @else { "No" } }
+                }
                 dt { "Weight" } dd { (disk.weight) " GiB" small { "Determines the disk's share of the data." } }
             }
         }

@@ -12,6 +12,7 @@ use crate::health::metadata::MetadataReport;
 pub(super) const NO_SPACE: &str = "no objects can be written until the metadata has space";
 
 /// This node's view of the metadata on all nodes.
+#[derive(Clone)]
 pub(super) struct MetadataEvidence {
     /// This node.
     pub(super) node: NodeId,

@@ -1,12 +1,16 @@
 //! [`HealthStatus`]: the health status of the cluster, and its summary in one sentence.
 //!
-//! [`FaultTolerance`] computes how many more failures are tolerated, from the placement tables and the disks and nodes
-//! that respond. Status output, health checks, metrics and the safety checks of commands all use that one result.
+//! `evidence` has the observations: the placement tables, the disks and nodes that respond, the disks that hold each
+//! node's metadata, and the stripes with missing or handoff shards. `assessment` computes from them how many more
+//! failures are tolerated. Status output, health checks, metrics and the safety checks of commands all use that one
+//! result. `findings` and `words` describe it.
 //!
-//! The weakest pool determines the tolerance of reads, and the weakest open pool that of writes. Readiness depends only
-//! on the open pool of the class STANDARD.
+//! The weakest pool determines the tolerance of reads, and the weakest open pool that of writes. Readiness does not
+//! depend on the pools.
 
+mod assessment;
 mod evidence;
+mod findings;
 mod metadata;
 mod tolerances;
 mod unreadable;
@@ -15,9 +19,9 @@ mod words;
 use placement::{FaultTolerance, Losses};
 
 pub(crate) use evidence::Evidence;
-pub use evidence::too_few;
+pub use findings::too_few;
 pub use unreadable::UnreadableObjects;
-use words::{BEING_REBUILT, first_of, outlook, outlook_of_new};
+use words::{BEING_REBUILT, WAITING_FOR_REPAIR, first_of, outlook, outlook_of_new};
 
 /// The health state of the cluster, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,6 +73,8 @@ pub struct HealthStatus {
     pub state: HealthState,
     /// The further failures after which all pools can be read, and those after which all open pools can be written.
     pub tolerance: FaultTolerance,
+    /// Whether `tolerance` is exact. Otherwise it is a lower bound, which counts only what is known so far.
+    pub is_tolerance_known: bool,
     /// The tolerance of the open pool of the class STANDARD, if it differs from `tolerance`.
     pub tolerance_of_new: Option<FaultTolerance>,
     /// Descriptions of the unavailable nodes, disks and slots.
@@ -81,6 +87,10 @@ pub struct HealthStatus {
     pub is_incomplete: bool,
     /// Whether this node is stalled: it cannot read the current metadata, although other nodes may.
     pub is_stalled: bool,
+    /// Whether a quorum of voters is available.
+    has_quorum: bool,
+    /// Why the metadata is read-only, with the remedy. Anonymous health checks must not show it.
+    read_only: Option<String>,
     /// How many objects lack more shards than their parity, as a phrase.
     unreadable: String,
     /// A phrase about the objects that are still in closed pools, or an empty string.
@@ -95,30 +105,31 @@ impl HealthStatus {
     /// Computes the health status from `evidence`.
     pub(crate) fn of(evidence: &Evidence) -> Self {
         let tolerances = evidence.tolerances();
-        let (mut tolerance, mut standard) = (tolerances.weakest(), tolerances.standard.tolerance);
-        let mut shortfall = evidence.shortfall_of(&tolerances);
-        if evidence.metadata.stops_writes {
-            (tolerance.writes, standard.writes) = (None, None);
-            if tolerance.reads.is_some() {
-                shortfall = Some(metadata::NO_SPACE.to_owned());
-            }
+        let (tolerance, expected) =
+            (tolerances.weakest(|pool| pool.tolerance), tolerances.weakest(|pool| pool.expected));
+        let (standard, is_tolerance_known) = (tolerances.standard.assessment.tolerance, tolerance == expected);
+        let mut missing = evidence.missing();
+        if expected != tolerances.weakest(|pool| pool.of_slots) {
+            missing.push(WAITING_FOR_REPAIR.to_owned());
         }
-        let missing = evidence.missing();
         let (nodes, racks) = (evidence.node_count(), evidence.rack_count());
         let of_new = outlook_of_new(standard, nodes, racks).filter(|_| standard.reads != tolerance.reads);
-        let outlook = [outlook(tolerance, !missing.is_empty(), nodes, racks), of_new.unwrap_or_default()];
+        let outlook = [outlook(tolerance, !missing.is_empty(), nodes, racks), of_new.unwrap_or_default()].join(" ");
         Self {
-            state: health_state(evidence, tolerance, missing.is_empty()),
-            outlook: outlook.join(" ").trim().to_owned(),
+            state: health_state(evidence, expected, missing.is_empty()),
+            outlook: if is_tolerance_known { outlook.trim() } else { "The fault tolerance is unknown." }.to_owned(),
             missing,
             warnings: Vec::new(),
-            shortfall,
+            shortfall: evidence.shortfall_of(&tolerances),
+            has_quorum: evidence.has_majority(),
+            read_only: evidence.read_only().map(|reason| reason.trim_end_matches('.').to_owned()),
             is_incomplete: evidence.is_incomplete(),
             is_stalled: evidence.metadata.is_stalled_here(),
             unreadable: String::new(),
             rewriting: tolerances.weaker_closed_pools(),
             notes: tolerances.weaker_classes().chain(evidence.notes()).collect(),
             tolerance,
+            is_tolerance_known,
             tolerance_of_new: (standard != tolerance).then_some(standard),
         }
     }
@@ -143,8 +154,8 @@ impl HealthStatus {
     /// least degraded.
     #[must_use]
     pub fn with_waiting_stripes(mut self, stripes: u64) -> Self {
-        if 0 < stripes {
-            self.missing.push("some objects are waiting for repair".to_owned());
+        if 0 < stripes && !self.missing.iter().any(|phrase| phrase == WAITING_FOR_REPAIR) {
+            self.missing.push(WAITING_FOR_REPAIR.to_owned());
             self.state = self.state.max(HealthState::Degraded);
         }
         self
@@ -166,6 +177,7 @@ impl HealthStatus {
         }
         self.unreadable = objects.phrase();
         self.shortfall = self.shortfall.filter(|_| self.tolerance.reads.is_some());
+        self.tolerance.reads = self.tolerance.reads.map(|_| Losses::default());
         self.outlook.clear();
         self
     }
@@ -188,16 +200,18 @@ impl HealthStatus {
         self
     }
 
-    /// Returns whether the node is ready for clients: it is not stalled, the open pool of the class STANDARD can be
-    /// read, and the cluster has enough disks for its write quorum, whether or not they are available.
+    /// Returns whether the node can serve clients: it can read the metadata, and the cluster has enough disks for its
+    /// write quorum, whether or not they are available. Unreadable objects do not matter. They are unreadable on every
+    /// node, so all nodes would turn away the requests for the other objects.
     pub fn is_ready(&self) -> bool {
-        self.tolerance_of_new.unwrap_or(self.tolerance).reads.is_some() && !self.is_incomplete && !self.is_stalled
+        self.has_quorum && !self.is_incomplete && !self.is_stalled
     }
 
     /// Returns the status as one line, such as `DEGRADED: node 3 has been down for 12 s. Tolerates the loss of 1 more
     /// disk. Does not tolerate the loss of a node.`
     pub fn sentence(&self) -> String {
-        let shortfall = self.shortfall.clone().unwrap_or_default();
+        let shortfall = self.shortfall.iter().filter(|phrase| *phrase != findings::READ_ONLY).chain(&self.read_only);
+        let shortfall = shortfall.map(String::as_str).collect::<Vec<_>>().join("; ");
         let (missing, warnings) = (self.missing.join(", "), first_of(&self.warnings));
         let parts =
             [self.unreadable.clone(), missing, shortfall, warnings, self.rewriting.clone(), self.notes.join(", ")];

@@ -6,14 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use meta::record::StorageClass;
-use placement::{DiskId, NodeId, RackId};
+use placement::{DiskId, GroupId, IrregularStripe, NodeId, RackId};
 
+use super::evidence::Assumptions;
 use super::metadata::MetadataEvidence;
 use super::*;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::state::{DiskState, ObservedState};
 use crate::health::availability::Availability;
+use crate::health::disk_reports::{DiskReport, NodeReport};
 use crate::health::metadata::MetadataReport;
+use crate::health::stripes::StripeSummary;
 use crate::testing::{TestPool, opened_pools};
 use crate::topology::{Labels, Topology};
 
@@ -41,6 +44,13 @@ impl Scene {
         NodeId(disk / self.per_node + 1)
     }
 
+    /// Returns the report of a node that has mirrors on its first three working disks.
+    fn report(&self, node: NodeId) -> DiskReport {
+        let working = (0..self.disks).filter(|disk| self.node(*disk) == node && !self.absent.contains(disk));
+        let witnesses: BTreeSet<DiskId> = working.map(|disk| DiskId(disk.into())).collect();
+        DiskReport { mirrors: witnesses.iter().copied().take(3).collect(), witnesses, ..DiskReport::default() }
+    }
+
     fn evidence(&self) -> Evidence {
         self.evidence_with(&[TestPool::standard(self.profile, self.disks)])
     }
@@ -61,12 +71,15 @@ impl Scene {
         let labels = Arc::new(Labels { disk_kinds, ..Labels::default() });
         let nodes: BTreeSet<NodeId> = (0..self.disks).map(|disk| self.node(disk)).collect();
         let long_ago = |seconds: u64| NOW - Duration::from_secs(seconds);
+        let up = nodes.iter().filter(|node| self.down.iter().all(|(down, _)| *down != node.0));
         let availability = Availability {
             racks: nodes.iter().map(|node| (*node, RackId(0))).collect(),
             down: self.down.iter().map(|(node, seconds)| (NodeId(*node), long_ago(*seconds))).collect(),
             silent: self.absent.iter().map(|disk| (DiskId((*disk).into()), long_ago(180))).collect(),
             file_systems: (0..self.disks).map(|disk| (DiskId(disk.into()), disk / self.per_file_system)).collect(),
-            mirrors: BTreeMap::new(),
+            drives: BTreeMap::new(),
+            reports: up.map(|node| (*node, NodeReport::Disks(Arc::new(self.report(*node))))).collect(),
+            stripes: summary([]),
         };
         let cluster_disks: BTreeMap<DiskId, ClusterDisk> = (0..self.disks).map(cluster_disk).collect();
         Evidence {
@@ -77,8 +90,7 @@ impl Scene {
             metadata: MetadataEvidence { node: NodeId(1), reports: BTreeMap::new(), stops_writes: false },
             can_commit: true,
             mirror_count: 3,
-            without_nodes: BTreeSet::new(),
-            without_disks: BTreeSet::new(),
+            assumptions: Assumptions::default(),
         }
     }
 
@@ -87,14 +99,125 @@ impl Scene {
     }
 }
 
+fn summary(stripes: impl IntoIterator<Item = IrregularStripe>) -> Arc<StripeSummary> {
+    Arc::new(StripeSummary { stripes: stripes.into_iter().collect(), is_complete: true, ..StripeSummary::default() })
+}
+
+fn first_disks(count: u128) -> BTreeSet<DiskId> {
+    (0..count).map(DiskId).collect()
+}
+
+/// Returns the evidence of `scene` with a changed report of node 1.
+fn reporting(scene: &Scene, change: impl FnOnce(&mut DiskReport)) -> Evidence {
+    let (mut evidence, mut report) = (scene.evidence(), scene.report(NodeId(1)));
+    change(&mut report);
+    evidence.availability.reports.insert(NodeId(1), NodeReport::Disks(Arc::new(report)));
+    evidence
+}
+
+fn tolerated_disks(evidence: &Evidence) -> usize {
+    HealthStatus::of(evidence).tolerance.reads.unwrap().disks
+}
+
 #[test]
-fn only_the_known_metadata_mirrors_count() {
-    let mut evidence = Scene::new((8, 4), 12, 12).evidence();
-    for (mirrors, tolerated) in [(5, 4), (4, 3), (1, 0)] {
-        evidence.availability.mirrors.insert(NodeId(1), mirrors);
-        assert_eq!(HealthStatus::of(&evidence).tolerance.reads.unwrap().disks, tolerated);
+fn only_the_reported_metadata_mirrors_count() {
+    let with_mirrors = |count| reporting(&Scene::new((8, 4), 12, 12), |report| report.mirrors = first_disks(count));
+    assert_eq!([5, 4, 1].map(|count| tolerated_disks(&with_mirrors(count))), [4, 3, 0]);
+    assert_eq!(tolerated_disks(&with_mirrors(1).with_mirror_count(5)), 4);
+    assert!(with_mirrors(1).without_disks(first_disks(1)).shortfall().unwrap().contains("no quorum"));
+
+    let mut evidence = with_mirrors(5);
+    evidence.availability.reports.insert(NodeId(1), NodeReport::Unsupported);
+    assert_eq!(tolerated_disks(&evidence), 2, "an earlier release is assumed to have the configured mirrors");
+}
+
+#[test]
+fn file_systems_on_one_drive_count_as_one_disk() {
+    let mut evidence = Scene::new((4, 2), 6, 6).evidence();
+    evidence.availability.drives = first_disks(6).into_iter().map(|disk| (disk, 0)).collect();
+    assert_eq!(
+        HealthStatus::of(&evidence).sentence(),
+        "AT RISK: 6 directories are on 1 drive and count as 1 disk. Does not tolerate the loss of a disk."
+    );
+}
+
+#[test]
+fn missing_shards_and_handoff_shards_lower_the_tolerance() {
+    let evidence = Scene::new((4, 2), 12, 4).evidence();
+    let (group, slots) = (GroupId(0), &evidence.topology.group(GroupId(0)).unwrap().slots);
+    let holders: Vec<DiskId> = slots.iter().map(|slot| slot.write_target().unwrap()).collect();
+    let spare_on = |is_wanted: fn(bool) -> bool| {
+        let is_suitable = |disk: &DiskId| !holders.contains(disk) && is_wanted(disk.0 / 4 == holders[0].0 / 4);
+        first_disks(12).into_iter().find(is_suitable).unwrap()
+    };
+    let with = |missing: &[u8], handoff: Option<DiskId>| {
+        let (missing, handoffs) =
+            (missing.iter().copied().collect(), handoff.map(|disk| (0, disk)).into_iter().collect());
+        evidence.clone().with_stripes(summary([IrregularStripe { group, missing, handoffs }]))
+    };
+    let healthy = HealthStatus::of(&evidence);
+    assert_eq!(healthy.sentence(), "HEALTHY: Tolerates the loss of 2 disks or 1 node.");
+    assert_eq!(HealthStatus::of(&with(&[], Some(spare_on(|same_node| same_node)))), healthy);
+    assert_eq!(
+        HealthStatus::of(&with(&[1], None)).with_waiting_stripes(1).sentence(),
+        "DEGRADED: some objects are waiting for repair. Tolerates the loss of 1 more disk. Does not tolerate the loss \
+         of a node."
+    );
+    assert_eq!(HealthStatus::of(&with(&[1, 2], None)).state, HealthState::AtRisk);
+
+    let crowding = spare_on(|same_node| !same_node);
+    let crowded = with(&[], Some(crowding));
+    assert_eq!(HealthStatus::of(&crowded).tolerance.reads, Some(Losses { disks: 2, nodes: 0, racks: 0 }));
+    for (node, disk) in [(1, 0), (2, 4), (3, 8)] {
+        let shortfall = crowded.clone().without_node(NodeId(node)).shortfall();
+        assert_eq!(shortfall.is_some(), crowding.0 / 4 == disk / 4, "node {node}: {shortfall:?}");
     }
-    assert_eq!(HealthStatus::of(&evidence.with_mirror_count(5)).tolerance.reads.unwrap().disks, 4);
+}
+
+#[test]
+fn what_is_not_known_yet_is_not_promised() {
+    let mut evidence = Scene::new((4, 2), 9, 3).evidence();
+    evidence.availability.reports.remove(&NodeId(3));
+    let status = HealthStatus::of(&evidence);
+    assert_eq!(status.sentence(), "DEGRADED: node 3 has not responded yet. The fault tolerance is unknown.");
+    assert_eq!(status.tolerance.reads, Some(Losses::default()));
+    assert!(status.is_ready() && !status.is_tolerance_known);
+    assert!(evidence.clone().without_node(NodeId(2)).shortfall().unwrap().contains("1 of 3 voters"));
+    assert_eq!(evidence.without_node(NodeId(3)).shortfall(), None);
+
+    let uncounted = Scene::new((4, 2), 9, 3).evidence().with_stripes(Arc::default());
+    let status = HealthStatus::of(&uncounted);
+    assert_eq!((status.state, status.tolerance.reads), (HealthState::Degraded, Some(Losses::default())));
+    assert!(!status.is_tolerance_known && status.shortfall.is_none());
+    assert_eq!(
+        uncounted.without_node(NodeId(3)).shortfall().unwrap(),
+        "it is not known whether all objects can be read"
+    );
+}
+
+#[test]
+fn a_standalone_node_needs_its_witnesses() {
+    assert_eq!(Scene::new((1, 2), 3, 3).sentence(), "HEALTHY: Tolerates the loss of 1 disk.");
+    let scene = Scene { absent: vec![2, 3], ..Scene::new((1, 2), 4, 4) };
+    let shortfall = reporting(&scene, |report| report.witnesses = first_disks(4)).shortfall().unwrap();
+    assert_eq!(shortfall, "no objects can be written: the metadata needs a majority of 4 disks, and has 2");
+}
+
+#[test]
+fn a_read_only_node_is_ready_and_names_the_remedy_only_in_the_sentence() {
+    let evidence = reporting(&Scene::new((2, 2), 4, 4), |report| report.read_only = Some("run `remedy`.".to_owned()));
+    let status = HealthStatus::of(&Evidence { can_commit: false, ..evidence });
+    assert_eq!(status.sentence(), "WRITES FAIL: run `remedy`. Tolerates the loss of 2 disks.");
+    assert_eq!(status.shortfall.as_deref(), Some(findings::READ_ONLY));
+    assert!(status.is_ready());
+}
+
+#[test]
+fn unreadable_objects_do_not_end_readiness() {
+    let status = HealthStatus::of(&Scene { absent: vec![0, 1, 2], ..Scene::new((4, 2), 12, 12) }.evidence());
+    assert!(status.state == HealthState::Unavailable && status.is_ready());
+    let without_quorum = Scene { down: vec![(2, 5), (3, 5)], ..Scene::new((8, 4), 16, 4) };
+    assert!(!HealthStatus::of(&without_quorum.evidence()).is_ready());
 }
 
 #[test]

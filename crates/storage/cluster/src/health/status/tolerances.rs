@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use meta::record::{PoolState, StorageClass};
 use placement::{FaultTolerance, Profile};
 
+use super::assessment::Assessment;
+
 /// The fault tolerance of one pool on disks.
 pub(super) struct PoolTolerance {
     /// The storage class that opened the pool.
     pub(super) class: StorageClass,
     pub(super) state: PoolState,
     pub(super) profile: Profile,
-    pub(super) tolerance: FaultTolerance,
-    /// The number of disks that accept new shards of the pool.
-    pub(super) takers: usize,
+    pub(super) assessment: Assessment,
 }
 
 /// The fault tolerance of all pools on disks.
@@ -25,17 +25,19 @@ pub(super) struct Tolerances {
 
 impl Tolerances {
     /// Returns the failures after which all pools can be read, and those after which all open pools can be written.
-    pub(super) fn weakest(&self) -> FaultTolerance {
-        self.others.iter().fold(self.standard.tolerance, |weakest, pool| {
-            let writes = if pool.state == PoolState::Open { pool.tolerance.writes } else { weakest.writes };
-            weakest.and(FaultTolerance { writes, ..pool.tolerance })
+    /// `figure` selects one of the tolerances of each pool.
+    pub(super) fn weakest(&self, figure: fn(&Assessment) -> FaultTolerance) -> FaultTolerance {
+        self.others.iter().fold(figure(&self.standard.assessment), |weakest, pool| {
+            let tolerance = figure(&pool.assessment);
+            let writes = if pool.state == PoolState::Open { tolerance.writes } else { weakest.writes };
+            weakest.and(FaultTolerance { writes, ..tolerance })
         })
     }
 
     /// Returns an open pool that cannot be written. The pool of the class STANDARD comes first.
     pub(super) fn unwritable(&self) -> Option<&PoolTolerance> {
         let mut pools = std::iter::once(&self.standard).chain(&self.others);
-        pools.find(|pool| pool.state == PoolState::Open && pool.tolerance.writes.is_none())
+        pools.find(|pool| pool.state == PoolState::Open && pool.assessment.expected.writes.is_none())
     }
 
     /// Describes the closed pools that tolerate fewer failures than new objects do. Returns an empty string if there
@@ -57,7 +59,7 @@ impl Tolerances {
     }
 
     fn weaker(&self) -> impl Iterator<Item = &PoolTolerance> {
-        let standard = self.standard.tolerance;
-        self.others.iter().filter(move |pool| standard.and(pool.tolerance).reads != standard.reads)
+        let standard = self.standard.assessment.of_slots;
+        self.others.iter().filter(move |pool| standard.and(pool.assessment.of_slots).reads != standard.reads)
     }
 }

@@ -4,6 +4,7 @@
 //! problems. Layouts at tiers are counted and not read.
 
 mod bundles;
+mod handoffs;
 mod lost;
 mod versions;
 
@@ -19,6 +20,7 @@ use meta::record::{Segment, WriteId};
 use serde::Serialize;
 
 use self::bundles::check_bundles;
+use self::handoffs::check_handoffs;
 use self::lost::lost_objects;
 use self::versions::check_versions;
 use crate::error::{Error, Result};
@@ -78,8 +80,8 @@ pub struct FsckReport {
     pub lost_stripes: u64,
     /// The objects that have lost stripes, as `bucket/key`. The length of the list is limited.
     pub lost_objects: Vec<String>,
-    /// Manifests that differ between an object or annotation and the write index, and bundles whose members do not
-    /// match their checksums.
+    /// Manifests that differ between an object or annotation and the write index or the handoff index, and bundles
+    /// whose members do not match their checksums.
     pub inconsistent_manifests: u64,
     /// Listed versions that a lookup by id does not find or finds with other content, whose annotation count is wrong,
     /// or whose member is retired.
@@ -117,7 +119,7 @@ pub enum Problem {
         /// The key of the object that the stripe belongs to, when known.
         key: Option<String>,
     },
-    /// The manifest in the object differs from the one in the write index.
+    /// The manifest in the object differs from the one in the write index, or from its entries in the handoff index.
     Manifest {
         /// The id of the write whose manifests differ, in hexadecimal.
         write_id: String,
@@ -191,6 +193,7 @@ impl Fsck {
         self.check_objects().await?;
         self.check_names().await?;
         self.check_shards().await?;
+        check_handoffs(&self.store, &mut self.report).await?;
         check_bundles(&self.store, &mut self.report).await?;
         self.count_tier_writes().await?;
         let layouts = std::mem::take(&mut self.lost_layouts);

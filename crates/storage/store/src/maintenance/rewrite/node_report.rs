@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{MetadataMirrors, Topic};
+use cluster::Topic;
 use futures_util::FutureExt;
 use meta::level;
 use meta::query::Classes;
@@ -73,12 +73,11 @@ impl NodeReports {
         self.staying.iter().filter_map(|node| self.reports.get(node))
     }
 
-    /// Passes the reports on metadata mirrors to the health status. A node that does not know all open pools of
-    /// `classes` yet may have compared its mirrors with a lower target, so its mirrors do not count as complete.
-    fn note_mirrors(&mut self, mirrors: &MetadataMirrors<'_>, classes: &Classes) {
-        for (node, report) in &mut self.reports {
+    /// Corrects the reports on metadata mirrors. A node that does not know all open pools of `classes` yet may have
+    /// compared its mirrors with a lower target, so its mirrors do not count as complete.
+    fn correct_mirrors(&mut self, classes: &Classes) {
+        for report in self.reports.values_mut() {
             report.has_mirrors &= open_pools(classes).all(|pool| report.pools_in_use.contains(&pool));
-            if report.has_mirrors { mirrors.confirm(*node) } else { mirrors.revoke(*node) }
         }
     }
 
@@ -143,12 +142,12 @@ impl Rewriter {
             nodes.staying = cluster.staying_nodes(reading.view.as_ref()).map_err(|error| Error::metadata(&error))?;
             nodes.rate_max = metadata.query_small(reading, read_rate).await?;
             let request = postcard::to_stdvec(&question).expect("queries are plain values, which always encode");
-            let (mirrors, classes) = (cluster.mirrors(), self.classes());
+            let classes = self.classes();
             for (node, response) in cluster.queries(Topic::Layouts).query_reports(&request).await {
                 let report = response.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());
                 nodes.reports.extend(report.map(|report| (node, report)));
             }
-            nodes.note_mirrors(&mirrors, &classes);
+            nodes.correct_mirrors(&classes);
         }
         nodes.reports.insert(cluster.node(), self.respond(question));
         Ok(nodes)

@@ -6,7 +6,6 @@ use std::time::Duration;
 use meta::query::Classes;
 use meta::record::PoolState;
 
-use super::node_report::Question;
 use super::pass::PassSummary;
 use super::{Rewriter, has_several_pools};
 use crate::maintenance::background::log_failure;
@@ -114,18 +113,6 @@ impl Rewriter {
             let period = if matches!(tended, Ok(true)) { BUSY_PERIOD } else { IDLE_PERIOD };
             log_failure("pools", tended);
             self.store().env().clock.sleep(period).await;
-        }
-    }
-
-    /// Queries the other nodes while a voter has not reported the metadata mirrors that the storage classes require.
-    pub(crate) async fn run_mirror_checks(self) {
-        self.wait_for_classes(|classes| !classes.is_initial()).await;
-        loop {
-            let is_awaited = self.store().cluster().mirrors().awaits_confirmation();
-            if is_awaited && let Err(error) = self.query_nodes(Question::Report).await {
-                tracing::debug!(%error, "cannot query the metadata mirrors of the other nodes");
-            }
-            self.store().env().clock.sleep(self.limits_lifetime()).await;
         }
     }
 

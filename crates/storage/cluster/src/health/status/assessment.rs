@@ -1,0 +1,76 @@
+//! Computes the fault tolerance from the evidence. [`Evidence::assess`] is the source of every figure that is shown or
+//! checked.
+
+use env::Bug;
+use meta::record::{PoolState, StorageClass};
+use placement::{FaultTolerance, Losses, Table};
+
+use super::evidence::Evidence;
+use super::tolerances::{PoolTolerance, Tolerances};
+
+/// The fault tolerance of one placement table.
+#[derive(Clone, Copy)]
+pub(super) struct Assessment {
+    /// The further failures that are known to be tolerated. Requests that are expected to succeed count as served.
+    pub(super) tolerance: FaultTolerance,
+    /// The tolerance if all nodes that have not responded yet are up, and no uncounted stripe is weaker.
+    pub(super) expected: FaultTolerance,
+    /// What `expected` would be if every shard were on the disk of its slot.
+    pub(super) of_slots: FaultTolerance,
+    /// The number of disks that accept new shards of the table's pool.
+    pub(super) takers: usize,
+}
+
+impl Evidence {
+    /// Computes how many further failures the pool with `table` tolerates, from the actual places of its shards and of
+    /// the metadata.
+    pub(super) fn assess(&self, table: &Table) -> Assessment {
+        let (disks, summary) = (self.live_disks_of(table.pool()), &self.availability.stripes);
+        let mut of_slots = FaultTolerance::of(table, &disks, &self.live_voters());
+        if self.metadata.stops_writes || self.read_only().is_some() {
+            of_slots.writes = None;
+        }
+        let mut expected = of_slots.with_stripes(table, &disks, &summary.stripes);
+        let mut tolerance = expected;
+        if self.assumptions.is_strict {
+            expected.reads = expected.reads.filter(|_| summary.is_complete);
+            tolerance = expected;
+        } else if !summary.is_complete || self.silent_nodes().next().is_some() {
+            let known = self.clone().strict().assess(table).tolerance;
+            let at_least =
+                |expected: Option<Losses>, known: Option<Losses>| Some(expected?.and(known.unwrap_or_default()));
+            tolerance.reads = at_least(expected.reads, known.reads);
+            tolerance.writes = at_least(expected.writes, known.writes);
+        }
+        Assessment { tolerance, expected, of_slots, takers: disks.values().filter(|disk| disk.takes_shards).count() }
+    }
+
+    /// Computes how many further failures each pool tolerates.
+    pub(super) fn tolerances(&self) -> Tolerances {
+        let of_pool = |table: &Table, class, state| PoolTolerance {
+            class,
+            state,
+            profile: table.profile(),
+            assessment: self.assess(table),
+        };
+        let (standard, classes) = (self.topology.standard_table(), self.topology.classes());
+        let others = classes.disk_pools().filter(|(pool, _, _)| *pool != standard.pool());
+        let others = others
+            .filter(|(_, record, _)| record.state == PoolState::Open || !Bug::HealthByNewProfile.is_injected())
+            .filter_map(|(pool, record, _)| Some(of_pool(self.topology.table_of(pool)?, record.class, record.state)));
+        Tolerances { standard: of_pool(standard, StorageClass::Standard, PoolState::Open), others: others.collect() }
+    }
+
+    /// Computes how many further failures a new pool would tolerate, given its `planned` first table.
+    pub(crate) fn tolerance_of(&self, planned: &Table) -> FaultTolerance {
+        let holders = planned.disks();
+        let disks = self.live_disks_writing_to(|disk| holders.binary_search(&disk).is_ok());
+        FaultTolerance::of(planned, &disks, &self.live_voters())
+    }
+
+    /// Computes the failures that `table` would tolerate with all disks and nodes available, after any rebuilding.
+    pub(crate) fn tolerance_when_whole(&self, table: &Table) -> FaultTolerance {
+        let disks = self.disks_among(self.topology.disks().iter(), |_| true);
+        FaultTolerance::when_settled(table, &disks, &self.voters_among(self.voters.iter(), &disks))
+    }
+}
