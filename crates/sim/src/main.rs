@@ -42,6 +42,9 @@ struct Arguments {
     /// Run transactions over several Iceberg tables instead of the other workloads.
     #[arg(long, conflicts_with_all = ["past", "shadow", "sites"])]
     tables: bool,
+    /// Cause the worst failures that the health status or `safe-to-stop` allows, and read all objects afterwards.
+    #[arg(long, conflicts_with_all = ["past", "shadow", "sites", "tables"])]
+    promise: bool,
     /// Print every event of the simulation run. Ignored with --cuts, or if --runs is above 1.
     #[arg(long)]
     trace: bool,
@@ -56,7 +59,8 @@ struct Arguments {
     bug: Option<env::Bug>,
     /// Simulate this many power cuts of one multithreaded node, instead of deterministic runs.
     ///
-    /// The flags --runs, --jobs, --nodes, --seconds, --past, --shadow, --sites, --tables and --trace are then ignored.
+    /// The flags --runs, --jobs, --nodes, --seconds, --past, --shadow, --sites, --tables, --promise and --trace are
+    /// then ignored.
     #[arg(long)]
     cuts: Option<u64>,
     /// Set the number of disks of the node whose power cuts --cuts simulates. Ignored without --cuts.
@@ -78,7 +82,7 @@ fn main() -> ExitCode {
     let is_well = match arguments.cuts {
         Some(cuts) => cut_power(cuts, &arguments),
         None if arguments.runs == 1 => {
-            let Arguments { seed, nodes, seconds, past, shadow, sites, tables, trace, .. } = arguments;
+            let Arguments { seed, nodes, seconds, past, shadow, sites, tables, promise, trace, .. } = arguments;
             let span = Duration::from_secs(seconds);
             let simulation = Simulation {
                 seed,
@@ -88,6 +92,7 @@ fn main() -> ExitCode {
                 has_shadow: shadow,
                 has_sites: sites,
                 has_tables: tables,
+                tests_promises: promise,
                 is_verbose: trace,
             };
             print(&arguments, &simulation.run())
@@ -151,8 +156,9 @@ fn run_apart(seed: u64, arguments: &Arguments) -> bool {
 
 /// Returns the flags that reproduce the run with this seed.
 fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
-    let Arguments { nodes, seconds, past, shadow, sites, tables, .. } = *arguments;
-    let kinds = [("--past", past), ("--shadow", shadow), ("--sites", sites), ("--tables", tables)];
+    let Arguments { nodes, seconds, past, shadow, sites, tables, promise, .. } = *arguments;
+    let kinds =
+        [("--past", past), ("--shadow", shadow), ("--sites", sites), ("--tables", tables), ("--promise", promise)];
     let mut flags = vec![format!("--seed={seed}"), format!("--seconds={seconds}")];
     flags.extend(nodes.map(|nodes| format!("--nodes={nodes}")));
     flags.extend(kinds.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.to_owned()));

@@ -33,6 +33,7 @@ mod network;
 mod operator;
 mod panics;
 mod power;
+mod promise;
 mod references;
 mod release;
 mod shadow;
@@ -99,6 +100,8 @@ pub struct Simulation {
     pub has_sites: bool,
     /// Whether transactions over several tables replace the other workloads.
     pub has_tables: bool,
+    /// Whether a test of the health status and of `safe-to-stop` replaces the other workloads.
+    pub tests_promises: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -136,6 +139,8 @@ impl Simulation {
                 sites::run(self, &mut sim, &history)
             } else if self.has_tables {
                 warehouse::run(self, &mut sim, &history)
+            } else if self.tests_promises {
+                promise::run(self, &mut sim, &history)
             } else {
                 self.run_in(&mut sim, &history)
             }

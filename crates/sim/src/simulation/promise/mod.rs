@@ -1,0 +1,313 @@
+//! Tests the health status and `safe-to-stop` as promises.
+//!
+//! Each round impairs the cluster, writes objects, and asks one node which further failures are tolerated. An oracle
+//! that knows the true contents of all disks picks the worst of these failures. In the last round, or as soon as the
+//! oracle expects a loss, the failure really happens. Every acknowledged object must then be readable.
+
+mod faults;
+mod holdings;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::{Losses, Work};
+use futures_util::future::join_all;
+use meta::level::HANDOFF_INDEX;
+use parking_lot::Mutex;
+use placement::{NodeId, Profile};
+use store::write::put::PutRequest;
+
+use self::faults::{Failure, Impairment};
+use self::holdings::Holdings;
+use super::client::{BUCKET, Client, read, sleep};
+use super::door::Node;
+use super::history::History;
+use super::machine::Machine;
+use super::release::Release;
+use super::{LOOK_PERIOD, Simulation, TIMEOUT, operator, run_steps};
+use crate::oracle::Violation;
+use crate::rng::Rng;
+
+/// The numbers of nodes and of disks per node, and the data and parity shards.
+const SHAPES: [(usize, usize, (u8, u8)); 8] = [
+    (1, 4, (2, 2)),
+    (1, 6, (4, 2)),
+    (1, 7, (3, 3)),
+    (3, 2, (4, 2)),
+    (3, 3, (4, 2)),
+    (3, 3, (2, 1)),
+    (3, 4, (8, 4)),
+    (4, 2, (4, 2)),
+];
+/// The sizes of the objects of one round. The first is stored in the metadata.
+const SIZES: [usize; 6] = [100, 17_000, 17_000, 17_000, 20_000, 70_000];
+/// The time within which a promised request must succeed, and within which a new cluster must settle.
+const DEADLINE: Duration = Duration::from_secs(60);
+
+type Machines = Arc<Vec<Arc<Machine>>>;
+
+/// The state of one simulation run.
+struct Trial<'a, 'b> {
+    sim: &'a mut turmoil::Sim<'b>,
+    machines: Machines,
+    history: &'a Mutex<History>,
+    rng: Rng,
+    /// The bodies of the acknowledged objects, by key.
+    objects: BTreeMap<String, Bytes>,
+    /// The number of clients so far. Each needs a name of its own.
+    client_count: usize,
+}
+
+/// The failures that a node has declared harmless.
+struct Promise {
+    words: String,
+    /// The alternatives, each a set of simultaneous failures.
+    allowed: Vec<Vec<Failure>>,
+    /// Whether writes must succeed too.
+    covers_writes: bool,
+}
+
+pub(super) fn run(
+    simulation: Simulation,
+    sim: &mut turmoil::Sim<'_>,
+    history: &Arc<Mutex<History>>,
+) -> Result<(), Violation> {
+    let rng = Rng::new(simulation.seed);
+    let machines = new_machines(simulation, &rng);
+    for machine in machines.iter() {
+        let serving = machine.clone();
+        sim.host(machine.name.as_str(), move || serving.clone().serve());
+    }
+    let (founding, first) = (machines.clone(), Client::new(0, machines.clone(), history.clone(), rng.below(u64::MAX)));
+    sim.client("operator", async move {
+        operator::found(founding.clone()).await?;
+        first.prepare().await;
+        let is_settled = |machine: &Arc<Machine>| machine.status().is_some_and(|status| status.open_slots == 0);
+        wait_until(|| founding.iter().all(|machine| is_settled(machine) && is_complete(machine))).await;
+        Ok(())
+    });
+    run_steps(sim, &machines, TIMEOUT, |_| ())?;
+    let end = sim.elapsed() + simulation.span;
+    let mut trial = Trial { sim, machines, history, rng, objects: BTreeMap::new(), client_count: 0 };
+    while !trial.play_round(end)? {}
+    Ok(())
+}
+
+fn new_machines(simulation: Simulation, rng: &Rng) -> Machines {
+    let shapes = Vec::from_iter(SHAPES.into_iter().filter(|shape| simulation.nodes.is_none_or(|it| it == shape.0)));
+    let (nodes, disks, profile) = match (shapes.as_slice(), simulation.nodes) {
+        ([], Some(nodes)) => (nodes, 2, Profile::default_for(2 * nodes, nodes)),
+        _ => {
+            let (nodes, disks, (data, parity)) = rng.pick(&shapes);
+            (nodes, disks, Profile::new(data, parity).expect("the shapes are valid"))
+        }
+    };
+    let mut release = Release::NEWEST;
+    if rng.below(5) == 0 {
+        release.highest = HANDOFF_INDEX - 1;
+    }
+    let machine = |number| Arc::new(Machine::new(number, disks, profile, release, rng.below(u64::MAX)));
+    Arc::new((1..=nodes).map(machine).collect())
+}
+
+/// Returns whether the node on `machine` is running and misses nothing.
+fn is_complete(machine: &Machine) -> bool {
+    machine.is_mirrored() && machine.node().is_some_and(|node| node.cluster.health_status().missing.is_empty())
+}
+
+/// Waits until `holds` returns true, but no longer than [`DEADLINE`].
+async fn wait_until(holds: impl Fn() -> bool) {
+    while !holds() && turmoil::elapsed() < DEADLINE {
+        sleep(LOOK_PERIOD).await;
+    }
+}
+
+impl Trial<'_, '_> {
+    /// Runs `work` as a new client, and returns its result.
+    fn play<T: 'static>(&mut self, work: impl Future<Output = T> + 'static) -> Result<T, Violation> {
+        let result = Arc::new(Mutex::new(None));
+        let slot = result.clone();
+        self.client_count += 1;
+        self.sim.client(format!("client-{}", self.client_count), async move {
+            let value = work.await;
+            *slot.lock() = Some(value);
+            Ok(())
+        });
+        run_steps(self.sim, &self.machines, TIMEOUT, |_| ())?;
+        let value = result.lock().take();
+        Ok(value.expect("the client has finished"))
+    }
+
+    fn note(&self, what: &str) {
+        self.history.lock().note(self.sim.elapsed(), what);
+    }
+
+    /// Plays one round. Returns whether it was the last, which it is at the time `end` or later.
+    fn play_round(&mut self, end: Duration) -> Result<bool, Violation> {
+        let impairment = Impairment::pick(&self.machines, &self.rng);
+        let others = self.machines.iter().filter(|machine| !impairment.cuts_off(machine));
+        let machine = self.rng.pick(&Vec::from_iter(others)).clone();
+        let is_paused = self.rng.below(3) != 0;
+        self.note(&format!("{impairment} while {} is asked; repair is paused: {is_paused}", machine.name));
+        self.play(set_paused(machine.clone(), is_paused))?;
+        impairment.begin(self.sim, &self.machines);
+        self.play(impairment.clone().await_effect(machine.clone()))?;
+        if self.objects.is_empty() || self.rng.below(4) != 0 {
+            self.write_objects(&machine)?;
+        }
+        let has_ended = self.rng.below(2) == 0;
+        if has_ended {
+            self.end_impairment(&impairment)?;
+        }
+        let reachable = self.machines.iter().filter(|machine| has_ended || !impairment.cuts_off(machine));
+        let holdings = self.play(Holdings::read(machine.clone(), reachable.cloned().collect()))?;
+        // Below the level of the handoff index, only `safe-to-stop` counts handoff shards.
+        let asks_status =
+            HANDOFF_INDEX <= machine.release().highest && (self.machines.len() == 1 || self.rng.below(3) != 0);
+        if let Some(holdings) = holdings.map(Arc::new)
+            && let Some(promise) = self.play(ask(machine, holdings.clone(), asks_status))?
+            && let Some((margin, worst)) =
+                promise.allowed.iter().map(|it| (holdings.margin(it), it)).min_by_key(|it| it.0)
+        {
+            self.note(&format!("{}: the worst failure leaves a margin of {margin}", promise.words));
+            if margin < 0 || end <= self.sim.elapsed() {
+                return self.test(&promise, worst).map(|()| true);
+            }
+        }
+        if !has_ended {
+            self.end_impairment(&impairment)?;
+        }
+        Ok(end + DEADLINE <= self.sim.elapsed())
+    }
+
+    /// Ends an impairment, and waits until the affected machines run again.
+    fn end_impairment(&mut self, impairment: &Impairment) -> Result<(), Violation> {
+        self.note("the impairment ends");
+        impairment.end(self.sim, &self.machines);
+        let (machines, pause) = (self.machines.clone(), self.rng.millis(0, 4000));
+        self.play(async move {
+            wait_until(|| machines.iter().all(|machine| machine.node().is_some())).await;
+            sleep(pause).await;
+        })
+    }
+
+    /// Writes objects through `machine`. The writes may fail.
+    fn write_objects(&mut self, machine: &Arc<Machine>) -> Result<(), Violation> {
+        let object = |(number, size): (usize, usize)| {
+            let key = format!("object-{}-{number}", self.client_count);
+            let body = Bytes::from_iter(key.bytes().cycle().take(size));
+            (key, body)
+        };
+        let (machine, objects) = (machine.clone(), Vec::from_iter(SIZES.into_iter().enumerate().map(object)));
+        let written = self.play(async move {
+            let writes =
+                objects.into_iter().map(async |(key, body)| put(&machine, &key, &body).await.then_some((key, body)));
+            join_all(writes).await
+        })?;
+        self.history.lock().others += written.len();
+        self.objects.extend(written.into_iter().flatten());
+        Ok(())
+    }
+
+    /// Causes `failures`, and checks that the requests of `promise` succeed nevertheless.
+    fn test(&mut self, promise: &Promise, failures: &[Failure]) -> Result<(), Violation> {
+        let names = Vec::from_iter(failures.iter().map(Failure::to_string)).join(" and ");
+        self.note(&format!("lost for ever: {names}"));
+        // A single node goes on serving from memory after the loss of all mirrors, so it must also survive a restart.
+        let restarted = self.machines.first().filter(|_| self.machines.len() == 1);
+        if let Some(machine) = restarted {
+            faults::stop(self.sim, machine);
+        }
+        for failure in failures {
+            failure.cause(self.sim);
+        }
+        if let Some(machine) = restarted {
+            self.sim.bounce(machine.name.as_str());
+        }
+        let (machines, objects, covers_writes) = (self.machines.clone(), self.objects.clone(), promise.covers_writes);
+        self.history.lock().others += objects.len();
+        let served = self.play(serve_all(machines, objects, covers_writes))?;
+        served.map_err(|what| Violation(format!("broken promise: {what} without [{names}], after {}", promise.words)))
+    }
+}
+
+/// Pauses or resumes repair and rebalancing, if the cluster accepts the command.
+async fn set_paused(machine: Arc<Machine>, is_paused: bool) {
+    let set = async move |node: Node| {
+        for work in [Work::Repair, Work::Rebalance] {
+            drop(if is_paused { node.cluster.pause(work).await } else { node.cluster.resume(work).await });
+        }
+    };
+    // A node that is restarting misses the command, which only makes the round milder or harsher.
+    let _ = machine.door.visit(set).await;
+}
+
+/// Asks the node on `machine` for its health status, or else which nodes can be stopped.
+async fn ask(machine: Arc<Machine>, holdings: Arc<Holdings>, asks_status: bool) -> Option<Promise> {
+    if asks_status {
+        let status = machine.door.visit(async |node| node.cluster.overview().await).await.ok()?.ok()?.health_status;
+        let Losses { disks, nodes, .. } = status.tolerance.reads?;
+        let allowed = [choices(&holdings.disks(), disks), choices(&holdings.nodes(), nodes)].concat();
+        return Some(Promise { words: status.sentence(), allowed, covers_writes: false });
+    }
+    let judge = async |(node, failure): (NodeId, Failure)| {
+        let safety = machine.door.visit(async move |asked| asked.maintenance.judge_stop(node.0).await).await;
+        safety.ok()?.ok()?.safe.then(|| vec![failure])
+    };
+    let allowed = join_all(holdings.node_ids().zip(holdings.nodes()).map(judge)).await.into_iter().flatten().collect();
+    Some(Promise { words: "an approval of safe-to-stop".to_owned(), allowed, covers_writes: true })
+}
+
+/// Returns all ways to choose `count` of `failures`, or all of them if there are fewer.
+fn choices(failures: &[Failure], count: usize) -> Vec<Vec<Failure>> {
+    match failures {
+        _ if count == 0 => vec![Vec::new()],
+        [first, rest @ ..] if count <= rest.len() => {
+            let with_first = choices(rest, count - 1).into_iter().map(|chosen| [vec![first.clone()], chosen].concat());
+            with_first.chain(choices(rest, count)).collect()
+        }
+        _ => vec![failures.to_vec()],
+    }
+}
+
+async fn put(machine: &Machine, key: &str, body: &Bytes) -> bool {
+    let (key, body) = (key.to_owned(), Box::new(body.clone()));
+    let put = async move |node: Node| {
+        let bucket = node.store.buckets().find(BUCKET).await?;
+        node.store.put_object(&bucket, &key, PutRequest::default(), body).await.map(drop)
+    };
+    matches!(machine.door.visit(put).await, Ok(Ok(())))
+}
+
+async fn has_object(machine: &Machine, key: &str, body: &Bytes) -> bool {
+    let key = key.to_owned();
+    let found = machine.door.visit(async move |node| read(&node.store, BUCKET, &key).await).await;
+    matches!(found, Ok(Ok((_, found))) if found == body)
+}
+
+/// Reads each of `objects` through some machine, and writes a new one if `covers_writes` is set. Returns the request
+/// that has not succeeded in time.
+async fn serve_all(machines: Machines, objects: BTreeMap<String, Bytes>, covers_writes: bool) -> Result<(), String> {
+    let new = ("last".to_owned(), Bytes::from(vec![1; 20_000]));
+    let reads = objects.into_iter().map(|object| (object, false));
+    let mut position = 0;
+    for ((key, body), is_write) in reads.chain(covers_writes.then_some((new, true))) {
+        let deadline = turmoil::elapsed() + DEADLINE;
+        loop {
+            let machine = &machines[position % machines.len()];
+            let is_served =
+                if is_write { put(machine, &key, &body).await } else { has_object(machine, &key, &body).await };
+            if is_served {
+                break;
+            }
+            if deadline < turmoil::elapsed() {
+                return Err(format!("{key} cannot be {}", if is_write { "written" } else { "read" }));
+            }
+            position += 1;
+            sleep(5 * LOOK_PERIOD).await;
+        }
+    }
+    Ok(())
+}
