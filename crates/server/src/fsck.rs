@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use cli::exit;
 use cli::terminal::{self, Tone, plain};
-use cluster::{Cluster, Proof};
+use cluster::{Cluster, LocalMetadata, Proof};
 use s3_client::count;
 use serde::Serialize;
 use store::{FsckReport, Problem};
@@ -78,8 +78,8 @@ impl Checked {
             report: report?,
             keys,
             missing_disks: missing.collect(),
-            is_metadata_current: cluster.proof().is_current(),
-            proof_text: proof_text(cluster.proof()),
+            is_metadata_current: LocalMetadata::of(cluster).proof().is_current(),
+            proof_text: proof_text(LocalMetadata::of(cluster).proof()),
             disk_count: health.disks.len(),
             parity: cluster.topology().tables().map(|table| table.profile().parity()).min().map_or(0, usize::from),
         })

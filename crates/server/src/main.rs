@@ -24,6 +24,7 @@ mod descriptors;
 mod ephemeral;
 mod first_classes;
 mod first_code;
+mod forming;
 mod fsck;
 mod fsck_keys;
 mod hooks;

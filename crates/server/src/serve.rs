@@ -18,7 +18,7 @@ use std::time::Duration;
 use admin::{Local, Metrics, MetricsAccess};
 use anyhow::Context;
 use cli::exit;
-use cluster::{Cluster, Entry, HealthState, NO_PARITY_WARNING};
+use cluster::{Entry, LocalMetadata, NO_PARITY_WARNING};
 use env::{Clock, CountedFiles, Env};
 use http::Extensions;
 use identity::Directory;
@@ -35,6 +35,7 @@ use crate::certificates::KeptCertificates;
 use crate::config::{Config, KeyPair, UnknownVariable};
 use crate::descriptors::Descriptors;
 use crate::first_classes::FirstClasses;
+use crate::forming::wait_for_disks;
 use crate::keyring::{self, Keyring, MissingKeys, Origin};
 use crate::memory::{Memory, System};
 use crate::operators::{self, Services};
@@ -372,7 +373,7 @@ async fn open<'a>(
 ) -> anyhow::Result<Opened<'a>> {
     let stack: &Stack = slot.insert(Stack::open(env.clone(), stack_config(config, resources)).await?);
     let _quorum_wait = stack.cluster.suspend_timeouts();
-    let env = Env { clock: stack.cluster.clock(), files: stack.cluster.files(), ..env.clone() };
+    let env = Env { clock: stack.cluster.clock(), files: LocalMetadata::of(&stack.cluster).files(), ..env.clone() };
     let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
     let master = keyring.master_key(&stack.store, &config.keys).await?;
     keyring.check_named_keys(&stack.store, &master, &config.keys).await?;
@@ -395,26 +396,6 @@ async fn open<'a>(
     }
     let directory = Arc::new(directory);
     Ok(Opened { env, stack, directories, pair, origin, token, directory, keyring, may_lack_keys, cors_origins })
-}
-
-/// How long startup waits for the disks of other machines to join the cluster.
-const FORMING_MAX: Duration = Duration::from_secs(15);
-const FORMING_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Waits until new disks are in the placement table and, if all machines start together, until the others have joined.
-/// A cluster takes a short time to form, and should not be reported as unhealthy during it.
-async fn wait_for_disks(clock: &dyn Clock, config: &Config, cluster: &Cluster) {
-    let Some(node) = config.cluster.node.as_ref().filter(|_| cluster.has_new_disks()) else { return };
-    let started = clock.monotonic();
-    loop {
-        let health_status = cluster.health_status();
-        let is_wanting = HealthState::AtRisk <= health_status.state && !health_status.missing.is_empty();
-        let is_forming = is_wanting && (node.discovery.is_some() || !health_status.is_incomplete);
-        if !is_forming || started + FORMING_MAX <= clock.monotonic() {
-            return;
-        }
-        clock.sleep(FORMING_INTERVAL).await;
-    }
 }
 
 /// Applies the provisioning plan. Failures are only logged, so that stored data is still served.

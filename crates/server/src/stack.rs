@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
-use cluster::{Cluster, ClusterConfig, Purpose};
+use cluster::{Cluster, ClusterConfig, LocalMetadata, Purpose};
 use env::Env;
 use store::{Background, Maintenance, Store, StoreConfig};
 
@@ -50,7 +50,7 @@ impl Stack {
         let named = config.cluster.disks.clone();
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
-        let env = Env { files: cluster.files(), ..env };
+        let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
         let is_alone_at_start = cluster.topology().disks().values().all(|disk| disk.node == cluster.node());
         let named_directories = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path)).collect();
         let opened = {
@@ -63,7 +63,7 @@ impl Stack {
             tracing::debug!(%error, "ignored an error while closing the storage");
         }
         let (store, maintenance, queues) = opened.context("cannot read the metadata")?;
-        let has_background = config.work == Work::Background && !cluster.is_read_only();
+        let has_background = config.work == Work::Background && !LocalMetadata::of(&cluster).is_read_only();
         let background = has_background.then(|| Background::start(&maintenance, queues));
         Ok(Self { cluster, store, maintenance, named_directories, is_alone_at_start, background })
     }

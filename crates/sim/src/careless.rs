@@ -1,5 +1,6 @@
-//! A careless operator of one node. Disks are absent, late, reordered or restored from old copies, any subset of them is
-//! inspected, and the power fails at random I/O calls. Each start must serve all acknowledged objects, or be refused.
+//! A careless operator of one node. Disks are absent, late, reordered or restored from old copies, any subset of them
+//! is inspected, and the power fails at random I/O calls. Each start must serve all acknowledged objects, or be
+//! refused.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use bytes::Bytes;
-use cluster::{Cluster, ClusterConfig, Purpose, StoppedNode};
+use cluster::{Cluster, ClusterConfig, LocalMetadata, Purpose, StoppedNode};
 use env::{Buffers, CountedFiles, Env, Failure, Files, OpenMode, RealClock, RealSpawn, SeededEntropy, SimFiles};
 use futures_util::TryStreamExt;
 use store::bucket::NewBucket;
@@ -173,9 +174,10 @@ impl Machine {
         let outcome = match Cluster::open(&env, self.config(self.paths.clone())).await {
             Ok(cluster) => {
                 let cluster = Arc::new(cluster);
-                let is_read_only = cluster.is_read_only();
+                let is_read_only = LocalMetadata::of(&cluster).is_read_only();
                 *if is_read_only { &mut self.outcomes.read_only } else { &mut self.outcomes.served } += 1;
-                let served = self.serve(Env { files: cluster.files(), ..env }, &cluster, has_faults).await;
+                let served =
+                    self.serve(Env { files: LocalMetadata::of(&cluster).files(), ..env }, &cluster, has_faults).await;
                 // A failed close loses nothing, which the next start checks.
                 drop(cluster.close().await);
                 served.map(|()| is_read_only)

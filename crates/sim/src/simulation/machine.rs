@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterConfig, Entry, NodeConfig};
+use cluster::{Cluster, ClusterConfig, Entry, LocalMetadata, NodeConfig};
 use encryption::{EnvelopeConfig, Envelopes, MasterKey};
 use env::{Buffers, Env, Files, OpenMode, Pace, SeededEntropy, SimFiles, SimSpawn};
 use meta_engine::MetaConfig;
@@ -325,7 +325,7 @@ impl Machine {
             Ok(cluster) => Arc::new(cluster),
             Err(error) => return error.into(),
         };
-        let env = Env { files: cluster.files(), ..env };
+        let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
         let (store, maintenance, queues) =
             match Store::open(env.clone(), cluster.clone(), store_config(self.bundles_alone)).await {
                 Ok(opened) => opened,
@@ -336,7 +336,8 @@ impl Machine {
         if let Some(tier) = self.tier.get() {
             store.tiers().set_connector(Arc::new(tier.clone()));
         }
-        let _background = (!cluster.is_read_only()).then(|| Background::start(&maintenance, queues));
+        let _background =
+            (!LocalMetadata::of(&cluster).is_read_only()).then(|| Background::start(&maintenance, queues));
         if let Some(old) = self.migration_source.get() {
             old.serve(&env, store.clone());
         }

@@ -242,12 +242,6 @@ impl Cluster {
         }
     }
 
-    /// Returns the file system through which all access to this node's disks must go. It keeps changes in memory if the
-    /// node has started without the right to write.
-    pub fn files(&self) -> Arc<dyn env::Files> {
-        self.env.files.clone()
-    }
-
     /// Notifies the other nodes that this one is about to stop, so that they stop relying on it. The node continues to
     /// respond until it is closed.
     pub fn announce_stop(&self) {

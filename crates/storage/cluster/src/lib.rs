@@ -72,7 +72,7 @@ pub use copy::{CopyCheck, Provenance};
 pub use disks::cluster_disk::ClusterDisk;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
 pub use disks::history::{DiskErrors, DiskEvent, DiskHistory};
-pub use disks::metadata_disks::MetadataDisks;
+pub use disks::metadata_disks::{LocalMetadata, MetadataDisks};
 pub use disks::mirrors::MetadataMirrors;
 pub use disks::recorder::DiskRecorder;
 pub use disks::state::{DesiredState, DiskState, ObservedState};

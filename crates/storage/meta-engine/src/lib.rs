@@ -6,8 +6,8 @@
 //! Start reading at `engine`, then `log`.
 //!
 //! Invariants: the same log produces the same trees, byte for byte (I17). An acknowledged entry survives the loss of
-//! all listed mirrors but one. This crate interprets no record except to read the feature level. It does no networking: pages
-//! from other nodes arrive through a [`PageSource`].
+//! all listed mirrors but one. This crate interprets no record except to read the feature level. It does no networking:
+//! pages from other nodes arrive through a [`PageSource`].
 //!
 //! Formats: `docs/formats/metadata-log.md`, `metadata-mirror.md`, `root-record.md`.
 

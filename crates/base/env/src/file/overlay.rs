@@ -182,6 +182,10 @@ impl Files for OverlayFiles {
         self.lower.is_rotational(self.lower_ancestor(path).ok()?)
     }
 
+    fn drives(&self, path: &Path) -> Vec<String> {
+        self.lower.drives(path)
+    }
+
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         let ancestor = self.lower_ancestor(path)?;
         let mut canonical = self.lower.canonical(ancestor)?;

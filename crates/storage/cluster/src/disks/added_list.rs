@@ -1,8 +1,8 @@
 //! The file on each disk that lists the disks that were added at run time (`docs/formats/node-document.md`).
 //!
-//! The roster lists them too, but it is part of the metadata, and the newest mirrors may be on the added disks. Releases
-//! without epochs therefore find those disks through this file. It is only a hint: a listed directory is used only if it
-//! contains the listed disk.
+//! The roster lists them too, but it is part of the metadata, and the newest mirrors may be on the added disks.
+//! Releases without epochs therefore find those disks through this file. It is only a hint: a listed directory is used
+//! only if it contains the listed disk.
 
 use std::ffi::OsStr;
 use std::io;

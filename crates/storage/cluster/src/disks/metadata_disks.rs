@@ -1,7 +1,9 @@
-//! [`MetadataDisks`]: the disks on which this node's metadata depends.
+//! [`LocalMetadata`]: the disks on which this node's metadata depends, and whether they let it write.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use env::Files;
 use meta_engine::MetaEngine;
 use placement::DiskId;
 
@@ -21,20 +23,34 @@ pub struct MetadataDisks {
     pub read_only: Option<String>,
 }
 
-impl Cluster {
-    /// Returns the disks on which this node's metadata depends. Performs no I/O.
-    pub fn metadata_disks(&self) -> MetadataDisks {
-        metadata_disks(self.engine(), &self.topology(), &self.witnesses)
+/// The standing of a node's own copy of the metadata.
+pub struct LocalMetadata<'a>(&'a Cluster);
+
+impl<'a> LocalMetadata<'a> {
+    /// Returns the standing of the node `cluster`.
+    pub fn of(cluster: &'a Cluster) -> Self {
+        Self(cluster)
+    }
+
+    /// Returns the disks on which the metadata depends. Performs no I/O.
+    pub fn disks(&self) -> MetadataDisks {
+        metadata_disks(self.0.engine(), &self.0.topology(), &self.0.witnesses)
     }
 
     /// Returns what the disks that were found at the start prove about the metadata.
-    pub fn proof(&self) -> &Proof {
-        self.witnesses.proof()
+    pub fn proof(&self) -> &'a Proof {
+        self.0.witnesses.proof()
     }
 
     /// Returns whether the node serves only reads because it lacks half of its disks, or is being inspected.
     pub fn is_read_only(&self) -> bool {
-        self.witnesses.is_read_only()
+        self.0.witnesses.is_read_only()
+    }
+
+    /// Returns the file system through which all access to the node's disks must go. It keeps changes in memory if the
+    /// node has started without the right to write.
+    pub fn files(&self) -> Arc<dyn Files> {
+        self.0.env.files.clone()
     }
 }
 

@@ -27,8 +27,8 @@ pub(super) struct Choice {
     pub(super) is_aside: bool,
 }
 
-/// Returns the ID of a copy on `disk`. For a mirror, `version` changes with every epoch, so that a forgotten flag has no
-/// effect later. For a copy that is set aside, it is the number in its name.
+/// Returns the ID of a copy on `disk`. For a mirror, `version` changes with every epoch, so that a forgotten flag has
+/// no effect later. For a copy that is set aside, it is the number in its name.
 pub(super) fn copy_id(disk: DiskId, version: u64, is_aside: bool) -> String {
     let input = [&disk.0.to_le_bytes()[..], &version.to_le_bytes(), &[u8::from(is_aside)]].concat();
     blake3::hash(&input).to_hex()[..2 * ID_SIZE].to_owned()

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterConfig, Doubts, Error};
+use cluster::{Cluster, ClusterConfig, Doubts, Error, LocalMetadata};
 use env::{Files, OpenMode};
 
 use crate::world::{World, config, config_of, create_bucket, has_bucket, path};
@@ -37,7 +37,7 @@ async fn start(world: &mut World, config: &ClusterConfig, bucket: &str) -> Start
     };
     assert!(has_bucket(&node, bucket).await, "{bucket} is lost");
     let start = if create_bucket(&node, "probe").await.is_ok() { Start::Writes } else { Start::Reads };
-    assert_eq!(node.metadata_disks().read_only.is_some(), start == Start::Reads);
+    assert_eq!(LocalMetadata::of(&node).disks().read_only.is_some(), start == Start::Reads);
     node.close().await.unwrap();
     start
 }
@@ -123,9 +123,9 @@ async fn a_running_node_without_a_majority_serves_reads_and_names_the_way_back()
         assert!(writes(&node, "photos").await);
         (1..=lost).for_each(|number| world.files.vanish(&path(number)));
         world.wait_for(&node, |topology| topology.local_disks().count() == count - lost).await;
-        world.wait_until(|| node.is_read_only() && !node.engine().is_writable()).await;
+        world.wait_until(|| LocalMetadata::of(&node).is_read_only() && !node.engine().is_writable()).await;
         assert!(has_bucket(&node, "photos").await && !writes(&node, "refused").await, "{count} without {lost}");
-        let message = node.metadata_disks().read_only.unwrap();
+        let message = LocalMetadata::of(&node).disks().read_only.unwrap();
         node.close().await.unwrap();
         assert_eq!(start(&mut world, &accepting(&message, config(count)), "photos").await, Start::Writes);
         assert_eq!(start(&mut world, &config(count), "probe").await, Start::Writes, "one start with the flag suffices");
@@ -176,7 +176,7 @@ async fn halves_that_ran_apart_are_refused_together() {
     for (absent, bucket) in [(1, "second"), (2, "first")] {
         world.files.vanish(&path(absent));
         let node = world.later().open(2).await;
-        let message = node.metadata_disks().read_only.unwrap();
+        let message = LocalMetadata::of(&node).disks().read_only.unwrap();
         node.close().await.unwrap();
         run(&mut world, &accepting(&message, config(2)), bucket).await;
         world.files.reattach(&path(absent));
@@ -285,7 +285,7 @@ async fn a_hung_mirror_is_unlisted_and_no_longer_counts() {
     world.files.hang(&path(3).join("meta"));
     // The test clock has no short timers, so the keeper looks at the mirrors in each round of the monitor.
     let (is_written, ()) = tokio::join!(writes(&node, "photos"), async {
-        while node.metadata_disks().mirrors.len() == 3 {
+        while LocalMetadata::of(&node).disks().mirrors.len() == 3 {
             world.tick(Duration::from_secs(2));
             assert!(tokio::time::timeout(Duration::from_millis(50), std::future::pending::<()>()).await.is_err());
         }

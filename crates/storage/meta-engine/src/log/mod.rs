@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  append ─► State: index (memory) + stream ─► writer of mirror 1 ─► fdatasync ─┐
-//!                                          ├─► writer of mirror 2 ─► fdatasync ─┼─► all listed copies durable: done(Ok)
+//!                                          ├─► writer of mirror 2 ─► fdatasync ─┼─► listed copies durable: done(Ok)
 //!                                          └─► writer of mirror 3 ─► fdatasync ─┘
 //! ```
 //!

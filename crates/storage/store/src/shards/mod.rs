@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::{Cluster, Destination, DiskHandle, NoGroup, ShardError, Topology};
+use cluster::{Cluster, Destination, DiskHandle, LocalMetadata, NoGroup, ShardError, Topology};
 use disk::Shard;
 use env::{CoveragePoint, Env};
 use erasure::{BlockHash, Codec, FramedShard, Geometry};
@@ -219,7 +219,7 @@ impl Shards {
     ///
     /// `DiskFull` or `TooFewDisks` when there is none. `Unavailable` when the pool was dropped.
     pub(crate) fn choose_targets(&self, ticket: &WriteTicket, number: u32) -> Result<ShardTargets> {
-        if self.cluster.is_read_only() {
+        if LocalMetadata::of(&self.cluster).is_read_only() {
             // No commit can follow, and the shards might be kept in memory.
             return Err(meta::Error::Unavailable.into());
         }

@@ -1,5 +1,7 @@
 //! The startup sequence: determines the node's identity, opens its disks and the metadata, and reconciles the two.
 
+mod tasks;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +17,6 @@ use tokio::sync::watch;
 
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, Purpose};
-use crate::controller::Controller;
 use crate::disks::additions::Additions;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::monitor::{Monitor, SCRUB_INTERVAL_MIN};
@@ -25,19 +26,13 @@ use crate::disks::{
     DiskSet, Found, Roster, RosterKeeper, Site, Step, confirm_new_disks, is_left_alone, meta_directory, reconcile,
     refuse, survey,
 };
-use crate::divergence::{Comparison, MarksHandler};
 use crate::documents;
 use crate::error::{Error, Result};
-use crate::follow::Follower;
-use crate::health::availability::{AvailabilityTracker, Watcher};
-use crate::health::capacity::CapacityHandler;
-use crate::health::liveness::Liveness;
-use crate::health::metadata::{MetadataHandler, MetadataWatcher};
+use crate::health::availability::AvailabilityTracker;
 use crate::health::speed::SpeedMeter;
 use crate::links::Links;
 use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, initial_profile};
 use crate::membership::certificate_renewal::Renewal;
-use crate::membership::join::JoinHandler;
 use crate::membership::nodes::{NODES, NodeRecord, Nodes};
 use crate::paused_work::PausedWork;
 use crate::pools::Pools;
@@ -46,11 +41,9 @@ use crate::raft::peer_restore::restore_from_peers;
 use crate::read_watermark::ReadWatermarks;
 use crate::rpc::Method;
 use crate::security::NodeKey;
-use crate::shards::{RemoteDisks, ShardService};
 use crate::tables::TableKeeper;
-use crate::timekeeping::{ClockHandler, ClockReader, Keeper};
+use crate::timekeeping::Keeper;
 use crate::topology::Publisher;
-use crate::upgrade::Upgrader;
 use crate::witness::{Local, Place, PositionHandler, Witnesses, raise_vote, relocated_entries};
 
 /// Backoff between attempts to reach a quorum at startup.
@@ -307,115 +300,6 @@ impl Parts {
         }
         self.begin_to_watch(&cluster, monitor, renewal, begins).await?;
         Ok(cluster)
-    }
-
-    /// Starts the background tasks, and registers the remaining RPC handlers.
-    async fn begin_to_watch(
-        self,
-        cluster: &Cluster,
-        mut monitor: Monitor,
-        renewal: Option<Renewal>,
-        begins: bool,
-    ) -> Result<()> {
-        let members = watch::Sender::new(BTreeSet::new());
-        let (liveness, gossip, down) =
-            Liveness::new(&self.env, self.node(), self.links.peers.clone(), members.subscribe());
-        let watcher = Watcher::begin(&self.env, self.node(), &cluster.publisher, &cluster.availability_tracker).await;
-        let follower = Follower {
-            node: self.node(),
-            consensus: self.consensus.clone(),
-            publisher: cluster.publisher.clone(),
-            peers: self.links.peers.clone(),
-            server: self.links.server(),
-            disks: RemoteDisks::new(self.env.clone(), self.links.peers.clone()),
-            members,
-            env: self.env.clone(),
-            availability_tracker: cluster.availability_tracker.clone(),
-            paused: cluster.paused.clone(),
-            down: down.clone(),
-        };
-        follower.refresh(&BTreeSet::new())?;
-        let mut controller = Controller {
-            env: self.env.clone(),
-            consensus: self.consensus.clone(),
-            tables: cluster.tables.clone(),
-            absence_max: self.config.absence_max,
-            period: self.config.probe_interval,
-            down: down.clone(),
-            silent_disks: BTreeMap::new(),
-            silent_nodes: BTreeMap::new(),
-            needed_at: BTreeMap::new(),
-        };
-        if self.consensus.is_leader() {
-            // This run of the controller assigns slots to the disks, so that a standalone node is writable as soon as
-            // it has started.
-            controller.work_at_start().await?;
-        }
-        if self.witnesses.is_transient() {
-            // The startup has committed its own changes in memory. No change of a client may follow them.
-            self.log.halt();
-        } else if begins {
-            // An interrupted first start may have left only one metadata mirror, so the others are added now. Later
-            // starts add mirrors in the background.
-            monitor.mirror().await;
-        }
-        let stopping = || cluster.stopping.subscribe();
-        let upgrader = Upgrader {
-            env: self.env.clone(),
-            node: self.node(),
-            consensus: self.consensus.clone(),
-            peers: self.links.peers.clone(),
-        };
-        let clocks = ClockReader::new(self.env.clone(), self.node(), self.consensus.clone(), self.links.peers.clone());
-        let mut tasks = vec![
-            self.env.spawn.task("availability", Box::pin(watcher.run(self.links.peers.clone(), stopping()))),
-            self.env.spawn.task("clocks", Box::pin(clocks.run(stopping()))),
-            self.env.spawn.task("upgrade", Box::pin(upgrader.run(stopping()))),
-            self.env.spawn.task("disk-monitor", Box::pin(monitor.run(stopping()))),
-            self.env.spawn.task("controller", Box::pin(controller.run(stopping()))),
-            self.env.spawn.task("follower", Box::pin(follower.run(stopping()))),
-        ];
-        if let Some(server) = self.links.server() {
-            let shards = ShardService::new(self.env.clone(), cluster.publisher.clone());
-            server.register(&ShardService::METHODS, Arc::new(shards));
-            server.register(&[Method::Gossip], Arc::new(gossip));
-            server.register(&[Method::OldestReader], cluster.read_watermarks.clone());
-            server.register(&[Method::ReadClock], Arc::new(ClockHandler::new(self.env.clock.clone())));
-            let capacities = CapacityHandler { env: self.env.clone(), publisher: cluster.publisher.clone() };
-            cluster.node_queries.serve(&server);
-            server.register(&[Method::Measure], cluster.speed_meter.clone());
-            server.register(&[Method::AddDisk, Method::AddDiskOfKind], cluster.additions.clone());
-            server.register(&[Method::DiskRooms], Arc::new(capacities));
-            let join = JoinHandler {
-                env: Env { clock: cluster.clock(), ..self.env.clone() },
-                cluster_id: self.identity.cluster_id,
-                lineage_id: self.consensus.engine().lineage_id(),
-                consensus: self.consensus.clone(),
-                secret: self.links.secret().cloned(),
-                node: self.node(),
-                peers: self.links.peers.clone(),
-            };
-            server.register(&[Method::Join], Arc::new(join));
-            server.register(&[Method::EffectsMarks], Arc::new(MarksHandler(self.consensus.clone())));
-            let comparison = Comparison {
-                env: self.env.clone(),
-                node: self.node(),
-                consensus: self.consensus.clone(),
-                peers: self.links.peers.clone(),
-            };
-            server.register(&[Method::Metadata], Arc::new(MetadataHandler(self.consensus.clone())));
-            let (env, consensus, peers) = (self.env.clone(), self.consensus.clone(), self.links.peers.clone());
-            let metadata = MetadataWatcher { env, node: self.node(), consensus, peers, down };
-            tasks.push(self.env.spawn.task("metadata-watcher", Box::pin(metadata.run(stopping()))));
-            tasks.push(self.env.spawn.task("divergence", Box::pin(comparison.run(stopping()))));
-            tasks
-                .push(self.env.spawn.task("liveness", Box::pin(liveness.run(stopping(), cluster.leaving.subscribe()))));
-        }
-        if let Some(renewal) = renewal {
-            tasks.push(self.env.spawn.task("renewal", Box::pin(renewal.run(stopping()))));
-        }
-        cluster.tasks.lock().append(&mut tasks);
-        Ok(())
     }
 
     /// Finds the disks that operators added at run time, as if their directories were configured. The roster of a moved
