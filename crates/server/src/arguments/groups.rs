@@ -19,7 +19,7 @@ const TOP: Groups = &[
 const ADMIN: Groups = &[
     ("Status", &["info", "activity", "trace"]),
     ("Users and access", &["user", "key", "policy", "group", "account", "limit", "rotate-root-secret"]),
-    ("Disks, nodes and redundancy", &["disk", "node", "class", "token", "safe-to-stop", "upgrade"]),
+    ("Disks, nodes and redundancy", &["disk", "node", "class", "metadata", "token", "safe-to-stop", "upgrade"]),
     ("Buckets", &["bucket", "notify", "held"]),
     ("Background work", &["heal", "rebalance", "scrub", "reclaim", "bundle"]),
     ("Diagnostics", &["speedtest", "probe", "metrics-token", "certificates", "table"]),

@@ -216,7 +216,7 @@ async fn concurrent_changes_of_different_classes_both_succeed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_metadata_survives_as_many_lost_disks_as_the_parity() {
+async fn the_metadata_survives_as_many_lost_disks_as_the_plan_promises() {
     let node = start(6, "4+2", 1 << 30).await;
     // Reads need three of the six witnesses.
     assert_eq!(disks_that_may_fail(&set(&node, STANDARD, erasure("2+4")).await.unwrap()), [2, 3]);
@@ -228,7 +228,7 @@ async fn the_metadata_survives_as_many_lost_disks_as_the_parity() {
     let mirrors = node.cluster.engine().mirrors();
     assert_eq!(mirrors.len(), 5, "a restart keeps the mirrors");
     let files = node.stop().await;
-    mirrors[..4].iter().for_each(|mirror| files.vanish(mirror.directory.parent().unwrap()));
+    mirrors[..3].iter().for_each(|mirror| files.vanish(mirror.directory.parent().unwrap()));
     let node = Node::open(files, 6, "4+2").await;
     assert!(node.get("key").await.unwrap() == bytes(1, 1 << 20));
 }

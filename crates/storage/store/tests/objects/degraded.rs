@@ -76,6 +76,8 @@ async fn disks_replaced_while_the_node_runs_are_rebuilt() {
 async fn more_losses_than_parity_are_an_error_and_no_bytes() {
     let node = Node::start(6, "4+2").await;
     let objects = put_some(&node).await;
+    // The disks fail in turn, so the metadata keeps its quorum.
+    node.lose(&[0, 2]).await;
     node.lose(&[0, 2, 4]).await;
     for (key, body) in &objects {
         match node.get(key).await {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::{Cluster, ClusterConfig};
+use cluster::{Cluster, ClusterConfig, LocalMetadata};
 use disk::{Disk, InventoryEntry};
 use env::{Env, Files, SimFiles};
 use futures_util::{FutureExt, TryStreamExt};
@@ -86,13 +86,17 @@ impl Node {
 
     /// Detaches exactly the disks `lost`, reattaches all others, and waits until the node has noticed.
     pub async fn lose(&self, lost: &[usize]) {
-        for disk in 0..self.disk_count {
-            if lost.contains(&disk) {
-                self.files.vanish(&disk_path(disk));
-            } else if !self.files.exists(&disk_path(disk)).unwrap() {
-                self.files.reattach(&disk_path(disk));
+        let detached = (0..self.disk_count).filter(|disk| !self.files.exists(&disk_path(*disk)).unwrap());
+        let (staying, returning): (Vec<usize>, Vec<usize>) = detached.partition(|disk| lost.contains(disk));
+        returning.iter().for_each(|disk| self.files.reattach(&disk_path(*disk)));
+        // A loss is counted against the current witnesses, so earlier changes must be recorded first.
+        if staying.len() < lost.len() && 0 < staying.len() + returning.len() {
+            self.wait_until_absent(&staying).await;
+            while LocalMetadata::of(&self.cluster).disks().witnesses.len() != self.disk_count - staying.len() {
+                tokio::time::sleep(Duration::from_millis(2)).await;
             }
         }
+        lost.iter().for_each(|disk| self.files.vanish(&disk_path(*disk)));
         self.wait_until_absent(lost).await;
     }
 
