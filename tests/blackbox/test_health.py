@@ -102,6 +102,8 @@ def test_objects_are_not_lost_while_an_absent_disk_may_have_their_shards(make_se
     s3 = fill(server, count=4)
     server.stop()
     away = server.disks[0].rename(server.root / "away")
+    # The disks fail in turn. A server that misses two of three at once waits for them.
+    server.start().stop()
     server.blank_disk(1)
     server.start()
     assert len(unreadable(s3)) == 4
@@ -136,10 +138,10 @@ def test_the_list_of_lost_objects_is_incomplete_until_repair_has_run(make_server
     server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
     fill(server, count=2)
     text(server, "heal", "stop")
-    server.stop()
-    server.blank_disk(1)
-    server.blank_disk(2)
-    server.start()
+    for disk in (1, 2):
+        server.stop()
+        server.blank_disk(disk)
+        server.start()
     listed = admin(server.admin_port, "heal", "lost")
     assert listed.returncode == 1 and b"The list is incomplete" in listed.stderr, listed
     assert admin(server.admin_port, "heal", "start", "--wait").returncode == 1
