@@ -131,6 +131,14 @@ class Server:
     def start(self):
         return self.spawn().wait_until_ready()
 
+    def start_without_proof(self):
+        """Starts a server that waits for its missing disks, and restarts it with the option that it prints."""
+        self.spawn()
+        option = wait_until(lambda: re.search(r"--accept-metadata \w+", self.log()), what="the report of the missing disks")
+        self.kill()
+        self.flags += option[0].split()
+        return self.start()
+
     def wait_until_ready(self):
         deadline = time.monotonic() + START_SECONDS_MAX
         while time.monotonic() < deadline:

@@ -113,7 +113,7 @@ def test_a_failed_disk_is_replaced_and_the_redundancy_raised_in_the_console(make
     server.stop()
     server.lose_disk(1)
     shutil.rmtree(new)
-    assert contents(server.start()) == OBJECTS, "one of three disks is enough"
+    assert contents(server.start_without_proof()) == OBJECTS, "one of three disks is enough"
 
 
 def test_charts_and_traces_cover_all_nodes_and_name_a_missing_one(make_server, open_tab):

@@ -100,7 +100,7 @@ def test_half_of_the_disks_serve_reads_until_the_rest_returns_or_the_printed_com
 
 @pytest.mark.parametrize("is_running", [False, pytest.param(True, marks=pytest.mark.nightly)])
 def test_three_nodes_of_two_disks_lose_a_disk_on_two_nodes_without_a_command(make_server, is_running):
-    first = make_server(disks=2, flags=["--node-address", f"127.0.0.1:{free_port()}", "--erasure", "2+2", "--init"]).start()
+    first = make_server(disks=2, flags=["--node-address", f"127.0.0.1:{free_port()}", "--erasure", "2+2", "--init"]).spawn()
     wait_until(lambda: "stonecrop1." in first.output(), what="a token")
     flags = ["--join", first.flags[1], "--token", join_token(first.output_path)]
     nodes = [first, *(make_server(disks=2, flags=["--node-address", f"127.0.0.1:{free_port()}", *flags]).start() for _ in range(2))]
