@@ -96,7 +96,7 @@ impl Node {
                 tokio::time::sleep(Duration::from_millis(2)).await;
             }
         }
-        lost.iter().for_each(|disk| self.files.vanish(&disk_path(*disk)));
+        lost.iter().filter(|disk| !staying.contains(disk)).for_each(|disk| self.files.vanish(&disk_path(*disk)));
         self.wait_until_absent(lost).await;
     }
 
