@@ -63,7 +63,11 @@ def test_a_store_without_its_parity_says_what_it_still_does(mounted):
     s3.put_object(Bucket="kept", Key="large", Body=body(LARGE))
     assert server.metrics()["stonecrop_disks_may_fail"] == 2
 
-    subprocess.run(server.inside("umount", "--lazy", *map(str, server.disks[:2])), check=True)
+    # The disks fail in turn. The loss of half of them at once would stop all changes.
+    subprocess.run(server.inside("umount", "--lazy", str(server.disks[0])), check=True)
+    wait_until(lambda: any(disk["state"] == "absent" for disk in info(admin_url(server))["disks"]), 20, "the first loss to be seen")
+    s3.put_object(Bucket="kept", Key="small", Body=b"acknowledged without the first disk")
+    subprocess.run(server.inside("umount", "--lazy", str(server.disks[1])), check=True)
     verdict = wait_until(lambda: (found := info(admin_url(server))["verdict"])["state"] == "unwritable" and found, 20, "the loss to be seen")
     assert verdict["sentence"].startswith(f"WRITES FAIL: disk {server.disks[0]} has been absent for ")
     assert verdict["sentence"].endswith(f"; {TOO_FEW}. Does not tolerate the loss of another disk.")
