@@ -70,7 +70,7 @@ impl Parts {
         }
         if self.witnesses.is_transient() {
             // The startup has committed its own changes in memory. No change of a client may follow them.
-            self.log.halt();
+            self.log.stop_writes();
         } else if begins {
             // An interrupted first start may have left only one metadata mirror, so the others are added now. Later
             // starts add mirrors in the background.

@@ -114,7 +114,7 @@ impl Witnesses {
             wish.version += 1;
             version = wish.version;
         });
-        // An error means that the keeper has ended, and has halted the log.
+        // An error means that the keeper has ended, and has stopped the log.
         drop(self.standing.clone().wait_for(|standing| version <= standing.version).await);
     }
 

@@ -79,13 +79,13 @@ impl Drop for Keeper {
     fn drop(&mut self) {
         // Without a keeper, the failure of a listed mirror would block every writer. This also covers a panic.
         if self.opened.log.copies().is_some() {
-            self.opened.log.halt();
+            self.opened.log.stop_writes();
         }
     }
 }
 
 impl Keeper {
-    /// Runs until the log is closed or halted.
+    /// Runs until the log is closed or stopped.
     pub(super) async fn run(mut self) {
         loop {
             let wish = self.wishes.borrow_and_update().clone();

@@ -27,7 +27,7 @@ pub struct LogCopy {
 }
 
 impl MetaLog {
-    /// Returns the working copies of the log, or `None` once the log is closed or halted, or has lost all mirrors.
+    /// Returns the working copies of the log, or `None` once the log is closed or stopped, or has lost all mirrors.
     pub fn copies(&self) -> Option<Vec<LogCopy>> {
         let now = self.shared.clock.monotonic();
         self.shared.state.lock().stream.copies(now)
@@ -52,7 +52,7 @@ impl MetaLog {
     }
 
     /// Ends all writing for good. The records that are not acknowledged fail, and so does every later change.
-    pub fn halt(&self) {
+    pub fn stop_writes(&self) {
         let finished = self.shared.state.lock().stream.remove_all();
         finished.announce();
         self.shared.work.notify_waiters();

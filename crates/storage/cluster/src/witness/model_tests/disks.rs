@@ -6,7 +6,7 @@ use placement::DiskId;
 
 use super::super::count::{Count, Testimony, Verdict, margin};
 use super::super::epoch::{Change, Epoch, Ledger, Place, Relation};
-use super::{Dice, search};
+use super::{Rng, search};
 
 type Disks = BTreeSet<DiskId>;
 /// The acknowledged records of a mirror.
@@ -30,7 +30,7 @@ struct Disk {
 }
 
 struct Node<'a> {
-    dice: &'a Dice,
+    rng: &'a Rng,
     mistake: Mistake,
     /// Whether an operator or the other voters let the node continue without a majority.
     has_consent: bool,
@@ -42,8 +42,8 @@ struct Node<'a> {
 
 impl Node<'_> {
     fn subset(&self, disks: &Disks) -> Disks {
-        let share = 2 + self.dice.below(4);
-        disks.iter().copied().filter(|_| !self.dice.one_in(share)).collect()
+        let share = 2 + self.rng.below(4);
+        disks.iter().copied().filter(|_| !self.rng.one_in(share)).collect()
     }
 
     fn disk(&mut self, id: DiskId) -> &mut Disk {
@@ -76,7 +76,7 @@ impl Node<'_> {
         let writers: Disks = epoch.places.keys().copied().collect();
         let passes = [Ledger::propose, Ledger::commit];
         for pass in &passes[usize::from(self.mistake == Mistake::OnePass)..] {
-            let crashes = self.dice.one_in(6);
+            let crashes = self.rng.one_in(6);
             for id in if crashes { self.subset(&writers) } else { writers.clone() } {
                 pass(&mut self.disk(id).ledger, &epoch);
             }
@@ -101,7 +101,7 @@ impl Node<'_> {
         let Some(count) = self.count(&present) else { return };
         let is_forced = self.has_consent || (self.mistake == Mistake::HalfMayWrite && count.verdict == Verdict::Half);
         let chosen = self.subset(&present).into_iter().find(|id| self.disks[id].log.is_some());
-        if count.verdict.may_write() || (is_forced && count.verdict.has_sources() && self.dice.one_in(2)) {
+        if count.verdict.may_write() || (is_forced && count.verdict.has_sources() && self.rng.one_in(2)) {
             let change = self.change(&present, &count.present, count.present.clone(), count.sources.clone());
             self.make(count.base.successor(&count.later, change), self.log_of(&count.sources));
         } else if let Some(chosen) = chosen.filter(|_| self.has_consent) {
@@ -124,7 +124,7 @@ impl Node<'_> {
                 self.disk(*id).log = None;
             }
         }
-        let witnesses = if self.dice.one_in(3) { self.subset(&working) } else { working.clone() };
+        let witnesses = if self.rng.one_in(3) { self.subset(&working) } else { working.clone() };
         // The monitor may empty and fill the mirror of any witness.
         let filled = self.subset(&(&working & &epoch.witnesses));
         if !self.log_of(&filled).is_subset(&log) {
@@ -162,16 +162,15 @@ impl Node<'_> {
     }
 }
 
-fn history(dice: &Dice, mistake: Mistake, has_consent: bool) -> Result<(), String> {
-    let disks: BTreeMap<DiskId, Disk> =
-        (0..2 + dice.below(5) as u128).map(|id| (DiskId(id), Disk::default())).collect();
-    let first: Disks = disks.keys().copied().take(1 + dice.below(6)).collect();
-    let mut node = Node { dice, mistake, has_consent, disks, running: None, acknowledged: Log::new(), serial: 0 };
+fn history(rng: &Rng, mistake: Mistake, has_consent: bool) -> Result<(), String> {
+    let disks: BTreeMap<DiskId, Disk> = (0..2 + rng.below(5) as u128).map(|id| (DiskId(id), Disk::default())).collect();
+    let first: Disks = disks.keys().copied().take(1 + rng.below(6)).collect();
+    let mut node = Node { rng, mistake, has_consent, disks, running: None, acknowledged: Log::new(), serial: 0 };
     let epoch = Epoch::first(node.change(&first, &first, first.clone(), first.iter().copied().take(3).collect()));
     first.iter().for_each(|id| node.disk(*id).ledger.commit(&epoch));
     node.acknowledge(epoch, Log::new());
     for _ in 0..12 {
-        match node.running.clone().filter(|_| !dice.one_in(3)) {
+        match node.running.clone().filter(|_| !rng.one_in(3)) {
             Some((epoch, log)) => node.reconfigure(&epoch, log)?,
             None => node.start(),
         }
@@ -184,17 +183,17 @@ fn history(dice: &Dice, mistake: Mistake, has_consent: bool) -> Result<(), Strin
 
 #[test]
 fn a_node_that_serves_has_every_acknowledged_record_and_all_its_disks_start() {
-    search(400, |dice| history(dice, Mistake::None, false)).unwrap();
+    search(400, |rng| history(rng, Mistake::None, false)).unwrap();
 }
 
 #[test]
 fn no_consent_lets_a_node_empty_a_mirror_with_other_records() {
-    search(1000, |dice| history(dice, Mistake::None, true)).unwrap();
+    search(1000, |rng| history(rng, Mistake::None, true)).unwrap();
 }
 
 #[test]
 fn nightly_the_rules_hold_in_many_histories() {
-    search(50_000, |dice| history(dice, Mistake::None, dice.one_in(2))).unwrap();
+    search(50_000, |rng| history(rng, Mistake::None, rng.one_in(2))).unwrap();
 }
 
 #[test]
@@ -202,6 +201,6 @@ fn the_histories_reveal_each_mistake() {
     use Mistake::*;
     for mistake in [HalfMayWrite, OnePass, ProposalsIgnored, UnlistedWithoutEpoch, LeavingDiskNotTold, NothingSetAside]
     {
-        assert!(search(20_000, |dice| history(dice, mistake, mistake == NothingSetAside)).is_err(), "{mistake:?}");
+        assert!(search(20_000, |rng| history(rng, mistake, mistake == NothingSetAside)).is_err(), "{mistake:?}");
     }
 }

@@ -7,9 +7,9 @@ mod voters;
 use env::{Entropy, SeededEntropy};
 
 /// The random choices of one history.
-struct Dice(SeededEntropy);
+struct Rng(SeededEntropy);
 
-impl Dice {
+impl Rng {
     fn new(seed: u64) -> Self {
         Self(SeededEntropy::new(seed))
     }
@@ -26,6 +26,6 @@ impl Dice {
 }
 
 /// Returns the first violation among the histories with `count` seeds.
-fn search(count: u64, history: impl Fn(&Dice) -> Result<(), String>) -> Result<(), String> {
-    (0..count).try_for_each(|seed| history(&Dice::new(seed)).map_err(|violation| format!("seed {seed}: {violation}")))
+fn search(count: u64, history: impl Fn(&Rng) -> Result<(), String>) -> Result<(), String> {
+    (0..count).try_for_each(|seed| history(&Rng::new(seed)).map_err(|violation| format!("seed {seed}: {violation}")))
 }

@@ -7,7 +7,7 @@ use placement::NodeId;
 
 use super::super::epoch::Floor;
 use super::super::voters::{Position, floor_of};
-use super::{Dice, search};
+use super::{Rng, search};
 
 type Vote = (u64, u64);
 /// The vote of the leader that created each entry, and a number that makes the entry unique.
@@ -126,19 +126,19 @@ impl Cluster {
     }
 }
 
-fn history(dice: &Dice, mistake: Mistake) -> Result<(), String> {
-    let count = if dice.one_in(4) { 5 } else { 3 };
+fn history(rng: &Rng, mistake: Mistake) -> Result<(), String> {
+    let count = if rng.one_in(4) { 5 } else { 3 };
     let mut cluster = Cluster { voters: vec![Voter::default(); count], network: Vec::new(), committed: Log::new() };
-    let (forgetful, mut earlier) = (dice.below(count), Voter::default());
+    let (forgetful, mut earlier) = (rng.below(count), Voter::default());
     for serial in 0..200 {
         let leader = cluster.voters.iter().position(|voter| voter.is_leader);
-        match dice.below(24) {
-            0 => cluster.act(dice.below(count), serial),
-            1..=3 => cluster.act(leader.unwrap_or_else(|| dice.below(count)), serial),
+        match rng.below(24) {
+            0 => cluster.act(rng.below(count), serial),
+            1..=3 => cluster.act(leader.unwrap_or_else(|| rng.below(count)), serial),
             4 => earlier = cluster.voters[forgetful].clone(),
             5 => cluster.forget(forgetful, earlier.clone(), mistake),
             kind if !cluster.network.is_empty() => {
-                let position = dice.below(cluster.network.len());
+                let position = rng.below(cluster.network.len());
                 let message =
                     if kind == 6 { cluster.network[position].clone() } else { cluster.network.remove(position) };
                 if kind < 20 {
@@ -153,17 +153,17 @@ fn history(dice: &Dice, mistake: Mistake) -> Result<(), String> {
 
 #[test]
 fn a_voter_that_forgets_loses_no_committed_entry() {
-    search(1000, |dice| history(dice, Mistake::None)).unwrap();
+    search(1000, |rng| history(rng, Mistake::None)).unwrap();
 }
 
 #[test]
 fn nightly_the_floor_holds_in_many_histories() {
-    search(100_000, |dice| history(dice, Mistake::None)).unwrap();
+    search(100_000, |rng| history(rng, Mistake::None)).unwrap();
 }
 
 #[test]
 fn the_histories_reveal_each_mistake() {
     for mistake in [Mistake::VoteNotRaised, Mistake::LogNotRequired, Mistake::TermResumed] {
-        assert!(search(50_000, |dice| history(dice, mistake)).is_err(), "{mistake:?}");
+        assert!(search(50_000, |rng| history(rng, mistake)).is_err(), "{mistake:?}");
     }
 }
