@@ -250,6 +250,8 @@ def test_a_check_names_the_disks_that_it_was_not_given(make_server, tmp_path):
     assert done.returncode == 1 and done.stderr == "" and done.stdout.startswith("5 of 6 disks are missing: "), done.stdout + done.stderr
     for disk in server.disks[1:]:
         assert f"  {disk}\n" in done.stdout
-    assert "LOST" not in done.stdout and "INCOMPLETE" in done.stdout and "5 stripes cannot be read without" in done.stdout
+    assert "LOST" not in done.stdout and "UNPROVEN" in done.stdout and "5 stripes cannot be read without" in done.stdout
+    done = check(server.disks[0], *(away / disk.name for disk in server.disks[1:4]))
+    assert done.returncode == 1 and done.stdout.startswith("2 of 6 disks are missing: ") and "INCOMPLETE" in done.stdout, done.stdout
     done = check(server.disks[0], *(away / disk.name for disk in server.disks[1:]))
     assert done.returncode == 0 and done.stdout.endswith("clean\n"), done.stdout
