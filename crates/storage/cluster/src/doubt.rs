@@ -38,7 +38,7 @@ impl fmt::Display for DoubtId {
 /// One sign that the metadata may be outdated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Doubt {
-    /// What was observed, as a phrase for the operator.
+    /// The observation, as a phrase for the operator.
     pub reason: String,
     /// Whether work that deletes unreferenced data must wait for the confirmation.
     pub holds_collection: bool,

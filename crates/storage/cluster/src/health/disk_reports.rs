@@ -46,7 +46,7 @@ pub(crate) struct DiskReport {
     pub(crate) released: BTreeSet<DiskId>,
 }
 
-/// What is known of a node that responds.
+/// The known state of a node that responds.
 #[derive(Clone, Debug)]
 pub(crate) enum NodeReport {
     Disks(Arc<DiskReport>),

@@ -15,7 +15,7 @@ use super::survey::Survey;
 use crate::disks::{Entry, Roster, Site, marker};
 use crate::error::Result;
 
-/// What every step of a start needs to know about the node.
+/// The properties of the node that every step of a start needs.
 #[derive(Clone)]
 pub(super) struct Context {
     pub(super) env: Env,

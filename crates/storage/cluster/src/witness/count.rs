@@ -8,7 +8,7 @@ use placement::DiskId;
 
 use super::epoch::{Epoch, Ledger, Relation};
 
-/// What a present disk contributes to a count.
+/// The contribution of a present disk to a count.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Testimony {
     pub(super) ledger: Ledger,

@@ -34,7 +34,7 @@ pub(super) struct Epoch {
     pub(super) departed: BTreeMap<DiskId, Departure>,
     /// The doubt from the last time that an operator accepted unproven metadata.
     pub(super) doubt: Option<DoubtId>,
-    /// What the node may have promised to the other voters before it forgot a part of its log.
+    /// The promises that the node may have made to the other voters before it forgot a part of its log.
     pub(super) floor: Option<Floor>,
 }
 

@@ -47,7 +47,7 @@ pub(super) struct Transience {
     pub(super) has_failures: bool,
 }
 
-/// What a disk brings along when it enters service.
+/// The metadata that a disk has when it enters service.
 #[derive(Default)]
 pub(crate) struct Arrival {
     /// Whether the disk has a mirror, which may be outdated.

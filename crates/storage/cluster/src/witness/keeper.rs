@@ -43,7 +43,7 @@ pub(super) struct Wish {
     pub(super) is_stopping: bool,
 }
 
-/// What the keeper has achieved.
+/// The progress of the keeper.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Standing {
     /// The version of the last wish that the keeper has acted on.

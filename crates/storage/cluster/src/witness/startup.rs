@@ -51,7 +51,7 @@ pub(crate) struct Local {
     pub(crate) witnesses: Witnesses,
 }
 
-/// What a start does with the disks that it has found.
+/// The action of a start for the disks that it has found.
 enum Plan {
     /// Creates the metadata.
     Create,
