@@ -72,9 +72,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteAnnotation) -> Decis
     let annotation_key = keys::annotation(key.name, version, &command.name);
     let shown = key.versioning.map(|_| version);
     let Some(record) = draft.read::<ObjectRecord>(key.tree(), &annotation_key)? else {
-        // The result for a missing annotation is not remembered: a replay that finds an annotation deletes it, which is
-        // the command's only effect.
-        return Ok(Reply::ObjectDeleted(ObjectDeleted { version: shown, ..ObjectDeleted::default() }));
+        return draft.deleted_nothing(result, ObjectDeleted { version: shown, ..ObjectDeleted::default() });
     };
     lock::check_removal(draft, &key, &object, command.governance)?;
     retire(draft, &key, annotation_key, &command.name, &record)?;

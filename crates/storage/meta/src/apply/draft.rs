@@ -12,7 +12,7 @@ use super::version::Key;
 use crate::command::{Cause, LogStamp, Replica, ResultCounts};
 use crate::error::{Error, Result};
 use crate::keys;
-use crate::outcome::{Refusal, Reply};
+use crate::outcome::{ObjectDeleted, Refusal, Reply};
 use crate::query;
 use crate::record::{
     BucketRecord, DueRecord, Event, Hlc, ObjectRecord, Record, RememberedReply, ResultRecord, ResultSlotRecord,
@@ -342,6 +342,15 @@ impl<'a> Draft<'a> {
     /// Remembers a command's reply to deduplicate replays, evicting the oldest one from the ring buffer.
     pub(super) fn remember(&mut self, result: ResultKey, reply: RememberedReply) -> Result<()> {
         self.remember_result(result, ResultRecord { reply, fingerprint: None, unknown: UnknownFields::default() })
+    }
+
+    /// Returns the reply of a deletion that has found nothing, and remembers it. A delayed attempt would otherwise
+    /// delete what was written after the reply. Levels without counted commands do not remember such a reply.
+    pub(super) fn deleted_nothing(&mut self, result: ResultKey, deleted: ObjectDeleted) -> Decision<Reply> {
+        if self.counts.is_some() {
+            self.remember(result, RememberedReply::Deleted(deleted.clone()))?;
+        }
+        Ok(Reply::ObjectDeleted(deleted))
     }
 
     /// Remembers a command's result to deduplicate replays, evicting the oldest one from the ring buffer.

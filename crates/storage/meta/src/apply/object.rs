@@ -169,9 +169,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, command: &DeleteObject) -> Decision<
         Some(_) => hide(draft, &key, current, &command.precondition)?,
     };
     if deleted == ObjectDeleted::default() {
-        // A deletion that found nothing is not remembered for replays: a replay that finds an object deletes it, which
-        // is the command's only effect.
-        return Ok(Reply::ObjectDeleted(deleted));
+        return draft.deleted_nothing(result, deleted);
     }
     draft.remember(result, RememberedReply::Deleted(deleted.clone()))?;
     Ok(Reply::ObjectDeleted(deleted))
@@ -234,7 +232,7 @@ pub(super) fn delete_version(draft: &mut Draft<'_>, command: &DeleteVersion) -> 
     let version = Some(command.version);
     let found = query::locate_version(draft.view(), command.bucket, &command.key, command.version)?;
     let Some((tree_key, record)) = found else {
-        return Ok(Reply::ObjectDeleted(ObjectDeleted { existed: false, version, is_marker: false }));
+        return draft.deleted_nothing(result, ObjectDeleted { existed: false, version, is_marker: false });
     };
     check_precondition(&command.precondition, Some(Subject::of(&record)))?;
     let lifecycle = lifecycle::of(draft, command.bucket, &bucket)?;

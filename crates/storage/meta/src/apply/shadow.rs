@@ -88,9 +88,9 @@ pub(super) fn settle(draft: &mut Draft<'_>, command: &Command, reply: &Reply) ->
         if Bug::ShadowForgetsDeletions.is_injected() {
             return Ok(());
         }
-        if *reply == Reply::ObjectDeleted(ObjectDeleted::default()) {
-            // The deletion found no local object, but it hides the migration source's. Its result is remembered,
-            // because a replay must not delete again.
+        if *reply == Reply::ObjectDeleted(ObjectDeleted::default()) && draft.counts.is_none() {
+            // The deletion found no local object, but it hides the migration source's. Its result is remembered at
+            // every level, because a replay must not delete again.
             let result = ResultKey::Write(keys::write_result(write));
             draft.remember(result, RememberedReply::Deleted(ObjectDeleted::default()))?;
         }

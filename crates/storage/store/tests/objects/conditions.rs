@@ -3,6 +3,9 @@
 use bytes::Bytes;
 use env::SimFiles;
 use futures_util::{future, stream};
+use meta::Command;
+use meta::command::DeleteObject;
+use meta::record::WriteId;
 use store::bucket::NewBucket;
 use store::condition::Precondition;
 use store::list::ListRequest;
@@ -189,4 +192,16 @@ async fn many_large_copies_at_once_do_not_wait_for_each_other_for_ever() {
         copied.unwrap();
         assert!(node.get(key).await.unwrap() == body);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_repeated_proposal_of_a_deletion_spares_a_newer_object() {
+    let node = Node::start(1, "1+0").await;
+    let (bucket, precondition) = (node.bucket().await.id, Default::default());
+    let deletion =
+        Command::DeleteObject(DeleteObject { bucket, key: "key".into(), precondition, write_id: WriteId(1) });
+    let first = node.cluster.consensus().propose(deletion.clone()).await.unwrap();
+    node.put("key", bytes(1, 100)).await.unwrap();
+    assert_eq!(node.cluster.consensus().propose(deletion).await.unwrap(), first);
+    assert_eq!(node.get("key").await.unwrap(), bytes(1, 100));
 }

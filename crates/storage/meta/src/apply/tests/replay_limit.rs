@@ -1,11 +1,11 @@
 //! Tests of commands that carry the result counts of their first proposal.
 
 use super::fixture::Fixture;
-use crate::command::{AbortUpload, Command, EtagCondition, ResultCounts};
+use crate::command::{AbortUpload, Command, DeleteObject, DeleteVersion, EtagCondition, ResultCounts};
 use crate::keys;
 use crate::outcome::Refusal;
 use crate::query;
-use crate::record::{Record, StateRecord};
+use crate::record::{Governance, Record, StateRecord, VersionName};
 use crate::view::{Edit, TreeId, View};
 
 const WRITE_RING: u64 = 1 << 16;
@@ -76,4 +76,22 @@ fn a_command_without_a_remembered_result_is_not_counted() {
     let upload = fixture.create_upload("key");
     let abort = Command::AbortUpload(AbortUpload { bucket: fixture.bucket, key: "key".to_owned(), upload });
     assert_eq!(counted(&fixture, abort.clone()), abort);
+}
+
+#[test]
+fn a_late_attempt_of_a_deletion_that_found_nothing_spares_a_newer_object() {
+    let of_version = |DeleteObject { bucket, key, precondition, write_id }| {
+        let (version, governance) = (VersionName::Null, Governance::Observed);
+        Command::DeleteVersion(DeleteVersion { bucket, key, version, precondition, governance, write_id })
+    };
+    for command_of in [Command::DeleteObject, of_version] {
+        let mut fixture = Fixture::new();
+        let deletion = command_of(fixture.deletion("key"));
+        let deletion = counted(&fixture, deletion);
+        let reply = fixture.apply(deletion.clone()).unwrap();
+        let newer = fixture.inline("key", "newer");
+        fixture.put(newer).unwrap();
+        assert_eq!(fixture.apply(deletion), Ok(reply));
+        assert!(fixture.object("key").is_some());
+    }
 }
