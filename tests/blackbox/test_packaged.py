@@ -82,15 +82,16 @@ def test_init_jobs_mean_what_they_mean_to_mc(make_server, mc, tmp_path):
 
 @pytest.mark.skipif(shutil.which("systemd-escape") is None, reason="systemd is not installed")
 def test_the_service_is_ordered_after_the_mounts_that_can_hold_its_disks(tmp_path):
-    points = ["/", "none", "/var", "/home", "/mntx", "/mnt/disk-1", "/srv/my\\040disk/", "/tank/a"]
+    points = ["/", "none", "/var", "/home", "/mntx", "/mnt/disk-1", "/srv/disk\\0401/", "/tank/a", "/my\\040disks/b"]
     lines = ["# /dev/sdz /mnt/commented ext4", "", *(f"/dev/sda {point} ext4 nofail 0 2" for point in points)]
+    lines.append("photos /mnt/photos fuse.s3fs x-systemd.requires=stonecrop.service 0 0\n")
     (tmp_path / "fstab").write_text("\n".join(lines))
     (tmp_path / "units/stonecrop.service.d").mkdir(parents=True)
-    (tmp_path / "units/stonecrop.service.d/override.conf").write_text("[Service]\nReadWritePaths=/other -/tank/\n")
+    (tmp_path / "units/stonecrop.service.d/override.conf").write_text('[Service]\nReadWritePaths="/my disks" \\\n -/tank/\n')
     (tmp_path / "units/data-b.mount").write_text("[Mount]\nWhere=/data/b\n")
     variables = {"SYSTEMD_FSTAB": str(tmp_path / "fstab"), "STONECROP_TEST_UNITS": str(tmp_path / "units")}
     subprocess.run([ROOT / "packaging/systemd/stonecrop-mounts", tmp_path / "out"], env=os.environ | variables, check=True)
-    units = ["data-b", "var", "mnt-disk\\x2d1", "srv-my\\x20disk", "tank-a"]
+    units = ["data-b", "var", "mnt-disk\\x2d1", "srv-disk\\x201", "tank-a", "my\\x20disks-b"]
     written = (tmp_path / "out/stonecrop.service.d/mounts.conf").read_text()
     assert written.splitlines() == ["[Unit]", *(f"After={unit}.mount" for unit in units)]
 
