@@ -22,6 +22,7 @@ SWEEPS = [
     (30, "--seed 1 --seconds 8 --tables"),
     (10, "--seed 1 --seconds 40"),
     (200, "--seed 1 --careless"),
+    (1000, "--seed 1 --seconds 4 --promise"),
 ]
 # The exit code by which a script reports that it could not do its check.
 SKIPPED = 77

@@ -31,13 +31,16 @@ use crate::oracle::Violation;
 use crate::rng::Rng;
 
 /// The numbers of nodes and of disks per node, and the data and parity shards.
-const SHAPES: [(usize, usize, (u8, u8)); 8] = [
+const SHAPES: [(usize, usize, (u8, u8)); 11] = [
     (1, 4, (2, 2)),
     (1, 6, (4, 2)),
     (1, 7, (3, 3)),
+    (3, 1, (1, 2)),
+    (3, 2, (3, 2)),
     (3, 2, (4, 2)),
     (3, 3, (4, 2)),
     (3, 3, (2, 1)),
+    (3, 4, (6, 3)),
     (3, 4, (8, 4)),
     (4, 2, (4, 2)),
 ];
@@ -58,6 +61,17 @@ struct Trial<'a, 'b> {
     objects: BTreeMap<String, Bytes>,
     /// The number of clients so far. Each needs a name of its own.
     client_count: usize,
+}
+
+/// What a node is asked.
+#[derive(Clone, Copy, PartialEq)]
+enum Question {
+    /// The failures after which the health status promises reads.
+    Reads,
+    /// The failures after which it promises reads and writes.
+    Writes,
+    /// The nodes that can be stopped.
+    Stops,
 }
 
 /// The failures that a node has declared harmless.
@@ -164,10 +178,14 @@ impl Trial<'_, '_> {
         let reachable = self.machines.iter().filter(|machine| has_ended || !impairment.cuts_off(machine));
         let holdings = self.play(Holdings::read(machine.clone(), reachable.cloned().collect()))?;
         // Below the level of the handoff index, only `safe-to-stop` counts handoff shards.
-        let asks_status =
-            HANDOFF_INDEX <= machine.release().highest && (self.machines.len() == 1 || self.rng.below(3) != 0);
+        let question = match self.rng.below(if self.machines.len() == 1 { 2 } else { 3 }) {
+            _ if machine.release().highest < HANDOFF_INDEX => Question::Stops,
+            0 => Question::Reads,
+            1 => Question::Writes,
+            _ => Question::Stops,
+        };
         if let Some(holdings) = holdings.map(Arc::new)
-            && let Some(promise) = self.play(ask(machine, holdings.clone(), asks_status))?
+            && let Some(promise) = self.play(ask(machine, holdings.clone(), question))?
             && let Some((margin, worst)) =
                 promise.allowed.iter().map(|it| (holdings.margin(it), it)).min_by_key(|it| it.0)
         {
@@ -179,7 +197,11 @@ impl Trial<'_, '_> {
         if !has_ended {
             self.end_impairment(&impairment)?;
         }
-        Ok(end + DEADLINE <= self.sim.elapsed())
+        if self.sim.elapsed() < end + DEADLINE {
+            return Ok(false);
+        }
+        let promise = Promise { words: "no promise".to_owned(), allowed: Vec::new(), covers_writes: false };
+        self.test(&promise, &[]).map(|()| true)
     }
 
     /// Ends an impairment, and waits until the affected machines run again.
@@ -244,13 +266,14 @@ async fn set_paused(machine: Arc<Machine>, is_paused: bool) {
     let _ = machine.door.visit(set).await;
 }
 
-/// Asks the node on `machine` for its health status, or else which nodes can be stopped.
-async fn ask(machine: Arc<Machine>, holdings: Arc<Holdings>, asks_status: bool) -> Option<Promise> {
-    if asks_status {
+/// Asks the node on `machine` for a promise.
+async fn ask(machine: Arc<Machine>, holdings: Arc<Holdings>, question: Question) -> Option<Promise> {
+    if question != Question::Stops {
         let status = machine.door.visit(async |node| node.cluster.overview().await).await.ok()?.ok()?.health_status;
-        let Losses { disks, nodes, .. } = status.tolerance.reads?;
+        let (reads, covers_writes) = (status.tolerance.reads?, question == Question::Writes);
+        let Losses { disks, nodes, .. } = if covers_writes { reads.and(status.tolerance.writes?) } else { reads };
         let allowed = [choices(&holdings.disks(), disks), choices(&holdings.nodes(), nodes)].concat();
-        return Some(Promise { words: status.sentence(), allowed, covers_writes: false });
+        return Some(Promise { words: status.sentence(), allowed, covers_writes });
     }
     let judge = async |(node, failure): (NodeId, Failure)| {
         let safety = machine.door.visit(async move |asked| asked.maintenance.judge_stop(node.0).await).await;
