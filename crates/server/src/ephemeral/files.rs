@@ -92,6 +92,10 @@ impl Files for VolatileFiles {
         self.files.read().drives(path)
     }
 
+    fn mount_depth(&self, path: &Path) -> usize {
+        self.files.read().mount_depth(path)
+    }
+
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         self.files.read().canonical(path)
     }

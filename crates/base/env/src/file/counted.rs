@@ -110,6 +110,10 @@ impl Files for CountedFiles {
         self.inner.drives(path)
     }
 
+    fn mount_depth(&self, path: &Path) -> usize {
+        self.inner.mount_depth(path)
+    }
+
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         self.inner.canonical(path)
     }

@@ -23,6 +23,19 @@ pub(super) fn zfs_pool(fields: &[&str]) -> Option<String> {
     matches!(kind, "zfs" | "fuse.zfs").then(|| format!("zfs:{pool}"))
 }
 
+/// Returns the number of the block device that has the device file `source`, such as `/dev/sdb1` or `/dev/mapper/data`.
+#[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
+pub(super) fn number_of(sysfs: &Path, source: &str) -> Option<u64> {
+    let (devices, read) = (sysfs.join("class/block"), |file: PathBuf| fs::read_to_string(file).unwrap_or_default());
+    let device = match source.strip_prefix("/dev/mapper/") {
+        Some(name) => entries(&devices).into_iter().find(|device| read(device.join("dm/name")).trim_end() == name)?,
+        None => devices.join(source.strip_prefix("/dev/")?),
+    };
+    let number = read(device.join("dev"));
+    let (major, minor) = number.trim_end().split_once(':')?;
+    Some(rustix::fs::makedev(major.parse().ok()?, minor.parse().ok()?))
+}
+
 fn of_number(sysfs: &Path, number: &str) -> Option<Vec<String>> {
     let device = resolved(&sysfs.join("dev/block").join(number))?;
     let mut btrfs = entries(&sysfs.join("fs/btrfs")).into_iter().map(|it| entries(&it.join("devices")));
@@ -89,6 +102,16 @@ mod tests {
             assert_eq!(of_number(root.path(), &format!("8:{minor}")).unwrap().join(" "), drives, "{device}");
         }
         assert_eq!(of_number(root.path(), "0:26"), None);
+
+        link("class/block/sda1", "sda/sda1");
+        link("class/block/dm-1", "dm-1");
+        fs::create_dir(root.path().join("block/dm-1/dm")).unwrap();
+        for (file, text) in [("sda/sda1/dev", "8:1\n"), ("dm-1/dev", "254:1\n"), ("dm-1/dm/name", "data\n")] {
+            fs::write(root.path().join("block").join(file), text).unwrap();
+        }
+        assert_eq!(number_of(root.path(), "/dev/sda1"), Some(rustix::fs::makedev(8, 1)));
+        assert_eq!(number_of(root.path(), "/dev/mapper/data"), Some(rustix::fs::makedev(254, 1)));
+        assert_eq!(number_of(root.path(), "/dev/mapper/other"), None);
     }
 
     #[test]

@@ -195,6 +195,12 @@ pub trait Files: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns how many directories lie between the root of a file system and the part of it that is mounted at or
+    /// above `path`. Only a bind mount or a subvolume has more than 0.
+    fn mount_depth(&self, _path: &Path) -> usize {
+        0
+    }
+
     /// Returns the absolute form of `path`, with symbolic links resolved.
     ///
     /// # Errors

@@ -186,6 +186,10 @@ impl Files for OverlayFiles {
         self.lower.drives(path)
     }
 
+    fn mount_depth(&self, path: &Path) -> usize {
+        self.lower.mount_depth(path)
+    }
+
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
         let ancestor = self.lower_ancestor(path)?;
         let mut canonical = self.lower.canonical(ancestor)?;

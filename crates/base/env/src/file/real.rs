@@ -61,10 +61,12 @@ fn file_system(path: &Path) -> Option<u64> {
 }
 
 /// Returns the number of the block device from which the file system that holds `path` was mounted.
+/// Containers and the packaged service have no device files, but they have sysfs.
 #[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
 fn source_device(path: &Path) -> Option<u64> {
     let (mounts, id) = mount_of(path)?;
-    Some(fs::metadata(mounted_source(&mounts, id)?).ok()?.rdev())
+    let source = mounted_source(&mounts, id)?;
+    fs::metadata(source).ok().map(|file| file.rdev()).or_else(|| drives::number_of(Path::new("/sys"), source))
 }
 
 /// Returns the mount table, and the ID of the mount that holds `path`.
@@ -201,6 +203,11 @@ impl Files for RealFiles {
         }
         let own = fs::metadata(path).ok().and_then(|metadata| drives::of_device(metadata.dev()));
         own.or_else(|| drives::of_device(source_device(path)?)).unwrap_or_default()
+    }
+
+    fn mount_depth(&self, path: &Path) -> usize {
+        let root = mount_of(path).and_then(|(mounts, id)| Some((*mount_fields(&mounts, id)?.get(3)?).to_owned()));
+        root.map_or(0, |root| root.split_terminator('/').filter(|name| !name.is_empty()).count())
     }
 
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
