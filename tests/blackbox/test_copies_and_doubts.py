@@ -1,6 +1,7 @@
 """A store that is a copy, or whose metadata is in doubt, and the start command of a grown store."""
 
 import json
+import re
 import shlex
 import shutil
 
@@ -10,6 +11,7 @@ from stonecrop import body, wait_until
 from support.classes import Operator
 from support.future_shards import give_future_shards
 from test_tiers import Tiered
+from two_sites import add_site, commands
 
 DATA = body(100_000)
 
@@ -34,7 +36,7 @@ def test_a_copy_leaves_the_tier_alone_until_it_is_claimed(tiered, make_server):
     for source, target in zip(tiered.server.disks, copy.disks):
         shutil.copytree(source, target)
     operator = Operator(copy.start())
-    wait_until(lambda: "class sweep --claim" in "".join(warnings(copy)), what="the warning")
+    wait_until(lambda: "admin metadata claim" in "".join(warnings(copy)), what="the warning")
     copy.restart()
     operator("admin", "class", "delete", "GLACIER_IR", "--wait")
     operator("admin", "class", "sweep", *tiered.tier(), code=1, said="is a copy")
@@ -42,9 +44,35 @@ def test_a_copy_leaves_the_tier_alone_until_it_is_claimed(tiered, make_server):
     assert tiered.get("cold") == DATA and warnings(tiered.server) == []
 
     operator("admin", "class", "sweep", *tiered.tier(), "--claim", code=1, said="--yes")
+    mistyped = [re.sub(r"(http://[^/]+/)", r"\1mistyped-", word) for word in map(str, tiered.tier())]
+    operator("admin", "class", "sweep", *mistyped, "--claim", "--yes", code=1)
+    operator("admin", "class", "sweep", *tiered.tier(), code=1, said="is a copy")
     operator("admin", "class", "sweep", *tiered.tier(), "--claim", "--yes")
     copy.restart()
     operator("admin", "class", "sweep", *tiered.tier())
+
+
+def test_a_copy_leaves_the_replica_alone_until_it_is_claimed(make_server, tmp_path):
+    original, site, copy = make_server().start(), make_server().start(), make_server()
+    run = commands(tmp_path / "commands", original.endpoint)
+    replica = lambda: [entry["Key"] for entry in site.client().list_objects_v2(Bucket="data").get("Contents", [])]
+    for server in (original, site):
+        server.client().create_bucket(Bucket="data")
+    original.client().put_object(Bucket="data", Key="key", Body=b"text")
+    add_site(run, "other", site.endpoint)
+    run("replicate", "data", "other")
+    wait_until(replica, what="the first round")
+    original.stop()
+    shutil.copytree(original.disks[0], copy.disks[0])
+    copy.start().client().delete_object(Bucket="data", Key="key")
+    wait_until(lambda: "replication round failed" in copy.log() or not replica(), what="a round of the copy")
+    assert replica() == ["key"] and "admin metadata claim" in "".join(warnings(copy))
+
+    operator = Operator(copy)
+    operator("admin", "metadata", "claim", code=1, said="--yes")
+    assert "no longer marked" in operator("admin", "metadata", "claim", "--yes")
+    wait_until(lambda: not replica(), what="the replicated deletion")
+    assert json.loads(operator("admin", "metadata", "claim", "--yes", "--json")) == {"was_copy": False}
 
 
 def test_a_store_whose_disks_are_moved_in_turn_is_no_copy_unless_it_is_declared_one(tiered):
@@ -76,6 +104,7 @@ def test_only_a_confirmation_ends_a_doubt(make_server):
     [warning] = wait_until(lambda: warnings(server), what="the warning")
     assert str(server.disks[0]) in warning and "`stonecrop admin metadata confirm`" in warning
     operator("admin", "reclaim", code=1, said="metadata confirm")
+    assert "metadata confirm" in server.restart().output()
     operator("admin", "metadata", "confirm", code=1, said="permanently deletes all data that the metadata does not reference")
 
     [doubt] = json.loads(operator("admin", "metadata", "list", "--json"))["doubts"]
@@ -99,3 +128,28 @@ def test_a_grown_store_prints_its_start_command_until_it_names_enough_disks(make
         server.disks.append(disk)
         server.restart()
     assert operator.overview()["start_command"] is None
+
+
+def test_the_removal_of_the_only_named_disk_prints_the_new_start_command(make_server):
+    server = make_server().start()
+    operator, added = Operator(server), server.root / "added"
+    [named] = [disk["id"] for disk in operator.overview()["disks"]]
+    operator("admin", "disk", "add", "1", str(added), "--yes")
+    operator("admin", "disk", "drain", named, "--wait")
+    printed = operator("admin", "disk", "delete", named)
+    assert "names none of its disks" in printed and printed.endswith(f"stonecrop server {added}\n")
+
+
+def test_a_copy_does_not_follow_a_copied_link_to_a_disk_of_the_original(make_server, tmp_path):
+    server, copy = make_server().start(), make_server()
+    for name in ("second", "third"):
+        Operator(server)("admin", "disk", "add", "1", str(server.root / name), "--yes")
+    server.stop()
+    (server.root / "third").rename(tmp_path / "elsewhere")
+    (server.root / "third").symlink_to(tmp_path / "elsewhere")
+    for name in (server.disks[0].name, "second"):
+        shutil.copytree(server.root / name, copy.root / name)
+    (copy.root / "third").symlink_to(tmp_path / "elsewhere")
+    before = (tmp_path / "elsewhere/witness-a").read_bytes()
+    copy.start().stop()
+    assert (tmp_path / "elsewhere/witness-a").read_bytes() == before

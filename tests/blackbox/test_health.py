@@ -73,6 +73,7 @@ def test_lost_objects_are_called_lost_until_they_are_restored(make_server):
     assert set(text(server, "heal", "lost", code=1).splitlines()) == names
     assert ask(server, "GET", "/admin/v2/heal/lost?after=zz")[0] == 400
     wait_until(lambda: server.metrics()["stonecrop_verdict"] == 5)
+    assert (server.health("ready"), server.health("cluster/read")) == (200, 503)
     waited = admin(server.admin_port, "heal", "start", "--wait")
     assert waited.returncode == 1 and b"objects are lost" in waited.stderr, waited
 

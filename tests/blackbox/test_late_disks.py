@@ -1,14 +1,18 @@
 """A server whose disks are late, outdated or lost: what it serves, what it prints, and how it resumes."""
 
 import hashlib
+import json
 import re
+import shlex
+import shutil
 import subprocess
+import time
 
 import botocore.exceptions
 import pytest
 
 from cluster import SDK_RETRIES, join_token
-from stonecrop import binary, free_port, wait_until
+from stonecrop import admin, binary, free_port, wait_until
 from support.classes import Operator
 
 
@@ -57,6 +61,18 @@ def start_with_bucket(server):
     return server
 
 
+def start_three_nodes(make_server, disks):
+    first = make_server(disks=disks, flags=["--node-address", f"127.0.0.1:{free_port()}", "--erasure", "2+2", "--init"]).spawn()
+    wait_until(lambda: "stonecrop1." in first.output(), what="a token")
+    flags = ["--join", first.flags[1], "--token", join_token(first.output_path)]
+    nodes = [first, *(make_server(disks=disks, flags=["--node-address", f"127.0.0.1:{free_port()}", *flags]).start() for _ in range(2))]
+    first.flags.remove("--init")
+    wait_until(lambda: sum(node["votes"] for node in Operator(first).overview()["nodes"]) == 3, what="three voters")
+    first.client(**SDK_RETRIES).create_bucket(Bucket="data")
+    put(first, "early")
+    return nodes
+
+
 def test_an_outdated_disk_is_not_trusted_and_the_server_starts_when_the_others_appear(make_server):
     server = start_with_bucket(make_server(disks=3))
     outdated, *late = server.disks
@@ -73,6 +89,10 @@ def test_an_outdated_disk_is_not_trusted_and_the_server_starts_when_the_others_a
     server.spawn()
     wait_until(lambda: "--accept-metadata" in server.log(), what="the report of the missing disks")
     assert (server.health("live"), server.health("ready")) == (200, 503)
+    with pytest.raises(botocore.exceptions.ClientError, match="waiting for its disks"):
+        server.client().list_buckets()
+    assert b"waiting for its disks" in admin(server.admin_port, "info").stderr
+    assert re.search(r"meta.* with 1 objects, last used at", server.log())
     assert contents(server.root) == before
 
     plug(*late)
@@ -84,7 +104,12 @@ def test_half_of_the_disks_serve_reads_until_the_rest_returns_or_the_printed_com
     server.stop()
     unplug(server.disks[0])
     before = contents(server.root)
+    server.flags.append("--copy")
+    with pytest.raises(RuntimeError, match="--copy cannot be recorded"):
+        server.start()
+    server.flags.clear()
     assert keys(server.start()) == ["early"] and not accepts(server, "refused")
+    Operator(server)("admin", "scrub", "start", code=1, said="accepts no changes")
     assert contents(server.root) == before
     plug(server.disks[0])
     wait_until(lambda: accepts(server, "returned"), what="writes on both disks")
@@ -98,17 +123,27 @@ def test_half_of_the_disks_serve_reads_until_the_rest_returns_or_the_printed_com
     assert keys(server) == ["alone", "early", "returned"]
 
 
+def test_a_read_only_server_reads_from_disks_that_had_left_earlier(make_server):
+    server, body = start_with_bucket(make_server(disks=4)), bytes(range(256)) * 100
+    server.client().put_object(Bucket="data", Key="large", Body=body)
+    for count, disk in enumerate(server.disks[:2]):
+        server.stop()
+        unplug(disk)
+        put(server.start(), f"without-{count}")
+    unplug(server.disks[2])
+    wait_until(lambda: "--accept-metadata" in server.log(), what="the end of the writes")
+    assert server.health("cluster/read") == 503
+    # The search for disks must have seen the state before the return.
+    time.sleep(2)
+    plug(server.disks[0])
+    wait_until(lambda: server.log().count("restarting") == 1, what="the restart")
+    assert server.client(**SDK_RETRIES).get_object(Bucket="data", Key="large")["Body"].read() == body
+    assert not accepts(server, "refused")
+
+
 @pytest.mark.parametrize("is_running", [False, pytest.param(True, marks=pytest.mark.nightly)])
 def test_three_nodes_of_two_disks_lose_a_disk_on_two_nodes_without_a_command(make_server, is_running):
-    first = make_server(disks=2, flags=["--node-address", f"127.0.0.1:{free_port()}", "--erasure", "2+2", "--init"]).spawn()
-    wait_until(lambda: "stonecrop1." in first.output(), what="a token")
-    flags = ["--join", first.flags[1], "--token", join_token(first.output_path)]
-    nodes = [first, *(make_server(disks=2, flags=["--node-address", f"127.0.0.1:{free_port()}", *flags]).start() for _ in range(2))]
-    first.flags.remove("--init")
-    wait_until(lambda: sum(node["votes"] for node in Operator(first).overview()["nodes"]) == 3, what="three voters")
-    first.client(**SDK_RETRIES).create_bucket(Bucket="data")
-    put(first, "early")
-
+    nodes = first, _, _ = start_three_nodes(make_server, disks=2)
     for node in [] if is_running else nodes:
         node.kill()
     for node in nodes[:2]:
@@ -120,3 +155,47 @@ def test_three_nodes_of_two_disks_lose_a_disk_on_two_nodes_without_a_command(mak
             node.wait_until_ready()
     put(first, "later")
     assert [keys(node) for node in nodes] == [["early", "later"]] * 3
+
+
+def test_a_voter_on_the_majority_that_it_had_left_behind_asks_the_others_and_a_copy_is_refused(make_server):
+    nodes = first, second, third = start_three_nodes(make_server, disks=3)
+    *left, kept = first.disks
+    unplug(*left)
+    wait_until(lambda: sum(disk["state"] == "absent" for disk in Operator(first).overview()["disks"]) == 2, what="two absent disks")
+    third.stop()
+    put(first, "later")
+    first.kill()
+    second.kill()
+    plug(*left)
+    unplug(kept)
+    recovered = subprocess.run([binary(), "recover", "--json", *left], capture_output=True, timeout=120)
+    assert not json.loads(recovered.stdout)["is_metadata_current"]
+    first.spawn()
+    third.spawn()
+    wait_until(lambda: "until all other voters respond" in first.log(), what="the wait for the second node")
+    second.start()
+    assert [keys(node.wait_until_ready()) for node in nodes] == [["early", "later"]] * 3
+
+    third.stop()
+    copy = make_server(disks=3, flags=["--node-address", f"127.0.0.1:{free_port()}"])
+    for source, target in zip(third.disks, copy.disks):
+        shutil.copytree(source, target)
+    third.start()
+    with pytest.raises(RuntimeError, match=f"is running at {third.flags[1]}"):
+        copy.start()
+
+
+def test_a_voter_with_half_of_its_disks_starts_during_the_first_run_of_the_founder_or_takes_over(make_server):
+    first, second, third = start_three_nodes(make_server, disks=2)
+    third.stop()
+    unplug(third.disks[0])
+    assert keys(third.start()) == ["early"]
+
+    for node in (first, second, third):
+        node.kill()
+    unplug(second.disks[0])
+    refused = subprocess.run([binary(), "recover", "--take-over", *second.disks], capture_output=True, text=True, timeout=120)
+    assert refused.returncode == 1, refused.stdout
+    [advised] = re.findall(r"stonecrop (recover --take-over --accept-metadata .*)", refused.stderr)
+    subprocess.run([binary(), *shlex.split(advised)], capture_output=True, check=True, timeout=120)
+    assert keys(second.start()) == ["early"]

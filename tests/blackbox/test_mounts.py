@@ -3,6 +3,8 @@ cannot reserve room, and not mounted."""
 
 import os
 import shutil
+import subprocess
+import time
 
 import pytest
 
@@ -62,6 +64,22 @@ def test_a_disk_that_is_not_mounted_is_left_out(mounted):
     assert is_whole(server.start())
     assert "mount the disk or its replacement" in server.log()
     server.client().put_object(Bucket="things", Key="more", Body=b"more")
+    server.stop()
+    assert os.listdir(server.visible(1)) == []
+
+
+def test_the_volume_of_a_container_is_no_replacement_while_the_host_has_not_mounted_it(mounted, tmp_path):
+    server = mounted("server", disks=4)
+    fill(server.start())
+    server.stop()
+    bare = tmp_path / "host/mnt/disk2"
+    bare.mkdir(parents=True)
+    bind = 'mount -t tmpfs none "$1" && mkdir -p "$2" && mount --bind "$2" "$3"'
+    subprocess.run(server.inside("sh", "-c", bind, "sh", bare.parents[1], bare, server.disks[1]), check=True)
+    assert is_whole(server.start())
+    assert "mount the disk or its replacement" in server.log()
+    # The disk monitor looks at the directory too.
+    time.sleep(3)
     server.stop()
     assert os.listdir(server.visible(1)) == []
 

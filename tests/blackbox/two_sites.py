@@ -11,7 +11,7 @@ import threading
 
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, body, wait_until
+from stonecrop import ACCESS_KEY, SECRET_KEY, admin, body, wait_until
 from support.commands import Commands
 
 SHOWN = "ETag LastModified ContentType CacheControl Metadata StorageClass ChecksumCRC32 ChecksumSHA256 ChecksumCRC64NVME".split()
@@ -32,6 +32,9 @@ def copy_disk(server, source, target):
     shutil.rmtree(server.root / target, ignore_errors=True)
     shutil.copytree(server.root / source, server.root / target)
     server.start()
+    if server.root / target in server.disks:
+        # The restored files count as a copy, which would not replicate.
+        assert admin(server.admin_port, "metadata", "claim", "--yes").returncode == 0
 
 
 def digest(run, bucket):

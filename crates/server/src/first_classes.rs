@@ -121,5 +121,5 @@ fn reduced_profile(parity: u8, config: &Config) -> Option<Profile> {
             "MINIO_STORAGE_CLASS_RRS needs more disks than parity shards: REDUCED_REDUNDANCY is stored like STANDARD"
         );
     }
-    profile
+    profile.map(|widest| widest.narrowed_for(&vec![config.cluster.disks.len(); nodes]).unwrap_or(widest))
 }

@@ -33,6 +33,7 @@ async fn recover(env: &env::Env, arguments: &RecoverArguments) -> anyhow::Result
     let (log_state, proof) = (node.log_state(), node.proof().clone());
     node.close().await;
     let log_state = log_state?;
+    let proof = if log_state.voters.iter().any(|voter| *voter != log_state.node.0) { proof.of_voter() } else { proof };
     if arguments.take_over {
         if !arguments.yes {
             let (id, (term, index)) = (log_state.node.0, log_state.newest);
@@ -40,7 +41,7 @@ async fn recover(env: &env::Env, arguments: &RecoverArguments) -> anyhow::Result
                 "Make node {id} the only voter, and lose all writes after Raft term {term}, index {index}?"
             ))?;
         }
-        StoppedNode::take_over(env, arguments.disks.clone()).await?;
+        StoppedNode::take_over(env, arguments.disks.clone(), arguments.accept_metadata.clone()).await?;
     }
     Ok((log_state, proof))
 }

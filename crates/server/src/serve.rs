@@ -87,7 +87,7 @@ pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<Ex
         while serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await? == End::Again {
             // A restart would choose other ports.
             anyhow::ensure!(!config.is_ephemeral, "writes to the temporary directory failed: check its free space");
-            tracing::warn!("the disks accept metadata writes again: restarting from the stored state");
+            tracing::warn!("disks are available again: restarting from the stored state");
             // The cluster exists now, and `--init` would be refused.
             if let Some(node) = config.cluster.node.as_mut().filter(|node| node.entry == Entry::Init) {
                 node.entry = Entry::Member { seeds: Vec::new() };
@@ -119,7 +119,7 @@ enum End {
     Asked,
     /// A signal ended the server before startup was complete.
     Interrupted,
-    /// The disks are writable again, and the server must restart to use them.
+    /// Disks are available again, and the server must restart to use them.
     Again,
 }
 
@@ -187,7 +187,8 @@ async fn run_node(
     if let Some(path) = &config.url_file {
         supervisor::write_url(path, &url);
     }
-    let mut respond_early = |listener| Startup::begin(&env, tasks, listener, acceptor.clone(), limits.clone());
+    let is_waiting = &config.cluster.is_waiting;
+    let mut respond_early = |listener| Startup::begin(&env, tasks, listener, (&acceptor, &limits), is_waiting);
     let (startup, admin_startup) = (respond_early(listener)?, admin_listener.map(respond_early).transpose()?);
     let opened = tokio::select! {
         opened = open(&env, stack, tasks, &config, &authorities, resources) => opened?,
@@ -268,11 +269,13 @@ async fn run_node(
     let admin =
         s3::with_conditions(frontend.clone(), admin_pointer::of_admin(admin, stack.cluster.id())).merge(commands);
     let admin_port = admin_address.map(|address| address.port());
-    let health = admin_pointer::of_s3(admin::health_routes(&stack.store), stack.cluster.id(), admin_port);
+    let health = admin_pointer::of_s3(admin::health_routes(&stack.cluster), stack.cluster.id(), admin_port);
     let pages = s3::with_conditions(frontend.clone(), admin::minio_routes(env.clone(), metrics, state.clone(), access))
         .merge(s3::with_cors(frontend.clone(), health));
     let router = s3::router(frontend.clone()).merge(pages);
 
+    let warnings = stack.maintenance.deletion_warnings().await.unwrap_or_default();
+    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     announce(
         &config,
         &url,
@@ -282,7 +285,7 @@ async fn run_node(
             console,
             has_tls: acceptor.is_some(),
             region: &config.s3.region,
-            redundancy: redundancy(&stack.cluster.health(), &stack.cluster.health_status()),
+            redundancy: redundancy(&stack.cluster.health(), &stack.cluster.health_status().with_warnings(warnings)),
             suggestion: stack.store.classes().suggested_command(),
             credentials: &pair,
             origin,

@@ -1,5 +1,8 @@
 //! [`Startup`]: serves liveness checks from the start of the process, even while the node waits for other nodes.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
 use anyhow::Context;
 use axum::Router;
 use env::Env;
@@ -31,13 +34,13 @@ struct Server {
 
 impl Startup {
     /// Starts serving health checks on `listener`. All other requests wait until the node has started. A failed start
-    /// exits without waiting for them.
+    /// exits without waiting for them. While the node `is_waiting` for disks, they fail at once.
     pub(crate) fn begin(
         env: &Env,
         tasks: &mut Tasks,
         listener: TcpListener,
-        acceptor: Option<TlsAcceptor>,
-        limits: Limits,
+        (acceptor, limits): (&Option<TlsAcceptor>, &Limits),
+        is_waiting: &Arc<AtomicBool>,
     ) -> anyhow::Result<Self> {
         // Duplicate the socket, so that no connection is refused when the main server takes over.
         let first = listener.into_std().context("cannot share a listener")?;
@@ -49,7 +52,8 @@ impl Startup {
         let (temporary, main) = (server(first)?, server(second)?);
         let (router, shutdown, drained) =
             (watch::Sender::new(None), CancellationToken::new(), CancellationToken::new());
-        let held = s3::hold(env, admin::starting_routes(), router.subscribe());
+        let held = s3::hold(env, admin::starting_routes(is_waiting.clone()), router.subscribe(), is_waiting.clone());
+        let held = admin::refuse_while_waiting(held, is_waiting.clone());
         let (serving, guard) = (temporary.run(env.clone(), held, shutdown.clone()), drained.clone().drop_guard());
         tasks.start("startup listener", async move {
             serving.await;

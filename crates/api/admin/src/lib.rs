@@ -30,7 +30,7 @@ pub use api::root::RootRotator;
 pub use api::services::ServiceReports;
 pub use api::trace::{TraceQuery, TraceReader, TraceWait};
 pub use api::{AdminState, api_routes};
-pub use health::{health_routes, starting_routes};
+pub use health::{health_routes, refuse_while_waiting, starting_routes};
 pub use local::{Local, PeerAddress};
 pub use metrics::{History, Metrics, MetricsAccess, admin_routes, minio_routes};
 pub use peers::share_activity;

@@ -12,13 +12,21 @@ use crate::api::AdminState;
 
 /// Returns the advice for this node, if its command omits disks and names no more than may be lost.
 pub(crate) fn of_own_node(state: &AdminState) -> Option<StartCommand> {
+    after_removal(state, "")
+}
+
+/// Returns the advice for this node without the disk that has the full ID `removed`, which may still be open.
+pub(crate) fn after_removal(state: &AdminState, removed: &str) -> Option<StartCommand> {
     let (node, topology) = (state.cluster.node(), state.cluster.topology());
-    let working = topology.disks().values().filter(|disk| disk.node == node && disk.is_responsive());
+    let (gone, others): (Vec<_>, Vec<_>) = topology.disks().iter().partition(|(id, _)| id.to_string() == removed);
+    let working = others.into_iter().map(|(_, disk)| disk).filter(|disk| disk.node == node && disk.is_responsive());
     let (named, omitted): (Vec<_>, Vec<_>) = working.partition(|disk| state.named_directories.contains(&disk.path));
     // A store without parity is usually about to get some.
     let tolerated = usize::from(topology.standard_table().profile().parity()).max(1);
     let is_fragile = !omitted.is_empty() && named.len() <= tolerated;
-    is_fragile.then(|| command(node.0, Some(named.len() as u64), directories(state, node.0)))
+    let mut directories = directories(state, node.0);
+    directories.retain(|path| gone.iter().all(|(_, disk)| disk.node != node || disk.path != *path));
+    is_fragile.then(|| command(node.0, Some(named.len() as u64), directories))
 }
 
 /// Returns the advice for `node` after it has added the directory `added`. The command of another node is unknown.

@@ -1,5 +1,7 @@
 //! Makes requests that arrive while the node is starting wait until it can serve them.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::Router;
@@ -19,24 +21,27 @@ use crate::response::{self, ErrorContext};
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns a router that serves the routes of `early` immediately. All other requests wait until `later` provides a
-/// router.
-pub fn hold(env: &Env, early: Router, later: watch::Receiver<Option<Router>>) -> Router {
+/// router. They fail at once while the node `is_waiting` for disks, which can take indefinitely.
+pub fn hold(env: &Env, early: Router, later: watch::Receiver<Option<Router>>, is_waiting: Arc<AtomicBool>) -> Router {
     let env = env.clone();
     early.fallback(move |request: Request<Body>| {
         let (mut later, env) = (later.clone(), env.clone());
+        let (timeout, message) = match is_waiting.load(Ordering::Relaxed) {
+            true => (Duration::ZERO, "Please try again later: the node is waiting for its disks. See its log."),
+            false => (TIMEOUT, "Please try again later: the node is starting."),
+        };
         async move {
             let come = async { later.wait_for(Option::is_some).await.ok()?.clone() };
             let router = tokio::select! {
                 router = come => router,
-                () = env.clock.sleep(TIMEOUT) => None,
+                () = env.clock.sleep(timeout) => None,
             };
             match router {
                 Some(router) => router.oneshot(request).await.into_response(),
                 None => {
                     let (method, path) = (request.method(), request.uri().path());
                     let (request_id, host_id) = (&new_request_id(&env), &new_host_id(&env));
-                    let starting = "Please try again later: the node is starting.";
-                    let error = Error::with_message(ErrorCode::ServiceUnavailable, starting);
+                    let error = Error::with_message(ErrorCode::ServiceUnavailable, message);
                     response::error(&error, &ErrorContext { method, path, target: None, request_id, host_id })
                 }
             }
@@ -56,7 +61,7 @@ mod tests {
     #[tokio::test]
     async fn what_comes_too_early_is_answered_by_the_router_that_comes_later() {
         let (sender, later) = watch::channel(None);
-        let held = hold(&Env::real(), Router::new().route("/live", get(|| async { "yes" })), later);
+        let held = hold(&Env::real(), Router::new().route("/live", get(|| async { "yes" })), later, Arc::default());
         let request = |path| held.clone().oneshot(Request::get(path).body(Body::empty()).unwrap());
         assert_eq!(request("/live").await.unwrap().status(), StatusCode::OK);
         let early = request("/object");
@@ -70,7 +75,7 @@ mod tests {
     async fn a_node_that_does_not_come_is_an_error_that_clients_understand() {
         let (sender, later) = watch::channel(None);
         drop(sender);
-        let held = hold(&Env::real(), Router::new(), later);
+        let held = hold(&Env::real(), Router::new(), later, Arc::default());
         let refused = held.oneshot(Request::get("/bucket").body(Body::empty()).unwrap()).await.unwrap();
         assert_eq!((refused.status().as_u16(), refused.headers()[RETRY_AFTER].as_bytes()), (503, &b"1"[..]));
         let body = to_bytes(refused.into_body(), 4096).await.unwrap();

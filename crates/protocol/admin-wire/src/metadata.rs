@@ -28,3 +28,10 @@ pub struct MetadataConfirmation {
     /// The ids of the doubts to confirm. Other doubts stay open.
     pub ids: Vec<String>,
 }
+
+/// The result of a claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Claimed {
+    /// Whether the store was marked as a copy before.
+    pub was_copy: bool,
+}

@@ -130,6 +130,12 @@ pub(crate) struct RecoverArguments {
     #[arg(long)]
     pub(crate) take_over: bool,
 
+    /// Take over with this copy of the metadata, although the present disks cannot prove that it is current.
+    ///
+    /// A refused --take-over prints the IDs.
+    #[arg(long, value_name = "ID", requires = "take_over")]
+    pub(crate) accept_metadata: Option<String>,
+
     /// Do not prompt before --take-over. The prompt appears only on a terminal.
     #[arg(long, short)]
     pub(crate) yes: bool,

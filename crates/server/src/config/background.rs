@@ -77,10 +77,10 @@ pub(super) struct BackgroundSettings {
     #[arg(long, env = "STONECROP_SHADOW_OPAQUE_ETAGS")]
     shadow_opaque_etags: bool,
 
-    /// Mark the store as a copy of another, so that it deletes nothing at the tiers that both use.
+    /// Mark the store as a copy of another, so that it neither replicates nor deletes data at the shared tiers.
     ///
     /// Use this for a clone of a virtual machine or of a volume. A copy of the files is detected without the flag. The
-    /// mark persists until `stonecrop admin class sweep --claim`.
+    /// mark persists until `stonecrop admin metadata claim`.
     #[arg(long, env = "STONECROP_COPY")]
     copy: bool,
 }

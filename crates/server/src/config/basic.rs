@@ -113,13 +113,15 @@ impl BasicSettings {
         let profile = self.erasure.map(|value| value.parse().map_err(|_| Error::value(takes, value)));
         cluster.profile = profile.transpose()?;
         let is_id = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if let Some(id) = self.accept_metadata.as_ref().filter(|id| !is_id(id)) {
+        // A service's variable is usually emptied after its one use.
+        let accept_metadata = self.accept_metadata.filter(|id| !id.is_empty());
+        if let Some(id) = accept_metadata.as_ref().filter(|id| !is_id(id)) {
             return Err(Error::value(
                 "--accept-metadata takes the 12 digits and letters that the server prints",
                 id.clone(),
             ));
         }
-        cluster.accept_metadata = self.accept_metadata.map(|id| id.to_ascii_lowercase());
+        cluster.accept_metadata = accept_metadata.map(|id| id.to_ascii_lowercase());
         Ok(addresses)
     }
 }

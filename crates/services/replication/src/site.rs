@@ -173,6 +173,8 @@ impl Sites {
     }
 
     pub(crate) async fn connect(&self, name: &str) -> Result<Arc<Connection>> {
+        // A copy has the source ids of the original, so the site would accept its deletions.
+        self.store.tiers().refuse_copy().await?;
         let site = self.site(name).await?.value;
         if let Some(kept) = self.connections.lock().get(name).filter(|kept| kept.site == site) {
             return Ok(kept.clone());

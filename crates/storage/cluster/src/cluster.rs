@@ -32,7 +32,7 @@ use crate::start;
 use crate::tables::TableKeeper;
 use crate::timekeeping::MovedClock;
 use crate::topology::{Publisher, Topology};
-use crate::witness::Witnesses;
+use crate::witness::{Gain, Witnesses};
 
 /// The state of a slot when a shard audit observed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -227,7 +227,8 @@ impl Cluster {
         Error::Consensus { reason: self.consensus.failed().await }
     }
 
-    /// Waits until a sole voter whose metadata became unwritable could write again after a restart.
+    /// Waits until a sole voter whose metadata became unwritable could write again after a restart, or could read
+    /// from more disks.
     ///
     /// The caller should then close and reopen the node, which serves reads meanwhile. Never resolves on a healthy
     /// node.
@@ -237,8 +238,13 @@ impl Cluster {
             tracing::error!("{message}");
         }
         let mut restart = self.witnesses.restart().await;
-        while !Box::pin(restart.would_write()).await {
-            self.consensus.writable_again().await;
+        loop {
+            match Box::pin(restart.gain()).await {
+                Gain::Writes => return,
+                // With other members, a start without a majority would wait instead of serving reads.
+                Gain::Shards if self.consensus.metrics().borrow().membership_config.nodes().count() == 1 => return,
+                Gain::Shards | Gain::Nothing => self.consensus.writable_again().await,
+            }
         }
     }
 

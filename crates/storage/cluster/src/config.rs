@@ -1,6 +1,8 @@
 //! Settings of a node.
 
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use disk::Maintenance;
@@ -96,6 +98,8 @@ pub struct ClusterConfig {
     /// Whether a start waits for missing disks while it cannot prove its metadata current. Otherwise it fails, unless
     /// the node can ask other voters.
     pub waits_for_disks: bool,
+    /// The flag that a start sets while it waits for disks.
+    pub is_waiting: Arc<AtomicBool>,
     /// The ID of the copy of the metadata that an operator has chosen, although it may be outdated.
     pub accept_metadata: Option<String>,
     /// Largest size of a disk's extents, in bytes.
@@ -133,6 +137,7 @@ impl ClusterConfig {
             parity: None,
             confirm_disks_without_parity: None,
             waits_for_disks: false,
+            is_waiting: Arc::default(),
             accept_metadata: None,
             extent_size_max: 256 << 20,
             disk_files_max: 256,

@@ -44,7 +44,8 @@ pub enum Error {
     /// No available disk has the metadata. The missing disks must be brought back.
     #[error(
         "none of the available storage directories ({present}) contains the cluster's metadata: reattach the missing \
-         disks, and specify all storage directories (specified but unavailable: {missing:?})"
+         disks, and specify all storage directories (specified but unavailable: {missing:?}). If they are lost and \
+         the cluster has other nodes, empty the directories, join as a new node, and remove the old one"
     )]
     MetadataMissing {
         /// The number of this cluster's directories that were found.
@@ -54,16 +55,29 @@ pub enum Error {
     },
     /// The present disks may lack changes that the node has acknowledged.
     #[error(
-        "this node cannot prove that its metadata is current, because {proof}. Mount the missing disks, and specify \
-         all storage directories. If that is impossible, choose a copy of the metadata, and start the node once with \
-         its usual settings and the flag below. Changes that the chosen copy lacks disappear.\n{}",
+        "this node cannot prove that its metadata is current, because {proof}. {advice}. Changes that the chosen copy \
+         lacks disappear.\n{}",
         details.join("\n")
     )]
     MetadataUnproven {
         /// The count of the disks.
         proof: crate::Proof,
+        /// The remedy, as a sentence without its period.
+        advice: String,
         /// One line for each copy of the metadata, and for each unreadable directory.
         details: Vec<String>,
+    },
+    /// The directories are a copy of those of a node that is running.
+    #[error(
+        "node {} of this cluster is running at {address}, so these directories are a copy: start a copy of a cluster \
+         only in a network from which the original is unreachable",
+        node.0
+    )]
+    Twin {
+        /// The node.
+        node: placement::NodeId,
+        /// The address of the original.
+        address: String,
     },
     /// A mirror that was set aside cannot replace the log of a node that has other voters.
     #[error("{path:?} cannot be accepted, because the other voters decide the metadata: remove --accept-metadata")]
@@ -316,8 +330,8 @@ pub enum Error {
     },
     /// The disk was removed, but its node has not confirmed that the metadata no longer depends on it.
     #[error(
-        "disk {disk} was removed, but node {} still counts it as a witness of its metadata: check that node with \
-         `admin info` before you detach the disk",
+        "disk {disk} was removed, but node {} still counts it as a witness of its metadata: repeat the command until \
+         it succeeds before you detach the disk",
         node.0
     )]
     StillWitness {

@@ -1,7 +1,9 @@
 //! [`Links`]: this node's connections to other nodes, its listener and its current certificate.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use env::{Env, Listener, Task};
 use meta::level::FeatureLevel;
@@ -12,8 +14,11 @@ use tokio::sync::watch;
 use crate::error::{Error, Result};
 use crate::membership::addresses::{Directory, announce};
 use crate::membership::discovery::Introduction;
-use crate::rpc::{FeatureLevels, Method, Peers, Server, Tls};
-use crate::security::{ClusterSecret, NodeCredentials};
+use crate::rpc::{Call, FeatureLevels, Method, Peers, Server, Tls};
+use crate::security::{Announcement, ClusterSecret, NodeCredentials};
+
+/// Timeout for a response from the former address of this node.
+const TWIN_DEADLINE: Duration = Duration::from_secs(3);
 
 /// The RPC client, and the RPC server once the node has a certificate.
 pub(crate) struct Links {
@@ -78,6 +83,29 @@ impl Links {
         let listener = listen(&self.env, address).await?;
         *self.bound.lock() = Some(listener);
         Ok(())
+    }
+
+    /// Refuses to start the node of `credentials` at a new `address` while it still runs at the one that `members`
+    /// records. This node is then a copy, and its calls would corrupt the consensus of the original.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Twin`], [`Error::Certificate`].
+    pub(crate) async fn refuse_twin(
+        &self,
+        credentials: &NodeCredentials,
+        address: &str,
+        members: &BTreeMap<u64, String>,
+    ) -> Result<()> {
+        let node = credentials.node;
+        let Some(recorded) = members.get(&node.0).filter(|it| !it.is_empty() && *it != address) else { return Ok(()) };
+        let peers = Peers::new(self.env.clone(), self.levels.clone());
+        peers.use_tls(Arc::new(Tls::new(&self.env, credentials)?));
+        peers.set_addresses([(node, recorded.clone())].into());
+        match peers.call(node, Call::new(Method::Addresses, &Vec::<Announcement>::new(), TWIN_DEADLINE)).await {
+            Ok(_) => Err(Error::Twin { node, address: recorded.clone() }),
+            Err(_) => Ok(()),
+        }
     }
 
     /// Starts the RPC server on `address`, enables outgoing calls with `credentials`, and announces the address.

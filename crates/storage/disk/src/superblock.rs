@@ -14,7 +14,7 @@ const FLAG_MOUNT_POINT: u32 = 1;
 const COPIES: [&str; 2] = ["superblock-0", "superblock-1"];
 const LOCK: &str = "lock";
 /// Directory of the extents inside the storage directory.
-const EXTENTS: &str = "extents";
+pub const EXTENTS: &str = "extents";
 
 /// The identity of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -276,11 +276,6 @@ impl Store {
         self.cluster().mirrors().full_voters().into_iter().map(|node| node.0).collect()
     }
 
-    /// Returns the health status that would result from stopping this node now.
-    pub fn health_status_without_this_node(&self) -> HealthStatus {
-        self.cluster().health_status_without(self.cluster().node())
-    }
-
     /// Returns the number of disks in the cluster that are believed to be reachable.
     pub(crate) fn disks_in_service(&self) -> usize {
         self.cluster().topology().disks().values().filter(|cluster_disk| cluster_disk.is_responsive()).count()

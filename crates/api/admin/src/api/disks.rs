@@ -41,7 +41,8 @@ pub(crate) async fn add_disk(
     responses((status = 200, body = ChangedDisk))
 )]
 pub(crate) async fn remove_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> ApiResult<ChangedDisk> {
-    Ok(Json(ChangedDisk { disk: state.cluster.remove_disk(&disk).await?, start_command: None }))
+    let disk = state.cluster.remove_disk(&disk).await?;
+    Ok(Json(ChangedDisk { start_command: start_command::after_removal(&state, &disk), disk }))
 }
 
 /// Moves the data of a disk to other disks. The disk's state is `empty` when the move is complete.

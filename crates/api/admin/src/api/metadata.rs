@@ -1,8 +1,8 @@
-//! Routes for the doubts about the metadata.
+//! Routes for the doubts about the metadata, and for the claim of a copied store.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use admin_wire::metadata::{Doubt, Doubts, MetadataConfirmation};
+use admin_wire::metadata::{Claimed, Doubt, Doubts, MetadataConfirmation};
 use axum::Json;
 use axum::extract::State;
 use cluster::DoubtId;
@@ -36,6 +36,12 @@ pub(crate) async fn confirm_metadata(
         parsed.insert(DoubtId::parse(id).ok_or_else(|| Refused::invalid(format!("{id:?} is not the id of a doubt")))?);
     }
     Ok(Json(listed(cluster::Doubts::confirm(&state.cluster, &parsed).await?)))
+}
+
+/// Declares that this store is the only remaining copy, so that it replicates and deletes data at its tiers again.
+#[utoipa::path(post, path = "/admin/v2/metadata/claim", tag = "cluster", responses((status = 200, body = Claimed)))]
+pub(crate) async fn claim_store(State(state): State<AdminState>) -> ApiResult<Claimed> {
+    Ok(Json(Claimed { was_copy: state.store.tiers().claim().await? }))
 }
 
 fn listed(doubts: BTreeMap<DoubtId, cluster::Doubt>) -> Doubts {

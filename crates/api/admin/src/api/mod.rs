@@ -117,6 +117,7 @@ fn documented() -> OpenApiRouter<AdminState> {
         (routes!(cluster::finish_upgrade), AnyOf(&[Action::AdminServerUpdate])),
         (routes!(metadata::list_doubts), AnyOf(&[Action::AdminServerInfo, Action::AdminConfigUpdate])),
         (routes!(metadata::confirm_metadata), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(metadata::claim_store), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(nodes::remove_node), AnyOf(&[Action::AdminDecommission])),
         (routes!(nodes::drain_node), AnyOf(&[Action::AdminDecommission])),
         (routes!(nodes::undrain_node), AnyOf(&[Action::AdminDecommission])),

@@ -1,5 +1,6 @@
 //! Routes that report and control background work: repair, rebalancing and scrubbing.
 
+use admin_wire::refusal::Code;
 use admin_wire::work::{
     Done, HealStatus, Held, HeldSnapshot, LostVersion, LostVersions, Ordered, RebalanceStatus, Reclaimed,
     ReclaimedMembers, ScrubStatus,
@@ -7,6 +8,7 @@ use admin_wire::work::{
 use axum::Json;
 use axum::extract::{Query, State};
 use cluster::Work;
+use http::StatusCode;
 use serde::Deserialize;
 use store::{BundleSelection, VersionCursor};
 use utoipa::IntoParams;
@@ -98,6 +100,7 @@ pub(crate) async fn reclaim(
     State(state): State<AdminState>,
     Query(scope): Query<ReclaimScope>,
 ) -> ApiResult<Reclaimed> {
+    refuse_read_only(&state)?;
     let selection = if scope.all { BundleSelection::All } else { BundleSelection::Due };
     let done = state.maintenance.reclaim(selection).await?;
     let is_bundling = state.maintenance.packer().report().await?.is_bundling;
@@ -154,6 +157,13 @@ pub(crate) async fn scrub_status(State(state): State<AdminState>) -> ApiResult<S
 /// Restarts the scrub of all disks from the beginning, at full speed.
 #[utoipa::path(post, path = "/admin/v2/scrub/start", tag = "work", responses((status = 200, body = Ordered)))]
 pub(crate) async fn start_scrub(State(state): State<AdminState>) -> ApiResult<Ordered> {
+    refuse_read_only(&state)?;
     let nodes = state.maintenance.begin_scrub_everywhere().await;
     Ok(Json(Ordered { silent: report::silent(&nodes) }))
+}
+
+/// Refuses background work on a node that serves only reads. It could record no result.
+fn refuse_read_only(state: &AdminState) -> Result<(), Refused> {
+    let reason = cluster::LocalMetadata::of(&state.cluster).disks().read_only;
+    reason.map_or(Ok(()), |reason| Err(Refused::new(StatusCode::CONFLICT, Code::Conflict, reason)))
 }

@@ -16,13 +16,13 @@ pub(super) fn set_cluster(seen: &Observation) {
     let is_served = u64::from(health_status.tolerance.reads.and(health_status.tolerance.writes).is_some());
     let (data, parity) = (u64::from(health.profile.data()), u64::from(health.profile.parity()));
     let write_quorum = data + parity.div_ceil(2);
-    set("minio_cluster_health_status", "1 if all objects can be read and written", is_served);
+    set("minio_cluster_health_status", "1 if enough disks are available to read and write", is_served);
     set("minio_cluster_drive_total", "Number of disks in the cluster", online + offline);
     set("minio_cluster_drive_online_total", "Number of disks in service", online);
     set("minio_cluster_drive_offline_total", "Number of disks out of service", offline);
     set("minio_cluster_write_quorum", "Number of disks required for a write", write_quorum);
     for (name, help, value) in [
-        ("minio_cluster_health_erasure_set_status", "1 if all objects can be read and written", is_served),
+        ("minio_cluster_health_erasure_set_status", "1 if enough disks are available to read and write", is_served),
         ("minio_cluster_health_erasure_set_online_drives", "Number of disks in service", online),
         ("minio_cluster_health_erasure_set_healing_drives", "Number of disks being filled", seen.disks_being_filled),
         ("minio_cluster_health_erasure_set_read_quorum", "Number of disks required for a read", data),

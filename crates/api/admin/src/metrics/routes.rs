@@ -57,7 +57,7 @@ impl Pages {
 /// Returns the routes of the admin address that need no signature: `/metrics`, health checks and the OpenAPI document.
 /// Bucket names and access key IDs are served only to local clients and to clients with a token.
 pub fn admin_routes(env: Env, metrics: Metrics, state: AdminState, local: Local, access: MetricsAccess) -> Router {
-    let health = health_routes(&state.store);
+    let health = health_routes(&state.cluster);
     let pages = Pages::new(env, metrics, state, Some(local.clone()));
     let names = Router::new().route("/metrics/buckets", get(buckets)).layer(from_fn_with_state(pages.clone(), guard));
     let names = names.merge(access.protect(minio_buckets(), &pages));

@@ -54,7 +54,7 @@ enum Change<'a> {
 impl Change<'_> {
     /// Checks and commits the change for the disk whose ID starts with `disk`, and returns the full ID.
     async fn apply(self, cluster: &Cluster, disk: &str) -> Result<String> {
-        let (node, id) = cluster.find_disk(disk).await?;
+        let (node, id) = find_disk(cluster, disk).await?;
         let (consensus, name): (Arc<dyn Consensus>, _) = (cluster.consensus.clone(), roster_name(node));
         for attempt in 0..ATTEMPTS_MAX {
             let view = cluster.consensus.read().await?.view;
@@ -89,12 +89,6 @@ impl Change<'_> {
 }
 
 impl Cluster {
-    /// Returns the node and the ID of the disk whose ID starts with `digits`.
-    pub(crate) async fn find_disk(&self, digits: &str) -> Result<(NodeId, DiskId)> {
-        let view = self.consensus.read().await?.view;
-        find(&Fleet::read(view.as_ref())?, digits)
-    }
-
     /// Applies `command` to the disk whose hexadecimal ID starts with `disk`, and returns the full ID.
     ///
     /// The new state is durable on return. Data moves in the background.
@@ -114,10 +108,13 @@ impl Cluster {
     /// # Errors
     ///
     /// As [`Cluster::command_disk`]. [`Error::StillWitness`] if the wait times out. The disk is then removed
-    /// nevertheless.
+    /// nevertheless, and another call repeats only the wait.
     pub async fn remove_disk(&self, disk: &str) -> Result<String> {
-        let (node, id) = self.find_disk(disk).await?;
-        let removed = self.command_disk(&id.to_string(), DiskCommand::Remove).await?;
+        let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
+        let (node, id) = match find(&fleet, disk, |entry| !entry.state.is_removed()) {
+            Ok((node, id)) => self.command_disk(&id.to_string(), DiskCommand::Remove).await.map(|_| (node, id))?,
+            Err(_) => find(&fleet, disk, |_| true)?,
+        };
         let (reports, deadline) = (DiskReports::of(self), self.env.clock.monotonic() + RELEASE_TIMEOUT);
         loop {
             let is_released = match reports.fetch(node, None).await {
@@ -125,7 +122,7 @@ impl Cluster {
                 None => self.availability_tracker.is_down(node),
             };
             if is_released {
-                return Ok(removed);
+                return Ok(id.to_string());
             }
             if deadline <= self.env.clock.monotonic() {
                 return Err(Error::StillWitness { disk: id, node });
@@ -152,9 +149,15 @@ impl Cluster {
     }
 }
 
-/// Returns the only disk whose ID starts with `disk`. Removed disks are ignored.
-fn find(fleet: &Fleet, disk: &str) -> Result<(NodeId, DiskId)> {
-    let known = fleet.all_disks().filter(|(_, _, entry)| !entry.state.is_removed());
+/// Returns the node and the ID of the disk whose ID starts with `digits`. Removed disks are ignored.
+pub(crate) async fn find_disk(cluster: &Cluster, digits: &str) -> Result<(NodeId, DiskId)> {
+    let view = cluster.consensus.read().await?.view;
+    find(&Fleet::read(view.as_ref())?, digits, |entry| !entry.state.is_removed())
+}
+
+/// Returns the only candidate whose ID starts with `disk`.
+fn find(fleet: &Fleet, disk: &str, is_candidate: fn(&Entry) -> bool) -> Result<(NodeId, DiskId)> {
+    let known = fleet.all_disks().filter(|(_, _, entry)| is_candidate(entry));
     let mut found = known.filter(|(_, id, _)| !disk.is_empty() && id.to_string().starts_with(disk));
     match (found.next(), found.next()) {
         (Some((node, id, _)), None) => Ok((node, id)),

@@ -1,7 +1,7 @@
 //! Operator queries and commands. A command that would lose data is refused with the reason.
 
 mod class;
-mod disks;
+pub(crate) mod disks;
 mod nodes;
 mod overview;
 mod refusal;

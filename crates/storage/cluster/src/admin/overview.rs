@@ -115,7 +115,7 @@ impl Cluster {
         let index = newest.as_ref().map_or(0, |reading| reading.index);
         let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
         let fleet = Fleet::read(view.as_ref())?;
-        let (capacities, disk_reports) = tokio::join!(biased; self.capacities(), Watcher::refresh(self, Some(index)));
+        let (capacities, disk_reports) = tokio::join!(biased; self.capacities(), Watcher::refresh(self, index));
         let (capacity, spaces) = (capacities.of_objects(self).await, capacities.spaces());
         let health_status = self.health_status();
         let topology = self.topology();

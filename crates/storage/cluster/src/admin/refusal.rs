@@ -13,7 +13,7 @@ use crate::disks::substitutes::{Use, find_use};
 use crate::error::{Error, Result};
 use crate::health::capacity::DiskCapacities;
 use crate::health::disk_reports::{DiskReports, NodeReport};
-use crate::health::watcher::Watcher;
+use crate::health::status::Evidence;
 use crate::membership::fleet::Fleet;
 use crate::pools::is_of_kind;
 
@@ -128,9 +128,8 @@ impl SafetyChecks<'_> {
 
     /// Refuses to take disks out of service immediately if reads or writes would then fail.
     async fn refuse_shortfall(&self, taken: Taken) -> Result<()> {
-        Watcher::refresh(self.cluster, None).await;
         let gone = self.fleet.disks().filter(|(node, id, _)| taken.includes(*node, *id)).map(|(_, id, _)| id).collect();
-        let shortfall = self.cluster.evidence().without_disks(gone).shortfall();
+        let shortfall = Evidence::gather(self.cluster).await?.without_disks(gone).shortfall();
         shortfall.map_or(Ok(()), |shortfall| Err(Error::Shortfall { shortfall }))
     }
 

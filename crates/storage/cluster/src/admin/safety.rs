@@ -8,8 +8,7 @@ use serde::Serialize;
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
-use crate::health::disk_reports::DiskReports;
-use crate::health::stripes::StripeCounter;
+use crate::health::status::Evidence;
 use crate::membership::fleet::Fleet;
 
 /// Whether a node can be stopped safely.
@@ -50,23 +49,24 @@ impl Cluster {
             return Err(Error::NoSuchNode { node });
         }
         self.refresh_topology()?;
-        let stripes = StripeCounter::of(self).count_thoroughly().await?;
-        DiskReports::of(self).fetch_all(None).await;
+        let evidence = Evidence::gather(self).await?.without_node(NodeId(node));
         let mut safety = Safety { node, safe: true, reasons: Vec::new(), needs_audit: false };
         let topology = self.topology();
         let cluster_disks = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.node.0 == node);
         let disks: BTreeSet<DiskId> = cluster_disks.map(|(id, _)| *id).collect();
-        let evidence = self.evidence().with_stripes(stripes.clone()).without_node(NodeId(node));
         if let Some(shortfall) = evidence.shortfall() {
             safety.object(format!("without this node, {shortfall}"));
             safety.reasons.extend(evidence.unknowns());
-            let has_handoffs = stripes.stripes.iter().any(|stripe| !stripe.handoffs.is_empty());
-            safety.needs_audit = stripes.lacks_handoff_index && has_handoffs;
+            safety.needs_audit = evidence.has_unindexed_handoffs();
         }
         let is_filled = |slot: &Slot| slot.settled().is_some() && slot.read_sources().any(|disk| disks.contains(&disk));
         let filled = topology.slots().filter(is_filled).count();
         if 0 < filled {
             safety.object("data is being moved or rebuilt on this node's disks".to_owned());
+        }
+        if 0 < filled && evidence.has_unreadable() {
+            let remedy = "restore or delete the objects that `stonecrop admin heal lost` lists";
+            safety.reasons.push(format!("a rebuild cannot finish while objects are unreadable: {remedy}"));
         }
         Ok(safety)
     }

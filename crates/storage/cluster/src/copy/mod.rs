@@ -1,4 +1,5 @@
-//! [`CopyCheck`]: determines whether this store is a copy of another, with which it shares its tiers (decision 0076).
+//! [`CopyCheck`]: determines whether this store is a copy of another, with which it shares its tiers and sites
+//! (decision 0076).
 //!
 //! Each disk records the `stamp` of its directory. A node that finds other stamps at its start, and no matching one,
 //! sets the `mark`. It records the new stamps only afterwards, so that a crash cannot lose the finding.
@@ -13,7 +14,8 @@ use std::time::Duration;
 
 use env::Env;
 use futures_util::future::join_all;
-use meta::View;
+use meta::{Consensus, View};
+use placement::NodeId;
 use tokio::sync::Mutex;
 
 use crate::cluster::Cluster;
@@ -129,9 +131,7 @@ impl CopyCheck {
         if found == Directory::Same {
             return Ok(());
         }
-        let nodes: Nodes = documents::read(self.cluster.consensus().newest().view.as_ref(), NODES)?;
-        let (node, members): (u64, BTreeSet<u64>) = (self.cluster.node().0, nodes.members.into_keys().collect());
-        self.change(|mark| mark.note_start(node, found, &members)).await
+        note_finding(self.cluster.consensus(), self.cluster.node(), found).await
     }
 
     async fn change(&self, change: impl Fn(&mut CopyMark) + Send + Sync) -> Result<()> {
@@ -147,4 +147,23 @@ impl CopyCheck {
         let (env, directory) = (self.cluster.env.clone(), directory.to_path_buf());
         with_timeout(&self.cluster.env, self.cluster.env.blocking(move || work(&env, &directory))).await
     }
+}
+
+/// Records that `node` has started on copies of its directories. Durable on return.
+///
+/// # Errors
+///
+/// As [`CopyCheck::is_marked`].
+pub(crate) async fn mark_as_copied(consensus: Arc<dyn Consensus>, node: NodeId) -> Result<()> {
+    note_finding(consensus, node, Directory::Other).await
+}
+
+async fn note_finding(consensus: Arc<dyn Consensus>, node: NodeId, found: Directory) -> Result<()> {
+    let nodes: Nodes = documents::read(consensus.newest().view.as_ref(), NODES)?;
+    let members: BTreeSet<u64> = nodes.members.into_keys().collect();
+    documents::change(&consensus, COPY_MARK, |mark: &mut CopyMark| {
+        mark.note_start(node.0, found, &members);
+        Ok(())
+    })
+    .await
 }

@@ -24,21 +24,27 @@ pub(super) enum Directory {
 
 /// Compares the directory `disk` with its record. Blocks.
 pub(super) fn compare(env: &Env, disk: &Path) -> Directory {
-    let is_same = env.files.directory_stamp(disk).and_then(|found| Some(matches(read(env, disk)?, found)));
+    let is_same = stamp_of(env, disk).and_then(|found| Some(matches(read(env, disk)?, found)));
     is_same.map_or(Directory::Unknown, |is_same| if is_same { Directory::Same } else { Directory::Other })
 }
 
 /// Records the stamp of the directory `disk`, if it has one. Durable on return. Blocks.
 pub(super) fn record(env: &Env, disk: &Path) -> io::Result<()> {
     // A directory that was emptied meanwhile must stay empty, or it could not be formatted.
-    match env.files.directory_stamp(disk).filter(|_| Disk::inspect(env, disk).is_ok()) {
+    match stamp_of(env, disk).filter(|_| Disk::inspect(env, disk).is_ok()) {
         Some(stamp) => small_file::replace(env, disk, NAME, &encode(stamp)),
         None => Ok(()),
     }
 }
 
-/// Prefers the creation time, because all roots of one kind of file system have the same inode number, and because
-/// some file systems assign inode numbers when they are mounted.
+/// Returns the stamp of a directory that the server has created in `disk`. The disk's own directory is often the root
+/// of a file system. All such roots have one inode number, and their creation times have only whole seconds.
+fn stamp_of(env: &Env, disk: &Path) -> Option<DirectoryStamp> {
+    env.files.directory_stamp(&disk.join(disk::EXTENTS))
+}
+
+/// Prefers the creation time, because new file systems assign the same inode numbers, and because some assign them
+/// when they are mounted.
 fn matches(recorded: DirectoryStamp, found: DirectoryStamp) -> bool {
     recorded.created.zip(found.created).map_or(recorded.inode == found.inode, |(recorded, found)| recorded == found)
 }

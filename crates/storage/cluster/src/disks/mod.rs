@@ -39,4 +39,4 @@ pub(crate) use open::{format, meta_directory, open_known};
 pub(crate) use reconcile::{Step, is_left_alone, reconcile, refuse};
 pub(crate) use roster::{Entry, Roster, RosterKeeper, roster_name};
 pub(crate) use set::{DiskSet, OFFLINE};
-pub(crate) use survey::{Found, Site, look, resolve, survey};
+pub(crate) use survey::{Found, Site, look, mount_depth_max, resolve, survey};

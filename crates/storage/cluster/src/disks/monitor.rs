@@ -53,6 +53,8 @@ pub(crate) struct Monitor {
     pub(crate) cluster_id: u128,
     /// The resolved paths of the storage directories, both configured and added.
     pub(crate) directories: Vec<PathBuf>,
+    /// See [`Site::discount_bare_mount`].
+    pub(crate) mount_depth_max: Option<usize>,
     /// Operators' requests to add directories.
     pub(crate) additions: mpsc::Receiver<Addition>,
     pub(crate) disk_hook: Arc<Mutex<Option<DiskHook>>>,
@@ -338,7 +340,13 @@ impl Monitor {
         let looked = match self.is_backing_off(&path) {
             true => None,
             false => {
-                let looked = self.probes.run(&path, move || look(&env, &at, start)).await;
+                let depth_max = self.mount_depth_max;
+                let inspect = move || {
+                    let mut site = look(&env, &at, start)?;
+                    site.discount_bare_mount(&env, depth_max);
+                    Ok(site)
+                };
+                let looked = self.probes.run(&path, inspect).await;
                 if looked.is_none() {
                     self.back_off(&path);
                 }

@@ -47,6 +47,23 @@ impl Site {
     pub(crate) fn fail(&mut self, reason: String) {
         self.found = Found::Unreadable(disk::Error::Failed { path: self.path.clone(), reason });
     }
+
+    /// Treats a blank directory as no mount point if its mount begins deeper in its file system than `depth_max`, which
+    /// is the result of [`mount_depth_max`]. Blocks.
+    ///
+    /// A volume of a container is a mount point even if the host has not mounted the disk. It then shows a directory
+    /// of the host's root file system, such as `/mnt/disk3`, instead of the root of the disk.
+    pub(crate) fn discount_bare_mount(&mut self, env: &Env, depth_max: Option<usize>) {
+        if matches!(self.found, Found::Blank) && depth_max.is_some_and(|max| max < env.files.mount_depth(&self.path)) {
+            self.is_mount_point = false;
+        }
+    }
+}
+
+/// Returns the highest [`env::Files::mount_depth`] of the mounted disks among `sites`. Blocks.
+pub(crate) fn mount_depth_max(env: &Env, sites: &[Site]) -> Option<usize> {
+    let mounted = sites.iter().filter(|site| site.disk().is_some() && site.is_mount_point);
+    mounted.map(|site| env.files.mount_depth(&site.path)).max()
 }
 
 /// Inspects the storage directories `paths`. Stale copies of disks are detected with the numbers of the node's starts
@@ -65,6 +82,8 @@ pub(crate) fn survey(env: &Env, paths: &[PathBuf], others: &[PathBuf]) -> Result
         }
         sites.push(site);
     }
+    let depth_max = mount_depth_max(env, &sites);
+    sites.iter_mut().for_each(|site| site.discount_bare_mount(env, depth_max));
     let mut seen: BTreeMap<u128, &Path> = BTreeMap::new();
     let mut first: Option<(u128, &Path)> = None;
     for site in &sites {

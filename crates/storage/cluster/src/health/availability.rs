@@ -86,11 +86,6 @@ impl AvailabilityTracker {
         };
     }
 
-    /// Returns the latest report of another node.
-    pub(crate) fn report(&self, node: NodeId) -> Option<NodeReport> {
-        self.0.lock().reports.get(&node).cloned()
-    }
-
     /// Returns the nodes that the failure detector considers down.
     pub(crate) fn down_nodes(&self) -> BTreeSet<NodeId> {
         self.0.lock().down.keys().copied().collect()

@@ -140,10 +140,7 @@ impl DiskReports {
 
     /// Calls [`DiskReports::fetch`] for all nodes, and returns the reports of those that respond.
     pub(crate) async fn fetch_all(&self, index: Option<u64>) -> BTreeMap<NodeId, NodeReport> {
-        let fetch = async |node| match self.tracker.report(node) {
-            Some(NodeReport::Unsupported) => Some((node, NodeReport::Unsupported)),
-            _ => Some((node, self.fetch(node, index).await?)),
-        };
+        let fetch = async |node| Some((node, self.fetch(node, index).await?));
         join_all(self.others().into_iter().chain([self.node]).map(fetch)).await.into_iter().flatten().collect()
     }
 

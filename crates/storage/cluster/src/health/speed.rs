@@ -149,7 +149,7 @@ impl Cluster {
     ///
     /// [`Error::NoSuchDisk`], [`Error::NotMeasured`].
     pub async fn measure_disk(&self, digits: &str) -> Result<DiskSpeed> {
-        let (node, disk) = self.find_disk(digits).await?;
+        let (node, disk) = crate::admin::disks::find_disk(self, digits).await?;
         let meter = &self.speed_meter;
         let measured = if node == self.node() {
             meter.disk(disk).await

@@ -37,6 +37,8 @@ pub(crate) struct StripeSummary {
     pub(crate) index: u64,
     /// The stripes, except those that lack more shards than their parity. No further failure affects these.
     pub(crate) stripes: BTreeSet<IrregularStripe>,
+    /// Whether a stripe lacks more shards than its parity.
+    pub(crate) has_unreadable: bool,
     /// Whether `stripes` is complete. Otherwise the fault tolerance of reads is unknown.
     pub(crate) is_complete: bool,
     /// Whether the handoff index was incomplete, so that stripes with handoff shards may be absent from it.
@@ -85,6 +87,7 @@ impl Scan {
 
     fn read_repairs(&mut self, after: Option<&RepairEntry>) -> meta::Result<Position> {
         let mut page = query::repair_queue(self.view.as_ref(), after, PAGE_SIZE)?;
+        self.summary.has_unreadable |= page.iter().any(|entry| entry.spare_shards < 0);
         let mut manifest: Option<Segment> = None;
         for &RepairEntry { write_id, stripe, .. } in page.iter().filter(|entry| 0 <= entry.spare_shards) {
             if manifest.as_ref().is_none_or(|manifest| manifest.write_id != write_id) {

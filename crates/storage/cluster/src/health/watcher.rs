@@ -38,10 +38,10 @@ pub(crate) struct Watcher {
 
 impl Watcher {
     /// Polls the other nodes and counts the irregular stripes now, without waiting for the task. Returns the reports,
-    /// which have the released disks as of the log `index` if there is one.
-    pub(crate) async fn refresh(cluster: &Cluster, index: Option<u64>) -> BTreeMap<NodeId, NodeReport> {
+    /// which have the released disks as of the log `index`.
+    pub(crate) async fn refresh(cluster: &Cluster, index: u64) -> BTreeMap<NodeId, NodeReport> {
         let (reports, stripes) = (DiskReports::of(cluster), StripeCounter::of(cluster));
-        tokio::join!(biased; reports.fetch_all(index), stripes.refresh_if_short()).0
+        tokio::join!(biased; reports.fetch_all(Some(index)), stripes.refresh_if_short()).0
     }
 
     /// Creates the watcher, and makes the observations that need no other node.

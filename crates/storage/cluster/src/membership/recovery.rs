@@ -61,11 +61,10 @@ impl StoppedNode {
     ///
     /// An [`Error`] that tells the operator what to do. The directories of a running node are refused.
     pub fn open(env: &Env, directories: Vec<PathBuf>) -> BoxFuture<'_, Result<Self>> {
-        Box::pin(Self::open_all(env, directories, Purpose::Inspect))
+        Box::pin(Self::open_all(env, ClusterConfig { purpose: Purpose::Inspect, ..ClusterConfig::new(directories) }))
     }
 
-    async fn open_all(env: &Env, directories: Vec<PathBuf>, purpose: Purpose) -> Result<Self> {
-        let mut config = ClusterConfig { purpose, ..ClusterConfig::new(directories) };
+    async fn open_all(env: &Env, mut config: ClusterConfig) -> Result<Self> {
         let highest = config.meta.highest_level;
         let links = Links::new(env, highest, Vec::new(), None);
         let Local { identity, open, opened, witnesses, .. } = Local::open(env, &mut config, &links).await?;
@@ -104,15 +103,21 @@ impl StoppedNode {
     }
 
     /// Makes the stopped node in `directories` the only voter from its next start on. The other nodes become learners.
-    /// Durable on return.
+    /// `accept_metadata` is as in [`ClusterConfig`]. Durable on return.
     ///
     /// # Errors
     ///
     /// [`Error::NotNeeded`] when it is already the only voter, [`Error::NoMember`] when it is no longer a member,
     /// [`Error::MetadataUnproven`]; otherwise as [`StoppedNode::open`]. The membership is then unchanged.
-    pub fn take_over(env: &Env, directories: Vec<PathBuf>) -> BoxFuture<'_, Result<()>> {
+    pub fn take_over(
+        env: &Env,
+        directories: Vec<PathBuf>,
+        accept_metadata: Option<String>,
+    ) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            let node = Self::open_all(env, directories, Purpose::TakeOver).await?;
+            let config =
+                ClusterConfig { purpose: Purpose::TakeOver, accept_metadata, ..ClusterConfig::new(directories) };
+            let node = Self::open_all(env, config).await?;
             let outcome = node.vote_alone().await;
             node.close().await;
             outcome

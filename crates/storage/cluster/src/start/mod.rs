@@ -10,21 +10,22 @@ use std::time::Duration;
 use disk::{Disk, DiskConfig};
 use env::Env;
 use meta::{Consensus, query};
-use meta_engine::{MetaLog, Opened};
+use meta_engine::Opened;
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId, Table};
 use tokio::sync::watch;
 
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, Purpose};
+use crate::copy;
 use crate::disks::additions::Additions;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::monitor::{Monitor, SCRUB_INTERVAL_MIN};
 use crate::disks::opening::{OpenDisks, close_disks, open_disks};
 use crate::disks::probes::DiskProbes;
 use crate::disks::{
-    DiskSet, Found, Roster, RosterKeeper, Site, Step, confirm_new_disks, is_left_alone, meta_directory, reconcile,
-    refuse, survey,
+    DiskSet, Found, Roster, RosterKeeper, Site, Step, confirm_new_disks, is_left_alone, meta_directory,
+    mount_depth_max, reconcile, refuse, survey,
 };
 use crate::documents;
 use crate::error::{Error, Result};
@@ -44,7 +45,9 @@ use crate::security::NodeKey;
 use crate::tables::TableKeeper;
 use crate::timekeeping::Keeper;
 use crate::topology::Publisher;
-use crate::witness::{Local, Place, PositionHandler, Witnesses, raise_vote, relocated_entries};
+use crate::witness::{
+    Local, Place, Position, PositionHandler, Witnesses, is_beside_original, raise_vote, relocated_entries,
+};
 
 /// Backoff between attempts to reach a quorum at startup.
 const WAIT_BACKOFF: Duration = Duration::from_millis(500);
@@ -60,8 +63,8 @@ pub(crate) async fn start(env: &Env, mut config: ClusterConfig) -> Result<Cluste
         let mut disks: Vec<Arc<Disk>> = open.values().cloned().collect();
         let started = async {
             let consensus = start_consensus(&env, &config, &identity, &links, &opened, &witnesses).await?;
-            let (links, witnesses, log) = (links.clone(), witnesses.clone(), opened.log.clone());
-            let parts = Parts { env: env.clone(), config, identity, disk_config, links, consensus, witnesses, log };
+            let (links, witnesses, opened) = (links.clone(), witnesses.clone(), opened.clone());
+            let parts = Parts { env: env.clone(), config, identity, disk_config, links, consensus, witnesses, opened };
             parts.finish(sites, &mut open, &mut disks).await
         };
         let started = started.await;
@@ -91,10 +94,13 @@ async fn start_consensus(
     witnesses: &Witnesses,
 ) -> Result<Arc<RaftConsensus>> {
     links.levels.follow(opened.engine.clone());
+    let log = opened.clone();
+    let own = env.blocking(move || Position::read(&log)).await?;
     let listening = match (&identity.file, &config.node) {
         // A node that has waited for its disks is listening already.
         (Some(_), Some(_)) if links.server().is_some() => links.server(),
         (Some(file), Some(node)) if config.purpose == Purpose::Serve => {
+            links.refuse_twin(&file.credentials, &node.address, &own.members).await?;
             Some(links.open(&file.credentials, &node.address).await?)
         }
         (Some(file), None) if config.purpose == Purpose::Serve => {
@@ -110,7 +116,7 @@ async fn start_consensus(
         restore_from_peers(&opened.engine, &peers, &nodes, env.clock.as_ref()).await;
         opened.engine.check_gap()?;
     }
-    raise_vote(opened, floor).await?;
+    raise_vote(opened, identity.node, own, floor).await?;
     let consensus =
         RaftConsensus::start(env, opened.clone(), identity.node, peers, config.propose_deadline, floor.last).await?;
     if let (Some(server), Some(file)) = (listening, &identity.file) {
@@ -147,7 +153,7 @@ struct Parts {
     links: Arc<Links>,
     consensus: Arc<RaftConsensus>,
     witnesses: Witnesses,
-    log: Arc<MetaLog>,
+    opened: Opened,
 }
 
 impl Parts {
@@ -216,8 +222,15 @@ impl Parts {
         let mut admitted = Vec::new();
         for step in steps {
             let is_new = matches!(step, Step::Admit { .. });
-            let (id, cluster_disk) = disks.perform(step, open).await?;
-            admitted.extend(is_new.then(|| cluster_disk.path.clone()));
+            let replaced = if let Step::Admit { replaces, .. } = &step { *replaces } else { None };
+            let (id, cluster_disk) = match (disks.perform(step, open).await, replaced) {
+                // A replacement that cannot be formatted leaves its predecessor missing. The monitor tries again.
+                (Err(error @ Error::Disk(disk::Error::Io { .. })), Some(disk)) => {
+                    disks.perform(Step::Miss { disk, reason: error.with_causes() }, open).await?
+                }
+                (performed, _) => performed?,
+            };
+            admitted.extend((is_new && cluster_disk.local().is_some()).then(|| cluster_disk.path.clone()));
             members.insert(id, cluster_disk);
         }
         let pools = self.pools(consensus.as_ref(), members.len()).await?;
@@ -260,7 +273,9 @@ impl Parts {
                 members.values().map(|cluster_disk| cluster_disk.path.clone()).filter(|other| *other != path).collect();
             copy_node_file(&self.env, others, path).await;
         }
+        let (env, found) = (self.env.clone(), sites.clone());
         let mut monitor = Monitor {
+            mount_depth_max: self.env.blocking(move || mount_depth_max(&env, &found)).await,
             env: self.env.clone(),
             config: self.config.clone(),
             cluster_id: self.identity.cluster_id,
@@ -306,7 +321,13 @@ impl Parts {
     /// or copied store gets its new paths first.
     async fn find_added(&self, keeper: &mut RosterKeeper, sites: &mut Vec<Site>) -> Result<()> {
         let (env, roster, found) = (self.env.clone(), keeper.roster().clone(), sites.clone());
-        let relocated = self.env.blocking(move || relocated_entries(&env, &roster, &found)).await;
+        let (is_copy, relocated) = (self.env)
+            .blocking(move || (is_beside_original(&env, &roster, &found), relocated_entries(&env, &roster, &found)))
+            .await;
+        if is_copy {
+            // The stamps cannot show this for a clone of a volume, or for the disks of an earlier release.
+            copy::mark_as_copied(self.consensus.clone(), self.node()).await?;
+        }
         let relocate = |roster: &mut Roster| {
             for (entry, new) in roster.disks.iter_mut().filter_map(|(id, entry)| Some((entry, relocated.get(id)?))) {
                 (entry.path, entry.is_added) = (new.path.clone(), new.is_added);

@@ -24,6 +24,7 @@ use crate::rpc::Method;
 use crate::shards::{RemoteDisks, ShardService};
 use crate::timekeeping::{ClockHandler, ClockReader};
 use crate::upgrade::Upgrader;
+use crate::witness::PositionHandler;
 
 impl Parts {
     /// Starts the background tasks, and registers the remaining RPC handlers.
@@ -70,7 +71,7 @@ impl Parts {
         }
         if self.witnesses.is_transient() {
             // The startup has committed its own changes in memory. No change of a client may follow them.
-            self.log.stop_writes();
+            self.opened.log.stop_writes();
         } else if begins {
             // An interrupted first start may have left only one metadata mirror, so the others are added now. Later
             // starts add mirrors in the background.
@@ -104,6 +105,9 @@ impl Parts {
             server.register(&[Method::AddDisk, Method::AddDiskOfKind], cluster.additions.clone());
             server.register(&[Method::DiskRooms], Arc::new(capacities));
             server.register(&[Method::MetadataDisks], Arc::new(DiskReports::of(cluster)));
+            // A node that got its first certificate during this start has had no server until then.
+            let (env, opened, floor) = (self.env.clone(), self.opened.clone(), self.witnesses.floor());
+            server.register(&[Method::Position], Arc::new(PositionHandler { env, opened, floor }));
             let join = JoinHandler {
                 env: Env { clock: cluster.clock(), ..self.env.clone() },
                 cluster_id: self.identity.cluster_id,

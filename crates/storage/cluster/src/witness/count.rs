@@ -127,6 +127,13 @@ impl Count {
         margin(&(&self.present | &self.replaced), self.epochs()).is_gt()
     }
 
+    /// Returns whether no witness is missing on which the node could have continued. A majority must suffice for the
+    /// disks of an earlier release, whose other voters may be unable to report their logs.
+    pub(super) fn is_complete(&self) -> bool {
+        let has_all = || self.epochs().all(|epoch| epoch.witnesses.is_subset(&self.present));
+        self.verdict == Verdict::Majority && (self.base.number == 0 || has_all())
+    }
+
     /// Returns the epochs whose witnesses are counted.
     pub(super) fn epochs(&self) -> impl Iterator<Item = &Epoch> {
         self.later.iter().chain([&self.base])

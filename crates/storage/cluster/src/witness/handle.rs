@@ -1,7 +1,7 @@
 //! [`Witnesses`]: the interface through which a running node reads and changes its epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use env::Task;
@@ -73,7 +73,7 @@ impl Witnesses {
         let mut choices = found.choices().into_iter();
         let source = choices.find(|choice| !choice.is_aside && found.count.sources.contains(&choice.disk));
         let source = source.filter(|_| config.purpose == Purpose::Serve);
-        let message = source.map(|source| found.proof().read_only(&source.id, &config.disks));
+        let message = source.map(|source| found.proof().read_only(&source.id, config));
         let epoch = Epoch { mirrors: found.count.sources.clone(), ..found.count.base.clone() };
         Self {
             transience: Some(Transience { message, has_failures }),
@@ -222,8 +222,7 @@ impl Witnesses {
         // Every remaining disk has passed all writes, so it holds the last epoch that reached pass 2.
         let source = *(&(&remaining & &committed.mirrors) & &proposed.mirrors).first()?;
         let proof = Proof::new(Verdict::Half, [&*committed, &*proposed].into_iter(), &remaining);
-        let directories: &[PathBuf] = &self.config.disks;
-        Some(proof.read_only(&copy_id(source, proposed.id, false), directories))
+        Some(proof.read_only(&copy_id(source, proposed.id, false), &self.config))
     }
 
     /// Returns whether the node has stopped writing for lack of witnesses.

@@ -192,7 +192,7 @@ impl Keeper {
         margin(disks, self.uncommitted.iter().chain([committed])).is_gt()
     }
 
-    /// Returns whether other voters exist. They keep a start from the missing disks from serving outdated metadata.
+    /// Returns whether other voters exist. A start on the missing disks asks them what it has missed.
     async fn has_other_voters(&self) -> bool {
         let (opened, node) = (self.opened.clone(), self.node.0);
         let membership = self.env.blocking(move || effective_membership(&opened)).await;

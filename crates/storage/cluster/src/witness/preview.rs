@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use env::{Env, OverlayFiles, UnixMillis};
-use meta::query;
+use meta::{View, query};
 use meta_engine::{MetaConfig, MetaEngine, Opened};
 use placement::NodeId;
 
@@ -20,7 +20,9 @@ pub(super) struct Preview {
     pub(super) position: Position,
     /// The node's disks. `None` if the state is too damaged to read them.
     pub(super) roster: Option<Roster>,
-    /// The time of the last change.
+    /// The number of current objects.
+    pub(super) object_count: Option<u64>,
+    /// The time of the last change, which may be one of the node's own.
     pub(super) changed_at: Option<UnixMillis>,
 }
 
@@ -51,7 +53,13 @@ impl Preview {
         Ok(Self {
             position,
             roster: view.as_ref().and_then(|view| documents::read(view.as_ref(), &roster_name(node)).ok()),
+            object_count: view.as_ref().and_then(|view| count_objects(view.as_ref()).ok()),
             changed_at: view.and_then(|view| query::last_change(view.as_ref()).ok()?),
         })
     }
+}
+
+fn count_objects(view: &dyn View) -> meta::Result<u64> {
+    let buckets = query::list_buckets(view, "", "", usize::MAX)?.buckets;
+    buckets.iter().map(|bucket| Ok(query::bucket_usage(view, bucket.id)?.objects)).sum()
 }

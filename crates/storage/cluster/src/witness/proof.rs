@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 use std::path::{Path, PathBuf};
 
-use env::UnixMillis;
 use placement::DiskId;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -12,8 +11,13 @@ use time::format_description::well_known::Rfc3339;
 use super::assessment::{Assessment, Context};
 use super::count::Verdict;
 use super::epoch::Epoch;
+use super::preview::Preview;
+use crate::config::{ClusterConfig, Purpose};
 use crate::disks::Found;
 use crate::error::Error;
+
+/// How to use a printed command. Files that another user creates would be unwritable for a service.
+const USUALLY: &str = "as its usual user and with its usual settings, plus the flag (or STONECROP_ACCEPT_METADATA)";
 
 /// Whether the disks that were found prove that their metadata is current.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,17 +47,23 @@ impl Proof {
         self.verdict.may_write() || self.verdict == Verdict::Half
     }
 
+    /// Returns the proof for a node with other voters. Such a node may have continued on any disks that are missing.
+    #[must_use]
+    pub fn of_voter(self) -> Self {
+        if self.is_current() && !self.missing.is_empty() { Self { verdict: Verdict::Minority, ..self } } else { self }
+    }
+
     /// Returns whether a server on these disks accepts changes without further consent.
     pub fn is_writable(&self) -> bool {
         self.verdict.may_write()
     }
 
     /// Returns the message of a node that serves only reads. `id` names one of its current mirrors.
-    pub(super) fn read_only(&self, id: &str, directories: &[PathBuf]) -> String {
+    pub(super) fn read_only(&self, id: &str, config: &ClusterConfig) -> String {
         format!(
             "this node accepts no changes, because {self}. It resumes by itself when the missing disks return or are \
-             replaced. To continue without them, restart it once with its usual settings and this flag: {}",
-            accept_command(id, directories)
+             replaced. To continue without them, restart it once {USUALLY}: {}",
+            accept_command(id, config)
         )
     }
 }
@@ -80,14 +90,16 @@ pub(super) fn quoted(paths: &[PathBuf], separator: &str) -> String {
     paths.iter().map(quote).collect::<Vec<_>>().join(separator)
 }
 
-fn accept_command(id: &str, directories: &[PathBuf]) -> String {
-    format!("stonecrop server --accept-metadata {id} {}", quoted(directories, " "))
+fn accept_command(id: &str, config: &ClusterConfig) -> String {
+    let command = if config.purpose == Purpose::TakeOver { "recover --take-over" } else { "server" };
+    format!("stonecrop {command} --accept-metadata {id} {}", quoted(&config.disks, " "))
 }
 
-fn describe(directory: &Path, changed_at: Option<UnixMillis>) -> String {
+fn describe(directory: &Path, Preview { changed_at, object_count, .. }: Preview) -> String {
     let time = changed_at.and_then(|at| OffsetDateTime::from_unix_timestamp(i64::try_from(at.0 / 1000).ok()?).ok());
     let time = time.and_then(|time| time.format(&Rfc3339).ok()).unwrap_or_else(|| "an unknown time".to_owned());
-    format!("{directory:?}, last changed at {time}")
+    let objects = object_count.map_or_else(String::new, |count| format!(" with {count} objects"));
+    format!("{directory:?}{objects}, last used at {time}")
 }
 
 impl Assessment {
@@ -96,7 +108,7 @@ impl Assessment {
     }
 
     /// Returns the error of a start that cannot prove its metadata current. It lists each readable copy.
-    pub(super) async fn refusal(&self, context: &Context, directories: &[PathBuf]) -> Error {
+    pub(super) async fn refusal(&self, context: &Context, config: &ClusterConfig) -> Error {
         let (choices, sites) = (self.choices(), &self.survey.sites);
         if choices.is_empty() {
             let missing = sites.iter().filter(|site| site.disk().is_none()).map(|site| site.path.clone());
@@ -105,19 +117,32 @@ impl Assessment {
         let mut details = Vec::new();
         for choice in choices {
             let copy = match context.preview(std::slice::from_ref(&choice.directory)).await {
-                Ok(preview) => describe(&choice.directory, preview.changed_at),
+                Ok(preview) => describe(&choice.directory, preview),
                 Err(error) => {
                     details.push(format!("{:?} cannot be opened: {}", choice.directory, error.with_causes()));
                     continue;
                 }
             };
-            details.push(format!("For {copy}: {}", accept_command(&choice.id, directories)));
+            details.push(format!("For {copy}: {}", accept_command(&choice.id, config)));
         }
         for site in sites {
             if let Found::Unreadable(error) = &site.found {
                 details.push(error.to_string());
             }
         }
-        Error::MetadataUnproven { proof: self.proof(), details }
+        let (env, disks) = (context.env.clone(), self.survey.disks.clone());
+        let is_copy = context.env.blocking(move || disks.iter().any(|(disk, seen)| seen.is_copy(&env, *disk))).await;
+        let otherwise = match self.count.verdict {
+            Verdict::Conflict => "Choose",
+            _ if is_copy => {
+                "These directories are a copy, and the missing ones belong to the original: copy them too, and never \
+                 specify them. If that is impossible, choose"
+            }
+            _ => "Mount the missing disks, and specify all storage directories. If that is impossible, choose",
+        };
+        let action =
+            if config.purpose == Purpose::TakeOver { "run its command" } else { &format!("start once {USUALLY}") };
+        let advice = format!("{otherwise} a copy of the metadata, and {action}");
+        Error::MetadataUnproven { proof: self.proof(), advice, details }
     }
 }

@@ -7,7 +7,7 @@ use disk::Disk;
 use env::Env;
 use placement::DiskId;
 
-use crate::disks::{Entry, Found, Roster, Site};
+use crate::disks::{Entry, Found, Roster, Site, resolve};
 
 /// A disk that is not at its recorded path. The paths that were recorded with it are relative to that path.
 #[derive(Clone, Debug)]
@@ -15,18 +15,24 @@ pub(super) struct Relocation {
     recorded: PathBuf,
     actual: PathBuf,
     /// Whether the recorded path still holds the disk. The recorded paths then belong to the original.
-    is_copy: bool,
+    pub(super) is_copy: bool,
 }
 
 fn holds(env: &Env, path: &Path, disk: DiskId) -> bool {
     Disk::inspect(env, path).is_ok_and(|superblock| superblock.identity.disk_id == disk.0)
 }
 
+/// Returns whether a link or a bind mount makes both paths lead to one directory.
+fn is_same_directory(env: &Env, one: &Path, other: &Path) -> bool {
+    let identity = |path| Some((env.files.directory_id(path).ok()?.device, env.files.directory_stamp(path)?));
+    identity(one).is_some_and(|found| Some(found) == identity(other))
+}
+
 impl Relocation {
     /// Returns the relocation of `disk`, or `None` if it is at its recorded path. Blocks.
     pub(super) fn of(env: &Env, disk: DiskId, recorded: &Path, actual: &Path) -> Option<Self> {
-        let relocation =
-            || Self { recorded: recorded.into(), actual: actual.into(), is_copy: holds(env, recorded, disk) };
+        let is_copy = || holds(env, recorded, disk) && !is_same_directory(env, recorded, actual);
+        let relocation = || Self { recorded: recorded.into(), actual: actual.into(), is_copy: is_copy() };
         (recorded != actual).then(relocation)
     }
 
@@ -40,22 +46,31 @@ impl Relocation {
     }
 
     /// Returns the paths at which a disk that was recorded at `path` may be used, in order of preference.
-    pub(super) fn candidates(relocation: Option<&Self>, path: &Path) -> Vec<PathBuf> {
-        let moved = relocation.and_then(|relocation| relocation.translate(path));
+    /// Blocks.
+    pub(super) fn candidates(env: &Env, relocation: Option<&Self>, path: &Path) -> Vec<PathBuf> {
+        let moved = relocation.and_then(|relocation| relocation.translate(env, path));
         let is_allowed = relocation.is_none_or(|relocation| !relocation.is_copy);
         moved.into_iter().chain(is_allowed.then(|| path.to_path_buf())).collect()
     }
 
     /// Returns the path that is related to the actual path as `path` is to the recorded one, unless that is `path`.
-    pub(super) fn translate(&self, path: &Path) -> Option<PathBuf> {
+    /// A copied symbolic link can also lead there. Blocks.
+    pub(super) fn translate(&self, env: &Env, path: &Path) -> Option<PathBuf> {
         let (levels, rest) = self
             .recorded
             .ancestors()
             .enumerate()
             .find_map(|(levels, base)| Some((levels, path.strip_prefix(base).ok()?)))?;
         let moved: PathBuf = self.actual.ancestors().nth(levels)?.join(rest).components().collect();
-        (moved != path).then_some(moved)
+        (resolve(env, &moved) != resolve(env, path)).then_some(moved)
     }
+}
+
+/// Returns whether each disk in `sites` also exists at the other path that `roster` records for it. Blocks.
+pub(crate) fn is_beside_original(env: &Env, roster: &Roster, sites: &[Site]) -> bool {
+    let mut formatted = sites.iter().filter(|site| site.disk().is_some()).peekable();
+    let is_copy = |site: &Site| Relocation::since(env, roster, std::slice::from_ref(site)).is_some_and(|it| it.is_copy);
+    formatted.peek().is_some() && formatted.all(is_copy)
 }
 
 /// Returns the entries of `roster` that must change because the disks in `sites` were moved or copied. The caller
@@ -67,10 +82,11 @@ pub(crate) fn relocated_entries(env: &Env, roster: &Roster, sites: &[Site]) -> B
     let relocated = |(&disk, entry): (&DiskId, &Entry)| {
         let is_here = |site: &&Site| matches!(site.found, Found::Disk(identity) if identity.disk_id == disk.0);
         let found = sites.iter().find(is_here).map(|site| site.path.clone());
-        let changed = match found.or_else(|| relocation.translate(&entry.path).filter(|path| holds(env, path, disk))) {
-            Some(path) => Entry { path, ..entry.clone() },
-            None => Entry { is_added: entry.is_added && !relocation.is_copy, ..entry.clone() },
-        };
+        let changed =
+            match found.or_else(|| relocation.translate(env, &entry.path).filter(|path| holds(env, path, disk))) {
+                Some(path) => Entry { path, ..entry.clone() },
+                None => Entry { is_added: entry.is_added && !relocation.is_copy, ..entry.clone() },
+            };
         (changed != *entry).then_some((disk, changed))
     };
     roster.disks.iter().filter_map(relocated).collect()
@@ -90,9 +106,10 @@ mod tests {
             ("/srv/store/renamed", false, "/srv/store/data2", "/srv/store/data2"),
             ("/data", true, "/mnt/x", ""),
         ];
+        let env = Env { files: std::sync::Arc::new(env::SimFiles::new(1)), ..Env::real() };
         for (actual, is_copy, path, expected) in cases {
             let relocation = Relocation { recorded: "/srv/store/data".into(), actual: actual.into(), is_copy };
-            let found = Relocation::candidates(Some(&relocation), Path::new(path));
+            let found = Relocation::candidates(&env, Some(&relocation), Path::new(path));
             let expected: Vec<PathBuf> = expected.split_whitespace().map(PathBuf::from).collect();
             assert_eq!(found, expected, "{path} for the store at {actual}");
         }

@@ -1,4 +1,4 @@
-//! Detects when a node that cannot write could do so again after a restart.
+//! Detects when a node that cannot write would serve more after a restart.
 
 use std::time::Duration;
 
@@ -24,6 +24,15 @@ pub(crate) struct Restart<'a> {
     refused: Option<Survey>,
 }
 
+/// What a restart would achieve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Gain {
+    Nothing,
+    /// A disk has returned that is no witness. A start would serve only reads, but also from the shards of that disk.
+    Shards,
+    Writes,
+}
+
 impl Witnesses {
     /// Starts to look for the disks that would let this node write again.
     pub(crate) async fn restart(&self) -> Restart<'_> {
@@ -35,32 +44,35 @@ impl Witnesses {
 }
 
 impl Restart<'_> {
-    /// Returns whether a start would accept changes now. Writes nothing unless a majority seems to be present.
-    pub(crate) async fn would_write(&mut self) -> bool {
+    /// Returns what a start would achieve now. Writes nothing unless a majority seems to be present.
+    pub(crate) async fn gain(&mut self) -> Gain {
         self.look().await.unwrap_or_else(|error| {
             tracing::debug!(%error, "cannot examine the storage directories");
-            false
+            Gain::Nothing
         })
     }
 
-    async fn look(&mut self) -> Result<bool> {
+    async fn look(&mut self) -> Result<Gain> {
         let Witnesses { context, config, .. } = self.witnesses;
         let survey = context.survey(survey_all(&context.env, config).await?).await?;
         if self.refused.as_ref().is_some_and(|refused| refused.is_like(&survey)) {
-            return Ok(false);
+            return Ok(Gain::Nothing);
         }
         let Assessment { mut survey, count } = context.assess(survey).await?;
         // A node that has never stopped knows that its mirrors are current, and needs no half to prove it.
         let is_own = count.base.id == self.witnesses.standing.borrow().proposed.id && !self.witnesses.is_transient();
         let is_replaced = is_own && count.verdict == Verdict::Minority && count.has_majority_with_replacements();
         if !count.verdict.may_write() && !is_replaced {
+            let lacks_disk = |earlier: &Survey| survey.disks.keys().any(|disk| !earlier.disks.contains_key(disk));
+            let has_more = count.verdict == Verdict::Half && self.refused.as_ref().is_some_and(lacks_disk);
             self.refused = Some(survey);
-            return Ok(false);
+            return Ok(if has_more { Gain::Shards } else { Gain::Nothing });
         }
         if is_replaced {
             let epoch = Assessment { survey, count }.successor(&context.env);
             let passes = Passes::new(&context.env, context.cluster_id);
-            return Ok(Takeover { epoch, chosen: None }.perform(&context.env, &passes).await.is_ok());
+            let performed = Takeover { epoch, chosen: None }.perform(&context.env, &passes).await;
+            return Ok(performed.map_or(Gain::Nothing, |_| Gain::Writes));
         }
         // A failed disk is often still readable.
         for disk in count.present {
@@ -70,6 +82,6 @@ impl Restart<'_> {
                 survey.exclude(disk, &error.to_string());
             }
         }
-        Ok(context.assess(survey).await?.count.verdict.may_write())
+        Ok(if context.assess(survey).await?.count.verdict.may_write() { Gain::Writes } else { Gain::Nothing })
     }
 }

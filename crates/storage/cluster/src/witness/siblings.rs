@@ -14,7 +14,8 @@ use crate::error::{Error, Result};
 /// The maximum number of entries of one parent directory that are examined.
 const SIBLINGS_MAX: usize = 256;
 
-/// Fails if a directory beside one of the blank `sites` belongs to a node that lists that site as its disk. Blocks.
+/// Fails if a directory beside one of the blank `sites` belongs to a node that lists that site as its disk. The
+/// directories of the same name beside its parent count too, as in `/mnt/disk2/data` for `/mnt/disk1/data`. Blocks.
 ///
 /// # Errors
 ///
@@ -24,11 +25,8 @@ pub(crate) fn refuse_lost_directory(env: &Env, sites: &[Site]) -> Result<()> {
     for site in sites {
         let Some(parent) = site.path.parent().filter(|parent| !parents.contains(parent)) else { continue };
         parents.push(parent);
-        let mut names = env.files.list(parent).unwrap_or_default();
-        // The disks of one node usually have similar names, so these come first.
-        let own = site.path.file_name().unwrap_or_default().to_string_lossy();
-        names.sort_by_key(|name| std::cmp::Reverse(name.bytes().zip(own.bytes()).take_while(|(a, b)| a == b).count()));
-        let stores = names.iter().take(SIBLINGS_MAX).filter_map(|name| directories_of(env, &parent.join(name)));
+        let cousins = siblings(env, parent).into_iter().map(|it| it.join(site.path.file_name().unwrap_or_default()));
+        let stores = siblings(env, &site.path).into_iter().chain(cousins).filter_map(|it| directories_of(env, &it));
         let lost =
             |paths: &[PathBuf]| sites.iter().find(|site| paths.contains(&site.path)).map(|site| site.path.clone());
         let listing = stores.filter(|(_, paths)| lost(paths).is_some()).max_by_key(|(number, _)| *number);
@@ -39,6 +37,14 @@ pub(crate) fn refuse_lost_directory(env: &Env, sites: &[Site]) -> Result<()> {
     Ok(())
 }
 
+/// Returns the entries beside `path`. The disks of one node usually have similar names, so these come first.
+fn siblings(env: &Env, path: &Path) -> Vec<PathBuf> {
+    let (Some(parent), Some(own)) = (path.parent(), path.file_name()) else { return Vec::new() };
+    let (mut names, own) = (env.files.list(parent).unwrap_or_default(), own.to_string_lossy());
+    names.sort_by_key(|name| std::cmp::Reverse(name.bytes().zip(own.bytes()).take_while(|(a, b)| a == b).count()));
+    names.iter().take(SIBLINGS_MAX).map(|name| parent.join(name)).collect()
+}
+
 /// Returns the number of the epoch of the disk at `path`, and the present directories of that epoch's witnesses.
 fn directories_of(env: &Env, path: &Path) -> Option<(u64, Vec<PathBuf>)> {
     let disk = placement::DiskId(disk::Disk::inspect(env, path).ok()?.identity.disk_id);
@@ -46,7 +52,7 @@ fn directories_of(env: &Env, path: &Path) -> Option<(u64, Vec<PathBuf>)> {
     let relocation = Relocation::of(env, disk, places.get(&disk)?.path(), path);
     let recorded = witnesses.contains(&disk).then(|| witnesses.iter().filter_map(|witness| places.get(witness)))?;
     let actual = recorded.filter_map(|place| match &relocation {
-        Some(relocation) => relocation.translate(place.path()),
+        Some(relocation) => relocation.translate(env, place.path()),
         None => Some(place.path().to_path_buf()),
     });
     let mut paths: Vec<PathBuf> = actual.collect();

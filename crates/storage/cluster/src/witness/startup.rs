@@ -2,6 +2,7 @@
 //! current, and needs no consensus.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use disk::{DiskConfig, Maintenance};
@@ -18,7 +19,7 @@ use super::keeper::disks_of;
 use super::passes::{Failures, Passes};
 use super::preview::transient;
 use super::survey::Survey;
-use super::voters::{self, Position};
+use super::voters::{self, Poll, Position};
 use crate::config::{ClusterConfig, Purpose};
 use crate::disks::opening::{OpenDisks, by_free_space, close_disks, open_disks, survey_all};
 use crate::disks::{Site, meta_directory};
@@ -74,6 +75,8 @@ struct Startup<'a> {
     refused: Option<(Assessment, Position)>,
     /// The time of the next log message.
     remind_at: Duration,
+    /// The voters that were last logged as silent.
+    silent: Option<Vec<u64>>,
     /// Whether a disk has failed in the current attempt.
     has_failures: bool,
 }
@@ -98,10 +101,20 @@ impl Local {
         };
         let context = Context { env: env.clone(), cluster_id: identity.cluster_id, node: identity.node, meta };
         let began = env.clock.monotonic();
-        let mut startup =
-            Startup { config, links, context, identity, began, refused: None, remind_at: began, has_failures: false };
+        let mut startup = Startup {
+            config,
+            links,
+            context,
+            identity,
+            began,
+            refused: None,
+            remind_at: began,
+            silent: None,
+            has_failures: false,
+        };
         loop {
             if let Some(local) = Box::pin(startup.attempt(sites)).await? {
+                startup.config.is_waiting.store(false, Ordering::Relaxed);
                 return Ok(local);
             }
             env.clock.sleep(if startup.has_failures { FAILURE_INTERVAL } else { LOOK_INTERVAL }).await;
@@ -168,9 +181,9 @@ impl Startup<'_> {
         self.context.env.blocking(move || survey.refresh(&env).map(|has_changed| (survey, has_changed))).await
     }
 
-    /// Returns the Raft state of a cluster's node that has no majority, and the empty state for any other node.
+    /// Returns the Raft state of a cluster's node that lacks a witness, and the empty state for any other node.
     async fn position(&self, assessment: &Assessment) -> Result<Position> {
-        if self.identity.file.is_none() || assessment.count.verdict == Verdict::Majority {
+        if self.identity.file.is_none() || assessment.count.is_complete() {
             return Ok(Position::default());
         }
         let preview = match assessment.count.verdict.has_sources() {
@@ -181,8 +194,8 @@ impl Startup<'_> {
     }
 
     /// Decides what to do with the disks of `assessment`, on which this node has the Raft state `own`.
-    async fn plan(&self, assessment: &Assessment, own: &Position) -> Result<Plan> {
-        let (Context { env, node, .. }, verdict) = (&self.context, assessment.count.verdict);
+    async fn plan(&mut self, assessment: &Assessment, own: &Position) -> Result<Plan> {
+        let (Context { env, node, .. }, verdict) = (&self.context.clone(), assessment.count.verdict);
         if self.config.purpose == Purpose::Inspect && !(Bug::InspectionWrites.is_injected() && verdict.has_sources()) {
             return Ok(match verdict.has_sources() {
                 true => Plan::Read(assessment.sources()),
@@ -194,9 +207,9 @@ impl Startup<'_> {
         if assessment.is_new() && self.config.purpose == Purpose::Serve {
             return Ok(Plan::Create);
         }
-        let takeover = if let Some(takeover) = self.accepted(assessment).await? {
+        let takeover = if let Some(takeover) = self.accepted(assessment, own).await? {
             takeover
-        } else if verdict != Verdict::Majority && own.has_other_voters(*node) && self.config.purpose == Purpose::Serve {
+        } else if own.has_other_voters(*node) && self.config.purpose == Purpose::Serve {
             let Some(takeover) = self.ask_voters(assessment, own).await? else { return Ok(Plan::Wait) };
             takeover
         } else if verdict.may_write() || self.config.purpose == Purpose::Inspect {
@@ -215,11 +228,12 @@ impl Startup<'_> {
     }
 
     /// Returns the takeover of the copy that `--accept-metadata` names, unless the flag has no effect.
-    async fn accepted(&self, assessment: &Assessment) -> Result<Option<Takeover>> {
+    async fn accepted(&self, assessment: &Assessment, own: &Position) -> Result<Option<Takeover>> {
         let (Context { env, node, .. }, Some(id)) = (&self.context, &self.config.accept_metadata) else {
             return Ok(None);
         };
-        let is_needed = |choice: &Choice| choice.is_aside || assessment.count.verdict != Verdict::Majority;
+        let is_unproven = assessment.count.verdict != Verdict::Majority || own.has_other_voters(*node);
+        let is_needed = |choice: &Choice| choice.is_aside || is_unproven;
         let Some(choice) = assessment.choices().into_iter().find(|choice| choice.id == *id).filter(is_needed) else {
             if self.remind_at == self.began {
                 tracing::warn!(id, "--accept-metadata has no effect: the ID is outdated, or the disks need no consent");
@@ -227,41 +241,49 @@ impl Startup<'_> {
             return Ok(None);
         };
         let preview = self.context.preview(std::slice::from_ref(&choice.directory)).await?;
-        if choice.is_aside && preview.position.has_other_voters(*node) {
+        let own = preview.position.clone().above(assessment.floor());
+        if choice.is_aside && own.has_other_voters(*node) {
             return Err(Error::AsideOfVoter { path: choice.directory });
         }
         let mut takeover = assessment.accept(env, choice, &preview);
-        if takeover.chosen.is_some() || !assessment.proof().is_current() {
+        if takeover.chosen.is_some() || !assessment.proof().is_current() || own.has_other_voters(*node) {
             takeover.doubt(env);
         }
-        if 1 < preview.position.members.len() {
+        if 1 < own.members.len() {
             // A leader would resume its term, and give the IDs of forgotten entries to others.
-            let (term, _) = preview.position.above(assessment.floor()).floor.vote;
-            takeover.epoch.floor = Some(Floor { vote: (term + 1, 0), last: None });
+            let mut floor = Floor { vote: (own.floor.vote.0 + 1, 0), last: None };
+            if own.has_other_voters(*node) && self.config.purpose == Purpose::Serve {
+                // The operator's consent replaces only the responses of the silent voters.
+                self.listen(&own, assessment.count.verdict).await?;
+                floor = floor.and(voters::ask(self.links, *node, &own).await.floor);
+            }
+            takeover.epoch.floor = Some(floor);
         }
         Ok(Some(takeover))
     }
 
-    /// Returns the takeover of the newest mirror, once all other voters have reported their positions.
-    async fn ask_voters(&self, assessment: &Assessment, own: &Position) -> Result<Option<Takeover>> {
+    /// Returns the takeover of the newest mirror, once the other voters have reported their positions.
+    ///
+    /// Even a majority of the witnesses asks, because a node with other voters may have continued without them. It is
+    /// rarely outdated, so it gives up on silent voters after the wait for late disks.
+    async fn ask_voters(&mut self, assessment: &Assessment, own: &Position) -> Result<Option<Takeover>> {
         let (Context { env, node, .. }, verdict) = (&self.context, assessment.count.verdict);
-        self.listen(own).await?;
-        let wait = match verdict {
-            Verdict::Replaced => Duration::ZERO,
-            Verdict::Half => HALF_WAIT,
-            _ => MINORITY_WAIT,
-        };
-        if env.clock.monotonic() < self.began + wait {
+        self.listen(own, verdict).await?;
+        if !self.has_waited(verdict) {
             return Ok(None);
         }
-        let floor = match voters::ask(self.links, *node, own).await {
-            Ok(floor) => floor,
-            Err(_) if self.links.peers.report_removal().await => return Err(Error::Removed { node: *node }),
-            Err(silent) => {
-                tracing::debug!(?silent, "waiting for the other voters");
-                return Ok(None);
+        let Poll { floor, silent, has_quorum } = voters::ask(self.links, *node, own).await;
+        let may_give_up = verdict == Verdict::Majority && has_quorum && self.has_waited(Verdict::Minority);
+        if !silent.is_empty() && !may_give_up {
+            if self.silent.replace(silent.clone()).as_ref() != Some(&silent) {
+                tracing::warn!(?silent, "waiting for the other voters");
             }
-        };
+            return if self.links.peers.report_removal().await {
+                Err(Error::Removed { node: *node })
+            } else {
+                Ok(None)
+            };
+        }
         let mut takeover = match verdict.has_sources() {
             true => Takeover { epoch: assessment.successor(env), chosen: None },
             false => match assessment.newest(&self.context).await {
@@ -269,18 +291,29 @@ impl Startup<'_> {
                 None => return Ok(None),
             },
         };
-        tracing::warn!("the other voters let this node start, although {}", assessment.proof());
+        tracing::warn!(?silent, "the other voters let this node start, although {}", assessment.proof());
         takeover.epoch.floor = Some(floor);
         Ok(Some(takeover))
     }
 
-    /// Lets the other nodes ask for the position `own`.
-    async fn listen(&self, own: &Position) -> Result<()> {
+    /// Returns whether the time for late disks has passed.
+    fn has_waited(&self, verdict: Verdict) -> bool {
+        let wait = match verdict {
+            Verdict::Majority | Verdict::Replaced => Duration::ZERO,
+            Verdict::Half => HALF_WAIT,
+            _ => MINORITY_WAIT,
+        };
+        self.began + wait <= self.context.env.clock.monotonic()
+    }
+
+    /// Connects to the other nodes. They can ask for the position `own` once no late disk is expected to improve it.
+    async fn listen(&self, own: &Position, verdict: Verdict) -> Result<()> {
         let Some(file) = &self.identity.file else { return Ok(()) };
         let node = self.config.node.as_ref().ok_or(Error::NeedsAddress { node: self.identity.node })?;
         let server = match self.links.server() {
             Some(server) => server,
             None => {
+                self.links.refuse_twin(&file.credentials, &node.address, &own.members).await?;
                 let server = self.links.open(&file.credentials, &node.address).await?;
                 let members = own.members.iter().map(|(id, address)| (NodeId(*id), address.clone()));
                 self.links
@@ -288,7 +321,9 @@ impl Startup<'_> {
                 server
             }
         };
-        server.register(&[Method::Position], Arc::new(own.clone()));
+        if self.has_waited(verdict) {
+            server.register(&[Method::Position], Arc::new(own.clone()));
+        }
         Ok(())
     }
 
@@ -296,11 +331,12 @@ impl Startup<'_> {
     async fn wait(&mut self, assessment: Assessment, own: Position, is_repeated: bool) -> Result<()> {
         let (now, asks) = (self.context.env.clock.monotonic(), own.has_other_voters(self.identity.node));
         if self.config.purpose != Purpose::Serve || !(self.config.waits_for_disks || asks) {
-            return Err(assessment.refusal(&self.context, &self.config.disks).await);
+            return Err(assessment.refusal(&self.context, self.config).await);
         }
-        self.listen(&own).await?;
+        self.listen(&own, assessment.count.verdict).await?;
+        self.config.is_waiting.store(true, Ordering::Relaxed);
         if !is_repeated || self.remind_at <= now {
-            let refusal = assessment.refusal(&self.context, &self.config.disks).await;
+            let refusal = assessment.refusal(&self.context, self.config).await;
             match asks {
                 true => tracing::warn!("waiting for the missing disks, or until all other voters respond: {refusal}"),
                 false => tracing::error!("waiting for disks: {refusal}"),

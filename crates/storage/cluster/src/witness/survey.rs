@@ -12,7 +12,7 @@ use super::count::Testimony;
 use super::epoch::{Epoch, Ledger, Place, start_of};
 use super::file;
 use super::relocation::Relocation;
-use crate::disks::{Found, Site, added_list, look, marker, meta_directory};
+use crate::disks::{Found, Site, added_list, look, marker, meta_directory, mount_depth_max};
 use crate::error::{Error, Result};
 
 /// A present disk.
@@ -34,6 +34,8 @@ pub(super) struct Survey {
     /// The number of directories that the settings name.
     pub(super) named_count: usize,
     pub(super) disks: BTreeMap<DiskId, Seen>,
+    /// The blank directories in which added disks were expected.
+    vacancies: Vec<Site>,
 }
 
 impl Seen {
@@ -60,6 +62,12 @@ impl Seen {
         0 < self.ledger().number() && self.start <= start_of(self.ledger().number())
     }
 
+    /// Returns whether the disk also exists at the other path that its epoch records. Blocks.
+    pub(super) fn is_copy(&self, env: &Env, own: DiskId) -> bool {
+        let recorded = self.ledger().epoch.as_ref().and_then(|epoch| epoch.places.get(&own));
+        recorded.and_then(|it| Relocation::of(env, own, it.path(), self.place.path())).is_some_and(|it| it.is_copy)
+    }
+
     /// Returns the paths at which the disk's ledger expects added disks. Blocks.
     fn added(&self, env: &Env, own: DiskId) -> Vec<(DiskId, PathBuf)> {
         let mut added = Vec::new();
@@ -71,7 +79,7 @@ impl Seen {
             for (disk, place) in
                 epoch.places.iter().filter(|(disk, place)| place.is_added && epoch.witnesses.contains(disk))
             {
-                let paths = Relocation::candidates(relocation.as_ref(), place.path());
+                let paths = Relocation::candidates(env, relocation.as_ref(), place.path());
                 added.extend(paths.into_iter().map(|path| (*disk, path)));
             }
         }
@@ -89,7 +97,8 @@ impl Survey {
     ///
     /// [`Error::UnknownFormat`].
     pub(super) fn take(env: &Env, named: Vec<Site>, cluster_id: u128, relocation: Option<&Relocation>) -> Result<Self> {
-        let mut survey = Self { named_count: named.len(), sites: Vec::new(), disks: BTreeMap::new() };
+        let mut survey =
+            Self { named_count: named.len(), sites: Vec::new(), disks: BTreeMap::new(), vacancies: Vec::new() };
         for site in named {
             survey.push(env, site, false)?;
         }
@@ -102,13 +111,24 @@ impl Survey {
                 true => seen.added(env, *own),
                 false => listed(env, &site.path, relocation),
             };
-            for (disk, path) in added {
-                let expected = DiskIdentity { cluster_id, disk_id: disk.0 };
-                if survey.sites.iter().all(|site| site.path != path && site.disk() != Some(disk)) {
-                    // Any problem with the directory is reported later, when the roster's disks are opened.
-                    let site = look(env, &path, survey.newest_start()).ok();
-                    let site = site.filter(|site| matches!(site.found, Found::Disk(found) if found == expected));
-                    site.map_or(Ok(()), |site| survey.push(env, site, true))?;
+            let is_expected =
+                |found| added.iter().any(|(disk, _)| found == DiskIdentity { cluster_id, disk_id: disk.0 });
+            for (_, path) in &added {
+                let is_known = survey.sites.iter().chain(&survey.vacancies).any(|site| site.path == *path);
+                // Any problem with the directory is reported later, when the roster's disks are opened.
+                let Some(Ok(mut site)) = (!is_known).then(|| look(env, path, survey.newest_start())) else { continue };
+                match site.found {
+                    // Added disks can exchange their mount points.
+                    Found::Disk(found)
+                        if is_expected(found) && survey.sites.iter().all(|it| it.disk() != site.disk()) =>
+                    {
+                        survey.push(env, site, true)?;
+                    }
+                    Found::Blank => {
+                        site.discount_bare_mount(env, mount_depth_max(env, &survey.sites));
+                        survey.vacancies.push(site);
+                    }
+                    _ => {}
                 }
             }
         }
@@ -165,7 +185,7 @@ impl Survey {
         let is_new = |other: DiskId| {
             !epoch.places.contains_key(&other) && self.disks.get(&other).is_some_and(|seen| !seen.is_marked)
         };
-        self.sites.iter().filter(|site| site.path == place.path()).any(|site| match site.found {
+        self.sites.iter().chain(&self.vacancies).filter(|site| site.path == place.path()).any(|site| match site.found {
             Found::Blank => site.is_mount_point || !place.is_mount_point,
             _ => site.disk().is_some_and(is_new),
         })
@@ -182,14 +202,15 @@ impl Survey {
     /// Returns whether `other` has found the same.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         let kind = |site: &Site| (std::mem::discriminant(&site.found), site.is_mount_point);
-        self.disks == other.disks && self.sites.iter().map(kind).eq(other.sites.iter().map(kind))
+        let kinds = |survey: &Self| Vec::from_iter(survey.sites.iter().chain(&survey.vacancies).map(kind));
+        self.disks == other.disks && kinds(self) == kinds(other)
     }
 }
 
 /// Returns the paths at which the file `added-disks` of the disk at `disk` expects added disks. Blocks.
 fn listed(env: &Env, disk: &Path, relocation: Option<&Relocation>) -> Vec<(DiskId, PathBuf)> {
     let candidates = |(disk, path): (DiskId, PathBuf)| {
-        Relocation::candidates(relocation, &path).into_iter().map(move |path| (disk, path))
+        Relocation::candidates(env, relocation, &path).into_iter().map(move |path| (disk, path))
     };
     added_list::read(env, disk).into_iter().flat_map(candidates).collect()
 }

@@ -24,18 +24,18 @@ const DEADLINE: Duration = Duration::from_secs(3);
 
 /// The Raft state of one node. It is the response to the call `raft/position`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Position {
+pub(crate) struct Position {
     /// The node's vote and last log entry.
     pub(super) floor: Floor,
     /// The voters of the latest membership in the node's log.
     pub(super) voters: BTreeSet<u64>,
     /// The address of each member of that membership.
-    pub(super) members: BTreeMap<u64, String>,
+    pub(crate) members: BTreeMap<u64, String>,
 }
 
 impl Position {
     /// Reads the position from the log. Blocks.
-    pub(super) fn read(opened: &Opened) -> Result<Self> {
+    pub(crate) fn read(opened: &Opened) -> Result<Self> {
         let last = opened.log.state().last;
         let vote = kept_vote(opened)?.map_or((0, 0), |vote| (vote.leader_id().term, vote.leader_id().node_id));
         let membership = effective_membership(opened)?;
@@ -66,21 +66,28 @@ pub(super) fn floor_of<'a>(node: NodeId, positions: impl IntoIterator<Item = &'a
     Floor { vote: if leader == node.0 { (term + 1, 0) } else { floor.vote }, ..floor }
 }
 
-/// Asks all other voters for their positions, and returns the floor of `node`. The newest log decides who the voters
+/// The result of [`ask`].
+pub(super) struct Poll {
+    /// The floor of the voters that have responded.
+    pub(super) floor: Floor,
+    /// The voters that have not responded.
+    pub(super) silent: Vec<u64>,
+    /// Whether the others are a quorum.
+    pub(super) has_quorum: bool,
+}
+
+/// Asks all other voters for their positions, and computes the floor of `node`. The newest log decides who the voters
 /// are, because `own` may be outdated.
-///
-/// # Errors
-///
-/// The voters that have not responded.
-pub(super) async fn ask(links: &Links, node: NodeId, own: &Position) -> std::result::Result<Floor, Vec<u64>> {
+pub(super) async fn ask(links: &Links, node: NodeId, own: &Position) -> Poll {
     let mut positions = BTreeMap::from([(node.0, own.clone())]);
     let mut asked = BTreeSet::from([node.0]);
     loop {
         let newest = positions.values().max_by_key(|position| position.floor.last).unwrap_or(own).clone();
         let new: Vec<u64> = newest.voters.difference(&asked).copied().collect();
         if new.is_empty() {
-            let silent: Vec<u64> = newest.voters.into_iter().filter(|voter| !positions.contains_key(voter)).collect();
-            return if silent.is_empty() { Ok(floor_of(node, positions.values())) } else { Err(silent) };
+            let silent = Vec::from_iter(newest.voters.iter().copied().filter(|voter| !positions.contains_key(voter)));
+            let has_quorum = 2 * silent.len() < newest.voters.len();
+            return Poll { floor: floor_of(node, positions.values()), silent, has_quorum };
         }
         let others = newest.members.into_iter().filter(|(id, address)| *id != node.0 && !address.is_empty());
         links.expect(others.map(|(id, address)| (NodeId(id), address)));
@@ -100,12 +107,16 @@ pub(super) async fn ask(links: &Links, node: NodeId, own: &Position) -> std::res
     }
 }
 
-/// Raises the stored Raft vote to that of `floor`. Call it before Raft starts. Durable on return.
+/// Raises the stored Raft vote of `node`, which has the position `own`, to that of `floor`. Call it before Raft starts.
+/// Durable on return.
+///
+/// A node with other voters never resumes its term as the leader, because it cannot detect an old image of all disks.
 ///
 /// # Errors
 ///
 /// As [`keep_vote`].
-pub(crate) async fn raise_vote(opened: &Opened, floor: Floor) -> Result<()> {
+pub(crate) async fn raise_vote(opened: &Opened, node: NodeId, own: Position, floor: Floor) -> Result<()> {
+    let floor = if own.has_other_voters(node) { floor_of(node, [&own.above(floor)]) } else { floor };
     let vote = Vote::new(floor.vote.0, floor.vote.1);
     if 0 < floor.vote.0 && kept_vote(opened)? < Some(vote) { keep_vote(opened, vote).await } else { Ok(()) }
 }

@@ -247,6 +247,10 @@ async fn a_copy_never_uses_the_disks_of_the_original() {
             let expected = if copied == 1 { Start::Waits } else { Start::Writes };
             assert_eq!(start(&mut world, &settings, "photos").await, expected, "{has_epochs}, {copied}");
         }
+        if has_epochs && copied == 1 {
+            let refusal = world.later().try_open(&settings).await.err().unwrap().to_string();
+            assert!(refusal.contains("the missing ones belong to the original"), "{refusal}");
+        }
         assert!(before == contents(&world, Path::new("/srv")), "{has_epochs}, {copied}");
     }
 }
@@ -267,6 +271,21 @@ async fn a_moved_store_finds_its_added_disks() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn added_disks_can_exchange_their_paths_and_be_replaced() {
+    let mut world = grown().await;
+    for (from, to) in [(2, 9), (3, 2), (9, 3)] {
+        world.files.rename(&path(from), &path(to)).unwrap();
+    }
+    assert_eq!(start(&mut world, &config(1), "photos").await, Start::Writes);
+    for (lost, expected) in [(2, Start::Writes), (3, Start::Reads)] {
+        world.files.vanish(&path(lost));
+        assert_eq!(start(&mut world, &config(1), "photos").await, expected, "without disk {lost}");
+    }
+    world.make_directory(3);
+    assert_eq!(start(&mut world, &config(1), "photos").await, Start::Writes);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_first_directory_makes_no_new_store() {
     let mut world = grown().await;
     world.files.vanish(&path(1));
@@ -276,6 +295,20 @@ async fn a_lost_first_directory_makes_no_new_store() {
     run(&mut world, &config_of(vec![9]), "unrelated").await;
     (2..=3).for_each(|number| world.files.rename(&path(number), &path(number + 10)).unwrap());
     run(&mut world, &config(3), "in-the-place-of-a-renamed-store").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lost_directory_below_a_mount_point_makes_no_new_store() {
+    let world = World::new(58);
+    let settings = ClusterConfig { disks: vec![path(1).join("data")], ..config(1) };
+    (1..=2).for_each(|number| world.make_directory(number));
+    let node = world.try_open(&settings).await.unwrap();
+    node.add_disk(1, &path(2).join("data"), None).await.unwrap();
+    world.let_rounds_pass().await;
+    node.close().await.unwrap();
+    world.files.vanish(&path(1));
+    let error = world.later().try_open(&settings).await.err().unwrap();
+    assert!(error.to_string().contains("stonecrop server /srv/d1/data /srv/d2/data"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -7,8 +7,11 @@ use crate::maintenance::Maintenance;
 use crate::maintenance::rewrite::has_tier;
 use crate::tier::COPIED;
 
+/// The prefix of the documents that describe replication sites.
+const SITES: &str = "sites/site/";
+
 impl Maintenance {
-    /// Returns a warning for each open doubt about the metadata, and one for a copied store that has a tier.
+    /// Returns a warning for each open doubt about the metadata, and one for a copied store with a tier or a site.
     ///
     /// # Errors
     ///
@@ -19,7 +22,9 @@ impl Maintenance {
         let doubts = Doubts::read(view.as_ref()).map_err(Error::of_document)?;
         let mut warnings: Vec<String> = doubts.open.values().map(warning).collect();
         let is_copy = CopyCheck::is_marked(view.as_ref()).map_err(Error::of_document)?;
-        warnings.extend((is_copy && has_tier(store.cluster().topology().classes())).then(|| COPIED.to_owned()));
+        if is_copy && (has_tier(store.cluster().topology().classes()) || store.documents().knows_any(SITES).await?) {
+            warnings.push(COPIED.to_owned());
+        }
         Ok(warnings)
     }
 }

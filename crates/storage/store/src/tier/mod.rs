@@ -60,8 +60,8 @@ pub use sweep::{SweepMode, SweepReport};
 pub(crate) use upload::{delete, repair, upload};
 
 /// The reason why a copy of a store deletes nothing at its tiers, with the remedy, as a phrase.
-pub(crate) const COPIED: &str = "this store is a copy, so it deletes nothing at its tiers (if the original is gone \
-    for good, run `stonecrop admin class sweep --claim`)";
+pub(crate) const COPIED: &str = "this store is a copy, so it deletes nothing at its tiers and does not replicate \
+    (if the original is gone for good, run `stonecrop admin metadata claim`)";
 
 /// The connections of this process to tiers, and the memory for requests to them.
 pub(crate) struct Tiers {
@@ -100,6 +100,26 @@ impl RemoteTiers<'_> {
     /// Sets the connector that opens remote buckets. Until then, all tiers are unavailable. Later calls have no effect.
     pub fn set_connector(self, connector: Arc<dyn TierConnector>) {
         self.store.bodies().tiers.connector.get_or_init(|| connector);
+    }
+
+    /// Fails if the store is a copy of another, with which it shares its tiers and its replication sites.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::ClassRefused`] with the remedy; `Unavailable` when the metadata cannot be read.
+    pub async fn refuse_copy(self) -> Result<()> {
+        if self.is_copy().await? { Err(Error::ClassRefused { reason: COPIED.to_owned() }) } else { Ok(()) }
+    }
+
+    /// Declares that no other copy of the store runs. Returns whether it was marked as a copy. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be changed.
+    pub async fn claim(self) -> Result<bool> {
+        let was_copy = self.is_copy().await?;
+        self.store.bodies().tiers.copy_check.claim().await.map_err(Error::of_document)?;
+        Ok(was_copy)
     }
 
     /// Returns whether the store is a copy of another, which may need the objects at the tiers.

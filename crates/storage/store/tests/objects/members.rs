@@ -11,6 +11,7 @@ use disk::Disk;
 use env::{Env, Files, SimFiles};
 use erasure::ShardIdentity;
 use futures_util::TryStreamExt;
+use meta::level::{self, FeatureLevel};
 use placement::{DiskId, Slot};
 use store::bucket::NewBucket;
 use store::{GetRequest, Maintenance, PutRequest, Queues, Store, StoreConfig};
@@ -39,12 +40,20 @@ pub struct Settings {
     pub absence_max: Duration,
     /// The number of consecutive nodes in one rack. `None` configures no racks.
     pub nodes_per_rack: Option<usize>,
+    /// The highest feature level that the nodes support.
+    pub highest_level: FeatureLevel,
 }
 
 impl Settings {
     /// Returns the settings of a cluster that quickly declares absent disks lost.
     pub fn new(profile: &'static str, store: StoreConfig) -> Self {
-        Self { profile, store, absence_max: Duration::from_secs(1), nodes_per_rack: None }
+        Self {
+            profile,
+            store,
+            absence_max: Duration::from_secs(1),
+            nodes_per_rack: None,
+            highest_level: level::HIGHEST,
+        }
     }
 }
 
@@ -66,7 +75,7 @@ impl Member {
         disks.iter().for_each(|disk| files.mount(disk));
         let address = free_address(&env).await;
         let rack = settings.nodes_per_rack.map_or_else(String::new, |nodes| format!("rack {}", number.div_ceil(nodes)));
-        let config = ClusterConfig {
+        let mut config = ClusterConfig {
             node: Some(NodeConfig { address: address.clone(), rack, entry, discovery: None }),
             profile: Some(settings.profile.parse().unwrap()),
             extent_size_max: 4 << 20,
@@ -74,6 +83,7 @@ impl Member {
             absence_max: settings.absence_max,
             ..ClusterConfig::new(disks)
         };
+        config.meta.highest_level = settings.highest_level;
         let cluster = Arc::new(Cluster::open(&env, config).await.unwrap());
         let (store, maintenance, queues) = Store::open(env, cluster.clone(), settings.store.clone()).await.unwrap();
         Self { address, files, cluster, store, maintenance, queues }

@@ -271,7 +271,7 @@ async fn a_copy_deletes_nothing_at_a_tier_until_it_claims_it() {
     tiered.node.finish_rewriting().await;
     tiered.end_intent_epoch().await;
     let refused = tiered.node.store.tiers().sweep(&request(), SweepMode::Delete).await.unwrap_err();
-    assert!(refused.to_string().contains("--claim"), "{refused}");
+    assert!(refused.to_string().contains("metadata claim"), "{refused}");
     assert_eq!(tiered.tier.objects().len(), 1);
 
     assert_eq!(tiered.sweep(SweepMode::Claim).await.objects, 1);

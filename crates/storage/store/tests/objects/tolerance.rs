@@ -6,6 +6,7 @@ use std::time::Duration;
 use cluster::{Cluster, DiskCommand, Error, HealthState, LocalMetadata, Losses, Work};
 use env::{Env, SimFiles};
 use meta::{level, query};
+use placement::NodeId;
 use store::bucket::NewBucket;
 
 use crate::members::{Member, Settings, World};
@@ -101,6 +102,22 @@ async fn handoff_shards_count_on_their_disks_until_they_have_returned() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_check_before_a_stop_counts_handoff_shards_without_their_index() {
+    let highest_level = level::HANDOFF_INDEX - 1;
+    let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("4+2", Node::config()) };
+    let world = World::start(Settings { highest_level, ..settings }, 3, 3).await;
+    write_without(&world, &[(2, 0), (2, 1)], 3).await;
+    let (cluster, mut safe) = (&world.members[0].cluster, Vec::new());
+    for node in 1..=2 {
+        safe.push(cluster.judge_stop(node).await.unwrap().safe);
+        let without = cluster.health_status_without(NodeId(node)).await.unwrap();
+        assert_eq!(safe.last(), Some(&without.tolerance.reads.is_some()), "node {node}");
+    }
+    assert!(safe.contains(&false));
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_upgrade_indexes_the_older_handoff_shards() {
     let open = async |files: SimFiles, highest_level| {
         let mut config = Node::cluster_config(7, "4+2");
@@ -182,5 +199,6 @@ async fn a_disk_is_removed_through_another_node_only_after_its_own_has_released_
     eventually("the disk is never empty", async || shown().await.is_some_and(|(state, _)| state == "empty")).await;
     asked.cluster.remove_disk(&disk.to_string()).await.unwrap();
     assert!(!LocalMetadata::of(&owner.cluster).disks().witnesses.contains(&disk));
+    assert_eq!(asked.cluster.remove_disk(&disk.to_string()).await.unwrap(), disk.to_string(), "a repetition");
     world.close().await;
 }

@@ -28,8 +28,6 @@ use crate::terminal::{self, Consent, StatusLine};
 /// outlasts a restart of the queried node.
 const FAILED_LOOKS_MAX: u64 = 600;
 
-const CLAIM_QUESTION: &str = "Every other copy of this store will lose data at the tiers. Is this store the only copy?";
-
 pub(super) async fn run(
     session: &Session,
     arguments: &AdminArguments,
@@ -44,7 +42,7 @@ pub(super) async fn run(
         ClassAction::Remove(change) => apply(session, arguments, change, class_request(Method::DELETE, change)).await?,
         ClassAction::Sweep { tier, credentials_file, dry_run, claim } => {
             if *claim {
-                consent(arguments.yes).confirm(CLAIM_QUESTION)?;
+                super::metadata::confirm_claim(arguments)?;
             }
             if !dry_run && Consent::if_attended(arguments.yes) == Consent::Ask {
                 let trial = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: true, claim: false };

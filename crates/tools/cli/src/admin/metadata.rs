@@ -1,6 +1,6 @@
-//! `stonecrop admin metadata`: lists the doubts about the metadata, and confirms them.
+//! `stonecrop admin metadata`: lists and confirms the doubts about the metadata, and claims a copied store.
 
-use admin_wire::metadata::{Doubts, MetadataConfirmation};
+use admin_wire::metadata::{Claimed, Doubts, MetadataConfirmation};
 use s3_client::count;
 
 use super::report;
@@ -29,12 +29,23 @@ pub(super) async fn confirm(session: &Session, arguments: &AdminArguments) -> an
     report(arguments, &session.request(Request::post("metadata/confirm").with(&confirmation)).await?)
 }
 
+/// Asks whether the store may be claimed.
+pub(super) fn confirm_claim(arguments: &AdminArguments) -> anyhow::Result<()> {
+    let effect = "Every other copy of this store will lose data at the tiers and at the replication sites.";
+    Ok(consent(arguments.yes).confirm(&format!("{effect} Is this store the only copy?"))?)
+}
+
+pub(super) fn claimed(Claimed { was_copy }: Claimed) -> String {
+    if was_copy { "the store is no longer marked as a copy\n" } else { "the store is not marked as a copy\n" }
+        .to_owned()
+}
+
 /// Formats the `doubts` that `action` has listed or confirmed.
 pub(super) fn text(action: &MetadataAction, doubts: &Doubts) -> String {
     match (action, doubts.doubts.len()) {
         (_, 0) => NO_DOUBTS.to_owned(),
         (MetadataAction::List, _) => list(doubts),
-        (MetadataAction::Confirm, confirmed) => format!("confirmed {}\n", count(confirmed as u64, "doubt")),
+        (_, confirmed) => format!("confirmed {}\n", count(confirmed as u64, "doubt")),
     }
 }
 

@@ -104,6 +104,9 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
         if let AdminCommand::Metadata(MetadataAction::Confirm) = &arguments.command {
             return metadata::confirm(&session, arguments).await.map(|()| ExitCode::SUCCESS);
         }
+        if let AdminCommand::Metadata(MetadataAction::Claim) = &arguments.command {
+            metadata::confirm_claim(arguments)?;
+        }
         if let AdminCommand::Bundle = &arguments.command {
             return bundles::convert(&session, arguments).await;
         }

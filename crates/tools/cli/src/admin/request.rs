@@ -12,8 +12,8 @@ use serde::Serialize;
 
 use super::limits;
 use crate::arguments::{
-    AccountAction, AdminCommand, BucketAction, DiskAction, HealAction, NodeAction, RebalanceAction, ReclaimScope,
-    ScrubAction, TableAction, UpgradeAction,
+    AccountAction, AdminCommand, BucketAction, DiskAction, HealAction, MetadataAction, NodeAction, RebalanceAction,
+    ReclaimScope, ScrubAction, TableAction, UpgradeAction,
 };
 
 /// The characters to escape in a signed path: all except unreserved characters (RFC 3986, section 2.3) and the slash.
@@ -72,6 +72,7 @@ impl Request {
             AdminCommand::Rebalance(RebalanceAction::Resume(_)) => Self::post("rebalance/resume"),
             AdminCommand::Scrub(ScrubAction::Status(_)) => Self::get("scrub"),
             AdminCommand::Scrub(ScrubAction::Start) => Self::post("scrub/start"),
+            AdminCommand::Metadata(MetadataAction::Claim) => Self::post("metadata/claim"),
             AdminCommand::Metadata(_) => Self::get("metadata/doubts"),
             AdminCommand::Held => Self::get("held"),
             AdminCommand::Reclaim(ReclaimScope { all: false }) => Self::post("reclaim"),

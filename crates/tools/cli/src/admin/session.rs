@@ -88,8 +88,12 @@ impl Session {
                 result => result,
             }
         };
-        let is_removal = matches!(command, AdminCommand::Disk(DiskAction::Remove { .. }));
-        self.read(if is_removal { SCAN_TIME_LIMIT } else { TIME_LIMIT }, pending).await
+        let may_scan = matches!(
+            command,
+            AdminCommand::Disk(DiskAction::Remove { .. } | DiskAction::Offline { .. })
+                | AdminCommand::SafeToStop { .. }
+        );
+        self.read(if may_scan { SCAN_TIME_LIMIT } else { TIME_LIMIT }, pending).await
     }
 
     /// Sends `request` in this release's format, without a fallback.

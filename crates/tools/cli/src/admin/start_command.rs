@@ -7,14 +7,16 @@ use crate::terminal::text::quoted;
 /// Formats the advice. The command has no flags, because those of the running server may contain secrets.
 pub(super) fn advice(StartCommand { node, named, directories }: &StartCommand) -> String {
     let count = directories.len();
+    let risk = "and would not find the store if the named ones are lost";
     let finding = match named {
-        Some(named) => format!("the start command of node {node} names only {named} of its {count} disks"),
-        None => format!("the start command of node {node} may not name all of its {count} disks"),
+        Some(0) => format!("the start command of node {node} names none of its disks, and would not find the store"),
+        Some(named) => format!("the start command of node {node} names only {named} of its {count} disks, {risk}"),
+        None => format!("the start command of node {node} may not name all of its {count} disks, {risk}"),
     };
     let words = Vec::from_iter(directories.iter().map(|directory| quoted(directory))).join(" ");
     format!(
-        "{finding}, and the node cannot start if the named ones are lost. Keep its flags, and name all disks in the \
-         command or in STONECROP_DISKS:\n  stonecrop server {words}\n"
+        "{finding}. Keep its flags, and name all disks in the command \
+         or in STONECROP_DISKS:\n  stonecrop server {words}\n"
     )
 }
 

@@ -12,7 +12,9 @@ use serde_json::Value;
 use super::{
     activity, buckets, bundles, class_text, inventory, limits, metadata, overview, start_command, table, upgrade, work,
 };
-use crate::arguments::{AccountAction, AdminCommand, BucketAction, DiskAction, NodeAction, TableAction};
+use crate::arguments::{
+    AccountAction, AdminCommand, BucketAction, DiskAction, MetadataAction, NodeAction, TableAction,
+};
 use crate::terminal::{Column, Table, Tone};
 
 /// Formats the response to `command`.
@@ -47,6 +49,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         AdminCommand::Heal(action) => work::heal(action, response)?,
         AdminCommand::Rebalance(action) => work::rebalance(action, response)?,
         AdminCommand::Scrub(action) => work::scrub(action, response)?,
+        AdminCommand::Metadata(MetadataAction::Claim) => metadata::claimed(read(response)?),
         AdminCommand::Metadata(action) => metadata::text(action, &read(response)?),
         AdminCommand::Held => work::held(&read(response)?),
         AdminCommand::Reclaim(_) => bundles::reclaimed(&read(response)?),

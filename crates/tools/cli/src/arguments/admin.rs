@@ -207,7 +207,7 @@ pub(crate) enum AdminCommand {
     ///
     /// The sizes exclude parity, and are upper bounds of what deleting the snapshots would free.
     Held,
-    /// List the doubts about the metadata, or confirm the metadata so that garbage collection resumes.
+    /// List or confirm the doubts about the metadata, or claim a store that was copied.
     #[command(subcommand)]
     Metadata(MetadataAction),
     /// Show or finish a rolling upgrade.
@@ -315,6 +315,11 @@ pub(crate) enum MetadataAction {
     /// The command lists the doubts, asks for confirmation, and confirms only the listed ones. Metadata mirrors that
     /// were set aside are deleted, and garbage collection resumes. Check first that the newest objects are present.
     Confirm,
+    /// Declare that this store is the only remaining copy, so that it replicates and deletes data at its tiers again.
+    ///
+    /// Run it after moving a store by copying its files. Another copy that still runs loses data at the tiers and at
+    /// the replication sites.
+    Claim,
 }
 
 /// The subcommands of `stonecrop admin upgrade`.

@@ -42,7 +42,7 @@ pub(crate) enum ClassAction {
         /// Count the unknown objects, and delete nothing.
         #[arg(long)]
         dry_run: bool,
-        /// Declare that this store is the only remaining copy, so that it deletes data at all its tiers again.
+        /// Also declare that this store is the only remaining copy, as `stonecrop admin metadata claim` does.
         ///
         /// The original, and every other copy, then loses the objects that this store does not need.
         #[arg(long, conflicts_with = "dry_run")]

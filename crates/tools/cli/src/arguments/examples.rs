@@ -118,6 +118,7 @@ pub const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin held", &["admin held"]),
     ("reclaim", &["reclaim", "reclaim --all"]),
     ("admin metadata", &["admin metadata list", "admin metadata confirm"]),
+    ("admin metadata claim", &["admin metadata claim", "admin metadata claim --yes"]),
     ("admin metadata list", &["admin metadata list"]),
     ("admin metadata confirm", &["admin metadata confirm", "admin metadata confirm --yes --json"]),
     ("admin upgrade", &["admin upgrade status"]),

@@ -95,7 +95,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let (cluster, id): (Overview, _) = (request.api().status("cluster").await?, request.required("node")?);
     let node = cluster.nodes.iter().find(|node| node.id.to_string() == id).ok_or_else(|| missing("node"))?;
     let safety = match health_status::is_available(&cluster) {
-        true => request.api().admin(Method::GET, &["nodes", id, "safe-to-stop"]).json().await,
+        true => safety(request, id).await,
         false => Err(Failure::invalid("the cluster is unavailable")),
     };
     let disks = grid::disks_of(&cluster, node);
@@ -119,6 +119,15 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             (card("Disks", html! { (table(&COLUMNS, &rows, "This node has no disks.")) (pager) }))
         }
     }))
+}
+
+/// Asks whether the node `id` can be stopped, unless each refresh of the page would read all manifests.
+async fn safety(request: &PageRequest, id: &str) -> Result<Safety> {
+    let upgrade: Upgrade = request.api().status("upgrade").await?;
+    if upgrade.level < upgrade.highest {
+        return Err(Failure::invalid(format!("use `stonecrop admin safe-to-stop {id}` until the upgrade is finished")));
+    }
+    request.api().admin(Method::GET, &["nodes", id, "safe-to-stop"]).json().await
 }
 
 fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Markup {

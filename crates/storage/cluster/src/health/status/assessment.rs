@@ -30,12 +30,12 @@ impl Evidence {
         if self.metadata.stops_writes || self.read_only().is_some() {
             of_slots.writes = None;
         }
-        let mut expected = of_slots.with_stripes(table, &disks, &summary.stripes);
+        let expected = match self.assumptions.is_strict && !summary.is_complete {
+            true => FaultTolerance { reads: None, ..of_slots },
+            false => of_slots.with_stripes(table, &disks, &summary.stripes),
+        };
         let mut tolerance = expected;
-        if self.assumptions.is_strict {
-            expected.reads = expected.reads.filter(|_| summary.is_complete);
-            tolerance = expected;
-        } else if !summary.is_complete || self.silent_nodes().next().is_some() {
+        if !self.assumptions.is_strict && (!summary.is_complete || self.silent_nodes().next().is_some()) {
             let known = self.clone().strict().assess(table).tolerance;
             let at_least =
                 |expected: Option<Losses>, known: Option<Losses>| Some(expected?.and(known.unwrap_or_default()));

@@ -13,7 +13,7 @@ use crate::health::availability::Availability;
 use crate::health::disk_reports::{DiskReport, DiskReports, NodeReport};
 use crate::health::status::HealthStatus;
 use crate::health::status::metadata::MetadataEvidence;
-use crate::health::stripes::StripeSummary;
+use crate::health::stripes::{StripeCounter, StripeSummary};
 use crate::topology::Topology;
 
 /// This node's view of disks, nodes, voters and stripes at one time.
@@ -48,6 +48,14 @@ pub(super) struct Assumptions {
 }
 
 impl Evidence {
+    /// Makes new observations for a what-if check. Polls all nodes, and reads all manifests if the handoff index is
+    /// incomplete.
+    pub(crate) async fn gather(cluster: &Cluster) -> meta::Result<Self> {
+        let stripes = StripeCounter::of(cluster).count_thoroughly().await?;
+        DiskReports::of(cluster).fetch_all(None).await;
+        Ok(cluster.evidence().with_stripes(stripes))
+    }
+
     /// Returns these observations for a check in which only what is known counts.
     pub(super) fn strict(mut self) -> Self {
         self.assumptions.is_strict = true;
@@ -73,9 +81,20 @@ impl Evidence {
     }
 
     /// Returns these observations with another summary of the stripes.
-    pub(crate) fn with_stripes(mut self, stripes: Arc<StripeSummary>) -> Self {
+    pub(super) fn with_stripes(mut self, stripes: Arc<StripeSummary>) -> Self {
         self.availability.stripes = stripes;
         self
+    }
+
+    /// Returns whether some objects lack more shards than their parity.
+    pub(crate) fn has_unreadable(&self) -> bool {
+        self.availability.stripes.has_unreadable
+    }
+
+    /// Returns whether a shard audit is needed to return handoff shards, because the handoff index omits some.
+    pub(crate) fn has_unindexed_handoffs(&self) -> bool {
+        let summary = &self.availability.stripes;
+        summary.lacks_handoff_index && summary.stripes.iter().any(|stripe| !stripe.handoffs.is_empty())
     }
 
     /// Returns whether `node` is not known to be down, but has not responded since the start of this node, since its
@@ -238,6 +257,11 @@ impl Evidence {
         voters.count / 2 < voters.live.len()
     }
 
+    /// See [`HealthStatus::is_ready`].
+    pub(super) fn is_ready(&self) -> bool {
+        self.has_majority() && !self.is_incomplete() && !self.metadata.is_stalled_here()
+    }
+
     /// Returns whether the cluster has fewer disks in total than the write quorum of the class STANDARD.
     pub(super) fn is_incomplete(&self) -> bool {
         self.topology.disks().len() < self.topology.standard_table().profile().write_quorum()
@@ -296,8 +320,17 @@ impl Cluster {
         if self.paused_work().repair { status.with_repair_paused() } else { status }
     }
 
-    /// Returns the health status that the cluster would have if `node` were down.
-    pub fn health_status_without(&self, node: NodeId) -> HealthStatus {
-        HealthStatus::of(&self.evidence().without_node(node))
+    /// Returns [`HealthStatus::is_ready`] without computing the fault tolerance. Performs no I/O.
+    pub fn is_ready(&self) -> bool {
+        self.evidence().is_ready()
+    }
+
+    /// Returns the health status that the cluster would have if `node` were down, from new observations.
+    ///
+    /// # Errors
+    ///
+    /// The metadata cannot be read.
+    pub async fn health_status_without(&self, node: NodeId) -> meta::Result<HealthStatus> {
+        Ok(HealthStatus::of(&Evidence::gather(self).await?.without_node(node)))
     }
 }

@@ -8,7 +8,7 @@ use placement::{DiskId, NodeId, Slot};
 
 use super::evidence::Evidence;
 use super::metadata::NO_SPACE;
-use super::tolerances::Tolerances;
+use super::tolerances::{PoolTolerance, Tolerances};
 use super::words::{BEING_REBUILT, NAMED_MAX, NO_PARITY, count, since};
 use crate::disks::cluster_disk::ClusterDisk;
 
@@ -113,7 +113,7 @@ impl Evidence {
                 }
                 Some(_) => "some objects cannot be read, because their shards are waiting for repair",
             };
-            return Some(phrase.to_owned());
+            return Some(in_class(tolerances.unreadable().unwrap_or(&tolerances.standard), phrase));
         }
         if self.read_only().is_some() {
             return Some(READ_ONLY.to_owned());
@@ -129,8 +129,7 @@ impl Evidence {
                 "no objects can be written: the metadata needs a majority of {all} disks, and has {working}"
             ));
         }
-        let phrase = too_few(takers, quorum);
-        Some(if pool.class == StorageClass::Standard { phrase } else { format!("in class {}, {phrase}", pool.class) })
+        Some(in_class(pool, &too_few(takers, quorum)))
     }
 
     /// Returns remarks on the configuration that are not faults.
@@ -140,7 +139,10 @@ impl Evidence {
         }
         let uncounted = "shards on handoff disks are not counted until the upgrade is finished";
         let uncounted = self.availability.stripes.lacks_handoff_index.then(|| uncounted.to_owned());
-        self.shared_drives().into_iter().chain(uncounted).collect()
+        let witnesses = self.running_voters().witnesses.filter(|it| it.count == 2 && 1 < self.node_count());
+        let sole =
+            witnesses.map(|_| "the only voter needs both of its disks (a third node removes that limit)".to_owned());
+        self.shared_drives().into_iter().chain(uncounted).chain(sole).collect()
     }
 
     /// Describes the directories that share a file system or a drive, if there are any.
@@ -161,6 +163,11 @@ impl Evidence {
 /// required.
 pub fn too_few(takers: usize, quorum: usize) -> String {
     format!("objects over 16 KiB cannot be written: {} new data, but the write quorum is {quorum}", take(takers))
+}
+
+/// Adds the class of `pool` to `phrase`, unless it is STANDARD.
+fn in_class(pool: &PoolTolerance, phrase: &str) -> String {
+    if pool.class == StorageClass::Standard { phrase.to_owned() } else { format!("in class {}, {phrase}", pool.class) }
 }
 
 fn take(disks: usize) -> String {

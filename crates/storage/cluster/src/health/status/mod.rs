@@ -87,8 +87,9 @@ pub struct HealthStatus {
     pub is_incomplete: bool,
     /// Whether this node is stalled: it cannot read the current metadata, although other nodes may.
     pub is_stalled: bool,
-    /// Whether a quorum of voters is available.
-    has_quorum: bool,
+    /// Whether some objects lack more shards than their parity. `tolerance` refers to the other objects.
+    pub has_unreadable: bool,
+    is_ready: bool,
     /// Why the metadata is read-only, with the remedy. Anonymous health checks must not show it.
     read_only: Option<String>,
     /// How many objects lack more shards than their parity, as a phrase.
@@ -121,7 +122,8 @@ impl HealthStatus {
             missing,
             warnings: Vec::new(),
             shortfall: evidence.shortfall_of(&tolerances),
-            has_quorum: evidence.has_majority(),
+            has_unreadable: evidence.has_unreadable(),
+            is_ready: evidence.is_ready(),
             read_only: evidence.read_only().map(|reason| reason.trim_end_matches('.').to_owned()),
             is_incomplete: evidence.is_incomplete(),
             is_stalled: evidence.metadata.is_stalled_here(),
@@ -204,7 +206,7 @@ impl HealthStatus {
     /// write quorum, whether or not they are available. Unreadable objects do not matter. They are unreadable on every
     /// node, so all nodes would turn away the requests for the other objects.
     pub fn is_ready(&self) -> bool {
-        self.has_quorum && !self.is_incomplete && !self.is_stalled
+        self.is_ready
     }
 
     /// Returns the status as one line, such as `DEGRADED: node 3 has been down for 12 s. Tolerates the loss of 1 more

@@ -40,6 +40,11 @@ impl Tolerances {
         pools.find(|pool| pool.state == PoolState::Open && pool.assessment.expected.writes.is_none())
     }
 
+    /// Returns a pool that cannot be read. The pool of the class STANDARD comes first.
+    pub(super) fn unreadable(&self) -> Option<&PoolTolerance> {
+        std::iter::once(&self.standard).chain(&self.others).find(|pool| pool.assessment.expected.reads.is_none())
+    }
+
     /// Describes the closed pools that tolerate fewer failures than new objects do. Returns an empty string if there
     /// are none.
     pub(super) fn weaker_closed_pools(&self) -> String {
