@@ -83,7 +83,7 @@ def test_init_jobs_mean_what_they_mean_to_mc(make_server, mc, tmp_path):
 @pytest.mark.skipif(shutil.which("systemd-escape") is None, reason="systemd is not installed")
 def test_the_service_is_ordered_after_the_mounts_that_can_hold_its_disks(tmp_path):
     points = ["/", "none", "/var", "/home", "/mntx", "/mnt/disk-1", "/srv/disk\\0401/", "/tank/a", "/my\\040disks/b"]
-    lines = ["# /dev/sdz /mnt/commented ext4", "", *(f"/dev/sda {point} ext4 nofail 0 2" for point in points)]
+    lines = ["# /dev/sdz /mnt/commented ext4", "", *(f"/dev/sda {point} ext4 nofail,x-systemd.required-by=stonecrop.service 0 2" for point in points)]
     lines.append("photos /mnt/photos fuse.s3fs x-systemd.requires=stonecrop.service 0 0\n")
     (tmp_path / "fstab").write_text("\n".join(lines))
     (tmp_path / "units/stonecrop.service.d").mkdir(parents=True)
