@@ -153,3 +153,11 @@ def test_a_copy_does_not_follow_a_copied_link_to_a_disk_of_the_original(make_ser
     before = (tmp_path / "elsewhere/witness-a").read_bytes()
     copy.start().stop()
     assert (tmp_path / "elsewhere/witness-a").read_bytes() == before
+    copy.disks += [copy.root / "second", copy.root / "third"]
+    for disk in copy.disks[:2]:
+        shutil.rmtree(disk)
+    server.start().stop()
+    for disk in copy.disks[:2]:
+        shutil.copytree(server.root / disk.name, disk)
+    with pytest.raises(RuntimeError, match="which the original uses"):
+        copy.start()

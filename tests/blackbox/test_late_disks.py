@@ -105,8 +105,9 @@ def test_half_of_the_disks_serve_reads_until_the_rest_returns_or_the_printed_com
     unplug(server.disks[0])
     before = contents(server.root)
     server.flags.append("--copy")
-    with pytest.raises(RuntimeError, match="--copy cannot be recorded"):
-        server.start()
+    server.start()
+    wait_until(lambda: "server --copy --accept-metadata" in server.log(), what="a command that keeps the flag")
+    server.stop()
     server.flags.clear()
     assert keys(server.start()) == ["early"] and not accepts(server, "refused")
     Operator(server)("admin", "scrub", "start", code=1, said="accepts no changes")
@@ -170,6 +171,7 @@ def test_a_voter_on_the_majority_that_it_had_left_behind_asks_the_others_and_a_c
     unplug(kept)
     recovered = subprocess.run([binary(), "recover", "--json", *left], capture_output=True, timeout=120)
     assert not json.loads(recovered.stdout)["is_metadata_current"]
+    assert subprocess.run([binary(), "recover", "--take-over", *left], capture_output=True, timeout=120).returncode == 1
     first.spawn()
     third.spawn()
     wait_until(lambda: "until all other voters respond" in first.log(), what="the wait for the second node")
@@ -199,3 +201,16 @@ def test_a_voter_with_half_of_its_disks_starts_during_the_first_run_of_the_found
     [advised] = re.findall(r"stonecrop (recover --take-over --accept-metadata .*)", refused.stderr)
     subprocess.run([binary(), *shlex.split(advised)], capture_output=True, check=True, timeout=120)
     assert keys(second.start()) == ["early"]
+
+
+@pytest.mark.nightly
+def test_a_node_that_lacks_a_disk_learns_that_its_voters_were_replaced(make_server):
+    nodes = start_three_nodes(make_server, disks=3)
+    learner = make_server(disks=3, flags=["--node-address", f"127.0.0.1:{free_port()}", *nodes[1].flags[2:]]).start()
+    assert keys(learner) == ["early"] and keys(nodes[2]) == ["early"]
+    for node in [*nodes, learner]:
+        node.kill()
+    subprocess.run([binary(), "recover", "--take-over", *learner.disks], capture_output=True, check=True, timeout=120)
+    learner.start()
+    unplug(nodes[2].disks[0])
+    assert keys(nodes[2].start()) == ["early"]

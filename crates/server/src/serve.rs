@@ -443,6 +443,7 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let mut cluster = config.cluster.clone();
     cluster.confirm_disks_without_parity = Some(confirm_at_start);
     cluster.waits_for_disks = true;
+    cluster.provenance = config.store.provenance;
     cluster.disk_files_max = resources.descriptors.disk_files_max;
     resources.memory.limit_cluster(&mut cluster);
     let usual = config.store.memory_size_max;

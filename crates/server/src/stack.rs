@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
-use cluster::{Cluster, ClusterConfig, LocalMetadata, Provenance, Purpose};
+use cluster::{Cluster, ClusterConfig, LocalMetadata, Purpose};
 use env::Env;
 use store::{Background, Maintenance, Store, StoreConfig};
 
@@ -53,12 +53,6 @@ impl Stack {
         let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
         let is_alone_at_start = cluster.topology().disks().values().all(|disk| disk.node == cluster.node());
         let named_directories = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path)).collect();
-        if let Some(reason) = LocalMetadata::of(&cluster).disks().read_only
-            && config.store.provenance == Provenance::Copy
-        {
-            cluster.close().await?;
-            anyhow::bail!("--copy cannot be recorded, and must be given together with the flag that follows: {reason}");
-        }
         let opened = {
             let _quorum_wait = cluster.suspend_timeouts();
             Store::open(env, cluster.clone(), config.store).await

@@ -174,7 +174,9 @@ impl Sites {
 
     pub(crate) async fn connect(&self, name: &str) -> Result<Arc<Connection>> {
         // A copy has the source ids of the original, so the site would accept its deletions.
-        self.store.tiers().refuse_copy().await?;
+        if self.store.tiers().is_copy().await? {
+            return Err(Error::Invalid(store::tier::COPIED));
+        }
         let site = self.site(name).await?.value;
         if let Some(kept) = self.connections.lock().get(name).filter(|kept| kept.site == site) {
             return Ok(kept.clone());

@@ -9,6 +9,7 @@ use disk::Maintenance;
 use meta_engine::MetaConfig;
 use placement::Profile;
 
+use crate::copy::Provenance;
 use crate::error::{Error, Result};
 use crate::security::ClusterSecret;
 
@@ -98,6 +99,8 @@ pub struct ClusterConfig {
     /// Whether a start waits for missing disks while it cannot prove its metadata current. Otherwise it fails, unless
     /// the node can ask other voters.
     pub waits_for_disks: bool,
+    /// The operator's statement about the store. A start that cannot record it repeats it in its advice.
+    pub provenance: Provenance,
     /// The flag that a start sets while it waits for disks.
     pub is_waiting: Arc<AtomicBool>,
     /// The ID of the copy of the metadata that an operator has chosen, although it may be outdated.
@@ -137,6 +140,7 @@ impl ClusterConfig {
             parity: None,
             confirm_disks_without_parity: None,
             waits_for_disks: false,
+            provenance: Provenance::Detected,
             is_waiting: Arc::default(),
             accept_metadata: None,
             extent_size_max: 256 << 20,

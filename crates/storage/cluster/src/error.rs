@@ -36,7 +36,10 @@ pub enum Error {
         second: PathBuf,
     },
     /// A former mount point is now an empty directory. Mount the disk, or a replacement for it.
-    #[error("{path:?} was a mount point and is now an empty directory: mount the disk or its replacement")]
+    #[error(
+        "{path:?} was a mount point and is now an empty directory: mount the disk or its replacement, or accept the \
+         directory with `stonecrop admin disk add`"
+    )]
     Unmounted {
         /// The directory.
         path: PathBuf,
@@ -66,6 +69,17 @@ pub enum Error {
         advice: String,
         /// One line for each copy of the metadata, and for each unreadable directory.
         details: Vec<String>,
+    },
+    /// A copy of a store would open a disk of the original through a symbolic link.
+    #[error(
+        "some directories are copies, but {link:?} links to {target:?}, which the original uses: replace the link by a \
+         copy of that directory, or specify {target:?} itself if the original will never run again"
+    )]
+    LinkToOriginal {
+        /// The named directory.
+        link: PathBuf,
+        /// The directory of the original.
+        target: PathBuf,
     },
     /// The directories are a copy of those of a node that is running.
     #[error(

@@ -13,6 +13,7 @@ use super::count::Verdict;
 use super::epoch::Epoch;
 use super::preview::Preview;
 use crate::config::{ClusterConfig, Purpose};
+use crate::copy::Provenance;
 use crate::disks::Found;
 use crate::error::Error;
 
@@ -91,7 +92,11 @@ pub(super) fn quoted(paths: &[PathBuf], separator: &str) -> String {
 }
 
 fn accept_command(id: &str, config: &ClusterConfig) -> String {
-    let command = if config.purpose == Purpose::TakeOver { "recover --take-over" } else { "server" };
+    let command = match (config.purpose, config.provenance) {
+        (Purpose::TakeOver, _) => "recover --take-over",
+        (_, Provenance::Copy) => "server --copy",
+        (_, Provenance::Detected) => "server",
+    };
     format!("stonecrop {command} --accept-metadata {id} {}", quoted(&config.disks, " "))
 }
 

@@ -137,6 +137,8 @@ impl Startup<'_> {
         let env = self.context.env.clone();
         let passes = Passes::new(&env, self.context.cluster_id);
         let mut survey = self.context.survey(named).await?;
+        let (look_env, found, named) = (env.clone(), survey.clone(), self.config.disks.clone());
+        env.blocking(move || found.refuse_link_to_original(&look_env, &named)).await?;
         self.has_failures = false;
         loop {
             let (assessment, own) = match self.refused.take_if(|(refused, _)| refused.survey.is_like(&survey)) {
@@ -212,6 +214,8 @@ impl Startup<'_> {
         } else if own.has_other_voters(*node) && self.config.purpose == Purpose::Serve {
             let Some(takeover) = self.ask_voters(assessment, own).await? else { return Ok(Plan::Wait) };
             takeover
+        } else if own.has_other_voters(*node) && self.config.purpose == Purpose::TakeOver {
+            return Ok(Plan::Wait);
         } else if verdict.may_write() || self.config.purpose == Purpose::Inspect {
             Takeover { epoch: assessment.successor(env), chosen: None }
         } else {

@@ -12,7 +12,7 @@ use super::count::Testimony;
 use super::epoch::{Epoch, Ledger, Place, start_of};
 use super::file;
 use super::relocation::Relocation;
-use crate::disks::{Found, Site, added_list, look, marker, meta_directory, mount_depth_max};
+use crate::disks::{Found, Site, added_list, look, marker, meta_directory, mount_depth_max, resolve};
 use crate::error::{Error, Result};
 
 /// A present disk.
@@ -145,6 +145,29 @@ impl Survey {
         }
         self.sites.push(site);
         Ok(())
+    }
+
+    /// Fails if a disk is a copy, while one of the `named` paths is a symbolic link to a disk of the original. A copy
+    /// of a directory tree contains its links. Blocks.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::LinkToOriginal`].
+    pub(super) fn refuse_link_to_original(&self, env: &Env, named: &[PathBuf]) -> Result<()> {
+        let is_at_recorded_path = |site: &Site| {
+            let recorded = |disk| self.disks.get(&disk)?.ledger().epoch.as_ref()?.places.get(&disk);
+            site.disk().and_then(recorded).is_some_and(|place| resolve(env, place.path()) == site.path)
+        };
+        let is_link = |path: &PathBuf, site: &Site| {
+            let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+            path.file_name().is_some_and(|name| resolve(env, parent).join(name) != site.path)
+        };
+        let linked =
+            named.iter().zip(&self.sites).find(|(path, site)| is_at_recorded_path(site) && is_link(path, site));
+        match linked.filter(|_| self.disks.iter().any(|(disk, seen)| seen.is_copy(env, *disk))) {
+            Some((link, site)) => Err(Error::LinkToOriginal { link: link.clone(), target: site.path.clone() }),
+            None => Ok(()),
+        }
     }
 
     /// Treats `disk` as absent for `reason`.

@@ -76,14 +76,15 @@ pub(super) struct Poll {
     pub(super) has_quorum: bool,
 }
 
-/// Asks all other voters for their positions, and computes the floor of `node`. The newest log decides who the voters
-/// are, because `own` may be outdated.
+/// Asks all other members for their positions, and computes the floor of `node`. The newest log decides who the
+/// voters are, because `own` may be outdated.
 pub(super) async fn ask(links: &Links, node: NodeId, own: &Position) -> Poll {
     let mut positions = BTreeMap::from([(node.0, own.clone())]);
     let mut asked = BTreeSet::from([node.0]);
     loop {
         let newest = positions.values().max_by_key(|position| position.floor.last).unwrap_or(own).clone();
-        let new: Vec<u64> = newest.voters.difference(&asked).copied().collect();
+        // A member that was no voter may know that the voters have been replaced.
+        let new = Vec::from_iter(newest.members.keys().copied().filter(|member| !asked.contains(member)));
         if new.is_empty() {
             let silent = Vec::from_iter(newest.voters.iter().copied().filter(|voter| !positions.contains_key(voter)));
             let has_quorum = 2 * silent.len() < newest.voters.len();
@@ -96,7 +97,7 @@ pub(super) async fn ask(links: &Links, node: NodeId, own: &Position) -> Poll {
             match response.and_then(|response| response.parse::<Position>(NodeId(voter))) {
                 Ok(position) => Some((voter, position)),
                 Err(CallError::Behind { .. }) => {
-                    tracing::warn!(voter, "a voter of an earlier release cannot report its log: continuing without it");
+                    tracing::warn!(voter, "a node of an earlier release cannot report its log: continuing without it");
                     Some((voter, Position::default()))
                 }
                 Err(_) => None,

@@ -60,7 +60,7 @@ pub use sweep::{SweepMode, SweepReport};
 pub(crate) use upload::{delete, repair, upload};
 
 /// The reason why a copy of a store deletes nothing at its tiers, with the remedy, as a phrase.
-pub(crate) const COPIED: &str = "this store is a copy, so it deletes nothing at its tiers and does not replicate \
+pub const COPIED: &str = "this store is a copy, so it deletes nothing at its tiers and does not replicate \
     (if the original is gone for good, run `stonecrop admin metadata claim`)";
 
 /// The connections of this process to tiers, and the memory for requests to them.
@@ -102,15 +102,6 @@ impl RemoteTiers<'_> {
         self.store.bodies().tiers.connector.get_or_init(|| connector);
     }
 
-    /// Fails if the store is a copy of another, with which it shares its tiers and its replication sites.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::ClassRefused`] with the remedy; `Unavailable` when the metadata cannot be read.
-    pub async fn refuse_copy(self) -> Result<()> {
-        if self.is_copy().await? { Err(Error::ClassRefused { reason: COPIED.to_owned() }) } else { Ok(()) }
-    }
-
     /// Declares that no other copy of the store runs. Returns whether it was marked as a copy. Durable on return.
     ///
     /// # Errors
@@ -122,8 +113,12 @@ impl RemoteTiers<'_> {
         Ok(was_copy)
     }
 
-    /// Returns whether the store is a copy of another, which may need the objects at the tiers.
-    pub(crate) async fn is_copy(self) -> Result<bool> {
+    /// Returns whether the store is a copy of another, with which it shares its tiers and its replication sites.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn is_copy(self) -> Result<bool> {
         self.store.bodies().tiers.copy_check.is_copy().await.map_err(Error::of_document)
     }
 }

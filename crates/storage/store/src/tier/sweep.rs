@@ -8,10 +8,10 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use meta::record::WriteId;
 use meta::{View, level, query};
 
-use super::RemoteTiers;
 use super::connection::{Connection, Listed};
 use super::objects::ObjectName;
 use super::request::TierRequest;
+use super::{COPIED, RemoteTiers};
 use crate::error::{Error, Result};
 use crate::maintenance::hold::{HELD, is_doubted};
 use crate::store::Store;
@@ -56,8 +56,8 @@ impl RemoteTiers<'_> {
         if mode != SweepMode::DryRun {
             refuse_doubt(self.store).await?;
         }
-        if mode == SweepMode::Delete {
-            self.refuse_copy().await?;
+        if mode == SweepMode::Delete && self.is_copy().await? {
+            return Err(Error::ClassRefused { reason: COPIED.to_owned() });
         }
         let report = sweep(self.store, &connection, mode).await?;
         // A command that fails leaves the mark.
