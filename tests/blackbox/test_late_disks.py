@@ -214,3 +214,25 @@ def test_a_node_that_lacks_a_disk_learns_that_its_voters_were_replaced(make_serv
     learner.start()
     unplug(nodes[2].disks[0])
     assert keys(nodes[2].start()) == ["early"]
+
+
+@pytest.mark.nightly
+def test_a_leader_that_is_restored_from_an_image_does_not_resume_its_term(make_server, tmp_path):
+    nodes = start_three_nodes(make_server, disks=2)
+    leader = nodes[Operator(nodes[0]).overview()["leader"] - 1]
+
+    def restart_all(source, target):
+        for node in nodes:
+            node.kill()
+        for disk in leader.disks:
+            shutil.rmtree(target / disk.name, ignore_errors=True)
+            shutil.copytree(source / disk.name, target / disk.name)
+        leader.spawn()
+        for node in [node.spawn() for node in nodes if node is not leader] + [leader]:
+            node.wait_until_ready()
+
+    restart_all(leader.root, tmp_path / "image")
+    put(leader, "missed")
+    restart_all(tmp_path / "image", leader.root)
+    put(leader, "later")
+    assert [keys(node) for node in nodes] == [["early", "later", "missed"]] * 3

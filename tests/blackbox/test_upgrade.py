@@ -99,3 +99,31 @@ def test_the_older_release_can_be_put_back_until_the_upgrade_is_finished(tmp_pat
     finally:
         older.kill()
         newer.kill()
+
+
+@pytest.mark.nightly
+@pytest.mark.older_binary
+@pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
+def test_the_releases_alternate_while_each_older_run_lacks_another_disk(tmp_path):
+    older, newer, written = Older(tmp_path / "node", disks=3), Server(tmp_path / "node", disks=3), {}
+
+    def run(server):
+        client = server.start().client()
+        key = f"key-{len(written)}"
+        written[key] = os.urandom(20_000 if len(written) % 3 else 100)
+        client.put_object(Bucket="kept", Key=key, Body=written[key])
+        assert {key: client.get_object(Bucket="kept", Key=key)["Body"].read() for key in written} == written
+        server.stop()
+
+    try:
+        older.start().client().create_bucket(Bucket="kept")
+        older.stop()
+        for disk in older.disks:
+            run(newer)
+            away = disk.rename(disk.with_suffix(".away"))
+            run(older)
+            away.rename(disk)
+        run(newer)
+    finally:
+        older.kill()
+        newer.kill()
