@@ -271,12 +271,10 @@ async fn ask(machine: Arc<Machine>, holdings: Arc<Holdings>, question: Question)
     if question != Question::Stops {
         let status = machine.door.visit(async |node| node.cluster.overview().await).await.ok()?.ok()?.health_status;
         let (reads, covers_writes) = (status.tolerance.reads?, question == Question::Writes);
-        if covers_writes && !status.is_tolerance_known {
-            // Until a silent node is declared down, the status expects writes to succeed, but does not promise it.
-            return None;
-        }
         let Losses { disks, nodes, .. } = if covers_writes { reads.and(status.tolerance.writes?) } else { reads };
-        let allowed = [choices(&holdings.disks(), disks), choices(&holdings.nodes(), nodes)].concat();
+        let mut allowed = [choices(&holdings.disks(), disks), choices(&holdings.nodes(), nodes)].concat();
+        // An unknown tolerance is a lower bound. A bound of zero promises nothing, because a silent node may be down.
+        allowed.retain(|failures| status.is_tolerance_known || !failures.is_empty());
         return Some(Promise { words: status.sentence(), allowed, covers_writes });
     }
     let judge = async |(node, failure): (NodeId, Failure)| {
