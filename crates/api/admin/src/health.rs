@@ -86,9 +86,9 @@ struct Checks {
 impl Checks {
     fn ready_route(&self) -> MethodRouter {
         let cluster = self.cluster.clone();
-        get(async move || match cluster.is_ready() {
-            true => StatusCode::OK.into_response(),
-            false => health_response(StatusCode::SERVICE_UNAVAILABLE, cluster.health_status()),
+        get(async move || {
+            let status = cluster.health_status();
+            health_response(if status.is_ready() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, status)
         })
     }
 

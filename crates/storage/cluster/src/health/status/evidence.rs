@@ -320,11 +320,6 @@ impl Cluster {
         if self.paused_work().repair { status.with_repair_paused() } else { status }
     }
 
-    /// Returns [`HealthStatus::is_ready`] without computing the fault tolerance. Performs no I/O.
-    pub fn is_ready(&self) -> bool {
-        self.evidence().is_ready()
-    }
-
     /// Returns the health status that the cluster would have if `node` were down, from new observations.
     ///
     /// # Errors
