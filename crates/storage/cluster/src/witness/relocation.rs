@@ -22,16 +22,10 @@ fn holds(env: &Env, path: &Path, disk: DiskId) -> bool {
     Disk::inspect(env, path).is_ok_and(|superblock| superblock.identity.disk_id == disk.0)
 }
 
-/// Returns whether a link or a bind mount makes both paths lead to one directory.
-fn is_same_directory(env: &Env, one: &Path, other: &Path) -> bool {
-    let identity = |path| Some((env.files.directory_id(path).ok()?.device, env.files.directory_stamp(path)?));
-    identity(one).is_some_and(|found| Some(found) == identity(other))
-}
-
 impl Relocation {
     /// Returns the relocation of `disk`, or `None` if it is at its recorded path. Blocks.
     pub(super) fn of(env: &Env, disk: DiskId, recorded: &Path, actual: &Path) -> Option<Self> {
-        let is_copy = || holds(env, recorded, disk) && !is_same_directory(env, recorded, actual);
+        let is_copy = || holds(env, recorded, disk) && resolve(env, recorded) != resolve(env, actual);
         let relocation = || Self { recorded: recorded.into(), actual: actual.into(), is_copy: is_copy() };
         (recorded != actual).then(relocation)
     }
