@@ -257,11 +257,6 @@ impl Evidence {
         voters.count / 2 < voters.live.len()
     }
 
-    /// See [`HealthStatus::is_ready`].
-    pub(super) fn is_ready(&self) -> bool {
-        self.has_majority() && !self.is_incomplete() && !self.metadata.is_stalled_here()
-    }
-
     /// Returns whether the cluster has fewer disks in total than the write quorum of the class STANDARD.
     pub(super) fn is_incomplete(&self) -> bool {
         self.topology.disks().len() < self.topology.standard_table().profile().write_quorum()

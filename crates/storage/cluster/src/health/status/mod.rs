@@ -89,7 +89,8 @@ pub struct HealthStatus {
     pub is_stalled: bool,
     /// Whether some objects lack more shards than their parity. `tolerance` refers to the other objects.
     pub has_unreadable: bool,
-    is_ready: bool,
+    /// Whether a quorum of voters is available.
+    has_quorum: bool,
     /// Why the metadata is read-only, with the remedy. Anonymous health checks must not show it.
     read_only: Option<String>,
     /// How many objects lack more shards than their parity, as a phrase.
@@ -123,7 +124,7 @@ impl HealthStatus {
             warnings: Vec::new(),
             shortfall: evidence.shortfall_of(&tolerances),
             has_unreadable: evidence.has_unreadable(),
-            is_ready: evidence.is_ready(),
+            has_quorum: evidence.has_majority(),
             read_only: evidence.read_only().map(|reason| reason.trim_end_matches('.').to_owned()),
             is_incomplete: evidence.is_incomplete(),
             is_stalled: evidence.metadata.is_stalled_here(),
@@ -206,7 +207,7 @@ impl HealthStatus {
     /// write quorum, whether or not they are available. Unreadable objects do not matter. They are unreadable on every
     /// node, so all nodes would turn away the requests for the other objects.
     pub fn is_ready(&self) -> bool {
-        self.is_ready
+        self.has_quorum && !self.is_incomplete && !self.is_stalled
     }
 
     /// Returns the status as one line, such as `DEGRADED: node 3 has been down for 12 s. Tolerates the loss of 1 more
