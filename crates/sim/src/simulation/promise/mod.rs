@@ -63,7 +63,7 @@ struct Trial<'a, 'b> {
     client_count: usize,
 }
 
-/// What a node is asked.
+/// The kind of promise that a round requests from a node.
 #[derive(Clone, Copy, PartialEq)]
 enum Question {
     /// The failures after which the health status promises reads.

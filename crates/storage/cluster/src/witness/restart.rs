@@ -24,7 +24,7 @@ pub(crate) struct Restart<'a> {
     refused: Option<Survey>,
 }
 
-/// What a restart would achieve.
+/// The benefit of a restart for a read-only node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Gain {
     Nothing,
