@@ -13,6 +13,8 @@ use store::bucket::{Bucket, NewBucket};
 use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
 use store::{Freshness, GetRequest, Maintenance, Object, PutRequest, PutResult, Queues, Result, Store, StoreConfig};
 
+const TIMEOUT: Duration = Duration::from_secs(120);
+
 /// A running node. The tests run its background work step by step.
 pub struct Node {
     pub store: Store,
@@ -89,12 +91,10 @@ impl Node {
         let detached = (0..self.disk_count).filter(|disk| !self.files.exists(&disk_path(*disk)).unwrap());
         let (staying, returning): (Vec<usize>, Vec<usize>) = detached.partition(|disk| lost.contains(disk));
         returning.iter().for_each(|disk| self.files.reattach(&disk_path(*disk)));
-        // A loss is counted against the current witnesses, so earlier changes must be recorded first.
-        if staying.len() < lost.len() && 0 < staying.len() + returning.len() {
+        // A loss is counted against the current epoch, so earlier changes must be recorded first.
+        if staying.len() < lost.len() {
             self.wait_until_absent(&staying).await;
-            while LocalMetadata::of(&self.cluster).disks().witnesses.len() != self.disk_count - staying.len() {
-                tokio::time::sleep(Duration::from_millis(2)).await;
-            }
+            self.within_timeout("the epoch has all working disks and mirrors", self.epoch_settled()).await;
         }
         lost.iter().filter(|disk| !staying.contains(disk)).for_each(|disk| self.files.vanish(&disk_path(*disk)));
         self.wait_until_absent(lost).await;
@@ -125,7 +125,7 @@ impl Node {
             let mut slots = topology.standard_table().groups().flat_map(|(_, group)| &group.slots);
             slots.all(|slot| slot.write_target().is_some_and(|disk| topology.disk(disk).is_some()))
         });
-        planned.await.unwrap();
+        self.within_timeout("the new disks are in the table", planned).await.unwrap();
     }
 
     async fn wait_until_absent(&self, absent: &[usize]) {
@@ -137,7 +137,27 @@ impl Node {
                 open != expected.contains(&path)
             })
         });
-        settled.await.unwrap();
+        self.within_timeout(&format!("exactly the disks {absent:?} are absent"), settled).await.unwrap();
+    }
+
+    async fn epoch_settled(&self) {
+        let is_settled = || {
+            let (listed, mirrors) = (LocalMetadata::of(&self.cluster).disks(), self.cluster.engine().mirrors());
+            self.cluster.mirrors().is_complete()
+                && listed.mirrors.len() == mirrors.iter().filter(|mirror| mirror.in_service).count()
+                && listed.witnesses.len() == self.cluster.topology().local_disks().count()
+        };
+        while !is_settled() {
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+    }
+
+    /// Awaits `pending`. Panics with the state of the node if the `expected` condition does not come about.
+    async fn within_timeout<T>(&self, expected: &str, pending: impl Future<Output = T>) -> T {
+        tokio::time::timeout(TIMEOUT, pending).await.unwrap_or_else(|_| {
+            let (status, disks) = (self.store.health_status().sentence(), LocalMetadata::of(&self.cluster).disks());
+            panic!("timeout while waiting until {expected}: {status} {disks:?}")
+        })
     }
 
     /// Waits until every disk takes new shards.
@@ -145,7 +165,7 @@ impl Node {
         let mut topologies = self.cluster.subscribe();
         let writable =
             topologies.wait_for(|topology| topology.disks().values().all(|member| !member.state().is_full()));
-        writable.await.unwrap();
+        self.within_timeout("no disk is full", writable).await.unwrap();
     }
 
     /// Changes the erasure coding profile of `STANDARD`.
