@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use meta::Error;
+use futures_util::FutureExt;
+use meta::command::DeleteObject;
+use meta::record::WriteId;
+use meta::{Command, Error, query};
 
 use crate::world::{World, config, create_bucket, has_bucket, path};
 
@@ -105,5 +108,31 @@ async fn log_is_purged_behind_flushes_and_nothing_is_lost() {
             assert!(has_bucket(&node, &format!("bucket-{round}-{number}")).await);
         }
     }
+    node.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn nightly_a_command_that_waits_behind_a_whole_ring_of_results_is_counted_again() {
+    const COUNT: u64 = (1 << 16) + 100;
+    let world = World::new(46);
+    let node = world.open(1).await;
+    create_bucket(&node, "photos").await.unwrap().unwrap();
+    let (consensus, view) = (node.consensus(), || node.consensus().newest().view);
+    let bucket = query::bucket(view().as_ref(), "photos").unwrap().unwrap().id;
+    let mut proposals = tokio::task::JoinSet::new();
+    for number in 0..COUNT {
+        let write_id = WriteId(number.into());
+        let deletion = DeleteObject { bucket, key: "key".to_owned(), precondition: Default::default(), write_id };
+        let consensus = consensus.clone();
+        let mut proposal = Box::pin(async move { consensus.propose(Command::DeleteObject(deletion)).await });
+        // The first poll reads the result counts. The batcher shares this thread, so it has committed nothing yet.
+        assert!(proposal.as_mut().now_or_never().is_none());
+        proposals.spawn(proposal);
+    }
+    assert_eq!(query::result_counts(view().as_ref()).unwrap().writes, 0);
+    while let Some(proposed) = proposals.join_next().await {
+        proposed.unwrap().unwrap().unwrap();
+    }
+    assert_eq!(query::result_counts(view().as_ref()).unwrap().writes, COUNT);
     node.close().await.unwrap();
 }
