@@ -1,9 +1,9 @@
-//! [`Network`]: in-memory connections from an S3 client to one frontend, which a test can cut after any request.
+//! [`Network`]: in-memory connections from an S3 client to one frontend, which a test can cut or delay.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use axum::body::{Body, to_bytes};
 use env::{Env, Listener, Net, NetFuture, Stream};
@@ -13,8 +13,11 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use replication_client::Peer;
+use replication_wire::message;
+use replication_wire::protocol::Export;
 use s3::Frontend;
 use s3_client::{Endpoint, Service};
+use tokio::sync::Notify;
 
 use crate::door::{ACCESS_KEY, Door, HOST, SECRET_KEY};
 
@@ -28,11 +31,50 @@ pub struct Network {
     frontend: Arc<Frontend>,
     /// The number of requests that still succeed. It is negative once the network is cut.
     budget: Arc<AtomicI64>,
+    pub next_pin: Arc<Delay>,
+}
+
+/// The delay of the next request that pins a snapshot.
+#[derive(Default)]
+pub struct Delay {
+    is_armed: AtomicBool,
+    begun: Notify,
+    ended: Notify,
+}
+
+impl Delay {
+    /// Polls `work` until it has sent the request, and holds the request until [`Delay::end`].
+    pub async fn begin(&self, work: impl Future<Output = ()>) {
+        self.is_armed.store(true, Ordering::Relaxed);
+        tokio::select! {
+            () = work => panic!("no snapshot was pinned"),
+            () = self.begun.notified() => {}
+        }
+    }
+
+    pub fn end(&self) {
+        self.ended.notify_one();
+    }
+
+    async fn apply(&self, request: Request<Body>) -> Request<Body> {
+        if request.uri().query() != Some("stonecrop-export") || !self.is_armed.load(Ordering::Relaxed) {
+            return request;
+        }
+        let (head, body) = request.into_parts();
+        let body = to_bytes(body, usize::MAX).await.unwrap();
+        if let Export::Hold(..) = message::decode(&body).unwrap() {
+            self.is_armed.store(false, Ordering::Relaxed);
+            self.begun.notify_one();
+            self.ended.notified().await;
+        }
+        Request::from_parts(head, Body::from(body))
+    }
 }
 
 impl Network {
     pub fn to(door: &Door) -> Self {
-        Self { env: door.env.clone(), frontend: door.frontend.clone(), budget: Arc::new(AtomicI64::new(i64::MAX)) }
+        let budget = Arc::new(AtomicI64::new(i64::MAX));
+        Self { env: door.env.clone(), frontend: door.frontend.clone(), budget, next_pin: Arc::default() }
     }
 
     /// Returns an environment that connects through this network.
@@ -60,7 +102,8 @@ impl Network {
     }
 
     async fn respond(self, request: Request<Incoming>) -> io::Result<Response<Body>> {
-        let (budget, request) = (self.budget.fetch_sub(1, Ordering::Relaxed), request.map(Body::new));
+        let request = self.next_pin.apply(request.map(Body::new)).await;
+        let budget = self.budget.fetch_sub(1, Ordering::Relaxed);
         if budget < 0 {
             drop(to_bytes(request.into_body(), usize::MAX).await);
         } else {

@@ -105,9 +105,13 @@ impl Clusters {
     }
 
     async fn run_round(&self) {
+        self.run_round_through(&self.network).await;
+    }
+
+    async fn run_round_through(&self, network: &Network) {
         let (real, has_started) = (self.here.env.clock.clone(), AtomicBool::new(false));
         let clock = Arc::new(RoundClock { real, has_started, round_ended: Notify::new() });
-        let sites = Arc::new(self.sites_in(Env { clock: clock.clone(), ..self.network.env() }));
+        let sites = Arc::new(self.sites_in(Env { clock: clock.clone(), ..network.env() }));
         tokio::select! {
             () = sites.run() => unreachable!("the scheduler runs until it is dropped"),
             () = clock.round_ended.notified() => {}
@@ -293,4 +297,29 @@ async fn an_interrupted_pair_loses_no_write_and_revives_no_deleted_object() {
 
     clusters.interrupted_rounds().await;
     assert_eq!(clusters.here.versions("bucket").await, [Version::null("c", "there"), Version::null("d", "here")]);
+}
+
+#[tokio::test]
+async fn a_deposed_leader_whose_pass_was_replaced_revives_no_deleted_object() {
+    let clusters = Clusters::open().await;
+    clusters.here.store("deleted", "old").await;
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    clusters.there.store("new", "1").await;
+
+    // The second leader finds a pass without a snapshot, and replaces it.
+    let networks = [(); 2].map(|()| Network::to(&clusters.there));
+    let mut rounds = networks.each_ref().map(|network| Box::pin(clusters.run_round_through(network)));
+    for (network, round) in networks.iter().zip(&mut rounds) {
+        network.next_pin.begin(round).await;
+    }
+    clusters.here.remove("deleted").await;
+    for (network, round) in networks.iter().zip(rounds) {
+        network.next_pin.end();
+        round.await;
+    }
+
+    clusters.run_round().await;
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(clusters.here.keys().await, ["new"]);
 }

@@ -321,6 +321,9 @@ impl Round<'_> {
                 self.buckets.release(turn, snapshot.holder).await?;
             }
             self.buckets.pin(turn, snapshot, connection.site.options.hold_seconds).await?;
+            // Another leader replaces a pass whose snapshot it has not found. The fencing tokens of the replaced pass
+            // would then look like those of a restored site, which resets the merge base.
+            self.pair.save(&sites.store).await?;
         }
         Ok((snapshot, taken))
     }
