@@ -66,6 +66,13 @@ pub(super) fn floor_of<'a>(node: NodeId, positions: impl IntoIterator<Item = &'a
     Floor { vote: if leader == node.0 { (term + 1, 0) } else { floor.vote }, ..floor }
 }
 
+/// Returns the positions of `node`, and of the members that are voters in any log. A learner may have an entry that no
+/// voter has, and a floor with that entry would prevent every election.
+fn voting(node: NodeId, positions: &BTreeMap<u64, Position>) -> impl Iterator<Item = &Position> {
+    let votes = move |id: &u64| *id == node.0 || positions.values().any(|position| position.voters.contains(id));
+    positions.iter().filter(move |(id, _)| votes(id)).map(|(_, position)| position)
+}
+
 /// The result of [`ask`].
 pub(super) struct Poll {
     /// The floor of the voters that have responded.
@@ -88,7 +95,7 @@ pub(super) async fn ask(links: &Links, node: NodeId, own: &Position) -> Poll {
         if new.is_empty() {
             let silent = Vec::from_iter(newest.voters.iter().copied().filter(|voter| !positions.contains_key(voter)));
             let has_quorum = 2 * silent.len() < newest.voters.len();
-            return Poll { floor: floor_of(node, positions.values()), silent, has_quorum };
+            return Poll { floor: floor_of(node, voting(node, &positions)), silent, has_quorum };
         }
         let others = newest.members.into_iter().filter(|(id, address)| *id != node.0 && !address.is_empty());
         links.expect(others.map(|(id, address)| (NodeId(id), address)));
@@ -170,5 +177,14 @@ mod tests {
         let positions = [position((5, 1), 9), position((6, 2), 7)];
         assert_eq!(floor_of(NodeId(1), &positions), position((6, 2), 9).floor);
         assert_eq!(floor_of(NodeId(2), &positions), position((7, 0), 9).floor);
+    }
+
+    #[test]
+    fn the_log_of_a_learner_counts_only_once_some_log_makes_it_a_voter() {
+        let mut positions =
+            BTreeMap::from([(1, position((5, 2), 7)), (2, position((5, 2), 8)), (4, position((5, 2), 9))]);
+        assert_eq!(floor_of(NodeId(1), voting(NodeId(1), &positions)), position((5, 2), 8).floor);
+        positions.get_mut(&4).unwrap().voters.insert(4);
+        assert_eq!(floor_of(NodeId(1), voting(NodeId(1), &positions)), position((5, 2), 9).floor);
     }
 }
