@@ -159,5 +159,9 @@ def test_a_copy_does_not_follow_a_copied_link_to_a_disk_of_the_original(make_ser
     server.start().stop()
     for disk in copy.disks[:2]:
         shutil.copytree(server.root / disk.name, disk)
-    with pytest.raises(RuntimeError, match="which the original uses"):
-        copy.start()
+    (copy.root / "outside").symlink_to(tmp_path)
+    for named in ("third", "outside/elsewhere"):
+        copy.disks[2] = copy.root / named
+        copy.log_path.write_text("")
+        with pytest.raises(RuntimeError, match="which the original uses"):
+            copy.start()

@@ -107,6 +107,7 @@ def test_half_of_the_disks_serve_reads_until_the_rest_returns_or_the_printed_com
     server.flags.append("--copy")
     server.start()
     wait_until(lambda: "server --copy --accept-metadata" in server.log(), what="a command that keeps the flag")
+    assert "cannot record --copy" in server.log()
     server.stop()
     server.flags.clear()
     assert keys(server.start()) == ["early"] and not accepts(server, "refused")

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context;
-use cluster::{Cluster, ClusterConfig, LocalMetadata, Purpose};
+use cluster::{Cluster, ClusterConfig, LocalMetadata, Provenance, Purpose};
 use env::Env;
 use store::{Background, Maintenance, Store, StoreConfig};
 
@@ -53,6 +53,9 @@ impl Stack {
         let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
         let is_alone_at_start = cluster.topology().disks().values().all(|disk| disk.node == cluster.node());
         let named_directories = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path)).collect();
+        if config.store.provenance == Provenance::Copy && LocalMetadata::of(&cluster).is_read_only() {
+            tracing::warn!("a read-only start cannot record --copy: keep the flag until the node has accepted changes");
+        }
         let opened = {
             let _quorum_wait = cluster.suspend_timeouts();
             Store::open(env, cluster.clone(), config.store).await

@@ -147,8 +147,8 @@ impl Survey {
         Ok(())
     }
 
-    /// Fails if a disk is a copy, while one of the `named` paths is a symbolic link to a disk of the original. A copy
-    /// of a directory tree contains its links. Blocks.
+    /// Fails if a disk is a copy, while one of the `named` paths leads through a symbolic link to a disk of the
+    /// original. A copy of a directory tree contains its links. Blocks.
     ///
     /// # Errors
     ///
@@ -158,12 +158,14 @@ impl Survey {
             let recorded = |disk| self.disks.get(&disk)?.ledger().epoch.as_ref()?.places.get(&disk);
             site.disk().and_then(recorded).is_some_and(|place| resolve(env, place.path()) == site.path)
         };
-        let is_link = |path: &PathBuf, site: &Site| {
+        let is_link = |path: &Path| {
             let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-            path.file_name().is_some_and(|name| resolve(env, parent).join(name) != site.path)
+            path.file_name().is_some_and(|name| resolve(env, parent).join(name) != resolve(env, path))
         };
-        let linked =
-            named.iter().zip(&self.sites).find(|(path, site)| is_at_recorded_path(site) && is_link(path, site));
+        let linked = named
+            .iter()
+            .zip(&self.sites)
+            .find(|(path, site)| is_at_recorded_path(site) && path.ancestors().any(is_link));
         match linked.filter(|_| self.disks.iter().any(|(disk, seen)| seen.is_copy(env, *disk))) {
             Some((link, site)) => Err(Error::LinkToOriginal { link: link.clone(), target: site.path.clone() }),
             None => Ok(()),
