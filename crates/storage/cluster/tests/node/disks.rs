@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterConfig, DiskCommand, NoGroup, ObservedState, SlotSeen, Topology};
+use cluster::{Cluster, ClusterConfig, DiskCommand, LocalMetadata, NoGroup, ObservedState, SlotSeen, Topology};
 use disk::Shard;
 use env::Failure;
 use erasure::{BlockHash, FramedShard, ShardIdentity};
@@ -129,7 +129,7 @@ async fn metadata_survives_the_loss_of_every_pair_of_disks_one_after_the_other()
         world
             .wait_for(&node, |topology| topology.disks().values().all(|cluster_disk| cluster_disk.disk().is_some()))
             .await;
-        while !node.health().is_mirrored() {
+        while LocalMetadata::of(&node).disks().mirrors.len() < 3 {
             world.let_rounds_pass().await;
         }
         node.settle(&in_flight(&node.topology())).await.unwrap();
