@@ -33,6 +33,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const POLL_INTERVAL_SILENT: Duration = Duration::from_millis(250);
 /// The interval between two polls of an earlier release. Each of its refusals closes a connection.
 const POLL_INTERVAL_UNSUPPORTED: Duration = Duration::from_secs(30);
+/// The time that a node has to reach the requested log index. It is shorter than the deadline of the caller.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The response to the call `node/metadata-disks`. The first three fields are those of [`MetadataDisks`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -184,8 +186,13 @@ impl DiskReports {
 impl Handler for DiskReports {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
         Box::pin(async move {
+            let report = tokio::select! {
+                biased;
+                report = self.own_at(call.parse()?) => report.ok(),
+                () = self.env.clock.sleep(CATCH_UP_TIMEOUT) => None,
+            };
             // A node that cannot catch up still responds, but releases no disk.
-            Some(Response::new(&self.own_at(call.parse()?).await.unwrap_or_else(|_| self.own())))
+            Some(Response::new(&report.unwrap_or_else(|| self.own())))
         })
     }
 }
