@@ -1,4 +1,4 @@
-//! Compares each codec kernel with the SIMD code of `reed-solomon-erasure`, and block framing with plain BLAKE3.
+//! Compares each codec kernel with `reed-solomon-erasure` alone, and block framing with plain BLAKE3.
 //!
 //! Throughput counts data bytes for the codec and payload bytes for the framing.
 

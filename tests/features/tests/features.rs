@@ -1,5 +1,6 @@
-//! Checks that the packages without a library enable every Cargo feature that the whole workspace enables.
+//! Checks the dependencies and the features that Cargo resolves.
 //!
+//! The packages without a library must enable every feature that the whole workspace enables.
 //! Cargo resolves features for the selected packages only. `cargo test -p meta --lib` therefore compiles its own
 //! copy of most dependencies. `scripts/test quick` also selects the packages without a library: `--lib` compiles
 //! nothing for them, but their features apply, so the dependencies that `scripts/test` has compiled are reused.
@@ -23,4 +24,13 @@ fn the_packages_without_a_library_enable_all_features_of_the_workspace() {
     let selected = resolved(WITHOUT_LIBRARY.map(|name| format!("--package={name}")));
     let missing: Vec<_> = workspace.difference(&selected).collect();
     assert!(missing.is_empty(), "enable these features in tests/features/Cargo.toml: {missing:#?}");
+}
+
+#[test]
+fn the_binary_links_the_packages_on_which_it_is_designed() {
+    let named = ["aws-sigv4", "axum", "blake3", "clap", "jumphash", "quick-xml", "reed-solomon-erasure", "tokio"];
+    let linked = resolved(["--package=stonecrop", "--no-default-features", "--edges=normal"].map(str::to_owned));
+    for name in named {
+        assert!(linked.iter().any(|line| line.split(' ').next() == Some(name)), "the binary does not depend on {name}");
+    }
 }

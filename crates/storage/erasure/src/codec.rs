@@ -14,7 +14,6 @@ const VERIFY_SIZE: usize = 32 * 1024;
 pub struct Codec {
     geometry: Geometry,
     kernel: Kernel,
-    generator: Arc<Matrix>,
     parity_rows: Arc<Matrix>,
     inverses: Arc<InverseCache>,
 }
@@ -27,15 +26,9 @@ impl Codec {
 
     /// Creates a codec with the given kernel, for tests and benchmarks.
     pub fn with_kernel(geometry: Geometry, kernel: Kernel) -> Self {
-        let generator = Matrix::generator(geometry.shard_count(), geometry.data_count());
+        let generator = Matrix::from_sources(geometry, 0..geometry.data_count());
         let parity_rows = generator.select_rows(geometry.data_count()..geometry.shard_count());
-        Self {
-            geometry,
-            kernel,
-            generator: Arc::new(generator),
-            parity_rows: Arc::new(parity_rows),
-            inverses: Arc::new(InverseCache::new(geometry.data_count())),
-        }
+        Self { geometry, kernel, parity_rows: Arc::new(parity_rows), inverses: Arc::new(InverseCache::new(geometry)) }
     }
 
     /// Returns the geometry of the stripes.
@@ -101,17 +94,11 @@ impl Codec {
         let (source_indices, inputs): (Vec<u8>, Vec<&[u8]>) = sources.into_iter().unzip();
         let (wanted_rows, mut outputs): (Vec<usize>, Vec<&mut [u8]>) =
             wanted.iter_mut().map(|(index, shard)| (usize::from(*index), &mut **shard)).unzip();
-        let matrix = self.generator.select_rows(wanted_rows).multiply(&self.inverse(&source_indices));
-        self.kernel.multiply(&matrix, &inputs, &mut outputs);
+        let decoder = self.inverses.get_or_insert(&source_indices, || {
+            Matrix::from_sources(self.geometry, source_indices.iter().map(|&index| usize::from(index)))
+        });
+        self.kernel.multiply(&decoder.select_rows(wanted_rows), &inputs, &mut outputs);
         Ok(())
-    }
-
-    /// Returns the decoding matrix that computes the data shards from the shards `sources`.
-    fn inverse(&self, sources: &[u8]) -> Arc<Matrix> {
-        self.inverses.get_or_insert(sources, || {
-            let rows = self.generator.select_rows(sources.iter().map(|&index| usize::from(index)));
-            rows.invert().expect("any data_count rows of the generator are independent")
-        })
     }
 
     fn check_counts(&self, data_count: usize, parity_count: usize) -> Result<()> {
@@ -167,7 +154,7 @@ mod tests {
         (0..count).map(|shard| (0..size).map(|position| byte(shard, position)).collect()).collect()
     }
 
-    /// Returns a stripe encoded by the reference implementation, `reed-solomon-erasure`.
+    /// Returns a stripe that `reed-solomon-erasure` has encoded alone, without our kernels.
     fn oracle_stripe(geometry: Geometry, size: usize) -> Vec<Vec<u8>> {
         let mut shards = data_shards(geometry.data_count(), size);
         shards.resize(geometry.shard_count(), vec![0; size]);

@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::Geometry;
 use crate::matrix::Matrix;
 
 /// Memory limit for the cached decoding matrices of one codec, in bytes. All 495 patterns of 8+4 with four missing
-/// shards use about a fourteenth of it.
+/// shards use about a tenth of it.
 const CACHE_SIZE_MAX: usize = 512 * 1024;
 
 /// An LRU cache of decoding matrices, keyed by the indices of the source shards.
 ///
-/// A failed disk produces the same few erasure patterns in every stripe, so nearly all lookups hit. An inversion takes
-/// from a microsecond (8+4) to tens of milliseconds (200+56).
+/// A failed disk produces the same few erasure patterns in every stripe, so nearly all lookups hit. A miss inverts a
+/// matrix, in a time that is cubic in the number of data shards.
 #[derive(Debug)]
 pub(crate) struct InverseCache {
     count_max: usize,
@@ -35,9 +36,9 @@ struct Entry {
 }
 
 impl InverseCache {
-    /// Creates a cache for matrices with `data_count` rows and columns.
-    pub(crate) fn new(data_count: usize) -> Self {
-        let count_max = (CACHE_SIZE_MAX / (data_count * data_count)).clamp(4, 1024);
+    /// Creates a cache for matrices with a row for each shard and a column for each data shard.
+    pub(crate) fn new(geometry: Geometry) -> Self {
+        let count_max = (CACHE_SIZE_MAX / (geometry.shard_count() * geometry.data_count())).clamp(4, 1024);
         Self { count_max, state: Mutex::default() }
     }
 

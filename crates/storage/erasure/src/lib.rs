@@ -8,8 +8,9 @@
 //! [`compress_stripe`] can shrink a stripe before it is encoded. A [`FrameTable`] then locates and decompresses any
 //! range of it.
 //!
-//! Invariant: every [`Kernel`] produces the same parity bytes as the crate `reed-solomon-erasure` 6 (`galois_8`). This
-//! crate does no I/O and is independent of disks.
+//! The crate `reed-solomon-erasure` (`galois_8`) provides the field, the coding matrices and the portable [`Kernel`].
+//!
+//! Invariant: all kernels produce the same bytes. This crate does no I/O and is independent of disks.
 
 mod codec;
 mod error;
@@ -17,7 +18,6 @@ mod frames;
 mod framing;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
-mod galois;
 mod geometry;
 mod identity;
 mod inverse_cache;

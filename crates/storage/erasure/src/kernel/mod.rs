@@ -29,7 +29,7 @@ mod avx512_gfni;
 mod neon;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::fmt;
 use std::ops::Range;

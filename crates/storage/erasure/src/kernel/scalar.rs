@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use crate::galois::PRODUCTS;
+use reed_solomon_erasure::galois_8::mul_slice_xor;
+
 use crate::matrix::Matrix;
 
 /// See [`super::Multiply`].
@@ -11,10 +12,7 @@ pub(super) fn multiply(matrix: &Matrix, inputs: &[&[u8]], outputs: &mut [&mut [u
         let output = &mut output[range.clone()];
         output.fill(0);
         for (&factor, input) in matrix.row(row).iter().zip(inputs) {
-            let products = &PRODUCTS[usize::from(factor)];
-            for (sum, &byte) in output.iter_mut().zip(&input[range.clone()]) {
-                *sum ^= products[usize::from(byte)];
-            }
+            mul_slice_xor(factor, &input[range.clone()], output);
         }
     }
 }

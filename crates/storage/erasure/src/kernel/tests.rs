@@ -3,7 +3,12 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::galois;
+
+/// Multiplies by shifting and adding, in GF(2^8) with the polynomial x^8 + x^4 + x^3 + x^2 + 1.
+pub(crate) fn multiply(a: u8, b: u8) -> u8 {
+    let double = |element: u8| element << 1 ^ if element & 0x80 == 0 { 0 } else { 0x1d };
+    (0..8).rev().fold(0, |product, bit| double(product) ^ if b >> bit & 1 == 1 { a } else { 0 })
+}
 
 /// Returns pseudorandom bytes for `seed` (SplitMix64).
 fn noise(seed: u64, size: usize) -> Vec<u8> {
@@ -55,7 +60,7 @@ fn the_scalar_kernel_is_the_definition() {
     kernel.multiply(&matrix, &[&input], &mut output_slices);
     for (a, output) in (0..=255).zip(&outputs) {
         for (b, &product) in (0..=255).zip(output) {
-            assert_eq!(product, galois::multiply(a, b));
+            assert_eq!(product, multiply(a, b));
         }
     }
 }
