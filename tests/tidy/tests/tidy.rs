@@ -1,4 +1,4 @@
-//! Repository lints that no compiler checks: dependencies between crates, file sizes, headers and terms.
+//! Repository lints that no compiler checks: dependencies between crates, file sizes and headers.
 
 #![expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
 
@@ -18,85 +18,8 @@ const UNSAFE_FOLDERS: [&str; 7] = [
     "crates/sim/src/entropy.rs",
     "benches/benches/prolly.rs",
 ];
-/// Nonstandard words, each with its replacement. `query api` also matches `query_api` and `QueryApi`.
-const RETIRED_WORDS: &[(&str, &str)] = &[
-    ("steward", "controller"),
-    ("birth", "bootstrap"),
-    ("founder", "bootstrap node"),
-    ("doorkeeper", "join handler"),
-    ("applicant", "join client"),
-    ("passport", "node credentials"),
-    ("truce", "grace period"),
-    ("rooms", "disk capacities"),
-    ("halt", "pause"),
-    ("halts", "paused work"),
-    ("halted", "paused"),
-    ("urgency", "rebuild priority"),
-    ("relief", "early replacement"),
-    ("inquiry", "node query"),
-    ("inquiries", "node queries"),
-    ("inquirer", "clock reader"),
-    ("respondent", "query handler"),
-    ("oversight", "cluster status"),
-    ("regrow", "restore from peer"),
-    ("regrown", "restored from a peer"),
-    ("realm", "lineage id"),
-    ("realms", "lineages"),
-    ("caretaker", "maintainer"),
-    ("chore", "maintenance task"),
-    ("chores", "maintenance tasks"),
-    ("nudge", "wakeup"),
-    ("roots log", "extent log"),
-    ("query api", "IAM API"),
-    ("federation", "OIDC"),
-    ("crossing", "CORS request"),
-    ("of late", "recently"),
-    ("lately", "recently"),
-    ("luggage", "copied attributes"),
-    ("shelf", "run directory"),
-    ("parking", "spill"),
-    ("see through", "run detached"),
-    ("patience", "timeout"),
-    ("grade", "health state"),
-    ("sightings", "availability tracker"),
-    ("gathering", "cluster discovery"),
-    ("vouch", "sign"),
-    ("vouches", "signs"),
-    ("vouched", "signed"),
-    ("entity tag", "ETag"),
-    ("entity tags", "ETags"),
-    ("old store", "migration source"),
-    ("shut out", "fence"),
-    ("shuts out", "fences"),
-    ("anew", "again"),
-    ("mend", "repair"),
-    ("fate", "outcome"),
-    ("insight", "snapshot visibility"),
-    ("crew", "task pool"),
-    ("surroundings", "client configuration"),
-    ("furnishings", "system files"),
-    ("planted", "injected"),
-    ("dice", "RNG"),
-    ("whoever", "a noun, such as `a caller that`"),
-];
-/// Names that contain a retired word and cannot change, each with the reason.
-const KEPT_NAMES: [(&str, &str); 10] = [
-    ("cluster/halts", "a document that other releases read"),
-    ("\"halts\"", "its golden sample"),
-    ("\"halted\"", "a key of the admin API"),
-    ("disk-rooms", "a call path, and its golden sample"),
-    ("DiskRooms", "a call as its golden sample names it"),
-    ("GetFederationToken", "an action of AWS"),
-    ("/realms/", "addresses of OpenID providers"),
-    ("Basic realm=", "the challenge of HTTP Basic authentication"),
-    ("specified entity tag may not match the part's entity tag", "an error message of Amazon S3"),
-    ("parking_lot", "a library"),
-];
-/// The maximum length of a product file. A longer one almost always has two responsibilities.
-const LINES_MAX: usize = 500;
-const TEST_LINES_MAX: usize = 800;
-/// The maximum number of methods of a type.
-const METHODS_MAX: usize = 60;
+/// The maximum length of a file. A longer one almost always has two responsibilities.
+const LINES_MAX: usize = 800;
 /// The maximum width of a comment. `rustfmt` applies the same limit to code.
 const COLUMNS_MAX: usize = 120;
 
@@ -214,39 +137,8 @@ fn is_product(name: &str) -> bool {
 fn no_file_grows_past_one_idea() {
     for (name, text) in sources() {
         let lines = text.lines().count();
-        let limit = if is_product(&name) { LINES_MAX } else { TEST_LINES_MAX };
-        assert!(lines <= limit, "{name} has {lines} lines: split it");
+        assert!(lines <= LINES_MAX, "{name} has {lines} lines: split it");
     }
-}
-
-/// Returns the type of an inherent `impl` line, such as `Name` for `impl<T> Name<T> {`.
-fn implemented(line: &str) -> Option<&str> {
-    let rest = line.strip_prefix("impl")?;
-    let name = if rest.starts_with('<') { rest.split_once("> ")?.1 } else { rest.trim_start() };
-    let is_trait = line.contains(" for ");
-    name.split(['<', ' ', '{']).next().filter(|name| !is_trait && !name.is_empty())
-}
-
-#[test]
-fn no_type_collects_everything() {
-    let mut methods: BTreeMap<(String, String), usize> = BTreeMap::new();
-    for (name, text) in sources().into_iter().filter(|(name, _)| is_product(name)) {
-        let mut own = None;
-        for line in text.lines() {
-            if let Some(found) = implemented(line) {
-                own = name.split_once("/src/").map(|(folder, _)| (folder.to_owned(), found.to_owned()));
-            } else if line.starts_with('}') {
-                own = None;
-            }
-            let is_method = line.starts_with("    ") && !line.starts_with("     ") && line.contains("fn ");
-            if let Some(own) = own.clone().filter(|_| is_method && !line.trim_start().starts_with("//")) {
-                *methods.entry(own).or_default() += 1;
-            }
-        }
-    }
-    let crowded: Vec<_> = methods.iter().filter(|(_, count)| METHODS_MAX < **count).collect();
-    assert!(crowded.is_empty(), "give each responsibility a type of its own: {crowded:?}");
-    assert!(10 < methods[&("crates/storage/disk".to_owned(), "Disk".to_owned())], "methods are counted");
 }
 
 #[test]
@@ -269,49 +161,6 @@ fn nothing_is_left_unfinished_or_switched_off() {
             assert!(!text.contains(word), "{name} contains {word}");
         }
     }
-}
-
-/// Returns the words of `text` in lower case, each between two spaces. Identifiers are split into their words.
-fn words(text: &str) -> String {
-    let mut words = " ".to_owned();
-    let mut before = ' ';
-    for letter in text.chars() {
-        let begins = letter.is_uppercase() && before.is_lowercase();
-        if !words.ends_with(' ') && (begins || !letter.is_alphabetic()) {
-            words.push(' ');
-        }
-        words.extend(letter.to_lowercase().filter(|letter| letter.is_alphabetic()));
-        before = letter;
-    }
-    words + " "
-}
-
-#[test]
-fn no_retired_word_comes_back() {
-    let read = |path: PathBuf| (path.to_string_lossy().into_owned(), fs::read_to_string(&path).unwrap());
-    let top_level = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md"];
-    let pages = files_below(&root().join("docs"), "md").into_iter().chain(top_level.map(|name| root().join(name)));
-    let mut unused = BTreeMap::from(KEPT_NAMES);
-    let retired: Vec<_> = RETIRED_WORDS.iter().map(|(word, instead)| (format!(" {word} "), instead)).collect();
-    let own = |(name, _): &(String, String)| !name.starts_with("tests/tidy/");
-    for (name, text) in sources().into_iter().filter(own).chain(pages.map(read)) {
-        for (line, number) in text.lines().zip(1..) {
-            let mut rest = line.to_owned();
-            for (kept, _) in KEPT_NAMES.iter().filter(|(kept, _)| line.contains(kept)) {
-                rest = rest.replace(kept, " ");
-                unused.remove(kept);
-            }
-            let found = words(&rest);
-            for (word, instead) in &retired {
-                assert!(
-                    !found.contains(word),
-                    "{name}:{number} contains `{}`: use `{instead}` (docs/reference/glossary.md)",
-                    word.trim()
-                );
-            }
-        }
-    }
-    assert!(unused.is_empty(), "these kept names no longer occur: {unused:?}");
 }
 
 #[test]

@@ -25,7 +25,6 @@ pub struct Peer {
     pub bucket: String,
 }
 
-#[expect(clippy::missing_errors_doc, reason = "all methods fail on a rejected request or a network error")]
 impl Peer {
     /// Returns the current identity and replication state of the remote bucket.
     pub async fn describe(&self) -> Result<Description> {
