@@ -12,7 +12,7 @@ from .run import Finished, Run
 OLDER_RELEASES = {"0.1": "66881e6", "0.6": "1355549", "0.7": "5fa96318"}
 # The releases for the tests with the marker `before_0_7`.
 BEFORE_0_7 = ("0.1", "0.6")
-# The number of seeds, and the options of `sim`. The first seeds of each mode are also those of crates/sim/tests/world.rs.
+# The number of seeds, and the options of `sim`. The first seeds of each mode are also those of the tests in crates/sim.
 SWEEPS = [
     (100, "--seed 1000 --seconds 4"),
     (100, "--seed 1 --seconds 3 --past"),

@@ -1,7 +1,5 @@
 //! Every link between the Markdown pages leads to an existing file and heading.
 
-#![expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 

@@ -2,16 +2,13 @@
 //!
 //! The disk's workers run on the test's thread, so all operations that start together share one batch.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod support;
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use disk::{Disk, DiskConfig, ScrubCursor};
 use env::{Env, Failure, Files, OpenMode, Pace, SimFiles, SimSpawn};
-use support::{extents, formatted, identity, open_as, path, payload, run, shard};
+
+use crate::support::{extents, formatted, identity, open_as, path, payload, run, shard};
 
 /// The shard that the batch deletes.
 const DELETED: u64 = 99;
@@ -27,12 +24,12 @@ impl Pace for Immediate {
 }
 
 fn config() -> DiskConfig {
-    DiskConfig { extent_size_max: 4 << 20, ..support::config() }
+    DiskConfig { extent_size_max: 4 << 20, ..crate::support::config() }
 }
 
 /// Opens a disk that holds the shard `DELETED`.
 async fn open(files: &SimFiles) -> Disk {
-    let env = support::env(files);
+    let env = crate::support::env(files);
     let env = Env { spawn: Arc::new(SimSpawn::new(env.clock.clone(), Arc::new(Immediate))), ..env };
     let (disk, _) = Disk::open(&env, path(), &config()).unwrap();
     disk.append(shard(DELETED, 1, 10)).await.unwrap();

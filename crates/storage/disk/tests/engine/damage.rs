@@ -1,17 +1,14 @@
 //! Damages arbitrary files in arbitrary ways. The disk must never panic or return wrong bytes, and must still store new
 //! shards.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod support;
-
 use std::path::PathBuf;
 
 use disk::{Disk, DiskConfig, Error, ScrubCursor};
 use env::{Entropy, Files, OpenMode, SeededEntropy, SimFiles};
 use proptest::prelude::*;
-use support::oracle::case_factor;
-use support::{config, formatted, identity, open_as, path, payload, run, shard, spilling};
+
+use crate::support::oracle::case_factor;
+use crate::support::{config, formatted, identity, open_as, path, payload, run, shard, spilling};
 
 const SHARDS: u64 = 24;
 const SIZE: usize = 7000;

@@ -1,15 +1,12 @@
 //! Golden disks of every released format. The current code must open each, and must write each byte for byte.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod support;
-
 use std::path::{Path, PathBuf};
 
 use disk::{Disk, Error};
 use env::{Files, OpenMode, RealFiles, SimFiles};
 use erasure::BlockHash;
-use support::{IDENTITY, formatted, identity, open, path, payload, run, shard_with};
+
+use crate::support::{IDENTITY, formatted, identity, open, path, payload, run, shard_with};
 
 const NAMES: [&str; 8] = [
     "superblock-0",

@@ -1,8 +1,5 @@
 //! A simulated machine with one disk.
 
-#![allow(dead_code, reason = "each test file uses a part")]
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 pub(crate) mod oracle;
 
 use std::future::Future;

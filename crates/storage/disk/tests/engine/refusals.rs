@@ -1,12 +1,9 @@
 //! Tests of directories that must be rejected, such as missing, foreign or locked ones.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod support;
-
 use disk::{Disk, DiskConfig, DiskIdentity, Error};
 use env::{Failure, Files, Flip, OpenMode, SimFiles};
-use support::{CLUSTER, IDENTITY, config, env, formatted, identity, open, path, payload, run, shard};
+
+use crate::support::{CLUSTER, IDENTITY, config, env, formatted, identity, open, path, payload, run, shard};
 
 fn format(files: &SimFiles) -> disk::Result<()> {
     Disk::format(&env(files), path(), IDENTITY)

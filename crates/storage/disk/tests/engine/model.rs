@@ -1,15 +1,12 @@
 //! Model-based test that compares the disk with a map under random operations, crashes, I/O errors, bit rot and
 //! compaction.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
-mod support;
-
 use disk::{Disk, DiskConfig, DiskState, Finding, ScrubCursor};
 use env::{Failure, SimFiles};
 use proptest::prelude::*;
-use support::oracle::{Oracle, case_factor};
-use support::{config, formatted, open_as, path, run, spilling};
+
+use crate::support::oracle::{Oracle, case_factor};
+use crate::support::{config, formatted, open_as, path, run, spilling};
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -100,7 +97,7 @@ impl Life {
 
     /// Reopens the disk. If an injected failure prevents that, restarts the process and tries again.
     fn reopen(&mut self) {
-        let opened = Disk::open(&support::env(&self.files), path(), &self.config);
+        let opened = Disk::open(&crate::support::env(&self.files), path(), &self.config);
         let (disk, recovery) = opened.unwrap_or_else(|_| {
             self.files = self.files.kill();
             open_as(&self.files, &self.config)

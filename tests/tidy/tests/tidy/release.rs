@@ -1,7 +1,5 @@
 //! Compares the places that state a version: the workspace, the chart, the changelog and the table of feature levels.
 
-#![expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
-
 use std::fs;
 use std::path::Path;
 

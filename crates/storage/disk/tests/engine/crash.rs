@@ -3,14 +3,11 @@
 //! A mixed workload runs on a simulated disk, once for each of its calls. The machine stops at that call, or the call
 //! fails, and then the power is cut. Acknowledged shards must be intact (I12), and deleted shards must stay deleted.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod support;
-
 use disk::{Disk, DiskConfig};
 use env::{Failure, Files, OpenMode, SimFiles};
-use support::oracle::{Oracle, case_factor};
-use support::{config, env, extents, formatted, open_as, path, run, spilling};
+
+use crate::support::oracle::{Oracle, case_factor};
+use crate::support::{config, env, extents, formatted, open_as, path, run, spilling};
 
 /// Runs the test workload: appends, overwrites, deletes and compacts over a few extents, with a restart in between.
 async fn work(files: &SimFiles, config: &DiskConfig, oracle: &mut Oracle) -> disk::Result<()> {

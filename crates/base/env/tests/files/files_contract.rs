@@ -1,7 +1,5 @@
 //! Contract tests for `Files`, run against the real file system and the simulated one.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::io::ErrorKind;
 use std::path::Path;
 

@@ -1,6 +1,4 @@
-//! Repository lints that no compiler checks: dependencies between crates, file sizes and headers.
-
-#![expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
+//! Lints of the sources: dependencies between crates, file sizes and headers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,7 +1,5 @@
 //! Tests the faults of the simulated file system: power failures, I/O errors and bit rot.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::path::Path;
 use std::sync::Arc;
 

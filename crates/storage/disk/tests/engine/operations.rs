@@ -1,11 +1,8 @@
 //! Tests of normal operation on a healthy disk.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod support;
-
 use disk::{DiskConfig, Error, ScrubCursor};
-use support::{config, formatted, identity, open, open_as, payload, run, shard};
+
+use crate::support::{config, formatted, identity, open, open_as, payload, run, shard};
 
 const SIZES: [usize; 9] = [0, 1, 100, 4096, 65_535, 65_536, 65_537, 200_000, 300_000];
 

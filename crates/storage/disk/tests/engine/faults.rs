@@ -1,14 +1,11 @@
 //! Tests of bit rot, and of failing, full and disappearing devices.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod support;
-
 use std::path::Path;
 
 use disk::{Damage, Disk, DiskConfig, DiskState, Error, Finding, ScrubCursor};
 use env::{Failure, Files, Flip, OpenMode, SimFiles};
-use support::{config, env, extents, formatted, identity, open, open_as, path, payload, run, shard, spilling};
+
+use crate::support::{config, env, extents, formatted, identity, open, open_as, path, payload, run, shard, spilling};
 
 /// Returns a closed disk with shards `0..count` of `size` bytes each.
 fn filled(count: u64, size: usize) -> SimFiles {
@@ -496,7 +493,7 @@ fn a_directory_removed_before_the_first_append_is_noticed() {
 fn an_unmounted_device_is_noticed() {
     let files = SimFiles::new(1);
     files.mount(path());
-    Disk::format(&env(&files), path(), support::IDENTITY).unwrap();
+    Disk::format(&env(&files), path(), crate::support::IDENTITY).unwrap();
     let (disk, _) = open(&files);
     run(async {
         disk.append(shard(1, 1, 9000)).await.unwrap();
@@ -594,7 +591,7 @@ fn a_read_error_is_reported_and_the_disk_goes_on() {
 #[test]
 fn a_fresh_disk_takes_little() {
     let files = formatted(1);
-    let config = disk::DiskConfig::new(support::CLUSTER);
+    let config = disk::DiskConfig::new(crate::support::CLUSTER);
     let (disk, _) = Disk::open(&env(&files), path(), &config).unwrap();
     assert!(files.used(Path::new("/")) < 1 << 20);
     run(async {

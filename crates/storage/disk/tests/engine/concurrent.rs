@@ -1,9 +1,5 @@
 //! Tests with many concurrent callers, while compaction, checkpoints and scrubbing run in the background.
 
-#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
-
-mod support;
-
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +7,7 @@ use disk::{Disk, DiskConfig, Error, Maintenance, ScrubCursor};
 use env::Env;
 use tokio::runtime::Runtime;
 
-use support::{CLUSTER, IDENTITY, config, env, formatted, identity, payload, shard, spilling};
+use crate::support::{CLUSTER, IDENTITY, config, env, formatted, identity, payload, shard, spilling};
 
 const WRITERS: u64 = 8;
 const KEYS_PER_WRITER: u64 = 12;
@@ -118,9 +114,9 @@ fn runtime() -> Runtime {
 fn callers_do_not_disturb_each_other() {
     for config in busy_configs() {
         let (files, runtime) = (formatted(1), runtime());
-        let (disk, held) = work(&runtime, &env(&files), support::path(), &config, 300);
+        let (disk, held) = work(&runtime, &env(&files), crate::support::path(), &config, 300);
         runtime.block_on(disk.close()).unwrap();
-        check(&runtime, &env(&files), support::path(), &config, &held);
+        check(&runtime, &env(&files), crate::support::path(), &config, &held);
     }
 }
 
@@ -130,10 +126,10 @@ fn callers_do_not_disturb_each_other() {
 fn a_checkpoint_of_a_busy_disk_and_the_records_after_it_are_all_there_is() {
     for (seed, config) in (0..8).zip(busy_configs().iter().cycle()) {
         let (files, runtime) = (formatted(seed), runtime());
-        let (disk, held) = work(&runtime, &env(&files), support::path(), config, 120);
+        let (disk, held) = work(&runtime, &env(&files), crate::support::path(), config, 120);
         let files = files.power_cut(seed);
         drop(disk);
-        check(&runtime, &env(&files), support::path(), config, &held);
+        check(&runtime, &env(&files), crate::support::path(), config, &held);
     }
 }
 

@@ -1,0 +1,14 @@
+//! Tests of the disk engine through its public interface.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+mod concurrent;
+mod crash;
+mod damage;
+mod faults;
+mod golden;
+mod model;
+mod operations;
+mod padding;
+mod refusals;
+mod support;
