@@ -70,7 +70,7 @@ def upgrade_from(run: Run, release: str, older: str) -> None:
 
 def upgrade(run: Run) -> None:
     # A deposed leader of 0.6 can send an uncommitted vote, which trips a debug assertion of openraft in a test build.
-    if not run.stage("release build", "cargo", "build", "--release", "--locked", "--quiet").succeeded:
+    if not run.stage("release build", "cargo", "build", "--release", "--package=stonecrop", "--locked", "--quiet").succeeded:
         return
     if older := os.environ.get("STONECROP_OLDER_BINARY"):
         upgrade_from(run, "$STONECROP_OLDER_BINARY", os.path.abspath(older))

@@ -87,8 +87,11 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
+/// Returns `$STONECROP_BINARY`, or the binary that `cargo test` has built beside the tests.
 fn binary() -> anyhow::Result<PathBuf> {
-    variable("STONECROP_BINARY")
-        .map(PathBuf::from)
-        .context("set STONECROP_BINARY to the binary under test, as scripts/test does")
+    if let Some(named) = variable("STONECROP_BINARY") {
+        return Ok(named.into());
+    }
+    let beside = std::env::current_exe()?.ancestors().nth(2).map(|profile| profile.join("stonecrop"));
+    beside.filter(|path| path.is_file()).context("run `cargo build` first, or set STONECROP_BINARY")
 }
