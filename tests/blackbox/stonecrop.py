@@ -120,12 +120,12 @@ class Server:
             *map(str, self.disks),
         ]
 
-    def spawn(self, stdin=subprocess.DEVNULL):
+    def spawn(self):
         """Starts the process without waiting for it to serve."""
         environment = {key: value for key, value in os.environ.items() if not key.startswith("STONECROP_")}
         environment.update({key: value for key, value in self.environment.items() if value is not None})
         with open(self.log_path, "ab") as log, open(self.output_path, "ab") as output:
-            self.process = subprocess.Popen(self.command(), stdin=stdin, stdout=output, stderr=log, env=environment)
+            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=output, stderr=log, env=environment)
         return self
 
     def start(self):

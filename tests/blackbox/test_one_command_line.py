@@ -3,11 +3,9 @@
 import http.server
 import json
 import os
-import pty
 import re
-import select
 import shutil
-import subprocess
+import sys
 import threading
 import time
 import tomllib
@@ -18,7 +16,7 @@ from botocore.exceptions import ClientError
 
 from stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, body, free_port, s3_client, wait_until
 from support.commands import Commands
-from support.terminal import typed
+from support.terminal import INTERACTIVE_SHELL, Session, typed
 
 NO_KEYS = {"AWS_ACCESS_KEY_ID": None, "AWS_SECRET_ACCESS_KEY": None}
 
@@ -58,21 +56,9 @@ def keys(s3, bucket):
     return [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
 
 
-def attended(cli, answer, line, code, program="stonecrop", process_group=0):
-    """Runs a command whose input and output are a terminal, and returns the screen."""
-    keyboard, terminal = pty.openpty()
-    try:
-        os.write(keyboard, answer.encode() + b"\n")
-        streams = dict.fromkeys(("stdin", "stdout", "stderr"), terminal) | {"process_group": process_group}
-        done = subprocess.run([program, *line.split()], executable=binary(), cwd=cli.folder, env=cli.environment, timeout=60, **streams)
-        screen = b""
-        while select.select([keyboard], [], [], 0.05)[0]:
-            screen += os.read(keyboard, 65536)
-    finally:
-        os.close(keyboard)
-        os.close(terminal)
-    assert done.returncode == code, screen
-    return screen.decode()
+def attended(cli, answer, line, code, program="stonecrop"):
+    """Types a command into an interactive shell, and returns the screen."""
+    return Session.interactive([binary(), *line.split()], answer, program, cwd=cli.folder, env=cli.environment).finish(code)
 
 
 def test_admin_finds_its_server_as_the_client_does(cli, store, far):
@@ -362,5 +348,37 @@ def test_one_command_turns_a_node_into_a_cluster(cli, make_server):
 def test_a_script_that_has_inherited_a_terminal_gets_no_question(cli):
     cli("admin", "user", "create", "scripted")
     assert "[y/N]" in attended(cli, "n", "admin user delete scripted", 1)
-    assert "[y/N]" not in attended(cli, "n", "admin user delete scripted", 0, process_group=None)
+    script = ["sh", "-c", '"$0" admin user delete scripted; exit', binary()]
+    assert "[y/N]" not in Session.interactive(script, "n", "sh", env=cli.environment).finish(0)
     assert "scripted" not in cli("admin", "user", "list")
+
+
+# Puts its command into a process group in the foreground, as `sudo` and `docker run --init` do.
+SUPERVISOR = """
+import os, signal, subprocess, sys
+signal.signal(signal.SIGTTOU, signal.SIG_IGN)
+sys.exit(subprocess.call(sys.argv[1:], process_group=0, preexec_fn=lambda: os.tcsetpgrp(0, os.getpid())))
+"""
+LAUNCHERS = {
+    "docker-exec": [],
+    "ssh": ["bash", "-c", '"$0" "$@"'],
+    "ssh-with-two-commands": ["bash", "-c", '"$0" "$@"; exit'],
+    "job-control": ["bash", "-mc", '"$0" "$@"; exit'],
+    "sudo": [sys.executable, "-c", SUPERVISOR],
+}
+
+
+@pytest.mark.parametrize("launcher", LAUNCHERS)
+def test_a_program_that_gives_its_command_a_terminal_gets_no_question(cli, store, launcher):
+    s3, bucket = store.client(), f"under-{launcher}"
+    fill(s3, bucket, "x/1", "x/2", "y")
+    command = [*LAUNCHERS[launcher], binary(), "rm", "--recursive", f"s3://{bucket}/x/"]
+    assert "[y/N]" not in Session(command, "n\n", env=cli.environment).finish(0)
+    assert keys(s3, bucket) == ["y"]
+
+
+def test_a_background_job_gets_no_question(cli, store):
+    fill(store.client(), "behind", "x/1")
+    keyed = f"HISTFILE=; '{binary()}' rm --recursive s3://behind/x/ & wait $!; exit\n"
+    assert "[y/N]" not in Session(INTERACTIVE_SHELL, keyed, env=cli.environment).finish(0)
+    assert keys(store.client(), "behind") == []

@@ -1,11 +1,17 @@
 """A store without parity asks before it takes more disks."""
 
+import os
+
 import pytest
 
-from stonecrop import admin, free_port
-from support.terminal import terminal_with
+from stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, free_port, wait_until
+from support.terminal import Session
 
 WARNING = "This store has no parity"
+
+
+def environment(server):
+    return {"PATH": os.environ["PATH"]} | {name: value for name, value in server.environment.items() if value is not None}
 
 
 @pytest.fixture
@@ -18,19 +24,29 @@ def grown(make_server):
 
 
 def test_a_declined_start_leaves_the_new_directory_alone(grown):
-    with terminal_with(b"n\n") as terminal:
-        assert grown.spawn(terminal).process.wait(120) != 0
-    assert WARNING in grown.log() and "--erasure 1+0" in grown.log()
+    screen = Session.interactive(grown.command(), "n", env=environment(grown)).finish(1)
+    assert WARNING in screen and "--erasure 1+0" in screen
     assert not list(grown.disks.pop().glob("*"))
     assert "disk2" not in admin(grown.start().admin_port, "info").stdout.decode()
 
 
-@pytest.mark.parametrize(("answer", "flags"), [(b"y\n", []), (b"n\n", ["--erasure", "1+0"])])
-def test_a_confirmed_start_adds_the_directory(grown, answer, flags):
+@pytest.mark.parametrize(("start", "answer", "flags"), [
+    (Session.interactive, "y", []), (Session.interactive, "n", ["--erasure", "1+0"]), (Session, "n\n", []),
+], ids=["answer", "flag", "container"])
+def test_a_confirmed_or_unattended_start_adds_the_directory(grown, start, answer, flags):
     grown.flags += flags
-    with terminal_with(answer) as terminal:
-        grown.spawn(terminal).wait_until_ready()
-    assert "disk2" in admin(grown.admin_port, "info").stdout.decode()
+    with start(grown.command(), answer, env=environment(grown)):
+        wait_until(lambda: grown.health("ready") == 200)
+        assert "disk2" in admin(grown.admin_port, "info").stdout.decode()
+
+
+def test_only_a_person_is_asked_before_a_disk_is_added(make_server, tmp_path):
+    server = make_server().start()
+    command = [binary(), "admin", "--endpoint", server.endpoint, "disk", "add", "1", tmp_path / "added"]
+    variables = {"PATH": os.environ["PATH"], "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
+    assert "[y/N]" in Session.interactive(command, "n", env=variables).finish(1)
+    screen = Session(command, "n\n", env=variables).finish(0)
+    assert WARNING in screen and "[y/N]" not in screen
 
 
 def test_a_service_is_warned_once_and_starts(grown):

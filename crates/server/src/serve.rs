@@ -456,9 +456,9 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     StackConfig { cluster, store, work: Work::Background }
 }
 
-/// Asks on a terminal whether startup may add directories to a store without parity. The warning is already logged.
+/// Asks a person whether startup may add directories to a store without parity. The warning is already logged.
 fn confirm_at_start() -> bool {
-    cli::terminal::confirm(&format!("{NO_PARITY_WARNING} Add the new directories?"))
+    cli::terminal::confirm_if_attended(&format!("{NO_PARITY_WARNING} Add the new directories?")).is_ok()
 }
 
 /// Persists the last use of access keys periodically and at shutdown.

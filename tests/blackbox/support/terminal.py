@@ -1,26 +1,69 @@
-"""Commands whose standard input is a terminal."""
+"""Commands on a pseudo-terminal."""
 
 import contextlib
 import os
 import pty
+import shlex
+import signal
 import subprocess
+import threading
 
 from stonecrop import binary
 
+INTERACTIVE_SHELL = ["bash", "--norc", "--noediting", "-i"]
 
-@contextlib.contextmanager
-def terminal_with(answer):
-    """A terminal at which `answer` has been typed, as a file descriptor."""
-    keyboard, terminal = pty.openpty()
-    os.write(keyboard, answer)
-    try:
-        yield terminal
-    finally:
-        os.close(keyboard)
+
+class Session:
+    """A program that leads a session on a new terminal, as under `ssh -t` and `docker exec -it`. `keys` are typed ahead."""
+
+    def __init__(self, command, keys, **options):
+        self.keyboard, terminal = pty.openpty()
+        self.shown = b""
+        os.write(self.keyboard, keys.encode())
+        # The first terminal that the leader of a session opens becomes its controlling terminal.
+        attach = ["sh", "-c", 'exec "$@" <>"$0" >&0 2>&0', os.ttyname(terminal)]
+        self.process = subprocess.Popen([*attach, *map(str, command)], stdin=terminal, start_new_session=True, **options)
         os.close(terminal)
+        self.reader = threading.Thread(target=self.read, daemon=True)
+        self.reader.start()
+
+    @classmethod
+    def interactive(cls, command, answer, name="stonecrop", **options):
+        """Types `command` into an interactive shell, and then `answer`. The shell exits with the command's code."""
+        line = f"HISTFILE=; (exec -a {name} {shlex.join(map(str, command))}); exit"
+        return cls(INTERACTIVE_SHELL, f"{line}\n{answer}\n", **options)
+
+    def read(self):
+        with contextlib.suppress(OSError):
+            while chunk := os.read(self.keyboard, 65536):
+                self.shown += chunk
+
+    def finish(self, code):
+        """Waits for the exit code `code`, and returns the screen."""
+        with self:
+            self.process.wait(120)
+        assert self.process.returncode == code, self.shown
+        return self.shown.decode()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        if self.process.poll() is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(os.tcgetpgrp(self.keyboard) or self.process.pid, signal.SIGKILL)
+            self.process.kill()
+            self.process.wait()
+        self.reader.join(60)
+        os.close(self.keyboard)
 
 
 def typed(run, answer, *words):
-    """Runs a command on a terminal at which `answer` is typed."""
-    with terminal_with(answer) as terminal:
+    """Runs a command whose standard input alone is a terminal, at which `answer` is typed."""
+    keyboard, terminal = pty.openpty()
+    try:
+        os.write(keyboard, answer)
         return subprocess.run([binary(), *words], env=run.environment, stdin=terminal, capture_output=True, text=True, timeout=120)
+    finally:
+        os.close(keyboard)
+        os.close(terminal)

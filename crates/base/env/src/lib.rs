@@ -35,7 +35,7 @@ pub use file::{
 pub use memory::{memory_allowed, memory_installed};
 pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive};
 pub use probe::{Bug, CoveragePoint, Mishap};
-pub use process::ProcessUsage;
+pub use process::{ProcessUsage, parent_command_line};
 pub use read_ahead::{ReadAhead, ReadAheadPool};
 pub use size::size_text;
 pub use task::{

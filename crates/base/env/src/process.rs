@@ -1,9 +1,16 @@
-//! The resource usage of this process, as reported by `/proc`.
+//! The resource usage and the parent of this process, as reported by `/proc`.
 
 use std::fs;
 
 /// Clock ticks per second in `/proc` (`USER_HZ`). It is 100 on every supported architecture.
 const TICKS: f64 = 100.0;
+
+/// Returns the program and the arguments of the parent process. The list is empty if `/proc` does not provide them.
+#[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
+pub fn parent_command_line() -> Vec<String> {
+    let bytes = fs::read(format!("/proc/{}/cmdline", std::os::unix::process::parent_id())).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).split_terminator('\0').map(str::to_owned).collect()
+}
 
 /// The resource usage of this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

@@ -13,7 +13,7 @@ use crate::arguments::{
 };
 use crate::terminal::Consent;
 
-/// Prompts on a terminal if the command is destructive. Fails if the user does not agree.
+/// Prompts in an interactive shell if the command is destructive. Fails if the user does not agree.
 pub(super) async fn ask(session: &Session, arguments: &AdminArguments) -> anyhow::Result<()> {
     let consent = Consent::if_attended(arguments.yes);
     if consent == Consent::Ask

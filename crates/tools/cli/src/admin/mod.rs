@@ -48,7 +48,6 @@ use crate::arguments::{
     AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, LimitAction, MetadataAction, RebalanceAction,
     ScrubAction, Watch,
 };
-use crate::dispatch::shell::consent_on_terminal;
 use crate::hooks::ServerHooks;
 use crate::{exit, terminal};
 use session::Session;
@@ -120,15 +119,10 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
 async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     let AdminArguments { command, json, .. } = arguments;
     if let AdminCommand::Disk(DiskAction::Add { yes, .. }) = command {
-        parity::confirm_another_disk(session, consent_on_terminal(*yes), "Add the disk?").await?;
+        parity::confirm_another_disk(session, *yes, "Add the disk?").await?;
     }
     if let AdminCommand::Token = command {
-        parity::confirm_another_disk(
-            session,
-            consent_on_terminal(arguments.yes),
-            "Create a join token for more nodes?",
-        )
-        .await?;
+        parity::confirm_another_disk(session, arguments.yes, "Create a join token for more nodes?").await?;
     }
     let mut response = session.send_command(command).await?;
     if let AdminCommand::SafeToStop { node: None } = command {

@@ -2,9 +2,9 @@
 
 use std::io::{IsTerminal, Write, stderr, stdin};
 
-use rustix::process::{getpgid, getpgrp, getppid};
 use s3_client::printable;
 
+use super::attendance::is_attended;
 use crate::{Error, Result};
 
 /// Whether a destructive command prompts for confirmation.
@@ -12,18 +12,16 @@ use crate::{Error, Result};
 pub(crate) enum Consent {
     /// Always prompt.
     Ask,
-    /// Prompt only on a terminal, because existing scripts run the command without `--yes`.
+    /// Prompt on any terminal, and proceed without one. Only commands that did so in release 0.6 use this.
     AskOnTerminal,
     /// Proceed without a prompt, because the user has already confirmed.
     Given,
 }
 
 impl Consent {
-    /// Returns the consent for a command that scripts run without `--yes`. A script gets no prompt even if it has
-    /// inherited a terminal. It shares its process group with its commands, which an interactive shell does not.
+    /// Returns the consent for a command that scripts run without `--yes`. It prompts only a person who has typed it.
     pub(crate) fn if_attended(yes: bool) -> Self {
-        let is_in_script = getppid().is_some_and(|parent| getpgid(Some(parent)) == Ok(getpgrp()));
-        if !yes && !is_in_script && stdin().is_terminal() && stderr().is_terminal() { Self::Ask } else { Self::Given }
+        if !yes && is_attended() { Self::Ask } else { Self::Given }
     }
 
     /// Prompts with `question` if confirmation is required, and succeeds only if the user agrees.
@@ -45,12 +43,7 @@ impl Consent {
     }
 }
 
-/// Prompts with `question` if standard input is a terminal. Returns `false` if the user does not agree.
-pub fn confirm(question: &str) -> bool {
-    Consent::AskOnTerminal.confirm(question).is_ok()
-}
-
-/// Prompts with `question` if the command was typed on a terminal.
+/// Prompts with `question` if the command was typed into an interactive shell.
 ///
 /// # Errors
 ///

@@ -5,6 +5,7 @@
 //! Text is always built with colours. [`print()`] strips them for files, pipes and terminals without colour support,
 //! and when `NO_COLOR` is set.
 
+mod attendance;
 mod consent;
 pub(crate) mod output;
 pub(crate) mod progress;
@@ -21,7 +22,7 @@ use s3_client::{printable, printable_json};
 use serde::Serialize;
 use serde_json::Value;
 
-pub use consent::{confirm, confirm_if_attended};
+pub use consent::confirm_if_attended;
 pub use quantity::span;
 
 pub(crate) use consent::Consent;

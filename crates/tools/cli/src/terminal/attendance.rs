@@ -1,0 +1,58 @@
+//! Distinguishes a command that a person has typed from one that a program has started.
+//!
+//! A terminal proves nothing: `ssh -t`, `docker exec -it` and `sudo` give one to the commands of scripts. In doubt, a
+//! command counts as started by a program, because a question would stop that program.
+
+use std::io::{IsTerminal, stderr, stdin};
+
+use rustix::process::{getpgid, getpgrp, getppid};
+use rustix::termios::tcgetpgrp;
+
+const SHELLS: [&str; 14] =
+    ["ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "mksh", "nu", "pwsh", "sh", "tcsh", "yash", "zsh"];
+/// The options of an interactive shell whose value is the next argument. Editors use them to start their terminals.
+const OPTIONS_WITH_VALUE: [&str; 6] = ["--init-command", "--init-file", "--rcfile", "-C", "-O", "-o"];
+
+/// Returns whether an interactive shell has started this process directly, and its prompts would reach a terminal.
+pub(super) fn is_attended() -> bool {
+    // An interactive shell gives each job a process group, and the terminal to the job in the foreground.
+    let is_job = getppid().is_some_and(|parent| getpgid(Some(parent)).is_ok_and(|group| group != getpgrp()));
+    let is_in_foreground = tcgetpgrp(stdin()) == Ok(getpgrp());
+    is_job && is_in_foreground && stderr().is_terminal() && is_interactive_shell(&env::parent_command_line())
+}
+
+/// Returns whether `command_line` starts a shell without a script and without a command.
+fn is_interactive_shell(command_line: &[String]) -> bool {
+    let mut words = command_line.iter().map(String::as_str);
+    // The name of a login shell begins with a hyphen.
+    let name = words.next().and_then(|program| program.rsplit('/').next()).map(|name| name.trim_start_matches('-'));
+    while let Some(word) = words.next() {
+        if OPTIONS_WITH_VALUE.contains(&word) {
+            words.next();
+        } else if !word.starts_with('-') || word.starts_with("--command") {
+            return false;
+        }
+    }
+    name.is_some_and(|name| SHELLS.contains(&name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_interactive(line: &str) -> bool {
+        is_interactive_shell(&Vec::from_iter(line.split_whitespace().map(str::to_owned)))
+    }
+
+    #[test]
+    fn only_a_shell_without_a_script_or_a_command_is_interactive() {
+        for line in ["-bash", "sh", "/usr/bin/zsh -il", "-/bin/fish", "/bin/bash --init-file /editor/init.sh"] {
+            assert!(is_interactive(line), "{line}");
+        }
+        let scripts =
+            ["bash -c true", "bash -ic true", "/bin/sh -m ./nightly", "bash -o errexit x", "fish --command=x"];
+        for line in scripts.into_iter().chain(["", "sshd: admin@pts/0", "sudo -i", "/sbin/docker-init --", "python3"]) {
+            assert!(!is_interactive(line), "{line}");
+        }
+    }
+}
