@@ -27,6 +27,7 @@ class ResultReader:
         self.report, self.path, self.suffix = run.report, path, suffix
         self.offset = 0
         self.running: set[str] = set()
+        self.finished_count = 0
         self.has_failure = False
         path.touch()
 
@@ -44,6 +45,7 @@ class ResultReader:
 
     def add(self, result: Result) -> None:
         self.running.discard(result.name)
+        self.finished_count += 1
         self.has_failure |= result.outcome == "failed"
         self.report.add(result)
 
@@ -58,7 +60,7 @@ def pytest(run: Run, stage: str, *arguments: str, suffix: str = "", **environmen
     directory = run.work / re.sub(r"\W+", "-", stage)
     reader = ResultReader(run, directory.with_suffix(".results"), suffix)
     command = [".venv/bin/pytest", "-c", "tests/blackbox/pytest.ini", f"--results={reader.path}", f"--basetemp={directory}", *arguments]
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+    with run.progress.stage(stage, lambda: f"{reader.finished_count} done"), concurrent.futures.ThreadPoolExecutor(1) as pool:
         execution = pool.submit(run.execute, command, environment)
         while concurrent.futures.wait([execution], timeout=1).not_done:
             reader.read()

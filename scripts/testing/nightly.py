@@ -30,7 +30,8 @@ SKIPPED = 77
 
 def run_as_test(run: Run, name: str, *command: str | pathlib.Path, **environment: str) -> None:
     """Reports a command as one test."""
-    finished = run.execute(command, environment)
+    with run.progress.stage(name):
+        finished = run.execute(command, environment)
     outcome = outcome_of(finished)
     detail = finished.output.strip().rpartition("\n")[2] if outcome == "skipped" else finished.output
     run.report.add(Result(name, outcome, finished.seconds, finished.cpu_seconds, detail))

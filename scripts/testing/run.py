@@ -12,6 +12,7 @@ import time
 import traceback
 from collections.abc import Callable, Mapping, Sequence
 
+from .progress import Progress
 from .report import Report
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -44,6 +45,7 @@ class Run:
         self.work = work
         self.target = target
         self.report = report
+        self.progress = Progress()
         self.deadline = time.monotonic() + seconds_max
         self.environment = os.environ | {"CARGO_TARGET_DIR": str(target), "STONECROP_BINARY": str(target / "debug/stonecrop")}
         self.stop_reason = ""
@@ -59,9 +61,14 @@ class Run:
         environment: Mapping[str, str] = {},
         directory: pathlib.Path = ROOT,
         timeout: float | None = None,
+        log: pathlib.Path | None = None,
     ) -> Finished:
-        """Runs a command in its own process group. Standard output and standard error are captured together."""
-        started, log = time.monotonic(), self.work / f"output-{next(self.numbers)}"
+        """Runs a command in its own process group. Standard output and standard error are captured together.
+
+        `log` names the file that has the output while the command runs.
+        """
+        started = time.monotonic()
+        log = log or self.work / f"output-{next(self.numbers)}"
         with self.lock, log.open("wb") as output:
             if self.stop_reason:
                 raise Stopped
@@ -91,7 +98,8 @@ class Run:
 
     def stage(self, name: str, *command: str | pathlib.Path, **environment: str) -> Finished:
         """Runs a command as a stage. Its output is printed only if it fails."""
-        finished = self.execute(command, environment)
+        with self.progress.stage(name):
+            finished = self.execute(command, environment)
         self.conclude(name, finished)
         return finished
 

@@ -1,6 +1,7 @@
 """Rust tests. Each test runs in its own process, so that it has a timeout, a CPU time and an immediate result."""
 
 import concurrent.futures
+import contextlib
 import dataclasses
 import json
 import os
@@ -42,7 +43,16 @@ class Test:
 
 def build(run: Run, stage: str, *selection: str) -> list[Suite]:
     """Compiles the selected tests, and the binaries that they need. Returns no suite if the build fails."""
-    finished = run.execute(["cargo", "test", *selection, "--locked", "--no-run", "--quiet", "--message-format=json-render-diagnostics"])
+    log = run.work / f"{stage}.output"
+
+    def compiled() -> str:
+        with contextlib.suppress(FileNotFoundError):
+            return f"{log.read_bytes().count(b'compiler-artifact')} crates compiled"
+        return "running"
+
+    command = ["cargo", "test", *selection, "--locked", "--no-run", "--quiet", "--message-format=json-render-diagnostics"]
+    with run.progress.stage(stage, compiled):
+        finished = run.execute(command, log=log)
     lines = finished.output.splitlines()
     is_message = lambda line: line.startswith('{"reason":')
     run.conclude(stage, dataclasses.replace(finished, output="\n".join(line for line in lines if not is_message(line))))
@@ -84,14 +94,18 @@ def run_test(run: Run, test: Test, name: str, environment: Mapping[str, str]) ->
 def run_tests(run: Run, stage: str, tests: Sequence[Test], suffix: str = "", **environment: str) -> None:
     """Runs the tests on all cores. `suffix` distinguishes the results of a second run of the same tests."""
     started = time.monotonic()
+    results: list[Result] = []
 
-    def run_and_report(test: Test) -> Result:
+    def run_and_report(test: Test) -> None:
         result = run_test(run, test, f"{test.suite.name}::{test.path}{suffix}", environment)
         run.report.add(result)
-        return result
+        results.append(result)
 
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        results = list(pool.map(run_and_report, tests))
+    with (
+        run.progress.stage(stage, lambda: f"{len(results)} of {len(tests)} done"),
+        concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool,
+    ):
+        list(pool.map(run_and_report, tests))
     has_failed = any(result.outcome == "failed" for result in results)
     cpu_seconds = sum(result.cpu_seconds for result in results)
     run.report.add_stage(stage, "failed" if has_failed else "passed", time.monotonic() - started, cpu_seconds)

@@ -8,8 +8,10 @@ from collections.abc import Callable, Collection
 from . import changes, checks, clients, nightly, rust
 from .run import ROOT, Run
 
-DEFAULT_PARTS = ("rust", "clients")
-NIGHTLY_PARTS = (*DEFAULT_PARTS, *nightly.PARTS)
+TEST_PARTS = ("rust", "clients")
+NIGHTLY_PARTS = (*TEST_PARTS, *nightly.PARTS)
+# The Rust integration tests of the basic tier: those of `disk`, `store` and `server`. The last also builds the binary.
+BASIC_TARGETS = ("engine", "objects", "front_door")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -19,11 +21,14 @@ class Selection:
     rust: Callable[[rust.Test], bool]
     one_node: str
     cluster: str
-    # The seed of the property tests. It is fixed in the default tier, so that a commit that passes once passes again.
+    # The seed of the property tests. It is fixed except in the nightly tier, so that a commit that passes once passes again.
     seed: int
 
 
-DEFAULT = Selection(lambda test: not test.is_nightly, "not nightly", "on_cluster and not nightly", 1)
+ALL = Selection(lambda test: not test.is_nightly, "not nightly", "on_cluster and not nightly", 1)
+REST = dataclasses.replace(
+    ALL, rust=lambda test: ALL.rust(test) and test.suite.target not in BASIC_TARGETS, one_node=f"({ALL.one_node}) and (exclusive or not basic)"
+)
 NIGHTLY = Selection(lambda test: True, "not older_binary", "not older_binary", random.getrandbits(32))
 
 
@@ -61,14 +66,14 @@ def quick(run: Run, since: str | None) -> None:
     packages = [package for package in changes.packages_of(ROOT, files) if package.test_targets()]
     run.report.print(f"Changed packages: {', '.join(package.name for package in packages) or 'none'}")
     if {"Cargo.toml", "Cargo.lock"} & set(files):
-        run.report.print("The workspace manifest or its lock file has changed, which can affect every crate. Run scripts/test too.")
+        run.report.print("The workspace manifest or its lock file has changed, which can affect every crate. Run `scripts/test all` too.")
 
     def test_packages() -> None:
         suites = rust.build(run, "build", *changes.cargo_selection(ROOT, packages))
         # Integration tests are selected by name, and two packages may use the same name.
         directories = {package.directory for package in packages}
         if suites:
-            run_rust_tests(run, [suite for suite in suites if suite.package_directory in directories], DEFAULT)
+            run_rust_tests(run, [suite for suite in suites if suite.package_directory in directories], ALL)
 
     cheap_checks(run)
     step(run, lambda: checks.clippy(run))
@@ -76,8 +81,18 @@ def quick(run: Run, since: str | None) -> None:
         step(run, test_packages)
 
 
+def basic(run: Run) -> None:
+    """Runs the tests that `REST` omits. They need no more than the README's prerequisites."""
+    suites: list[rust.Suite] = []
+    # With `--workspace`, Cargo resolves the same features as in the other tiers, which therefore reuse this build.
+    targets = ["--workspace", *(f"--test={target}" for target in BASIC_TARGETS)]
+    step(run, lambda: checks.install_python_tools(run))
+    step(run, lambda: suites.extend(rust.build(run, "build", *targets)))
+    step(run, lambda: run_rust_tests(run, suites, ALL), lambda: clients.on_one_node(run, f"({ALL.one_node}) and basic"))
+
+
 def full(run: Run, selection: Selection, parts: Collection[str]) -> None:
-    """Runs the default tier, or the nightly tier if `selection` and `parts` are those of the nightly tier."""
+    """Runs the static checks, and the tests of `selection` that belong to `parts`."""
     suites: list[rust.Suite] = []
 
     def test_rust() -> None:

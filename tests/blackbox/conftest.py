@@ -26,11 +26,12 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    config.addinivalue_line("markers", "basic: the README's `scripts/test` runs it; it needs no browser, broker or root")
     config.addinivalue_line("markers", "nightly: runs only in the nightly tier")
     config.addinivalue_line("markers", "older_binary: needs STONECROP_OLDER_BINARY; the nightly tier runs it once for each older release")
     config.addinivalue_line("markers", "before_0_7: that older release must predate 0.7, whose additions the test expects to be missing")
     config.addinivalue_line("markers", "exclusive: loads the machine or measures time, so it runs alone")
-    config.addinivalue_line("markers", "on_cluster: the default tier repeats it on a cluster; the nightly tier repeats all that can be")
+    config.addinivalue_line("markers", "on_cluster: `scripts/test all` repeats it on a cluster; the nightly tier repeats all that can be")
     config.addinivalue_line("markers", "one_process: long, and the same whatever cluster the process belongs to")
     config.addinivalue_line("markers", "first_answer: looks at the first answer to a request, which a retry would hide or change")
 

@@ -47,6 +47,7 @@ def refused(call, **arguments):
     return status_of(error), code_of(error)
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_a_policy_is_kept_letter_by_letter_and_acts_at_once(s3, nobody, bucket):
     s3.put_object(Bucket=bucket, Key="key", Body=b"content")

@@ -89,6 +89,7 @@ def code(call, **arguments):
     return caught.value.response["Error"]["Code"]
 
 
+@pytest.mark.basic
 def test_each_request_has_a_line_with_all_fields(server, s3, source, target):
     enable(s3, source, target)
     s3.put_object(Bucket=source, Key="a folder/ä", Body=b"content")

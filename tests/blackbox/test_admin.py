@@ -77,6 +77,7 @@ def unread(client):
     return [key for key, content in OBJECTS.items() if client.get_object(Bucket=BUCKET, Key=key)["Body"].read() != content]
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize("words", [["info"], ["heal", "status"], ["rebalance", "status"], ["scrub", "status"], ["table", "show"], ["safe-to-stop", "2"]])
 def test_questions_are_answered_for_people_and_for_machines(operator, words):
     assert operator.order(*words).strip() != ""

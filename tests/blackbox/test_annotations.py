@@ -64,6 +64,7 @@ def key(s3, bucket):
     return "key"
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 @pytest.mark.parametrize("size", [1, 100, 20_000, MIB])
 def test_an_annotation_is_what_was_put(s3, bucket, key, size):

@@ -29,6 +29,7 @@ def refused(call, *arguments, **options):
     return code_of(error), error.value.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_an_object_grows_line_by_line(s3, bucket):
     whole = b""

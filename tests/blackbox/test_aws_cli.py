@@ -120,6 +120,7 @@ def test_make_copy_sync_list_remove_with_a_100_mb_file(shell, tmp_path):
 
 
 # curl asks the one node that the link names, once.
+@pytest.mark.basic
 @pytest.mark.first_answer
 def test_presigned_url_downloads_without_credentials(shell):
     shell("aws s3 mb s3://presigned; echo hello > hello.txt; aws s3 cp hello.txt s3://presigned/hello.txt")
@@ -134,12 +135,14 @@ def test_presigned_url_downloads_without_credentials(shell):
     assert "<Code>SignatureDoesNotMatch</Code>" in refused
 
 
+@pytest.mark.basic
 def test_wrong_names_get_the_messages_aws_users_know(shell):
     assert "NoSuchBucket" in shell("aws s3 ls s3://does-not-exist || [ $? -ge 254 ]")
     assert "404" in shell("aws s3 cp s3://presigned/missing x", expect=1)
     assert "InvalidAccessKeyId" in shell("AWS_ACCESS_KEY_ID=nobody aws s3 ls || [ $? -ge 254 ]")
 
 
+@pytest.mark.basic
 def test_credentials_are_printed_once(started, pasting_shell):
     [secret] = re.findall(r"AWS_SECRET_ACCESS_KEY=(\S+)", started.output())
     started.restart()

@@ -52,6 +52,7 @@ def drop_snapshots(s3, bucket):
         s3.delete_bucket(Bucket=found["Name"])
 
 
+@pytest.mark.basic
 def test_a_cluster_that_is_lost_comes_back_in_an_empty_one(make_server, tmp_path):
     """With the commands of the README."""
     lost = make_server().start()

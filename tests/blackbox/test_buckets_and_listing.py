@@ -43,6 +43,7 @@ def expected(prefix="", delimiter="", after=""):
     return seen
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize("prefix,delimiter", list(itertools.product(["", "a", "a/", "b", "c/", "ü", "nothing"], ["", "/", "b", "//"])))
 @pytest.mark.parametrize("page", [1, 2, 3, 1000])
 def test_pages_cover_a_listing_exactly(server, listed, prefix, delimiter, page):
@@ -80,6 +81,7 @@ def test_max_keys_zero_lists_nothing(server, listed):
     assert answer["KeyCount"] == 0 and not answer["IsTruncated"]
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 @pytest.mark.first_answer
 def test_bucket_life(s3):

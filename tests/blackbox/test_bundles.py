@@ -4,6 +4,8 @@ import concurrent.futures
 import json
 import re
 
+import pytest
+
 from stonecrop import body, wait_until
 from support.classes import Operator
 from test_full_metadata import start_cluster
@@ -39,6 +41,7 @@ def totals(operator):
     return found and [found[f"{state}_bytes"] // SIZE for state in ("packed", "waiting", "dead")]
 
 
+@pytest.mark.basic
 def test_older_objects_are_converted_and_deleted_ones_are_reclaimed(make_server):
     server = make_server(disks=6).start()
     s3, operator = server.client(), Operator(server)

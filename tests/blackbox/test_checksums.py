@@ -40,6 +40,7 @@ def value_of(algorithm, data):
     return base64.b64encode(ALGORITHMS[algorithm](data)).decode()
 
 
+@pytest.mark.basic
 @every
 def test_value_in_a_header_is_kept_and_told(s3, bucket, algorithm):
     data, member = body(100_000, 3), f"Checksum{algorithm}"

@@ -159,6 +159,7 @@ def test_a_class_stays_on_the_disks_of_its_kind(make_server):
     check_objects(s3, objects)
 
 
+@pytest.mark.basic
 def test_compression_saves_space_and_serves_every_range(make_server):
     server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
     operator, s3 = Operator(server), server.client()
@@ -185,6 +186,7 @@ def test_compression_saves_space_and_serves_every_range(make_server):
     check_objects(s3, dict.fromkeys(["before", "after", "encrypted"], mixed))
 
 
+@pytest.mark.basic
 def test_a_rewrite_is_invisible_to_snapshots_forks_locks_and_replicas(make_server):
     server, replica = make_server(disks=3, flags=["--erasure", "1+1"]).start(), make_server().start()
     operator, s3, size = Operator(server), server.client(), MIB

@@ -49,6 +49,7 @@ def keys(s3, bucket):
     return {entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])}
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_one_object_from_its_bucket_to_its_end(run, s3, tmp_path):
     place = f"s3://life-{os.getpid()}"
@@ -82,6 +83,7 @@ def test_one_object_from_its_bucket_to_its_end(run, s3, tmp_path):
     run("ls", place, code=1, said="no such bucket")
 
 
+@pytest.mark.basic
 def test_folders_arrive_as_they_were(run, bucket, tree, tmp_path):
     run("cp", "tree", f"s3://{bucket}", code=2, said="--recursive")
     [*_, summary] = run.json("cp", "--recursive", "tree", f"s3://{bucket}/copy")

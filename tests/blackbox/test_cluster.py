@@ -23,6 +23,7 @@ def clients(cluster):
     return {node: cluster.client(node) for node in cluster.nodes}
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize("size", [0, 100, 16_385, 3 * MIB + 1])
 def test_what_one_node_took_every_node_serves(clients, size):
     key, content = f"size/{size}", body(size)
@@ -47,6 +48,7 @@ def test_a_range_is_read_through_another_node(clients):
         assert answer["Body"].read() == content[1_048_000:3_200_001]
 
 
+@pytest.mark.basic
 def test_an_upload_goes_through_all_nodes(clients):
     upload = {"Bucket": BUCKET, "Key": "upload"}
     upload_id = clients[1].create_multipart_upload(**upload)["UploadId"]
@@ -67,6 +69,7 @@ def test_buckets_are_the_same_on_all_nodes(clients):
     assert not any("briefly" in [bucket["Name"] for bucket in client.list_buckets()["Buckets"]] for client in clients.values())
 
 
+@pytest.mark.basic
 def test_one_of_many_conditional_writes_through_different_nodes_wins(clients):
     def attempt(client, key, content, **condition):
         try:
@@ -90,6 +93,7 @@ def test_one_of_many_conditional_writes_through_different_nodes_wins(clients):
                     assert client.get_object(Bucket=BUCKET, Key=f"race/{lap}")["Body"].read() == winners[0]
 
 
+@pytest.mark.basic
 def test_the_leader_is_killed_under_load_and_then_all_nodes(cluster):
     load = Load(cluster, clients=8).start()
     wait_until(lambda: len(load.operations) > 200, what="200 operations")

@@ -46,6 +46,7 @@ class Visitor:
         return self
 
 
+@pytest.mark.basic
 def test_a_change_needs_the_origin_and_the_token_of_its_session(own):
     visitor, other, form = Visitor(own).log_in(), Visitor(own).log_in(), {"do": "create", "bucket": "guarded"}
     for headers in [{"Origin": ""}, {"Origin": "null"}, {"Origin": own.endpoint}, {"Host": f"localhost:{own.admin_port}"}]:

@@ -102,6 +102,7 @@ def set_default(s3, bucket, **default):
     s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize("method", METHODS)
 @pytest.mark.parametrize("size", [0, 1, 16 * 1024, 65_536, 3_000_001])
 def test_objects_come_back_whole_and_in_ranges(s3, bucket, method, size):

@@ -19,7 +19,7 @@ HEALED_WHEN_ZERO = (
 )
 # Other seeds, as "7 8 9", find what these do not.
 ROT_SEEDS = os.environ.get("STONECROP_TEST_SEEDS", "0 1 2").split()
-# The default tier takes three pairs, which cover each disk once. The nightly tier takes all 15.
+# `scripts/test` takes three pairs, which cover each disk once. The nightly tier takes all 15.
 PAIRS = [
     pytest.param(pair, marks=() if pair in [(0, 1), (2, 5), (3, 4)] else pytest.mark.nightly)
     for pair in itertools.combinations(range(6), 2)
@@ -73,6 +73,7 @@ def whole(server):
     assert report.returncode == 0 and result["missing_shards"] == 0 and result["corrupt_shards"] == 0, result
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize("pair", PAIRS, ids=lambda pair: f"{pair[0]}-{pair[1]}")
 def test_any_two_of_six_disks_lost_while_running_and_while_stopped(make_server, pair):
     server = make_server(disks=6).start()
@@ -113,6 +114,7 @@ def test_directories_that_return_empty_while_running_are_repaired(make_server):
     whole(server)
 
 
+@pytest.mark.basic
 def test_three_lost_disks_answer_503_for_what_they_held_and_never_wrong_bytes(make_server):
     server = make_server(disks=6).start()
     count = fill(server)
@@ -129,6 +131,7 @@ def test_three_lost_disks_answer_503_for_what_they_held_and_never_wrong_bytes(ma
     server.kill()
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize("seed", [ROT_SEEDS[0], *(pytest.param(seed, marks=pytest.mark.nightly) for seed in ROT_SEEDS[1:])])
 def test_bit_rot_in_two_disks_is_never_served_and_is_repaired(make_server, seed):
     server = make_server(disks=6, flags=["--scrub-days", "1"]).start()

@@ -40,6 +40,7 @@ def code(answer):
     return re.search(rb"<Code>(\w+)</Code>", answer.data)[1].decode()
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_a_presigned_form_stores_what_its_fields_say(server, bucket):
     s3 = server.client()

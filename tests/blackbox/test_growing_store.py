@@ -124,6 +124,7 @@ def test_a_grown_store_survives_the_losses_that_its_status_allows(mounted, tmp_p
     assert differences(store.contents, store.read(store.nodes[0])) == []
 
 
+@pytest.mark.basic
 def test_a_shrunk_store_keeps_its_metadata_without_the_removed_disks(make_server):
     server = make_server(disks=6).start()
     operator, objects = Operator(server), put_objects(server.client(), 3, 20_000)

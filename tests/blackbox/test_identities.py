@@ -146,6 +146,7 @@ def test_a_user_without_policies_can_do_nothing(root, name, bucket):
     assert user.sts.get_caller_identity()["Arn"].endswith(f":user/{name}")
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_policies_allow_and_a_denial_wins(root, name, bucket):
     user = root.user(name, allow("s3:*", ["arn:aws:s3:::*"]))

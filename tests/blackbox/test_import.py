@@ -12,6 +12,7 @@ from old_store import HOSTILE, MIB, fill_with_everything, seen
 from stonecrop import ACCESS_KEY, body, s3_client, wait_until
 
 
+@pytest.mark.basic
 def test_versions_and_settings_arrive_as_they_were(old, new):
     theirs, ours, bucket = old.client(), new.client(), "everything"
     fill_with_everything(theirs, bucket)

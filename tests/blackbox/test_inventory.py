@@ -33,6 +33,7 @@ def rows_of(s3, bucket, manifest_key):
     return [{**row, "Key": unquote_plus(row["Key"])} for row in rows]
 
 
+@pytest.mark.basic
 def test_a_diff_is_written_as_an_inventory(server, tmp_path, s3, bucket):
     run, reports, good = Commands(tmp_path, server.endpoint), f"{bucket}-reports", f"{bucket}--at-good"
 

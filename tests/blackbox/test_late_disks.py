@@ -73,6 +73,7 @@ def start_three_nodes(make_server, disks):
     return nodes
 
 
+@pytest.mark.basic
 def test_an_outdated_disk_is_not_trusted_and_the_server_starts_when_the_others_appear(make_server):
     server = start_with_bucket(make_server(disks=3))
     outdated, *late = server.disks

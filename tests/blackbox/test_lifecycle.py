@@ -147,6 +147,7 @@ def test_what_will_end_is_announced(s3, bucket):
     assert "AbortDate" not in s3.create_multipart_upload(Bucket=bucket, Key="b")
 
 
+@pytest.mark.basic
 def test_filters_choose_what_ends(s3_fast, fast_bucket):
     s3 = s3_fast
     put(s3, fast_bucket, "before/old")

@@ -71,6 +71,7 @@ def test_aliases_stay_in_their_configuration_folder(mc, store, tmp_path):
     mc("ls", "--unknown", code=1)
 
 
+@pytest.mark.basic
 def test_buckets_and_folders_are_created_and_removed(mc, s3, at):
     assert "you already own it" in mc("mb", at, "store/second/a/b", code=1)
     assert list(versions(s3, "second")) == ["a/b/"]

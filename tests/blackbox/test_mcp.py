@@ -91,6 +91,7 @@ def keys(items):
     return [item["key"] for item in items]
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize(("mode", "revision"), [("auto", "2026-07-28"), ("legacy", "2025-11-25")])
 def test_the_official_client_calls_every_tool_and_only_a_merge_changes_the_origin(run, s3, bucket, mode, revision):
     # The import takes a second, which the collection of other tests should not pay.

@@ -22,6 +22,7 @@ def delete_undo_snapshots(server, s3, *buckets):
                 s3.delete_bucket(Bucket=f"{bucket}--at-{name}")
 
 
+@pytest.mark.basic
 def test_a_fork_of_a_fork_is_merged_with_its_parent_and_with_the_origin(run, s3, bucket):
     staging, dev = f"{bucket}-staging", f"{bucket}-dev"
     write(s3, bucket, {"config": b"0"})

@@ -84,6 +84,7 @@ def busy(tmp_path_factory):
     server.kill()
 
 
+@pytest.mark.basic
 def test_every_metric_has_a_type_and_says_what_it_is(busy):
     for path in ("/metrics", "/metrics/buckets", "/minio/v2/metrics/cluster", "/minio/v2/metrics/node", "/minio/v2/metrics/bucket"):
         page = scrape(busy.admin_port, path)

@@ -69,6 +69,7 @@ def add_key(server, user, key, who=None, **more):
     return raw(server, "PUT", "add-service-account", {"targetUser": user, "accessKey": key, "secretKey": SECRET, **more}, who).status
 
 
+@pytest.mark.basic
 def test_a_user_is_disabled_and_removed_with_its_keys_and_sessions(server, admin, user):
     assert add_key(server, user, f"{user}-key") == 200
     caller = Identity(server, user, SECRET)

@@ -26,6 +26,7 @@ def complete(s3, bucket, key, upload_id, parts):
     return s3.complete_multipart_upload(Bucket=bucket, Key=key, UploadId=upload_id, MultipartUpload={"Parts": parts})
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_upload_reads_back_whole_by_range_and_by_part(s3, bucket):
     parts = {1: body(5 * MIB, 1), 2: body(6 * MIB + 13, 2), 7: body(100, 7)}

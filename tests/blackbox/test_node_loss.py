@@ -30,6 +30,7 @@ def stop_when_safe(node):
     node.stop()
 
 
+@pytest.mark.basic
 def test_an_empty_cluster_gets_a_code_that_tolerates_a_node_when_its_third_node_joins(make_server):
     first, second, _ = start_with_token(make_server, start_first(make_server, 1), 1)
     operator = Operator(second)

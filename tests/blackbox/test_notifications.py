@@ -80,6 +80,7 @@ def told(receiver, bucket):
     return [f"{record['eventName']} {unquote_plus(record['s3']['object']['key'])}" for record in records(receiver, bucket)]
 
 
+@pytest.mark.basic
 def test_records_are_those_of_amazon_or_of_minio_by_the_arn(own):
     s3, bucket = new_bucket(own, rule() | {"Id": "mine"}, rule("arn:minio:sqs::other:webhook", prefix="a/*"))
     put = s3.put_object(Bucket=bucket, Key="a/ü +", Body=b"hello", ContentType="image/png", Metadata={"camera-model": "x"})

@@ -151,6 +151,7 @@ def test_governance_yields_to_who_bypasses_it(s3, locked):
     assert refused(s3.head_object, **named)[0] == 404
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_compliance_yields_to_nobody(s3, locked):
     until = later(days=9)

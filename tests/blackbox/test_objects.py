@@ -29,6 +29,7 @@ def status_of(error):
     return error.value.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 @pytest.mark.parametrize("size", SIZES)
 def test_object_of_any_size_reads_back(s3, bucket, size):
@@ -43,6 +44,7 @@ def test_object_of_any_size_reads_back(s3, bucket, size):
     assert abs(head["LastModified"].timestamp() - time.time()) < 60
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize("key", STRANGE_KEYS, ids=lambda key: repr(key)[:30])
 def test_any_utf8_key_is_a_key_of_its_own(s3, bucket, key):
     s3.put_object(Bucket=bucket, Key=key, Body=key.encode())

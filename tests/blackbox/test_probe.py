@@ -57,6 +57,7 @@ def keys_in_snapshots(store):
     return [key for bucket in store.client().list_buckets(Prefix=f"{BUCKET}--at-")["Buckets"] for key in keys(store, bucket["Name"])]
 
 
+@pytest.mark.basic
 def test_a_correct_store_passes_with_the_policy_and_the_metrics_of_the_manual(store, proxy, start, run, tmp_path):
     (tmp_path / "policy.json").write_text(re.search("```json(.*?)```", MANUAL, re.DOTALL)[1])
     iam = boto3.client("iam", "us-east-1", endpoint_url=store.endpoint, aws_access_key_id=ACCESS_KEY, aws_secret_access_key=SECRET_KEY)

@@ -158,6 +158,7 @@ def test_a_plan_is_carried_out_in_every_format(make_server, tmp_path, name, text
     assert SECRET not in server.log() + server.output()
 
 
+@pytest.mark.basic
 def test_what_people_have_decided_stays(make_server, tmp_path):
     plan = tmp_path / "plan.yaml"
     server = make_server(flags=write(plan, YAML)).start()

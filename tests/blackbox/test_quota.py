@@ -80,6 +80,7 @@ def test_a_quota_is_set_shown_and_removed(admin, client, named):
     assert admin(named, "--bytes", "1", "--none").returncode == 2
 
 
+@pytest.mark.basic
 def test_bytes_are_counted_exactly(admin, client, named):
     told(admin(named, "--bytes", "3000", "--json"))
     put(client, named, "a", 1000)

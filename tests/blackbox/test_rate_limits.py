@@ -76,6 +76,7 @@ def next_status(file):
     return int(line.split()[1])
 
 
+@pytest.mark.basic
 def test_a_write_over_the_limit_is_refused_before_its_body_also_after_a_restart(store):
     key = new_key(store)
     limit(store, "set", "--key", key["AccessKeyId"], "--write-requests", "1")

@@ -166,6 +166,7 @@ def assert_console_link_works(machine, page):
         assert 'type="password"' in response.read().decode()
 
 
+@pytest.mark.basic
 def test_the_readme_works_as_printed(make_machine):
     start, test, *steps = [block for blocks in sections("README.md").values() for block in blocks]
     install, server = start.splitlines()
@@ -187,6 +188,7 @@ def test_the_readme_works_as_printed(make_machine):
     assert_console_link_works(laptop, "README.md")
 
 
+@pytest.mark.basic
 def test_the_quick_start_works_as_printed(make_machine):
     laptop = make_machine()
     terminal = laptop.terminal()
@@ -238,6 +240,7 @@ def test_the_quick_start_works_as_printed(make_machine):
     assert terminal.run("jobs -pr") == ""
 
 
+@pytest.mark.basic
 def test_the_tour_of_tables_works_as_printed(make_machine):
     import duckdb
 

@@ -25,7 +25,7 @@ from warehouse import Warehouse
 SITE_ARCHIVES = sorted(RELEASES.glob(f"*/{ARCHIVE_NAME}.tar.xz"))
 SERVICE_ARCHIVES = sorted(RELEASES.glob(f"*/{kept_services.ARCHIVE_NAME}.tar.xz"))
 ARCHIVES = sorted(set(RELEASES.glob("*/*.tar.xz")) - set(SITE_ARCHIVES) - set(SERVICE_ARCHIVES))
-# The default tier opens one archive of each release and of each shape. The nightly tier opens all, and also re-encodes them.
+# `scripts/test` opens one archive of each release and of each shape. The nightly tier opens all, and also re-encodes them.
 DEFAULT_ARCHIVES = [RELEASES / f"{name}.tar.xz" for name in ("0.1/three", "level-4/six-killed", "level-5/one-killed")]
 
 
@@ -45,6 +45,7 @@ def cases(defaults, is_reencoded):
     ]
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize(("archive", "is_reencoded"), cases(DEFAULT_ARCHIVES, False) + cases([], True))
 def test_a_store_of_an_earlier_release_opens_whole(archive, is_reencoded, tmp_path):
     name = archive.name.split(".")[0]
@@ -79,6 +80,7 @@ def test_a_store_of_an_earlier_release_opens_whole(archive, is_reencoded, tmp_pa
             store.kill()
 
 
+@pytest.mark.basic
 def test_disks_keep_their_format_until_the_upgrade_is_finished(tmp_path):
     store = KeptStore(tmp_path, "six", []).unpack(RELEASES / "level-4/six-killed.tar.xz")
     node, body = store.nodes[0], bytes(range(251)) * 1000
@@ -194,6 +196,7 @@ def write(node, manifest):
     return written
 
 
+@pytest.mark.basic
 @pytest.mark.parametrize("archive", SERVICE_ARCHIVES, ids=lambda archive: archive.parent.name)
 def test_services_of_an_earlier_release_continue_their_work(archive, tmp_path):
     manifest = json.loads((archive.parent / f"{kept_services.ARCHIVE_NAME}.json").read_text())

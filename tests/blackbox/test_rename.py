@@ -30,6 +30,7 @@ def refused(call, *arguments, **options):
     return code_of(error), error.value.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 @pytest.mark.parametrize("size", [0, 100, 6 * MIB])
 def test_the_object_is_what_it_was_under_another_name(s3, bucket, size):

@@ -36,6 +36,7 @@ def select(*arguments, **more):
     return records(events(*arguments, **more))
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 @pytest.mark.parametrize("compression, pack", [("NONE", bytes), ("GZIP", gzip.compress), ("BZIP2", bz2.compress)])
 def test_records_are_followed_by_exact_counts(s3, bucket, compression, pack):

@@ -10,6 +10,7 @@ import pytest
 from stonecrop import SECRET_KEY, binary, body, wait_until
 
 
+@pytest.mark.basic
 def test_objects_survive_graceful_and_hard_stops(make_server):
     server = make_server(disks=6).start()
     s3 = server.client()

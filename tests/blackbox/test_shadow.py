@@ -44,6 +44,7 @@ def refused(code, call, **asked):
         call(**asked)
 
 
+@pytest.mark.basic
 def test_everything_is_answered_at_once_and_kept(old, new):
     bucket = "everything"
     fill_with_everything(old.client(), bucket)

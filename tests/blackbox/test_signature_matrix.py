@@ -16,7 +16,7 @@ from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, free_port
 from test_identities import Identity
 
 WEBSITES = "web.localhost"
-# The default tier takes each version of the signature once for S3, and the usual one elsewhere. The nightly tier takes all combinations.
+# `scripts/test all` takes each version of the signature once for S3, and the usual one elsewhere. The nightly tier takes all.
 LOCATIONS = [pytest.param(name, marks=() if name in ("header", "v2 query", "v4a query") else pytest.mark.nightly) for name in SIGNERS]
 OTHER_LOCATIONS = [pytest.param(name, marks=() if name == "header" else pytest.mark.nightly) for name in SIGNERS]
 

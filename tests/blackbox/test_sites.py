@@ -90,6 +90,7 @@ def here(source, link):
     source.run("site", "remove", "tokyo")
 
 
+@pytest.mark.basic
 def test_all_that_a_version_has_arrives_and_is_proven(here, there, link):
     fill_with_everything(here.s3, "all")
     here.s3.put_object(Bucket="all", Key="whole", Body=body(3 * MIB), ServerSideEncryption="AES256", ACL="public-read")

@@ -49,6 +49,7 @@ def refused(call, **arguments):
     return status_of(error), code_of(error)
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_a_bucket_is_seen_as_it_was(client, bucket):
     small, large = b"small", body(9 * MIB, 1)

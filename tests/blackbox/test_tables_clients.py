@@ -47,6 +47,7 @@ def rows(catalog, duck, name):
     return found
 
 
+@pytest.mark.basic
 def test_both_clients_change_a_table_that_pyiceberg_staged(catalog, duck, arrow):
     from pyiceberg.types import LongType
 

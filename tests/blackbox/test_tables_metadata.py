@@ -89,6 +89,7 @@ def quick(tmp_path_factory):
     server.stop()
 
 
+@pytest.mark.basic
 def test_objects_are_found_by_tag_and_metadata_with_sql(quick):
     watched = Watched(quick, is_versioned=True)
     s3, bucket, odd = watched.s3, watched.bucket, "größe/'%00 &\""

@@ -80,6 +80,7 @@ def tiered(make_server, tmp_path):
         remote.kill()
 
 
+@pytest.mark.basic
 def test_data_moves_to_the_tier_is_read_through_and_comes_back(tiered):
     large, text = body(17 * MIB + 3), b"readable text " * 10_000
     tiered.define()

@@ -60,6 +60,7 @@ def fork_by_tag(s3, source, fork):
     s3.create_bucket(Bucket=fork, CreateBucketConfiguration={"Tags": [{"Key": "stonecrop:fork-of", "Value": source}]})
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 def test_a_bucket_is_restored_and_that_is_undone(run, s3, bucket):
     spoiled = spoil(s3, bucket)

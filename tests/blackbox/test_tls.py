@@ -74,6 +74,7 @@ def shown(server, name=None):
         return ssl.DER_cert_to_PEM_cert(client.getpeercert(binary_form=True))
 
 
+@pytest.mark.basic
 def test_clients_policies_and_operators_speak_tls(server, certificates):
     certificate = str(certificates / "public.crt")
     s3 = secure_client(server, certificate)

@@ -108,6 +108,7 @@ def test_undefined_classes_and_forks_are_refused(classed, tmp_path):
     configure(bucket.s3, fork, rule(Expiration={"Days": 1}))
 
 
+@pytest.mark.basic
 def test_a_transition_moves_the_data_and_changes_only_the_class(classed, tmp_path):
     bucket, run = Bucket(classed, ObjectLockEnabledForBucket=True), Commands(tmp_path, classed.endpoint)
     bucket.put("large", ObjectLockLegalHoldStatus="ON", ServerSideEncryption="AES256")

@@ -38,6 +38,7 @@ def pair(here, bucket, *flags):
     return bucket
 
 
+@pytest.mark.basic
 def test_all_that_a_version_has_travels_both_ways_and_no_body_comes_back(here, there, link):
     fill_with_everything(there.s3, "theirs")
     there.s3.put_object(Bucket="theirs", Key="whole", Body=body(9 * MIB), ACL="public-read")

@@ -76,6 +76,7 @@ def test_without_versioning_nothing_is_told_of_versions(s3, bucket):
     assert (status, code) == (404, "NoSuchKey") and "x-amz-delete-marker" not in headers
 
 
+@pytest.mark.basic
 @pytest.mark.on_cluster
 @pytest.mark.parametrize("size", [0, 100, 1_500_000])
 def test_every_version_is_read_by_its_id(s3, versioned, size):

@@ -128,6 +128,7 @@ def refusal(root, role, token, **more):
     return code(assume, root, role, token, **more)
 
 
+@pytest.mark.basic
 def test_whom_the_issuer_vouches_for_gets_the_role(root, issuer, role):
     taken = assume(root, role, issuer.token())
     assert taken["SubjectFromWebIdentityToken"] == "ann" and taken["Audience"] == "app"

@@ -43,6 +43,7 @@ class Site:
 PAGES = {"IndexDocument": {"Suffix": "index.html"}, "ErrorDocument": {"Key": "error.html"}}
 
 
+@pytest.mark.basic
 def test_pages_folders_and_the_error_page(sites):
     site = Site(sites, "pages", PAGES)
     site.put("index.html", "home")

@@ -3,7 +3,7 @@
 import threading
 import time
 
-from testing import clients, rust, tiers
+from testing import checks, clients, rust, tiers
 
 PYTHON_TESTS = """
 import time, pytest
@@ -19,6 +19,22 @@ def test_skips(): pytest.skip("no such program")
 def test_teardown(broken_teardown): pass
 def test_hangs(): time.sleep(600)
 """
+MARKED_TESTS = """
+from pytest import mark
+
+def test_plain(): pass
+@mark.basic
+def test_basic(): pass
+@mark.exclusive
+def test_exclusive(): pass
+@mark.basic
+@mark.exclusive
+def test_both(): pass
+@mark.basic
+@mark.nightly
+def test_nightly(): pass
+"""
+SLOW_STEPS = ["install_python_tools", "install_javascript_tools", "clippy"]
 RUST_TESTS = """#!/bin/sh
 case $2 in
     --format=terse) printf '%s: test\\n' passes fails exits hangs nightly::sweep nightly_sweep ;;
@@ -97,3 +113,36 @@ def test_logs_are_kept_and_data_is_not(run, tmp_path):
     clients.keep_logs(run, tmp_path / "kept")
     kept = sorted(str(path.relative_to(tmp_path / "kept")) for path in (tmp_path / "kept").rglob("*") if path.is_file())
     assert kept == ["a/server.log", "b/node1/log"]
+
+
+def test_the_basic_tier_and_the_rest_run_each_test_of_all_once(run, tmp_path, monkeypatch):
+    (tmp_path / "test_sample.py").write_text(MARKED_TESTS)
+    names = [*tiers.BASIC_TARGETS, "src", "object_store"]
+    suites = [rust.Suite(tmp_path / "crate", name, tmp_path / name) for name in names]
+    ran, real_pytest = [], clients.pytest
+
+    def build(_run, _stage, *selection):
+        return [suite for suite in suites if "--tests" in selection or f"--test={suite.target}" in selection]
+
+    def sample_pytest(run, stage, _folder, *arguments):
+        real_pytest(run, stage, str(tmp_path / "test_sample.py"), "-o", "markers=basic\nnightly\nexclusive", *arguments[:2])
+        (run.work / f"{stage.replace(' ', '-')}.results").unlink()
+
+    monkeypatch.setattr(rust, "build", build)
+    monkeypatch.setattr(rust, "list_tests", lambda _, found: [rust.Test(suite, path) for suite in found for path in ("a", "nightly_b")])
+    monkeypatch.setattr(rust, "run_tests", lambda _run, _stage, tests, **_: ran.extend(f"{it.suite.target}::{it.path}" for it in tests))
+    monkeypatch.setattr(clients, "pytest", sample_pytest)
+    for module, name in [(tiers, "cheap_checks"), (clients, "on_cluster"), *((checks, name) for name in SLOW_STEPS)]:
+        monkeypatch.setattr(module, name, lambda *_: True)
+    tiers.basic(run)
+    assert list(outcomes(run)) == ["test_basic"] and len(ran) == len(tiers.BASIC_TARGETS)
+    tiers.full(run, tiers.REST, tiers.TEST_PARTS)
+    assert sorted(ran) == sorted(f"{name}::a" for name in names)
+    assert len(run.report.results) == 4 and not run.report.has_failed
+    assert set(outcomes(run)) == {"test_basic", "test_plain", "test_exclusive", "test_both"}
+
+
+def test_progress_names_the_running_stages(run):
+    with run.progress.stage("build"), run.progress.stage("tests", lambda: "3 of 9 done"):
+        assert run.progress.line().endswith(" build: running; tests: 3 of 9 done")
+    assert run.progress.line() == ""
