@@ -27,9 +27,11 @@ fn is_interactive_shell(command_line: &[String]) -> bool {
     // The name of a login shell begins with a hyphen.
     let name = words.next().and_then(|program| program.rsplit('/').next()).map(|name| name.trim_start_matches('-'));
     while let Some(word) = words.next() {
+        // With `-s`, a program such as `ssh -tt` sends a script through the terminal.
+        let is_scripted = if word.starts_with("--") { word.starts_with("--command") } else { word.contains('s') };
         if OPTIONS_WITH_VALUE.contains(&word) {
             words.next();
-        } else if !word.starts_with('-') || word.starts_with("--command") {
+        } else if !word.starts_with('-') || is_scripted {
             return false;
         }
     }
@@ -51,7 +53,14 @@ mod tests {
         }
         let scripts =
             ["bash -c true", "bash -ic true", "/bin/sh -m ./nightly", "bash -o errexit x", "fish --command=x"];
-        for line in scripts.into_iter().chain(["", "sshd: admin@pts/0", "sudo -i", "/sbin/docker-init --", "python3"]) {
+        for line in scripts.into_iter().chain([
+            "",
+            "bash -es",
+            "sshd: admin@pts/0",
+            "sudo -i",
+            "/sbin/docker-init --",
+            "python3",
+        ]) {
             assert!(!is_interactive(line), "{line}");
         }
     }
