@@ -37,7 +37,7 @@ def binary() -> pathlib.Path:
     target = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
     builds = [path for path in (target / "debug/stonecrop", target / "release/stonecrop") if path.exists()]
     if not builds:
-        raise RuntimeError("no stonecrop binary: run `cargo build` first")
+        raise RuntimeError("no stonecrop binary: run `cargo build -p stonecrop` first")
     return max(builds, key=lambda path: path.stat().st_mtime)
 
 

@@ -67,7 +67,7 @@ def read(folder):
 
 
 def need(program, version=""):
-    """Skips a test whose client is not there, or another one than `version`. `.ci/run` and `scripts/test` install them all."""
+    """Skips a test whose client is not there, or another one than `version`. `.ci/run` installs them all."""
     path = shutil.which(program)
     told = subprocess.run([path, "--version"], capture_output=True, text=True).stdout if path and version else ""
     if not path or not re.match(version, told):

@@ -37,7 +37,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// Fails if neither variable is set, or if the server does not start within 120 s.
+    /// Fails if there is no binary, or if the server does not start within 120 s.
     pub(crate) async fn start() -> anyhow::Result<Self> {
         let turn = TESTS.fetch_add(1, Ordering::Relaxed);
         let bucket = format!("lake-{}-{turn}", std::process::id());
