@@ -373,12 +373,13 @@ def test_a_program_that_gives_its_command_a_terminal_gets_no_question(cli, store
     s3, bucket = store.client(), f"under-{launcher}"
     fill(s3, bucket, "x/1", "x/2", "y")
     command = [*LAUNCHERS[launcher], binary(), "rm", "--recursive", f"s3://{bucket}/x/"]
-    assert "[y/N]" not in Session(command, "n\n", env=cli.environment).finish(0)
+    assert "[y/N]" not in Session(command, env=cli.environment).finish(0)
     assert keys(s3, bucket) == ["y"]
 
 
-def test_a_background_job_gets_no_question(cli, store):
-    fill(store.client(), "behind", "x/1")
-    keyed = f"HISTFILE=; '{binary()}' rm --recursive s3://behind/x/ & wait $!; exit\n"
-    assert "[y/N]" not in Session(INTERACTIVE_SHELL, keyed, env=cli.environment).finish(0)
-    assert keys(store.client(), "behind") == []
+@pytest.mark.parametrize(("bucket", "end"), [("in-the-background", " & wait $!; exit"), ("before-further-lines", "\nexit")])
+def test_an_interactive_shell_without_a_person_at_the_keyboard_gets_no_question(cli, store, bucket, end):
+    fill(store.client(), bucket, "x/1")
+    lines = f"HISTFILE=; '{binary()}' rm --recursive s3://{bucket}/x/{end}\n"
+    assert "[y/N]" not in Session(INTERACTIVE_SHELL, keys=lines, env=cli.environment).finish(0)
+    assert keys(store.client(), bucket) == []

@@ -31,7 +31,7 @@ def test_a_declined_start_leaves_the_new_directory_alone(grown):
 
 
 @pytest.mark.parametrize(("start", "answer", "flags"), [
-    (Session.interactive, "y", []), (Session.interactive, "n", ["--erasure", "1+0"]), (Session, "n\n", []),
+    (Session.interactive, "y", []), (Session.interactive, "n", ["--erasure", "1+0"]), (Session, "n", []),
 ], ids=["answer", "flag", "container"])
 def test_a_confirmed_or_unattended_start_adds_the_directory(grown, start, answer, flags):
     grown.flags += flags
@@ -45,7 +45,7 @@ def test_only_a_person_is_asked_before_a_disk_is_added(make_server, tmp_path):
     command = [binary(), "admin", "--endpoint", server.endpoint, "disk", "add", "1", tmp_path / "added"]
     variables = {"PATH": os.environ["PATH"], "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
     assert "[y/N]" in Session.interactive(command, "n", env=variables).finish(1)
-    screen = Session(command, "n\n", env=variables).finish(0)
+    screen = Session(command, env=variables).finish(0)
     assert WARNING in screen and "[y/N]" not in screen
 
 

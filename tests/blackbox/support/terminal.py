@@ -14,11 +14,14 @@ INTERACTIVE_SHELL = ["bash", "--norc", "--noediting", "-i"]
 
 
 class Session:
-    """A program that leads a session on a new terminal, as under `ssh -t` and `docker exec -it`. `keys` are typed ahead."""
+    """A program that leads a session on a new terminal, as under `ssh -t` and `docker exec -it`.
 
-    def __init__(self, command, keys, **options):
+    `keys` are typed at once, and `answer` when a question appears.
+    """
+
+    def __init__(self, command, answer="n", keys="", **options):
         self.keyboard, terminal = pty.openpty()
-        self.shown = b""
+        self.answer, self.shown = answer, b""
         os.write(self.keyboard, keys.encode())
         # The first terminal that the leader of a session opens becomes its controlling terminal.
         attach = ["sh", "-c", 'exec "$@" <>"$0" >&0 2>&0', os.ttyname(terminal)]
@@ -29,14 +32,17 @@ class Session:
 
     @classmethod
     def interactive(cls, command, answer, name="stonecrop", **options):
-        """Types `command` into an interactive shell, and then `answer`. The shell exits with the command's code."""
-        line = f"HISTFILE=; (exec -a {name} {shlex.join(map(str, command))}); exit"
-        return cls(INTERACTIVE_SHELL, f"{line}\n{answer}\n", **options)
+        """Types `command` into an interactive shell. The shell exits with the command's code."""
+        line = f"HISTFILE=; (exec -a {name} {shlex.join(map(str, command))}); exit\n"
+        return cls(INTERACTIVE_SHELL, answer, line, **options)
 
     def read(self):
         with contextlib.suppress(OSError):
             while chunk := os.read(self.keyboard, 65536):
                 self.shown += chunk
+                if self.answer is not None and b"[y/N] " in self.shown:
+                    os.write(self.keyboard, f"{self.answer}\n".encode())
+                    self.answer = None
 
     def finish(self, code):
         """Waits for the exit code `code`, and returns the screen."""

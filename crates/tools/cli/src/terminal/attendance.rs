@@ -5,11 +5,12 @@
 
 use std::io::{IsTerminal, stderr, stdin};
 
+use rustix::io::ioctl_fionread;
 use rustix::process::{getpgid, getpgrp, getppid};
 use rustix::termios::tcgetpgrp;
 
-const SHELLS: [&str; 14] =
-    ["ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "mksh", "nu", "pwsh", "sh", "tcsh", "yash", "zsh"];
+const SHELLS: [&str; 15] =
+    ["ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "ksh93", "mksh", "nu", "pwsh", "sh", "tcsh", "yash", "zsh"];
 /// The options of an interactive shell whose value is the next argument. Editors use them to start their terminals.
 const OPTIONS_WITH_VALUE: [&str; 6] = ["--init-command", "--init-file", "--rcfile", "-C", "-O", "-o"];
 
@@ -18,16 +19,18 @@ pub(super) fn is_attended() -> bool {
     // An interactive shell gives each job a process group, and the terminal to the job in the foreground.
     let is_job = getppid().is_some_and(|parent| getpgid(Some(parent)).is_ok_and(|group| group != getpgrp()));
     let is_in_foreground = tcgetpgrp(stdin()) == Ok(getpgrp());
-    is_job && is_in_foreground && stderr().is_terminal() && is_interactive_shell(&env::parent_command_line())
+    // A script can also arrive through the terminal, as with `ssh -tt`. A prompt would consume its next line.
+    let has_keyboard = ioctl_fionread(stdin()) == Ok(0) && stderr().is_terminal();
+    is_job && is_in_foreground && has_keyboard && is_interactive_shell(&env::parent_command_line())
 }
 
 /// Returns whether `command_line` starts a shell without a script and without a command.
 fn is_interactive_shell(command_line: &[String]) -> bool {
-    let mut words = command_line.iter().map(String::as_str);
+    let mut words = command_line.iter().map(String::as_str).skip_while(|word| word.ends_with("busybox"));
     // The name of a login shell begins with a hyphen.
     let name = words.next().and_then(|program| program.rsplit('/').next()).map(|name| name.trim_start_matches('-'));
     while let Some(word) = words.next() {
-        // With `-s`, a program such as `ssh -tt` sends a script through the terminal.
+        // The option `-s` announces a script on standard input.
         let is_scripted = if word.starts_with("--") { word.starts_with("--command") } else { word.contains('s') };
         if OPTIONS_WITH_VALUE.contains(&word) {
             words.next();
@@ -48,7 +51,7 @@ mod tests {
 
     #[test]
     fn only_a_shell_without_a_script_or_a_command_is_interactive() {
-        for line in ["-bash", "sh", "/usr/bin/zsh -il", "-/bin/fish", "/bin/bash --init-file /editor/init.sh"] {
+        for line in ["-bash", "busybox sh", "/usr/bin/zsh -il", "-/bin/fish", "/bin/bash --init-file /editor/init.sh"] {
             assert!(is_interactive(line), "{line}");
         }
         let scripts =
