@@ -65,7 +65,7 @@ def test_the_older_release_can_be_put_back_until_the_upgrade_is_finished(tmp_pat
     older.start()
     older.client().create_bucket(Bucket="kept")
     # The first release has no `admin upgrade status`.
-    older_level = json.loads(upgrade(older, "status", "--json").stdout or '{"level": 1}')["level"]
+    older_level = json.loads(upgrade(older, "status", "--json").stdout).get("level", 1)
     written = {}
     try:
         for turn, running in enumerate([older, newer, older, newer]):
