@@ -27,7 +27,9 @@ class Selection:
 
 ALL = Selection(lambda test: not test.is_nightly, "not nightly", "on_cluster and not nightly", 1)
 REST = dataclasses.replace(
-    ALL, rust=lambda test: ALL.rust(test) and test.suite.target not in BASIC_TARGETS, one_node=f"({ALL.one_node}) and (exclusive or not basic)"
+    ALL,
+    rust=lambda test: ALL.rust(test) and test.suite.target not in BASIC_TARGETS,
+    one_node=f"({ALL.one_node}) and (exclusive or not basic)",
 )
 NIGHTLY = Selection(lambda test: True, "not older_binary", "not older_binary", random.getrandbits(32))
 
