@@ -64,7 +64,9 @@ def test_the_environment_file_of_minio_is_all_that_a_server_needs(make_server, t
 
 
 def test_variables_of_scripts_and_tests_are_known(tmp_path):
-    texts = [path.read_text(errors="ignore") for folder in ("scripts", "tests") for path in (ROOT / folder).rglob("*") if path.is_file()]
+    # Bytecode joins the parts of the misspelled names that other tests use.
+    paths = [path for folder in ("scripts", "tests") for path in (ROOT / folder).rglob("*") if "__pycache__" not in path.parts]
+    texts = [path.read_text(errors="ignore") for path in paths if path.is_file()]
     names = set(re.findall(r"\bSTONECROP_[A-Z0-9_]*[A-Z0-9]\b", "\n".join(texts)))
     assert "STONECROP_TEST_MINUTES" in names
     shown = subprocess.run([binary(), "server", "--help"], capture_output=True, text=True, env=clean_environment()).stdout
