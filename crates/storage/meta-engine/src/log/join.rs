@@ -7,7 +7,7 @@ use super::MetaLog;
 use super::record::Sequence;
 use super::scan::SegmentName;
 use super::shared::{Shared, State};
-use super::stream::{Finished, MemberId};
+use super::stream::MemberId;
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
@@ -32,18 +32,13 @@ impl MetaLog {
         };
         let joined = joining.await;
         let mut state = self.shared.state.lock();
-        let finished: Option<Finished> = match &joined {
-            Ok(()) => {
-                state.stream.count(id);
-                None
-            }
-            Err(_) => Some(state.stream.remove(id)),
-        };
-        drop(state);
-        if let Some(finished) = finished {
-            finished.announce();
+        if joined.is_ok() && state.stream.count(id) {
+            return Ok(());
         }
-        joined
+        let finished = state.stream.remove(id);
+        drop(state);
+        finished.announce();
+        joined.and(Err(Error::Unavailable))
     }
 
     /// Continues the log without the mirrors that are out of service. On return, none of them is listed, and

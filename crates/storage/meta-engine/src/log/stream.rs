@@ -145,12 +145,14 @@ impl Stream {
         MemberId(self.members.len() - 1)
     }
 
-    /// Counts a joining mirror toward acknowledgements. Call it once the mirror has the older log segments.
-    pub(super) fn count(&mut self, id: MemberId) {
+    /// Counts a joining mirror toward acknowledgements, unless it has left. Call it once the mirror has the older log
+    /// segments. Returns whether the mirror counts.
+    pub(super) fn count(&mut self, id: MemberId) -> bool {
         let member = &mut self.members[id.0];
         if member.state == MemberState::Joining {
             member.state = MemberState::Counted;
         }
+        self.is_counted(id)
     }
 
     pub(super) fn is_counted(&self, id: MemberId) -> bool {
@@ -391,6 +393,9 @@ impl Stream {
             self.base += 1;
         }
         if !self.is_alive() {
+            // A joining mirror must not revive the log: its owner has stopped listing mirrors, so nothing would be
+            // acknowledged again.
+            self.members.iter_mut().for_each(|member| member.state = MemberState::Gone);
             let waiters = self.waiters.drain(..).map(|(_, done)| done).collect();
             return Finished { waiters, acknowledged: false };
         }

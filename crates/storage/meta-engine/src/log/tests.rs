@@ -434,6 +434,19 @@ fn a_mirror_joins_while_the_log_is_written() {
 }
 
 #[test]
+fn a_joining_mirror_does_not_revive_a_log_whose_last_mirror_has_failed() {
+    let env = env_of(&new_files(2, 1), 1);
+    let [last, newcomer] = [0, 1].map(|disk| Mirror::vacant(&env, directories(2)[disk].clone()).unwrap());
+    let mut stream = Stream::new(0);
+    let (last, newcomer) = (stream.add_counted(last), stream.add_joining(newcomer));
+    stream.list(&[]);
+    stream.remove(last).announce();
+    stream.count(newcomer);
+    // The failed mirror is still listed. A live log would wait for it forever, even to close.
+    assert!(!stream.is_alive());
+}
+
+#[test]
 fn an_entry_that_is_on_all_mirrors_survives_the_loss_of_all_but_any_one() {
     for seed in 0..10 * case_factor() {
         let (files, all) = (new_files(3, seed), directories(3));
