@@ -42,6 +42,18 @@ pub trait Clock: Send + Sync + 'static {
     }
 }
 
+/// Awaits `work` for at most `limit`. Returns `None` after that time, and drops `work`.
+///
+/// `work` is polled first, so a result that is ready wins against an expired timer. The timer is created only if `work`
+/// has to wait.
+pub async fn timeout<T>(clock: &dyn Clock, limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        biased;
+        result = work => Some(result),
+        () = async { clock.sleep(limit).await } => None,
+    }
+}
+
 /// The system clocks. Tasks use tokio's timers, and workers use those of their own thread.
 pub struct RealClock {
     started: Instant,

@@ -25,7 +25,7 @@ mod user_files;
 
 pub use backoff::{Backoff, Jitter};
 pub use buffer::{Buffer, Buffers, DIRECT_ALIGNMENT};
-pub use clock::{Clock, ManualClock, RealClock, UnixMillis};
+pub use clock::{Clock, ManualClock, RealClock, UnixMillis, timeout};
 pub use descriptors::raise_open_files;
 pub use entropy::{Entropy, RealEntropy, SeededEntropy};
 pub use file::{

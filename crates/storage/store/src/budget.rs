@@ -240,11 +240,7 @@ impl MemoryBudget {
 
     /// Runs `wait`, and fails with `SlowDown` after `timeout`. The timer starts only if `wait` is not ready at once.
     async fn within<T>(&self, timeout: Duration, wait: impl Future<Output = Result<T>>) -> Result<T> {
-        tokio::select! {
-            biased;
-            outcome = wait => outcome,
-            () = async { self.clock.sleep(timeout).await } => Err(Error::SlowDown),
-        }
+        env::timeout(self.clock.as_ref(), timeout, wait).await.unwrap_or(Err(Error::SlowDown))
     }
 
     fn in_progress_timeout(&self) -> Duration {

@@ -456,11 +456,7 @@ fn is_full(usage: Usage) -> bool {
 
 /// Awaits `pending` with the disk timeout. Returns `None` if the disk hangs.
 pub(crate) async fn with_timeout<T>(env: &Env, pending: impl Future<Output = T>) -> Option<T> {
-    tokio::select! {
-        biased;
-        response = pending => Some(response),
-        () = env.clock.sleep(DISK_TIMEOUT) => None,
-    }
+    env::timeout(env.clock.as_ref(), DISK_TIMEOUT, pending).await
 }
 
 #[cfg(test)]
