@@ -1,8 +1,10 @@
 //! Repeated power cuts at random I/O calls on the same disks. Before some cuts, I/O calls fail, including syncs, and
 //! the process is killed. The next process then sees unsynced data in the page cache, which the power cut discards.
 
+use std::time::Duration;
+
 use anyhow::Context;
-use env::{Failure, SimFiles};
+use env::{Failure, RealClock, SimFiles};
 use futures_util::future::join_all;
 
 use store::bucket::NewBucket;
@@ -23,6 +25,8 @@ const WRITERS: u64 = 4;
 /// Power cuts per cluster. The next cluster uses the next seed. A node does not live long enough here to compact
 /// deleted data, so its in-memory disks grow by 100 MiB per cut.
 const CUTS_PER_CLUSTER: usize = 40;
+/// The time after which a step counts as hung.
+const STEP_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A test that subjects one node to a series of simulated power cuts.
 #[derive(Clone, Copy, Debug)]
@@ -84,9 +88,9 @@ impl PowerCuts {
             let mut operations_max = OPERATIONS_MAX;
             if rng.below(2) == 0 {
                 (0..FAILURES).for_each(|_| files.fail_call(files.calls() + rng.below(CALLS_MAX / 4), Failure::Io));
-                join_all(writers.iter_mut().map(|writer| writer.work(&node.store, OPERATIONS_OF_KILLED))).await;
+                work(&mut writers, &node, OPERATIONS_OF_KILLED).await?;
                 files = files.kill();
-                let _ = node.stop().await;
+                stop_uncleanly(node).await?;
                 let context = || format!("killed after {cut} cuts");
                 node = Node::start(&files, self.disk_count, rng.below(u64::MAX)).await.with_context(context)?;
                 for writer in &mut writers {
@@ -96,9 +100,8 @@ impl PowerCuts {
                 counts.kills += 1;
             }
             files.fail_call(files.calls() + rng.below(CALLS_MAX), Failure::Crash);
-            join_all(writers.iter_mut().map(|writer| writer.work(&node.store, operations_max))).await;
-            // The stop is deliberately unclean: the disks have already lost power, or lose it now.
-            let _ = node.stop().await;
+            work(&mut writers, &node, operations_max).await?;
+            stop_uncleanly(node).await?;
             files = files.power_cut(rng.below(u64::MAX));
             counts.cuts += 1;
         }
@@ -110,4 +113,14 @@ impl PowerCuts {
         node.stop().await?;
         Ok(())
     }
+}
+
+async fn work(writers: &mut [Writer], node: &Node, operations_max: u64) -> anyhow::Result<()> {
+    let work = join_all(writers.iter_mut().map(|writer| writer.work(&node.store, operations_max)));
+    env::timeout(&RealClock::new(), STEP_TIMEOUT, work).await.map(drop).context("a request hangs")
+}
+
+/// Stops a node whose disks may have lost power. The stop may fail, but it must end.
+async fn stop_uncleanly(node: Node) -> anyhow::Result<()> {
+    env::timeout(&RealClock::new(), STEP_TIMEOUT, node.stop()).await.map(drop).context("the stop hangs")
 }
