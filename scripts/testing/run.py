@@ -48,6 +48,9 @@ class Run:
         self.progress = Progress()
         self.deadline = time.monotonic() + seconds_max
         self.environment = os.environ | {"CARGO_TARGET_DIR": str(target), "STONECROP_BINARY": str(target / "debug/stonecrop")}
+        # The Python tools are installed without bytecode. Many containers set this variable, and every call of the aws CLI
+        # would then compile its modules again.
+        self.environment.pop("PYTHONDONTWRITEBYTECODE", None)
         self.stop_reason = ""
         # The process groups that are running, each with the reason why it was killed.
         self.groups: dict[int, str] = {}

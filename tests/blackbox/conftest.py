@@ -5,6 +5,7 @@
 """
 
 import contextlib
+import gc
 import itertools
 import os
 
@@ -18,6 +19,9 @@ from stonecrop import Server
 from support.commands import Commands
 
 _names = itertools.count(1)
+
+# With the default threshold of 700, a fifth of Python's time went into scanning the service models of botocore.
+gc.set_threshold(50_000)
 
 
 def pytest_addoption(parser):
