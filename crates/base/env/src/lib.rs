@@ -29,8 +29,8 @@ pub use clock::{Clock, ManualClock, RealClock, UnixMillis, timeout};
 pub use descriptors::raise_open_files;
 pub use entropy::{Entropy, RealEntropy, SeededEntropy};
 pub use file::{
-    CountedFiles, DirectoryId, DirectoryStamp, Failure, File, FileCounts, FileLock, Files, Flip, OpenMode,
-    OverlayFiles, RealFiles, SimFiles, Space,
+    Call, CountedFiles, DirectoryId, DirectoryStamp, Failure, File, FileCounts, FileLock, Files, Flip, OpenMode,
+    OverlayFiles, RealFiles, SimFiles, Space, Watch, Watchdog,
 };
 pub use memory::{memory_allowed, memory_installed};
 pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive};
@@ -83,6 +83,21 @@ impl Env {
             spawn: Arc::new(RealSpawn),
             buffers,
         }
+    }
+
+    /// Returns this environment with a [`Watchdog`], which runs until the process ends.
+    #[must_use]
+    pub fn with_disk_deadlines(self) -> Self {
+        let (watchdog, clock) = (Watchdog::new(Watchdog::DEADLINE), self.clock.clone());
+        let files = watchdog.files(self.files);
+        let tick = async move {
+            loop {
+                clock.sleep(Watchdog::TICK).await;
+                watchdog.tick();
+            }
+        };
+        drop(self.spawn.worker("disk-watchdog".to_owned(), Box::pin(tick)));
+        Self { files, ..self }
     }
 
     /// Returns a random 128-bit number, for ids that must never collide.

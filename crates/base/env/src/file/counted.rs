@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 
-use super::{DirectoryId, DirectoryStamp, File, FileLock, Files, OpenMode, Space};
+use super::{DirectoryId, DirectoryStamp, File, FileLock, Files, OpenMode, Space, Watch};
 
 /// The counters of a [`CountedFiles`], cumulative since its creation.
 #[derive(Debug, Default)]
@@ -120,6 +120,19 @@ impl Files for CountedFiles {
 
     fn try_lock(&self, path: &Path) -> io::Result<Option<Box<dyn FileLock>>> {
         self.inner.try_lock(path)
+    }
+
+    fn watch(&self, directory: &Path) -> Watch {
+        self.inner.watch(directory)
+    }
+
+    fn dedicate(&self, path: &Path) -> Option<(Arc<dyn Files>, Watch)> {
+        let (inner, watch) = self.inner.dedicate(path)?;
+        Some((Arc::new(Self { inner, counts: self.counts.clone() }), watch))
+    }
+
+    fn missed_deadlines(&self) -> u64 {
+        self.inner.missed_deadlines()
     }
 }
 

@@ -14,11 +14,13 @@ mod real;
 mod rotational;
 mod sim;
 mod system_files;
+mod watch;
 
 pub use counted::{CountedFiles, FileCounts};
 pub use overlay::OverlayFiles;
 pub use real::RealFiles;
 pub use sim::{Failure, Flip, SimFiles};
+pub use watch::{Call, Watch, Watchdog};
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -214,6 +216,25 @@ pub trait Files: Send + Sync + 'static {
     ///
     /// As `open(2)` and `flock(2)`.
     fn try_lock(&self, path: &Path) -> io::Result<Option<Box<dyn FileLock>>>;
+
+    /// Gives all later calls on and below the storage directory `directory` a deadline, if the file system has a
+    /// [`Watchdog`]. A call that misses it fails with `TimedOut`. Does no I/O.
+    fn watch(&self, _directory: &Path) -> Watch {
+        Watch::default()
+    }
+
+    /// Returns a faster file system for a worker that serves only the watched disk that holds `path`. Does no I/O.
+    ///
+    /// Its calls block for as long as the disk does, so the worker's owner must stop waiting when the [`Watch`] is
+    /// missed. From then on, all its calls fail.
+    fn dedicate(&self, _path: &Path) -> Option<(Arc<dyn Files>, Watch)> {
+        None
+    }
+
+    /// Returns how often a watched disk has missed its deadline.
+    fn missed_deadlines(&self) -> u64 {
+        0
+    }
 }
 
 /// An open file. Methods take `&self`: positions are explicit, so handles are shared freely.

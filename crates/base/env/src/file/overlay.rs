@@ -200,6 +200,14 @@ impl Files for OverlayFiles {
     fn try_lock(&self, path: &Path) -> io::Result<Option<Box<dyn FileLock>>> {
         if self.lower.exists(path)? { self.lower.try_lock(path) } else { Ok(Some(Box::new(Uncontested))) }
     }
+
+    fn watch(&self, directory: &Path) -> super::Watch {
+        self.lower.watch(directory)
+    }
+
+    fn missed_deadlines(&self) -> u64 {
+        self.lower.missed_deadlines()
+    }
 }
 
 /// Splits the `size` bytes from `offset` on into the number of each block, and the range of the block that they cover.

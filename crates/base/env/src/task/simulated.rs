@@ -9,11 +9,19 @@ use std::time::Duration;
 use super::{Spawn, Task, Work, Worker};
 use crate::Clock;
 
+/// The interval at which a stuck worker checks whether it may continue.
+const STUCK_INTERVAL: Duration = Duration::from_millis(100);
+
 /// The latency model for simulated workers.
 pub trait Pace: Send + Sync + 'static {
     /// Returns the delay before the woken worker `name` runs, or `None` for no delay. The delay represents the time of
     /// the I/O that follows.
     fn delay(&self, name: &str) -> Option<Duration>;
+
+    /// Returns whether the worker `name` must not run, because its disk hangs.
+    fn is_stuck(&self, _name: &str) -> bool {
+        false
+    }
 }
 
 /// A spawner that runs tasks, workers and blocking work as tasks of the current runtime. With a single-threaded runtime
@@ -65,12 +73,16 @@ impl Future for Paced {
         if this.delay.is_none() {
             this.delay = this.pace.delay(&this.name).map(|span| this.clock.sleep(span));
         }
-        if let Some(delay) = &mut this.delay {
-            // Wakeups during the delay are coalesced. The single poll afterwards sees all pending work.
-            ready!(delay.as_mut().poll(context));
-            this.delay = None;
+        loop {
+            if let Some(delay) = &mut this.delay {
+                // Wakeups during the delay are coalesced. The single poll afterwards sees all pending work.
+                ready!(delay.as_mut().poll(context));
+            }
+            this.delay = this.pace.is_stuck(&this.name).then(|| this.clock.sleep(STUCK_INTERVAL));
+            if this.delay.is_none() {
+                return this.work.as_mut().poll(context);
+            }
         }
-        this.work.as_mut().poll(context)
     }
 }
 

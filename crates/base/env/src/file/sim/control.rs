@@ -132,6 +132,11 @@ impl SimFiles {
         self.shared.state.lock().faults.reserve_nothing(prefix);
     }
 
+    /// Makes each read and write of a file that is open for direct I/O fail with `EINVAL`, as on mergerfs.
+    pub fn refuse_direct_io(&self) {
+        self.shared.state.lock().faults.refuses_direct_io = true;
+    }
+
     /// Returns the bytes allocated to the files below `prefix`.
     pub fn used(&self, prefix: &Path) -> u64 {
         self.shared.state.lock().names.allocated_below(prefix, None)

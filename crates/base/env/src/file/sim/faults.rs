@@ -36,6 +36,8 @@ pub(super) struct Faults {
     capacities: BTreeMap<PathBuf, u64>,
     /// The roots of the simulated file systems that do not support `fallocate`.
     unreserving: BTreeSet<PathBuf>,
+    /// Whether files open for direct I/O, and then fail each read and write.
+    pub(super) refuses_direct_io: bool,
     fails_syncs: bool,
     crashed: bool,
 }

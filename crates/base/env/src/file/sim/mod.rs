@@ -231,12 +231,21 @@ impl Drop for SimFileLock {
     }
 }
 
+impl SimFile {
+    /// Fails if the file is open for direct I/O, and the file system refuses that.
+    fn check_mode(&self, state: &State) -> io::Result<()> {
+        let is_direct = matches!(self.mode, OpenMode::ReadDirect | OpenMode::CreateNewDirect);
+        if is_direct && state.faults.refuses_direct_io { Err(Errno::INVAL.into()) } else { Ok(()) }
+    }
+}
+
 impl File for SimFile {
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         if let Some(hook) = self.files.shared.before_read.get() {
             hook(&self.path);
         }
-        let _state = self.files.enter(&self.path, Call::Look)?;
+        let state = self.files.enter(&self.path, Call::Look)?;
+        self.check_mode(&state)?;
         self.contents.lock().read(buffer, offset)
     }
 
@@ -246,6 +255,7 @@ impl File for SimFile {
             super::assert_direct(offset, bytes.len());
         }
         let (mut state, fault) = self.files.arrive(&self.path)?;
+        self.check_mode(&state)?;
         let mut contents = self.contents.lock();
         match fault {
             None => {
