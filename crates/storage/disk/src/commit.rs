@@ -135,7 +135,8 @@ impl Writer {
         self.next_extent += 1;
         let header = ExtentHeader { id, nonce, disk_id: device.identity.disk_id };
         let create = |allocated| {
-            extent::create(&*device.files, &device.directory, header, allocated).map(|file| (file, allocated))
+            let mode = device.extents.creation_mode();
+            extent::create(&*device.files, &device.directory, mode, header, allocated).map(|file| (file, allocated))
         };
         let created = match create(generous) {
             Err(Error::Io { source, .. }) if is_full(&source) && purpose != Purpose::Shard => create(modest),

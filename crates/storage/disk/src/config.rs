@@ -39,6 +39,8 @@ pub struct DiskConfig {
     pub maintenance: Maintenance,
     /// Maximum number of extent files kept open. A large disk has more extents than a process has file descriptors.
     pub open_files_max: usize,
+    /// Whether the disk uses direct I/O, provided that it passes a test when the disk is opened.
+    pub allows_direct_io: bool,
     /// Number of reader threads.
     pub reader_count: u32,
     /// Maximum payload bytes in the write queue.
@@ -69,6 +71,7 @@ impl DiskConfig {
             index_runs_max: 16,
             maintenance: Maintenance::Background,
             open_files_max: 256,
+            allows_direct_io: true,
             reader_count: 4,
             write_queue_bytes: 64 << 20,
             read_queue_bytes: 64 << 20,

@@ -126,7 +126,7 @@ impl Device {
             reads: counters.reads.value(),
             read_bytes: counters.read_bytes.value(),
             corrupt_blocks: counters.corrupt_blocks.value(),
-            io_errors: counters.io_errors.value(),
+            io_errors: counters.io_errors.value() + u64::from(self.health.watch.is_missed()),
             extents: self.extents.count(),
             compacted_extents: counters.compacted_extents.value(),
             scrubbed_bytes: counters.scrubbed_bytes.value(),

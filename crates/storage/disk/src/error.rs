@@ -119,7 +119,7 @@ pub enum Error {
         reason: String,
     },
     /// An I/O operation failed, but the disk may remain in service. Use other disks for this request.
-    #[error("{operation} failed on {path:?}")]
+    #[error("{operation} failed on {path:?}: {source}")]
     Io {
         /// The file operation that failed.
         operation: &'static str,

@@ -54,6 +54,8 @@ pub(crate) struct Extents {
     files: Arc<dyn Files>,
     directory: PathBuf,
     open_files_max: usize,
+    /// Whether [`Access::Direct`] bypasses the page cache, and new extents are written with direct I/O.
+    pub(crate) has_direct_io: bool,
     state: Mutex<State>,
 }
 
@@ -72,7 +74,7 @@ struct Opened {
 impl Extents {
     /// Creates an empty set of extents in `directory`, which keeps at most `open_files_max` files open.
     pub(crate) fn new(files: Arc<dyn Files>, directory: PathBuf, open_files_max: usize) -> Self {
-        Self { files, directory, open_files_max, state: Mutex::default() }
+        Self { files, directory, open_files_max, has_direct_io: false, state: Mutex::default() }
     }
 
     pub(crate) fn path(&self, id: u32) -> PathBuf {
@@ -83,11 +85,17 @@ impl Extents {
         self.state.lock().extents.insert(extent.id, extent);
     }
 
-    /// Adds a new extent whose file is already open for direct I/O.
+    /// Adds a new extent whose file is already open in the mode [`Extents::creation_mode`].
     pub(crate) fn insert_open(&self, extent: Extent, file: Arc<dyn File>) {
         let mut state = self.state.lock();
         state.extents.insert(extent.id, extent);
-        state.keep_open((extent.id, Access::Direct), file, self.open_files_max);
+        let access = if self.has_direct_io { Access::Direct } else { Access::Cached };
+        state.keep_open((extent.id, access), file, self.open_files_max);
+    }
+
+    /// Returns the mode in which new extents are opened.
+    pub(crate) fn creation_mode(&self) -> OpenMode {
+        if self.has_direct_io { OpenMode::CreateNewDirect } else { OpenMode::CreateNew }
     }
 
     pub(crate) fn get(&self, id: u32) -> Option<Extent> {
@@ -121,6 +129,7 @@ impl Extents {
 
     /// Returns the file of extent `id`. Open files are kept in an LRU cache.
     pub(crate) fn file(&self, id: u32, access: Access) -> io::Result<Arc<dyn File>> {
+        let access = if self.has_direct_io { access } else { Access::Cached };
         if let Some(file) = self.state.lock().used((id, access)) {
             return Ok(file);
         }
@@ -197,11 +206,12 @@ pub(crate) fn parse_name(name: &str) -> Option<u32> {
 pub(crate) fn create(
     files: &dyn Files,
     directory: &Path,
+    mode: OpenMode,
     header: ExtentHeader,
     allocated: u64,
 ) -> Result<Arc<dyn File>> {
     let path = path(directory, header.id);
-    let file = files.open(&path, OpenMode::CreateNewDirect).map_err(|error| Error::io("create", &path, error))?;
+    let file = files.open(&path, mode).map_err(|error| Error::io("create", &path, error))?;
     let filled = allocate(&*file, allocated)
         .and_then(|()| file.write_all_at(&[&header.encode(), &[0; BATCH_UNIT - HEADER_SIZE]], 0))
         .and_then(|()| file.sync_data())

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use parking_lot::Mutex;
+use env::Watch;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::report::DiskState;
 use crate::{Error, Result};
@@ -16,6 +17,8 @@ const STRIKES_MAX: u32 = 16;
 /// The service state of the disk. Any worker that encounters a failure updates it.
 pub(crate) struct Health {
     path: PathBuf,
+    /// The deadline of the disk's calls. The disk has failed once it is missed.
+    pub(crate) watch: Watch,
     state: Mutex<Condition>,
 }
 
@@ -26,18 +29,26 @@ struct Condition {
 }
 
 impl Health {
-    pub(crate) fn new(path: PathBuf) -> Self {
+    pub(crate) fn new(path: PathBuf, watch: Watch) -> Self {
         let condition = Condition { state: DiskState::InService, strikes_in_row: 0, strikes: 0 };
-        Self { path, state: Mutex::new(condition) }
+        Self { path, watch, state: Mutex::new(condition) }
+    }
+
+    fn condition(&self) -> MutexGuard<'_, Condition> {
+        let mut condition = self.state.lock();
+        if self.watch.is_missed() {
+            condition.fail(&self.path, &self.watch.error().to_string());
+        }
+        condition
     }
 
     pub(crate) fn state(&self) -> DiskState {
-        self.state.lock().state.clone()
+        self.condition().state.clone()
     }
 
     /// Returns an error if the disk has failed or is closed.
     pub(crate) fn require_service(&self) -> Result<()> {
-        match &self.state.lock().state {
+        match &self.condition().state {
             DiskState::InService | DiskState::Suspect { .. } => Ok(()),
             DiskState::Failed { reason } => Err(Error::Failed { path: self.path.clone(), reason: reason.clone() }),
             DiskState::Closed => Err(Error::Closed),
@@ -46,7 +57,7 @@ impl Health {
 
     /// Records a failed write batch. The disk becomes suspect, or fails if a limit is reached.
     pub(crate) fn strike(&self, reason: &str) {
-        let mut condition = self.state.lock();
+        let mut condition = self.condition();
         condition.strikes_in_row += 1;
         condition.strikes += 1;
         let is_hopeless = STRIKES_IN_ROW_MAX <= condition.strikes_in_row || STRIKES_MAX <= condition.strikes;
@@ -60,7 +71,7 @@ impl Health {
 
     /// Records a successful batch, which returns a suspect disk to normal service.
     pub(crate) fn clear(&self) {
-        let mut condition = self.state.lock();
+        let mut condition = self.condition();
         condition.strikes_in_row = 0;
         if matches!(condition.state, DiskState::Suspect { .. }) {
             tracing::info!(disk = %self.path.display(), "disk is in service again");
@@ -70,12 +81,12 @@ impl Health {
 
     /// Takes the disk out of service until it is reopened, and returns the corresponding error.
     pub(crate) fn fail(&self, reason: &str) -> Error {
-        self.state.lock().fail(&self.path, reason);
+        self.condition().fail(&self.path, reason);
         Error::Failed { path: self.path.clone(), reason: reason.to_owned() }
     }
 
     pub(crate) fn close(&self) {
-        let mut condition = self.state.lock();
+        let mut condition = self.condition();
         if !matches!(condition.state, DiskState::Failed { .. }) {
             condition.state = DiskState::Closed;
         }

@@ -14,6 +14,7 @@ mod commit;
 mod compact;
 mod config;
 mod device;
+mod direct_io;
 mod disk;
 mod error;
 mod extent;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use env::{Files, OpenMode};
+use env::{DirectoryId, Files, OpenMode};
 
 use crate::frame::Frame;
 use crate::{Error, Result};
@@ -178,8 +178,8 @@ pub(crate) fn repair(files: &dyn Files, path: &Path, superblock: &Superblock) ->
 }
 
 /// Updates the mount point flag in the superblock if it has changed. The caller must hold the disk lock.
-pub(crate) fn settle(files: &dyn Files, path: &Path, superblock: &Superblock) -> Result<()> {
-    let is_mount_point = files.directory_id(path).map_err(|error| Error::io("stat", path, error))?.is_mount_point;
+pub(crate) fn settle(files: &dyn Files, path: &Path, superblock: &Superblock, id: DirectoryId) -> Result<()> {
+    let is_mount_point = id.is_mount_point;
     if is_mount_point == superblock.is_mount_point {
         return Ok(());
     }

@@ -24,7 +24,7 @@ impl Disk {
         self.device.health.require_service()?;
         let (done, receiver) = oneshot::channel();
         self.maintenance.push(MaintenanceTask::Compact(done)).map_err(|_| self.stopped())?;
-        receiver.await.unwrap_or_else(|_| Err(self.stopped()))
+        self.outcome(receiver).await
     }
 
     /// Announces that many shards will be deleted in the order in which they were written. Compaction then leaves up to

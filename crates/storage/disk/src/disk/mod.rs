@@ -18,6 +18,7 @@ use crate::commit::Writer;
 use crate::compact::Compactor;
 use crate::config::{DiskConfig, Sizes};
 use crate::device::Device;
+use crate::direct_io;
 use crate::health::{Counters, Health};
 use crate::index::{Entry, Limits, RunDirectory};
 use crate::maintenance::{Maintainer, MaintenanceTask, Wakeup};
@@ -52,6 +53,9 @@ pub struct Shard {
 
 /// An open storage directory.
 ///
+/// If a call to the file system misses its deadline ([`env::Files::watch`]), the disk fails, and so do all pending
+/// operations. Time in the disk's queues does not count.
+///
 /// Dropping it without [`Disk::close`] is equivalent to killing the process: the next open runs crash recovery.
 pub struct Disk {
     device: Arc<Device>,
@@ -62,6 +66,8 @@ pub struct Disk {
     maintenance: Arc<Queue<MaintenanceTask>>,
     wakeup: Wakeup,
     workers: Mutex<Vec<Worker>>,
+    file_system: u64,
+    last_usage: Mutex<Option<Usage>>,
 }
 
 impl Disk {
@@ -80,15 +86,21 @@ impl Disk {
     ///
     /// `Missing`, `NotFormatted`, `DamagedSuperblock`, `UnknownVersion`, `Io`.
     pub fn inspect(env: &Env, path: &Path) -> Result<Superblock> {
+        env.files.watch(path);
         superblock::read(&*env.files, path)
     }
 
     /// Opens the disk at `path`, recovers its index and starts its workers. Blocks; no runtime is needed.
     ///
+    /// The call blocks for as long as the disk hangs, and then fails. The caller should stop waiting at the deadline.
+    ///
     /// # Errors
     ///
     /// As `inspect`, and `AnotherCluster`, `InUse`.
     pub fn open(env: &Env, path: &Path, config: &DiskConfig) -> Result<(Self, Recovery)> {
+        let shared = (env.files.clone(), env.files.watch(path));
+        let (files, watch) = env.files.dedicate(path).unwrap_or(shared);
+        let env = &Env { files, ..env.clone() };
         let superblock = superblock::read(&*env.files, path)?;
         let (found, expected) = (superblock.identity.cluster_id, config.cluster_id);
         if found != expected {
@@ -98,7 +110,8 @@ impl Disk {
         // The previous holder of the lock may have raised the version since the first read.
         let superblock = superblock::read(&*env.files, path)?;
         superblock::repair(&*env.files, path, &superblock)?;
-        superblock::settle(&*env.files, path, &superblock)?;
+        let id = env.files.directory_id(path).map_err(|error| Error::io("stat", path, error))?;
+        superblock::settle(&*env.files, path, &superblock, id)?;
         let directory = superblock::require_extents(&*env.files, path)?;
         let space = env.files.space(path).map_err(|error| Error::io("statfs", path, error))?;
         let disk_id = superblock.identity.disk_id;
@@ -109,7 +122,12 @@ impl Disk {
             disk_id,
         };
         let limits = Limits { bytes_max: config.index_bytes_max, runs_max: config.index_runs_max };
-        let recovered = recover(&run_directory, limits, config.open_files_max)?;
+        let mut recovered = recover(&run_directory, limits, config.open_files_max)?;
+        recovered.extents.has_direct_io = config.allows_direct_io && direct_io::is_usable(&*env.files, &directory);
+        if watch.is_missed() {
+            // Recovery has taken the failed reads for damage. It could not record that.
+            return Err(Error::io("open", path, watch.error()));
+        }
         let device = Arc::new(Device {
             files: env.files.clone(),
             entropy: env.entropy.clone(),
@@ -121,7 +139,7 @@ impl Disk {
             index: recovered.index,
             extents: recovered.extents,
             extent_log: Mutex::new(recovered.extent_log),
-            health: Health::new(path.to_path_buf()),
+            health: Health::new(path.to_path_buf(), watch),
             counters: Counters::default(),
             is_full: false.into(),
             log_space: 0.into(),
@@ -135,10 +153,10 @@ impl Disk {
             disk = %path.display(), shards = report.shards, scanned = report.records_scanned,
             used_checkpoint = report.used_checkpoint, findings = report.findings.len(), "disk opened"
         );
-        Ok((Self::start(env, device, config, recovered.next_extent), report))
+        Ok((Self::start(env, device, config, recovered.next_extent, id.device), report))
     }
 
-    fn start(env: &Env, device: Arc<Device>, config: &DiskConfig, next_extent: u32) -> Self {
+    fn start(env: &Env, device: Arc<Device>, config: &DiskConfig, next_extent: u32, file_system: u64) -> Self {
         let (writes, reads, maintenance) = (Arc::new(Queue::new()), Arc::new(Queue::new()), Arc::new(Queue::new()));
         let wakeup = Wakeup::new(maintenance.clone(), config.maintenance);
         let garbage_percent_max = config.garbage_percent_max;
@@ -170,6 +188,8 @@ impl Disk {
             maintenance,
             wakeup,
             workers: Mutex::new(workers),
+            file_system,
+            last_usage: Mutex::new(None),
         }
     }
 
@@ -181,6 +201,16 @@ impl Disk {
     /// Returns the storage directory.
     pub fn path(&self) -> &Path {
         &self.device.path
+    }
+
+    /// Returns the device number of the disk's file system. Does no I/O.
+    pub fn file_system(&self) -> u64 {
+        self.file_system
+    }
+
+    /// Returns whether the disk uses direct I/O.
+    pub fn has_direct_io(&self) -> bool {
+        self.device.extents.has_direct_io
     }
 
     /// Stores `shard`, replacing any earlier shard with the same identity. Durable on return.
@@ -253,14 +283,20 @@ impl Disk {
         if PAYLOAD_SIZE_MAX < size {
             return Err(Error::TooLarge { size: size as u64 });
         }
-        let permits = self.write_limit.enter(size).await?;
+        let permits = self.in_time(self.write_limit.enter(size)).await??;
         let (done, receiver) = oneshot::channel();
         self.writes.push(Job { task, done, permits }).map_err(|_| self.stopped())?;
         Ok(receiver)
     }
 
-    async fn outcome(&self, waiting: oneshot::Receiver<Result<()>>) -> Result<()> {
-        waiting.await.unwrap_or_else(|_| Err(self.stopped()))
+    /// Waits for the response of a worker.
+    async fn outcome<T>(&self, waiting: oneshot::Receiver<Result<T>>) -> Result<T> {
+        self.in_time(waiting).await?.unwrap_or_else(|_| Err(self.stopped()))
+    }
+
+    /// Awaits `pending`, which depends on the disk's workers. Fails when the disk misses its deadline.
+    async fn in_time<T>(&self, pending: impl Future<Output = T>) -> Result<T> {
+        self.device.health.watch.unless_missed(pending).await.ok_or_else(|| self.stopped())
     }
 
     /// Returns the error for a worker that has stopped. Takes the disk out of service if it is still in service.
@@ -314,7 +350,7 @@ impl Disk {
         work: impl Future<Output = Result<T>> + Send + 'static,
     ) -> Result<T> {
         self.device.health.require_service()?;
-        let permits = self.read_limit.enter(size).await?;
+        let permits = self.in_time(self.read_limit.enter(size)).await??;
         let (done, receiver) = oneshot::channel();
         let reading = Box::pin(async move {
             let result = if done.is_closed() { Err(Error::Closed) } else { work.await };
@@ -323,7 +359,17 @@ impl Disk {
             let _ = done.send(result);
         });
         self.reads.push(reading).map_err(|_| self.stopped())?;
-        receiver.await.unwrap_or_else(|_| Err(self.stopped()))
+        self.outcome(receiver).await
+    }
+
+    /// Runs the short `probe` on the next free reader thread, ahead of the queued reads.
+    async fn before_reads<T: Send + 'static>(&self, probe: fn(&Device) -> Result<T>) -> Result<T> {
+        self.device.health.require_service()?;
+        let (device, (done, receiver)) = (self.device.clone(), oneshot::channel());
+        // A failed send is ignored, because the caller may have stopped waiting for the result.
+        let probing = Box::pin(async move { drop(done.send(probe(&device))) });
+        self.reads.push_first(probing).map_err(|_| self.stopped())?;
+        self.outcome(receiver).await
     }
 
     /// Returns the index entry of a shard, or `None` if the disk does not hold the shard.
@@ -401,7 +447,7 @@ impl Disk {
     /// periodically.
     pub async fn check(&self) -> DiskState {
         // The result of the directory check is ignored, because the returned disk state reflects any failure.
-        let _ = self.on_reader(0, Device::check).await;
+        let _ = self.before_reads(Device::check).await;
         self.state()
     }
 
@@ -412,13 +458,20 @@ impl Disk {
         self.device.collection_space.store(collection_bytes, Ordering::Relaxed);
     }
 
-    /// Returns the used and available space.
+    /// Returns the used and available space. A disk that is late with any call returns its previous result.
     ///
     /// # Errors
     ///
     /// `Io`, `Failed`, `Closed`.
     pub async fn usage(&self) -> Result<Usage> {
-        self.on_reader(0, Device::usage).await
+        let (previous, measuring) = (*self.last_usage.lock(), self.before_reads(Device::usage));
+        let usage = match previous {
+            Some(previous) => self.device.health.watch.unless_late(measuring).await.unwrap_or(Ok(previous))?,
+            None => measuring.await?,
+        };
+        self.device.health.require_service()?;
+        *self.last_usage.lock() = Some(usage);
+        Ok(usage)
     }
 
     /// Returns the counters accumulated since the disk was opened.
@@ -440,14 +493,15 @@ impl Disk {
         let sealed = async { self.outcome(self.submit(Task::Close).await?).await }.await;
         let (done, receiver) = oneshot::channel();
         let checkpointed = match self.maintenance.push(MaintenanceTask::Close(done)) {
-            Ok(()) if sealed.is_ok() => receiver.await.unwrap_or_else(|_| Err(self.stopped())),
+            Ok(()) if sealed.is_ok() => self.outcome(receiver).await,
             _ => Ok(()),
         };
         self.device.health.close();
         self.stop();
         let workers = std::mem::take(&mut *self.workers.lock());
         for worker in workers {
-            worker.join().await;
+            // A worker of a hung disk ends when its call returns. The lock file stays locked until then.
+            self.device.health.watch.unless_missed(worker.join()).await;
         }
         self.device.lock.lock().take();
         sealed.and(checkpointed)

@@ -5,8 +5,10 @@
 mod concurrent;
 mod crash;
 mod damage;
+mod direct_io;
 mod faults;
 mod golden;
+mod hangs;
 mod model;
 mod operations;
 mod padding;
