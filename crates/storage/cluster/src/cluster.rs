@@ -14,7 +14,8 @@ use tokio::sync::watch;
 
 use crate::config::ClusterConfig;
 use crate::disks::additions::Additions;
-use crate::disks::monitor::{DiskHook, with_timeout};
+use crate::disks::monitor::DiskHook;
+use crate::disks::opening::close_disks;
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::health::Health;
@@ -277,16 +278,8 @@ impl Cluster {
         let decided = self.consensus.close().await;
         self.witnesses.join().await;
         let parted = self.links.close().await;
-        for (id, cluster_disk) in self.publisher.current().disks() {
-            let Some(disk) = cluster_disk.local() else { continue };
-            match with_timeout(&self.env, disk.close()).await {
-                Some(Ok(())) => {}
-                Some(Err(error)) => {
-                    tracing::warn!(disk = %id, %error, "disk did not close cleanly: its next startup will take longer");
-                }
-                None => tracing::error!(disk = %id, "timeout while closing the disk: leaving it open"),
-            }
-        }
+        let disks: Vec<_> = self.publisher.current().local_disks().cloned().collect();
+        close_disks(disks).await;
         watched?;
         parted?;
         decided

@@ -113,6 +113,8 @@ pub struct ClusterConfig {
     pub disk_queue_bytes: u32,
     /// Memory for the index of each disk, in bytes. What does not fit is kept on the disk.
     pub disk_index_bytes: usize,
+    /// Whether the disks use direct I/O where it works.
+    pub allows_direct_io: bool,
     /// The settings that determine when disks compact and checkpoint.
     pub maintenance: Maintenance,
     /// Settings of the metadata engine.
@@ -147,6 +149,7 @@ impl ClusterConfig {
             disk_files_max: 256,
             disk_queue_bytes: 64 << 20,
             disk_index_bytes: 128 << 20,
+            allows_direct_io: true,
             maintenance: Maintenance::Background,
             meta: MetaConfig::default(),
             cached_metadata_bytes_max: u64::MAX,

@@ -192,7 +192,7 @@ pub enum Error {
     #[error(transparent)]
     Placement(#[from] placement::Error),
     /// A file system operation failed.
-    #[error("{operation} failed on {path:?}")]
+    #[error("{operation} failed on {path:?}: {source}")]
     Io {
         /// The operation.
         operation: &'static str,
@@ -469,10 +469,11 @@ impl From<meta_engine::Error> for Error {
 }
 
 impl Error {
-    /// Formats the error and its chain of causes on one line.
+    /// Formats the error and its chain of causes on one line. A cause that its error has quoted is omitted.
     pub(crate) fn with_causes(&self) -> String {
         let causes = std::iter::successors(std::error::Error::source(self), |cause| cause.source());
-        causes.fold(self.to_string(), |said, cause| format!("{said}: {cause}"))
+        let join = |said: String, cause: String| if said.ends_with(&cause) { said } else { format!("{said}: {cause}") };
+        causes.map(ToString::to_string).fold(self.to_string(), join)
     }
 
     /// Returns whether the operation needs a feature that is available only after the upgrade is finished.

@@ -211,7 +211,8 @@ impl PackStorage for MirroredPacks {
         let Some(bytes) = intact else {
             tracing::warn!(path = %path.display(), offset, "copy of metadata is corrupt or unreadable");
             // An I/O error may be transient, so only readable bytes are recorded as damaged.
-            if self.read(pack, damage.copy, offset, 1).is_ok() {
+            // A disk that has missed a deadline may have become readable only now.
+            if !mirror.has_missed_deadline() && self.read(pack, damage.copy, offset, 1).is_ok() {
                 self.note_damage();
             }
             return;

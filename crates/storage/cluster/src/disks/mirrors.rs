@@ -133,7 +133,7 @@ impl Monitor {
     async fn measure_new_disks(&mut self, topology: &Topology) {
         for (id, disk) in topology.disks().iter().filter_map(|(id, disk)| Some((id, disk.local()?))) {
             if !self.usages.contains_key(id)
-                && let Some(Ok(usage)) = with_timeout(&self.env, disk.usage()).await
+                && let Ok(usage) = disk.usage().await
             {
                 self.usages.insert(*id, usage);
             }

@@ -37,7 +37,7 @@ const SCRUB_PERIOD: Duration = Duration::from_secs(14 * 24 * 3600);
 pub(crate) const SCRUB_INTERVAL_MIN: Duration = Duration::from_secs(60);
 const SCRUB_INTERVAL_MAX: Duration = Duration::from_secs(6 * 3600);
 
-/// Timeout for a disk to respond to a check or to close. A slower disk is considered hung.
+/// The longest time for which a task waits for a step of several disk calls. Each call has its own deadline.
 const DISK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Free space above the reserve that a full disk needs to accept shards again. A disk grows in steps of this size.
@@ -191,19 +191,16 @@ impl Monitor {
         }
     }
 
-    /// Checks an open disk and publishes its state. Takes it out of service if it has failed.
+    /// Checks an open disk and publishes its state. Takes it out of service if it has failed or missed a deadline.
     async fn check(&mut self, id: DiskId, cluster_disk: &ClusterDisk, disk: &Arc<Disk>) {
-        let Some(checked) = with_timeout(&self.env, disk.check()).await else {
-            return self.take_out(id, cluster_disk, disk, "the disk is not responding".to_owned()).await;
-        };
-        let doubt = match checked {
+        let doubt = match disk.check().await {
             disk::DiskState::InService => None,
             disk::DiskState::Suspect { reason } => Some(reason),
             disk::DiskState::Failed { reason } => return self.take_out(id, cluster_disk, disk, reason).await,
             disk::DiskState::Closed => return,
         };
         // If the disk cannot report its usage, the next check detects the failure.
-        let usage = with_timeout(&self.env, disk.usage()).await.and_then(disk::Result::ok);
+        let usage = disk.usage().await.ok();
         self.usages.extend(usage.map(|usage| (id, usage)));
         let full = usage.is_some_and(is_full);
         let observed = match doubt {
@@ -238,10 +235,8 @@ impl Monitor {
             }
         });
         self.consensus.engine().retire_mirror(&meta_directory(&cluster_disk.path));
-        match with_timeout(&self.env, disk.close()).await {
-            Some(Ok(())) => {}
-            Some(Err(error)) => tracing::debug!(disk = %id, %error, "failed disk did not close cleanly"),
-            None => tracing::warn!(disk = %id, "timeout while closing a failed disk: its threads remain blocked"),
+        if let Err(error) = disk.close().await {
+            tracing::debug!(disk = %id, %error, "failed disk did not close cleanly");
         }
     }
 
@@ -454,7 +449,7 @@ fn is_full(usage: Usage) -> bool {
     usage.full && usage.available < usage.reserve + SPACE_MIN
 }
 
-/// Awaits `pending` with the disk timeout. Returns `None` if the disk hangs.
+/// Awaits `pending` with the disk timeout. Returns `None` after that time.
 pub(crate) async fn with_timeout<T>(env: &Env, pending: impl Future<Output = T>) -> Option<T> {
     env::timeout(env.clock.as_ref(), DISK_TIMEOUT, pending).await
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use disk::{Disk, DiskConfig, DiskIdentity};
-use env::Env;
+use env::{Env, Watch};
 use placement::DiskId;
 
 use crate::error::Result;
@@ -17,13 +17,20 @@ pub(crate) fn meta_directory(disk: &Path) -> PathBuf {
     disk.join("meta")
 }
 
-/// Opens the disk at `path`. Blocks.
+/// Returns the error for the disk at `path`, which has missed the deadline `watch`.
+pub(super) fn not_responding(path: &Path, watch: &Watch) -> disk::Error {
+    disk::Error::Failed { path: path.to_path_buf(), reason: watch.error().to_string() }
+}
+
+/// Opens the disk at `path`. A recovery may take any time, as long as each of its calls meets the deadline.
 ///
 /// # Errors
 ///
-/// As [`Disk::open`].
-pub(crate) fn open_known(env: &Env, path: &Path, config: &DiskConfig) -> disk::Result<Arc<Disk>> {
-    let (disk, recovery) = Disk::open(env, path, config)?;
+/// As [`Disk::open`]; `Failed` if the disk hangs.
+pub(crate) async fn open_known(env: &Env, path: &Path, config: &DiskConfig) -> disk::Result<Arc<Disk>> {
+    let (watch, own) = (env.files.watch(path), (env.clone(), path.to_path_buf(), config.clone()));
+    let opening = env.blocking(move || Disk::open(&own.0, &own.1, &own.2));
+    let (disk, recovery) = watch.unless_missed(opening).await.ok_or_else(|| not_responding(path, &watch))??;
     let id = DiskId(disk.identity().disk_id);
     for finding in &recovery.findings {
         tracing::warn!(disk = %id, %finding, "corruption found while opening the disk");
@@ -40,16 +47,17 @@ pub(crate) fn format(env: &Env, path: &Path, cluster_id: u128) -> Result<()> {
     Ok(Disk::format(env, path, DiskIdentity { cluster_id, disk_id: env.random_u128() })?)
 }
 
-/// Formats the directory `path` unless it is already a disk, and opens it. Blocks.
+/// Formats the directory `path` unless it is already a disk, and opens it.
 ///
 /// # Errors
 ///
-/// As [`Disk::format`] and [`Disk::open`].
-pub(crate) fn admit(env: &Env, path: &Path, formatted: Option<DiskId>, config: &DiskConfig) -> Result<Arc<Disk>> {
+/// As [`Disk::format`] and [`open_known`].
+pub(crate) async fn admit(env: &Env, path: &Path, formatted: Option<DiskId>, config: &DiskConfig) -> Result<Arc<Disk>> {
     if formatted.is_none() {
-        format(env, path, config.cluster_id)?;
+        let (format_env, path, cluster_id) = (env.clone(), path.to_path_buf(), config.cluster_id);
+        env.blocking(move || format(&format_env, &path, cluster_id)).await?;
     }
-    Ok(open_known(env, path, config)?)
+    Ok(open_known(env, path, config).await?)
 }
 
 /// Returns the disk's relative share of the data: its size in GiB, at least 1.

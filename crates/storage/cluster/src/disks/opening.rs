@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use disk::{Disk, DiskConfig};
 use env::Env;
+use futures_util::future::join_all;
 use placement::DiskId;
-use tokio::sync::oneshot;
 
 use crate::config::ClusterConfig;
 use crate::disks::{Found, Site, open_known, survey};
@@ -39,38 +39,40 @@ pub(crate) async fn open_disks(
     open: &mut OpenDisks,
     is_wanted: impl Fn(DiskId) -> bool,
 ) -> Result<()> {
+    let is_due = |site: &&mut Site| site.disk().is_some_and(|disk| is_wanted(disk) && !open.contains_key(&disk));
+    let due: Vec<&mut Site> = sites.iter_mut().filter(is_due).collect();
     let mut pending = Vec::new();
-    for site in sites.iter() {
-        if !site.disk().is_some_and(|disk| is_wanted(disk) && !open.contains_key(&disk)) {
-            pending.push(None);
-            continue;
-        }
-        let (sender, receiver) = oneshot::channel();
-        let (open_env, path, config) = (env.clone(), site.path.clone(), config.clone());
-        env.spawn.blocking(Box::new(move || {
-            // Sending the opened disk fails if the startup was cancelled.
-            let _ = sender.send(open_known(&open_env, &path, &config));
-        }));
-        pending.push(Some(receiver));
+    for site in &due {
+        pending.push(open_known(env, &site.path, config));
     }
-    let mut refused = None;
-    for (site, receiver) in sites.iter_mut().zip(pending) {
-        let Some(receiver) = receiver else { continue };
-        match receiver.await.unwrap_or(Err(disk::Error::Closed)) {
+    let (opened, mut failed) = (join_all(pending).await, Vec::new());
+    for (site, opened) in due.into_iter().zip(opened) {
+        match opened {
             Ok(disk) => drop(open.insert(DiskId(disk.identity().disk_id), disk)),
-            Err(error) if is_fatal(&error) => refused = Some(error),
-            Err(error) => {
-                tracing::error!(path = %site.path.display(), %error, "disk cannot be opened");
-                site.found = Found::Unreadable(error);
-            }
+            Err(error) => failed.push((site, error)),
         }
     }
-    refused.map_or(Ok(()), |error| Err(error.into()))
+    // A stopped server keeps the lock of a hung disk until the kernel lets its threads end. A running server would
+    // have the locks of most disks.
+    let has_most_locks = failed.iter().filter(|(_, error)| is_in_use(error)).count() < open.len();
+    let is_fatal = |error: &disk::Error| is_foreign(error) || (is_in_use(error) && !has_most_locks);
+    if let Some((_, error)) = failed.iter().rfind(|(_, error)| is_fatal(error)) {
+        return Err(error.clone().into());
+    }
+    for (site, error) in failed {
+        tracing::error!(path = %site.path.display(), %error, "disk cannot be opened");
+        site.found = Found::Unreadable(error);
+    }
+    Ok(())
 }
 
-/// Returns whether `error` aborts the startup. Such errors mean that the operator gave the wrong directory.
-fn is_fatal(error: &disk::Error) -> bool {
-    matches!(error, disk::Error::AnotherCluster { .. } | disk::Error::InUse { .. } | disk::Error::UnknownVersion { .. })
+/// Returns whether `error` means that the operator gave the wrong directory.
+fn is_foreign(error: &disk::Error) -> bool {
+    matches!(error, disk::Error::AnotherCluster { .. } | disk::Error::UnknownVersion { .. })
+}
+
+fn is_in_use(error: &disk::Error) -> bool {
+    matches!(error, disk::Error::InUse { .. })
 }
 
 /// Returns `paths` by descending free space. Paths on one file system keep their order. Blocks.
@@ -85,10 +87,14 @@ pub(crate) fn by_free_space(env: &Env, paths: &[PathBuf]) -> Vec<PathBuf> {
     paths
 }
 
+/// Closes `disks` concurrently, so that hung ones reach their deadlines together.
 pub(crate) async fn close_disks(disks: impl IntoIterator<Item = Arc<Disk>>) {
-    for disk in disks {
-        if let Err(error) = disk.close().await {
-            tracing::warn!(path = %disk.path().display(), %error, "disk did not close cleanly");
-        }
+    join_all(disks.into_iter().map(close_disk)).await;
+}
+
+async fn close_disk(disk: Arc<Disk>) {
+    if let Err(error) = disk.close().await {
+        let path = disk.path().display();
+        tracing::warn!(%path, %error, "disk did not close cleanly: its next startup will take longer");
     }
 }

@@ -171,13 +171,11 @@ impl DiskSet {
     }
 
     async fn open(&self, path: PathBuf) -> Result<Arc<Disk>> {
-        let (env, config) = (self.env.clone(), self.config.clone());
-        Ok(self.env.blocking(move || open_known(&env, &path, &config)).await?)
+        Ok(open_known(&self.env, &path, &self.config).await?)
     }
 
     async fn admit(&self, path: PathBuf, formatted: Option<DiskId>) -> Result<Arc<Disk>> {
-        let (env, config) = (self.env.clone(), self.config.clone());
-        self.env.blocking(move || admit(&env, &path, formatted, &config)).await
+        admit(&self.env, &path, formatted, &self.config).await
     }
 
     async fn moved(&mut self, disk: DiskId, path: PathBuf) -> Result<()> {

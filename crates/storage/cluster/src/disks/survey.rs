@@ -8,6 +8,7 @@ use env::Env;
 use placement::DiskId;
 
 use super::marker::{has_missed_start, newest_start};
+use super::open::not_responding;
 use crate::error::{Error, Result};
 
 /// The message for a stale copy of a disk, such as one under the mount point of an unmounted disk.
@@ -73,6 +74,9 @@ pub(crate) fn mount_depth_max(env: &Env, sites: &[Site]) -> Option<usize> {
 ///
 /// Conditions that prevent a start: a duplicate directory or disk, disks of two clusters, or an unknown disk format.
 pub(crate) fn survey(env: &Env, paths: &[PathBuf], others: &[PathBuf]) -> Result<Vec<Site>> {
+    for path in paths {
+        env.files.watch(path);
+    }
     let newest = newest_start(env, paths).max(newest_start(env, others));
     let mut sites: Vec<Site> = Vec::with_capacity(paths.len());
     for path in paths {
@@ -106,9 +110,12 @@ pub(crate) fn survey(env: &Env, paths: &[PathBuf], others: &[PathBuf]) -> Result
 ///
 /// The disk has an unknown format version.
 pub(crate) fn look(env: &Env, path: &Path, newest: u64) -> Result<Site> {
+    let watch = env.files.watch(path);
     // A missing or inaccessible directory does not count as a mount point.
     let is_mount_point = env.files.directory_id(path).is_ok_and(|id| id.is_mount_point);
     let found = match Disk::inspect(env, path) {
+        // The failed calls say nothing about the content.
+        _ if watch.is_missed() => Found::Unreadable(not_responding(path, &watch)),
         Ok(superblock) if superblock.is_mount_point && !is_mount_point && has_missed_start(env, path, newest) => {
             Found::Unreadable(disk::Error::Failed { path: path.to_path_buf(), reason: OLD_COPY.to_owned() })
         }

@@ -161,13 +161,12 @@ impl Cluster {
     }
 }
 
-async fn own_capacities(env: &Env, publisher: &Publisher) -> BTreeMap<DiskId, DiskCapacity> {
+async fn own_capacities(_env: &Env, publisher: &Publisher) -> BTreeMap<DiskId, DiskCapacity> {
     let mut capacities = BTreeMap::new();
     for disk in publisher.current().local_disks() {
         // A disk that cannot report its usage is treated as unresponsive.
         let Ok(usage) = disk.usage().await else { continue };
-        let (files, path) = (env.files.clone(), disk.path().to_path_buf());
-        let file_system = env.blocking(move || files.directory_id(&path).map_or(0, |id| id.device)).await;
+        let file_system = disk.file_system();
         let free = if usage.full { 0 } else { usage.available.saturating_sub(usage.reserve) };
         capacities.insert(DiskId(disk.identity().disk_id), DiskCapacity { live: usage.live, free, file_system });
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Env, OpenMode};
+use env::{Env, OpenMode, Watch};
 use futures_util::future::try_join_all;
 use placement::{DiskId, NodeId};
 use serde::{Deserialize, Serialize};
@@ -88,10 +88,17 @@ impl SpeedMeter {
         let cluster_disk = cluster_disk
             .filter(|cluster_disk| cluster_disk.state().is_in_service())
             .ok_or("the disk is not in service")?;
-        let (env, path) = (self.env.clone(), cluster_disk.path.clone());
+        let path = cluster_disk.path.clone();
+        let (files, watch) = self.env.files.dedicate(&path).unwrap_or((self.env.files.clone(), Watch::default()));
+        let env = Env { files, ..self.env.clone() };
+        let modes = match cluster_disk.local().is_some_and(|disk| disk.has_direct_io()) {
+            true => [OpenMode::CreateNewDirect, OpenMode::ReadDirect],
+            false => [OpenMode::CreateNew, OpenMode::Read],
+        };
         // The permit to run a speed test is held until the test ends, even if the caller gives up. A hung disk thus
         // occupies only one thread.
-        let (measured, _turn) = self.env.blocking(move || (measure_disk(&env, &path), turn)).await;
+        let measuring = self.env.blocking(move || (measure_disk(&env, &path, modes), turn));
+        let (measured, _turn) = watch.unless_missed(measuring).await.ok_or_else(|| watch.error().to_string())?;
         measured.map_err(|error| error.to_string())
     }
 
@@ -179,7 +186,7 @@ impl Cluster {
     }
 }
 
-fn measure_disk(env: &Env, directory: &Path) -> io::Result<DiskSpeed> {
+fn measure_disk(env: &Env, directory: &Path, [writing, reading]: [OpenMode; 2]) -> io::Result<DiskSpeed> {
     if env.files.space(directory)?.available < FREE_SIZE_MIN {
         return Err(io::Error::other("the disk has less than 1 GiB free"));
     }
@@ -187,8 +194,7 @@ fn measure_disk(env: &Env, directory: &Path) -> io::Result<DiskSpeed> {
     if env.files.exists(&path)? {
         env.files.remove(&path)?;
     }
-    let (writer, reader) =
-        (env.files.open(&path, OpenMode::CreateNewDirect)?, env.files.open(&path, OpenMode::ReadDirect));
+    let (writer, reader) = (env.files.open(&path, writing)?, env.files.open(&path, reading));
     // Unlink the test file at once, so that its space is freed even if the process crashes.
     env.files.remove(&path)?;
     let reader = reader?;

@@ -187,15 +187,19 @@ async fn node_file(env: &Env, sites: &[Site], cluster_id: u128) -> Result<Option
     let paths: Vec<_> = sites.iter().filter(is_disk).map(|site| site.path.clone()).collect();
     let read_env = env.clone();
     env.blocking(move || {
+        let mut outcome = Ok(None);
         for path in paths {
+            let watch = read_env.files.watch(&path);
             match read_node_file(&read_env, &path) {
                 Ok(Some(file)) if file.credentials.cluster_id == cluster_id => return Ok(Some(file)),
                 Ok(_) => {}
                 Err(error @ Error::UnknownFormat { .. }) => return Err(error),
+                // The disk may respond again during this start, which must not take the node for a standalone one.
+                Err(error) if watch.is_missed() => outcome = Err(error),
                 Err(error) => tracing::warn!(path = %path.display(), %error, "cannot read a copy of the node file"),
             }
         }
-        Ok(None)
+        outcome
     })
     .await
 }

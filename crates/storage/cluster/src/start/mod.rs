@@ -5,6 +5,7 @@ mod tasks;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use disk::{Disk, DiskConfig};
@@ -52,8 +53,28 @@ use crate::witness::{
 /// Backoff between attempts to reach a quorum at startup.
 const WAIT_BACKOFF: Duration = Duration::from_millis(500);
 
-/// See [`Cluster::open`].
-pub(crate) async fn start(env: &Env, mut config: ClusterConfig) -> Result<Cluster> {
+/// The pause between a start that hung disks have prevented, and the next.
+const HUNG_BACKOFF: Duration = Duration::from_secs(1);
+
+/// See [`Cluster::open`]. A server repeats a failed start if a disk has missed its deadline meanwhile, and for as long
+/// as all disks hang.
+pub(crate) async fn start(env: &Env, config: ClusterConfig) -> Result<Cluster> {
+    loop {
+        let missed = env.files.missed_deadlines();
+        let all_hang = !config.disks.is_empty() && config.disks.iter().all(|disk| env.files.watch(disk).is_missed());
+        match Box::pin(start_once(env, config.clone())).await {
+            Err(error) if config.waits_for_disks && (all_hang || missed < env.files.missed_deadlines()) => {
+                if !config.is_waiting.swap(true, Ordering::Relaxed) {
+                    tracing::error!(error = error.with_causes(), "waiting for disks that do not respond");
+                }
+                env.clock.sleep(HUNG_BACKOFF).await;
+            }
+            started => return started,
+        }
+    }
+}
+
+async fn start_once(env: &Env, mut config: ClusterConfig) -> Result<Cluster> {
     let seeds = config.node.as_ref().map_or_else(Vec::new, |node| node.entry.seeds().to_vec());
     let secret = config.node.as_ref().and_then(|node| node.discovery.as_ref()).map(|all| all.secret.clone());
     let links = Arc::new(Links::new(env, config.meta.highest_level, seeds, secret));

@@ -414,7 +414,9 @@ impl Startup<'_> {
     /// Opens all disks and `mirrors` so that every change stays in memory.
     async fn open_transient(&self, assessment: Assessment, mirrors: &[std::path::PathBuf]) -> Result<Local> {
         let env = transient(&self.context.env);
-        let disk_config = DiskConfig { maintenance: Maintenance::OnDemand, ..self.disk_config() };
+        // Direct I/O cannot be tested without a write.
+        let disk_config =
+            DiskConfig { maintenance: Maintenance::OnDemand, allows_direct_io: false, ..self.disk_config() };
         let witnesses = Witnesses::transient(&self.context, self.config, &assessment, self.has_failures);
         let (mut sites, mut open) = (assessment.survey.sites, OpenDisks::new());
         let opened = async {
@@ -439,6 +441,7 @@ impl Startup<'_> {
             write_queue_bytes: self.config.disk_queue_bytes,
             read_queue_bytes: self.config.disk_queue_bytes,
             index_bytes_max: self.config.disk_index_bytes,
+            allows_direct_io: self.config.allows_direct_io,
             maintenance: self.config.maintenance,
             ..DiskConfig::new(self.context.cluster_id)
         }

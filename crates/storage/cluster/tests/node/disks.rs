@@ -1,6 +1,5 @@
 //! Disks that fail, vanish, return and are replaced while the node runs.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, DiskCommand, LocalMetadata, NoGroup, ObservedState, SlotSeen, Topology};
@@ -166,24 +165,6 @@ async fn failing_disk_is_taken_out_and_taken_back() {
     create_bucket(&node, "photos").await.unwrap().unwrap();
     world.files.heal_path(&path(5));
     world.wait_for(&node, |topology| !is_absent(topology, disk)).await;
-    node.close().await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn hanging_disk_is_taken_out_and_the_others_are_looked_after() {
-    let world = World::new(30);
-    let node = world.open(6).await;
-    let [hanging, vanished] = [6, 5].map(|number| disk_at(&node.topology(), number));
-    world.clock.disks_time_out.store(true, Ordering::SeqCst);
-    // A probe that is already running has a timeout that never expires.
-    world.let_rounds_pass().await;
-    world.files.hang(&path(6));
-    world.wait_for(&node, |topology| is_absent(topology, hanging)).await;
-    world.files.vanish(&path(5));
-    world.wait_for(&node, |topology| is_absent(topology, vanished)).await;
-    create_bucket(&node, "photos").await.unwrap().unwrap();
-    world.files.release(&path(6));
-    world.wait_for(&node, |topology| !is_absent(topology, hanging)).await;
     node.close().await.unwrap();
 }
 

@@ -4,6 +4,7 @@
 
 mod consensus;
 mod disks;
+mod hangs;
 mod kinds;
 mod levels;
 mod machines;

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Topology};
@@ -20,10 +20,6 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 const PROBE: Duration = Duration::from_secs(2);
 
-/// The node's disk timeout. In these tests, it expires only while a test enables it for a hung disk.
-const DISK_TIMEOUT: Duration = Duration::from_secs(30);
-const DISK_TIMEOUT_HERE: Duration = Duration::from_secs(2);
-
 /// Sleeps of at least this length end only when the test calls `let_season_pass`.
 const SEASON: Duration = Duration::from_secs(7 * 24 * 3600);
 
@@ -32,7 +28,6 @@ pub(crate) struct TickingClock {
     millis: AtomicU64,
     ticks: Arc<Semaphore>,
     seasons: Arc<Semaphore>,
-    pub(crate) disks_time_out: AtomicBool,
 }
 
 impl Clock for TickingClock {
@@ -46,16 +41,12 @@ impl Clock for TickingClock {
 
     fn sleep(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
         let (ticks, seasons) = (self.ticks.clone(), self.seasons.clone());
-        let disks_time_out = self.disks_time_out.load(Ordering::SeqCst);
         Box::pin(async move {
             match span {
                 span if SEASON <= span => {
                     seasons.acquire_owned().await.expect("the semaphore is never closed").forget()
                 }
                 PROBE => ticks.acquire_owned().await.expect("the semaphore is never closed").forget(),
-                DISK_TIMEOUT if disks_time_out => {
-                    assert!(tokio::time::timeout(DISK_TIMEOUT_HERE, std::future::pending::<()>()).await.is_err())
-                }
                 // Timeouts of any other length never expire on this test clock.
                 _ => std::future::pending().await,
             }
@@ -76,12 +67,7 @@ impl World {
         files.create_directories(Path::new("/srv")).expect("the file system is empty");
         files.sync_directory(Path::new("/")).expect("nothing fails yet");
         let semaphore = || Arc::new(Semaphore::new(0));
-        let clock = TickingClock {
-            millis: AtomicU64::new(0),
-            ticks: semaphore(),
-            seasons: semaphore(),
-            disks_time_out: AtomicBool::new(false),
-        };
+        let clock = TickingClock { millis: AtomicU64::new(0), ticks: semaphore(), seasons: semaphore() };
         let clock = Arc::new(clock);
         Self { files, clock, seed }
     }

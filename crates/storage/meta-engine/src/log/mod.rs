@@ -41,7 +41,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::{Env, Worker};
+use env::Env;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -52,7 +52,7 @@ use self::recover::Recovered;
 use self::scan::SegmentName;
 use self::shared::{Shared, State, Tail};
 use self::stream::{MemberId, Operation, Stream, completion};
-use self::writer::Writer;
+use self::writer::{Running, Writer};
 use crate::error::{Error, Result};
 use crate::mirror::{Mirror, Mirrors};
 
@@ -78,7 +78,7 @@ pub struct MetaLog {
     shared: Arc<Shared>,
     config: LogConfig,
     env: Env,
-    writers: Mutex<Vec<Worker>>,
+    writers: Mutex<Vec<Running>>,
 }
 
 impl MetaLog {
@@ -305,10 +305,8 @@ impl MetaLog {
     }
 
     fn start_writer(&self, mirror: Arc<Mirror>, id: MemberId) {
-        let name = format!("meta-log {}", mirror.directory().display());
-        let writer = Writer::new(self.shared.clone(), mirror, id);
-        let worker = self.env.spawn.worker(name, Box::pin(writer.run()));
-        self.writers.lock().push(worker);
+        let writer = Writer::start(&self.env, self.shared.clone(), mirror, id);
+        self.writers.lock().push(writer);
     }
 
     /// Appends the control record returned by `change` to the stream, and waits until it is acknowledged.

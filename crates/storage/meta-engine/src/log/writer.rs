@@ -4,7 +4,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Bug, File, OpenMode};
+use env::{Bug, Env, File, Files, OpenMode, Worker};
+use tokio::sync::oneshot;
 
 use super::record::Sequence;
 use super::scan::SegmentName;
@@ -30,6 +31,22 @@ pub(super) struct Writer {
     mirror: Arc<Mirror>,
     id: MemberId,
     open: Option<OpenSegment>,
+    /// The file system for the calls of every batch. They block for as long as the disk hangs.
+    files: Arc<dyn Files>,
+    deadline: env::Watch,
+}
+
+/// The handle of a running writer.
+pub(super) struct Running {
+    worker: Worker,
+    deadline: env::Watch,
+}
+
+impl Running {
+    /// Waits until the writer has ended, or its disk has missed the deadline.
+    pub(super) async fn join(self) {
+        self.deadline.unless_missed(self.worker.join()).await;
+    }
 }
 
 struct OpenSegment {
@@ -47,17 +64,40 @@ impl Drop for Writer {
 }
 
 impl Writer {
-    pub(super) fn new(shared: Arc<Shared>, mirror: Arc<Mirror>, id: MemberId) -> Self {
-        Self { shared, mirror, id, open: None }
+    /// Starts the writer of `mirror`. The mirror leaves the log when its disk misses the deadline, as after an I/O
+    /// error.
+    pub(super) fn start(env: &Env, shared: Arc<Shared>, mirror: Arc<Mirror>, id: MemberId) -> Running {
+        let ((files, deadline), (alive, ended)) = (mirror.dedicate(), oneshot::channel::<()>());
+        if let Some(deadline) = deadline.clone() {
+            let (shared, mirror) = (shared.clone(), mirror.clone());
+            let retire_if_missed = async move {
+                if deadline.unless_missed(ended).await.is_none() {
+                    let path = mirror.log_directory();
+                    mirror.retire(&Error::Io { operation: "write", path, source: deadline.error() });
+                    let finished = shared.state.lock().stream.remove(id);
+                    finished.announce();
+                    shared.space.notify_waiters();
+                }
+            };
+            // The task ends with the writer.
+            drop(env.spawn.task("meta-log-deadline", Box::pin(retire_if_missed)));
+        }
+        let (name, deadline) = (format!("meta-log {}", mirror.directory().display()), deadline.unwrap_or_default());
+        let writer = Self { shared, mirror, id, open: None, files, deadline: deadline.clone() };
+        let write = async move {
+            let _alive = alive;
+            writer.run().await;
+        };
+        Running { worker: env.spawn.worker(name, Box::pin(write)), deadline }
     }
 
     /// Writes batches until the log is closed or the mirror fails.
-    pub(super) async fn run(mut self) {
+    async fn run(mut self) {
         let mut watch = self.shared.clock.sleep(WATCH_INTERVAL);
         while let Some(operations) = self.next_batch(&mut watch).await {
             let in_service = self.mirror.in_service();
             let written = if in_service { self.write(&operations).await } else { Err(Error::Unavailable) };
-            self.mirror.measure_space();
+            self.mirror.measure_space_through(self.files.as_ref());
             let now = self.shared.clock.monotonic();
             let finished = match written {
                 Ok(durable) => self.shared.state.lock().stream.complete(self.id, operations.len(), durable, now),
@@ -78,6 +118,13 @@ impl Writer {
         // lacks what the others have written since.
         let is_dismissed = self.shared.state.lock().stream.is_dismissed(self.id);
         if is_dismissed {
+            self.mark_retired();
+        }
+    }
+
+    /// Marks the mirror as retired, unless the deadline is missed. The directory may have a new mirror by then.
+    fn mark_retired(&self) {
+        if !self.deadline.is_missed() {
             self.mirror.mark_retired();
         }
     }
@@ -90,7 +137,7 @@ impl Writer {
         };
         // The last mirror to fail has missed no writes, so it is not marked as retired.
         if others_go_on {
-            self.mirror.mark_retired();
+            self.mark_retired();
         }
         finished
     }
@@ -119,7 +166,7 @@ impl Writer {
 
     fn look_after_others(&self) {
         // Measure the free space again, because it may have grown without any write by this writer.
-        self.mirror.measure_space();
+        self.mirror.measure_space_through(self.files.as_ref());
         let since = self.shared.clock.monotonic().saturating_sub(STALL_LIMIT);
         let state = self.shared.state.lock();
         // The log cannot continue on a retired or joining mirror, so its writer must not remove the others.
@@ -211,13 +258,13 @@ impl Writer {
     fn try_begin(&mut self, name: SegmentName, size: u64, bytes: &[u8]) -> Result<()> {
         let directory = self.mirror.log_directory();
         let path = name.path(&directory);
-        let file = self.mirror.open(&path, OpenMode::CreateNew)?;
+        let file = self.mirror.attempt("open", &path, |_| self.files.open(&path, OpenMode::CreateNew))?;
         self.mirror.attempt("write", &path, |_| {
             file.allocate_anyhow(size)?;
             file.write_all_at(&[bytes], 0)?;
             file.sync_data()
         })?;
-        self.mirror.sync_directory(&directory)?;
+        self.mirror.attempt("sync", &directory, |_| self.files.sync_directory(&directory))?;
         self.open = Some(OpenSegment { name, file, has_unsynced: false });
         Ok(())
     }

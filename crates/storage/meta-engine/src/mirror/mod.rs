@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use env::{File, Files, OpenMode};
+use env::{File, Files, OpenMode, Watch};
 
 use crate::error::{Error, Result, causes};
 
@@ -66,6 +66,8 @@ pub(crate) fn change_each<I, O>(
 pub(crate) struct Mirror {
     files: Arc<dyn Files>,
     directory: PathBuf,
+    /// The deadline of the mirror's disk, since the mirror was opened.
+    deadline: Watch,
     in_service: AtomicBool,
     /// Whether the mirror has left service although its disk works: the disk was full, or the mirror was not needed.
     is_idle: AtomicBool,
@@ -92,6 +94,7 @@ pub(crate) fn reserve_of(total: u64) -> u64 {
 impl Mirror {
     fn new(files: Arc<dyn Files>, directory: PathBuf) -> Self {
         Self {
+            deadline: files.dedicate(&directory).map(|(_, watch)| watch).unwrap_or_default(),
             files,
             directory,
             in_service: AtomicBool::new(true),
@@ -116,7 +119,12 @@ impl Mirror {
     /// Measures and caches the free space, for callers that must not block. Errors are ignored, because the next write
     /// detects a failed disk.
     pub(crate) fn measure_space(&self) {
-        if let Ok(space) = self.files.space(&self.directory) {
+        self.measure_space_through(self.files.as_ref());
+    }
+
+    /// As [`Mirror::measure_space`], for a worker that has its own access to the disk.
+    pub(crate) fn measure_space_through(&self, files: &dyn Files) {
+        if let Ok(space) = files.space(&self.directory) {
             self.space.store(space.available.saturating_sub(reserve_of(space.total)), Ordering::Relaxed);
             self.available.store(space.available, Ordering::Relaxed);
         }
@@ -146,6 +154,15 @@ impl Mirror {
 
     pub(crate) fn files(&self) -> &dyn Files {
         self.files.as_ref()
+    }
+
+    /// Returns the file system for a worker that serves only this mirror. See [`Files::dedicate`].
+    pub(crate) fn dedicate(&self) -> (Arc<dyn Files>, Option<Watch>) {
+        self.files.dedicate(&self.directory).map_or((self.files.clone(), None), |(files, watch)| (files, Some(watch)))
+    }
+
+    pub(crate) fn has_missed_deadline(&self) -> bool {
+        self.deadline.is_missed()
     }
 
     pub(crate) fn log_directory(&self) -> PathBuf {
