@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let checked = runtime.block_on(async {
-        let stack = Stack::open(env::Env::real(), StackConfig::offline(&arguments.disks)).await?;
+        let stack = Stack::open(env::Env::real().with_disk_deadlines(), StackConfig::offline(&arguments.disks)).await?;
         let keys = KeyReport::check(&stack, arguments.key_file.as_deref()).await;
         let looked_at = match keys {
             Ok(keys) => Checked::new(stack.maintenance.fsck().await, keys, &stack.cluster),

@@ -34,7 +34,8 @@ impl KeyReport {
         let env = Env::real();
         // A random key stands in for a lost master key. It decrypts nothing, so every version that needs the lost key
         // is reported.
-        let master = stored_master_key(&env, &stack.cluster).await?.unwrap_or_else(|| (MASTER.generate)(&env));
+        let on_disks = Env { files: cluster::LocalMetadata::of(&stack.cluster).files(), ..env.clone() };
+        let master = stored_master_key(&on_disks, &stack.cluster).await?.unwrap_or_else(|| (MASTER.generate)(&env));
         let service = key_file.map(|path| KeyServiceConfig::File(path.to_owned()));
         let config = KeysConfig { service, s3_key: None, lost_keys: Vec::new() };
         stack.store.keys().unlock(envelopes(&env, master, &config, &[])?);

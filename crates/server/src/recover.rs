@@ -15,7 +15,10 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
     crate::logging::start(None, "error")?;
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
-    let (log_state, proof) = runtime.block_on(recover(&env::Env::real(), arguments))?;
+    let recovered = runtime.block_on(recover(&env::Env::real().with_disk_deadlines(), arguments));
+    // Dropping the runtime would wait for a thread that opens a hung disk.
+    runtime.shutdown_background();
+    let (log_state, proof) = recovered?;
     if arguments.json {
         let mut json = json_of(&log_state, arguments.take_over);
         json["is_metadata_current"] = proof.is_current().into();

@@ -52,7 +52,7 @@ const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
 /// Runs a server until a signal ends it.
 pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
-    let env = Env::real();
+    let env = Env::real().with_disk_deadlines();
     let config = Config::load(arguments, env.files.as_ref())?;
     run_configured(env, &config)
 }
@@ -119,7 +119,7 @@ enum End {
     Asked,
     /// A signal ended the server before startup was complete.
     Interrupted,
-    /// Disks are available again, and the server must restart to use them.
+    /// The server must restart to use disks that are available again, or to wait for hung ones.
     Again,
 }
 
@@ -334,9 +334,17 @@ async fn wait_for_end(config: &Config, tasks: &mut Tasks, stack: &Stack, signals
     // Each commit wakes this future. On the main thread, that would cost two context switches.
     let (cluster, (report, failed)) = (stack.cluster.clone(), tokio::sync::oneshot::channel());
     tasks.start("failure", async move { drop(report.send(cluster.failed().await)) });
+    let files = LocalMetadata::of(&stack.cluster).files();
+    let missed_deadlines = files.missed_deadlines();
     let end = tokio::select! {
         () = signals.wait_for_end(&stack.maintenance) => Ok(End::Asked),
-        Ok(failure) = failed => Err(failure),
+        // Hung disks often respond again, and a start waits for them.
+        Ok(failure) = failed => if missed_deadlines < files.missed_deadlines() {
+            tracing::error!(%failure, "the node has failed after a disk stopped responding");
+            Ok(End::Again)
+        } else {
+            Err(failure)
+        },
         () = stack.cluster.writable_again() => Ok(End::Again),
     };
     tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process immediately");

@@ -68,6 +68,12 @@ pub(super) struct BasicSettings {
     /// disappear. An ID is valid for one start. See docs/operate/failure-recovery.md.
     #[arg(long, value_name = "ID", env = "STONECROP_ACCEPT_METADATA")]
     accept_metadata: Option<String>,
+
+    /// Read and write object data through the kernel's page cache, instead of with direct I/O.
+    ///
+    /// Without this setting, the server tests direct I/O on each disk, and uses it where the test passes.
+    #[arg(long, env = "STONECROP_NO_DIRECT_IO")]
+    no_direct_io: bool,
 }
 
 /// The server's addresses.
@@ -103,6 +109,7 @@ impl BasicSettings {
 
     pub(super) fn check(self, cluster: &mut ClusterConfig, files: &dyn Files) -> Result<Addresses, Error> {
         cluster.disks = check_disks(expand(self.disks.unwrap_or_default(), files)?, files)?;
+        cluster.allows_direct_io = !self.no_direct_io;
         let addresses = Addresses {
             s3: check_address(self.address)?,
             admin: check_admin_address(self.admin_address)?,
@@ -130,6 +137,10 @@ fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, E
     if disks.is_empty() {
         let message = "no storage directory given: specify at least one, as in `stonecrop server ./data`";
         return Err(Error::Together(message));
+    }
+    // The calls below are the first ones to the disks.
+    for disk in &disks {
+        files.watch(disk);
     }
     // An error while looking for MinIO's data is ignored, because writes to that directory will fail too.
     let of_minio = |path: &&PathBuf| files.exists(&path.join(".minio.sys")).unwrap_or(false);

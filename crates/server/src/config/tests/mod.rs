@@ -109,6 +109,13 @@ fn secrets_may_be_in_files() {
 }
 
 #[test]
+fn direct_io_can_be_turned_off() {
+    let is_allowed = |flags, file| load(flags, file).unwrap().cluster.allows_direct_io;
+    assert!(is_allowed(&["a"], ""));
+    assert!(!is_allowed(&["a", "--no-direct-io"], "") && !is_allowed(&["a"], "no_direct_io = true"));
+}
+
+#[test]
 fn files_as_editors_save_them_are_read() {
     for file in ["\u{feff}region = 'eu-1'\r\nscrub_days = 3\r\n", " \t\n  region   =  'eu-1'  \n\tscrub_days=3 \t\n  "]
     {
