@@ -23,6 +23,7 @@ SWEEPS = [
     (10, "--seed 1 --seconds 40"),
     (200, "--seed 1 --careless"),
     (1000, "--seed 1 --seconds 4 --promise"),
+    (100, "--seed 1 --sick-disks"),
 ]
 # The exit code by which a script reports that it could not do its check.
 SKIPPED = 77

@@ -45,6 +45,9 @@ struct Arguments {
     /// Cause the worst failures that the health status or `safe-to-stop` allows, and read all objects afterwards.
     #[arg(long, conflicts_with_all = ["past", "shadow", "sites", "tables"])]
     promise: bool,
+    /// Replace a disk while another hangs and a third is slow, and check that repair and deletion finish.
+    #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
+    sick_disks: bool,
     /// Print every event of the simulation run. Ignored with --cuts, or if --runs is above 1.
     #[arg(long)]
     trace: bool,
@@ -97,6 +100,7 @@ fn main() -> ExitCode {
                 has_sites: sites,
                 has_tables: tables,
                 tests_promises: promise,
+                has_sick_disks: arguments.sick_disks,
                 is_verbose: trace,
             };
             print(&arguments, &simulation.run())
@@ -167,6 +171,7 @@ fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
         ("--sites", sites),
         ("--tables", tables),
         ("--promise", promise),
+        ("--sick-disks", arguments.sick_disks),
         ("--careless", careless),
     ];
     let mut flags = vec![format!("--seed={seed}"), format!("--seconds={seconds}")];

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cluster::{Cluster, ClusterConfig, Entry, LocalMetadata, NodeConfig};
 use encryption::{EnvelopeConfig, Envelopes, MasterKey};
-use env::{Buffers, Env, Files, OpenMode, Pace, SeededEntropy, SimFiles, SimSpawn};
+use env::{Buffers, Env, Files, OpenMode, Pace, SeededEntropy, SimFiles, SimSpawn, Watchdog};
 use meta_engine::MetaConfig;
 use parking_lot::Mutex;
 use placement::Profile;
@@ -41,6 +41,8 @@ const PORT: u16 = 7000;
 const ABSENCE_MAX: Duration = Duration::from_secs(4);
 /// Interval between scrubs of the metadata log. It is no longer than the interval between disk checks.
 const LOG_REREAD_PERIOD: Duration = Duration::from_secs(1);
+/// The deadline of a call to a disk.
+pub(super) const DISK_DEADLINE: Duration = Duration::from_secs(5);
 /// Timeout for committing a command.
 pub(super) const PROPOSE_DEADLINE: Duration = Duration::from_secs(6);
 /// The length of a day in lifecycle rules and restores.
@@ -126,7 +128,7 @@ impl Machine {
             profile,
             role: Mutex::new(None),
             files: Mutex::new(files),
-            delays: Arc::new(Delays { rng: rng.clone(), slow: Mutex::new(None) }),
+            delays: Arc::new(Delays { rng: rng.clone(), slow: Mutex::new(None), hung: Mutex::new(None) }),
             rng,
             node: Mutex::new(None),
             given_up: Mutex::new(None),
@@ -187,6 +189,16 @@ impl Machine {
     /// Makes the worker that writes shards to the disk at `path` pause for `span` each time.
     pub(super) fn slow_down_shards(&self, path: &Path, span: Duration) {
         *self.delays.slow.lock() = Some((format!("{SHARD_WRITER} {}", path.display()), span));
+    }
+
+    /// Makes the disk at `path` hang, also across restarts: its workers stop, and one call to it stays in progress.
+    pub(super) fn hang(&self, path: &Path) {
+        *self.delays.hung.lock() = Some(path.display().to_string());
+    }
+
+    /// Undoes [`Machine::hang`].
+    pub(super) fn end_hang(&self) {
+        *self.delays.hung.lock() = None;
     }
 
     /// Ends the pauses of slow workers.
@@ -314,7 +326,7 @@ impl Machine {
 
     /// Runs a node, and returns the error that ends it.
     async fn run(&self) -> Box<dyn std::error::Error> {
-        let env = self.env();
+        let env = self.with_deadlines(self.env());
         let role = loop {
             if let Some(role) = self.role.lock().clone() {
                 break role;
@@ -381,6 +393,27 @@ impl Machine {
             spawn: Arc::new(CrashingSpawn { spawn, files: self.files() }),
             buffers: Buffers::default(),
         }
+    }
+
+    /// Adds a watchdog to `env`. A simulated call cannot block, so the watchdog's task holds that of a hung disk.
+    fn with_deadlines(&self, env: Env) -> Env {
+        let (watchdog, delays) = (Watchdog::simulated(DISK_DEADLINE), self.delays.clone());
+        let env = Env { files: watchdog.files(env.files), ..env };
+        let (clock, files) = (env.clock.clone(), env.files.clone());
+        let tick = async move {
+            let (mut hung, mut _call) = (None, None);
+            loop {
+                clock.sleep(Watchdog::TICK).await;
+                let now = delays.hung.lock().clone();
+                if now != hung {
+                    _call = now.as_ref().and_then(|path| files.watch(Path::new(path)).begin().ok());
+                    hung = now;
+                }
+                watchdog.tick();
+            }
+        };
+        drop(env.spawn.task("disk-watchdog", Box::pin(tick)));
+        env
     }
 
     fn config(&self, role: Role) -> ClusterConfig {
@@ -451,7 +484,7 @@ fn store_config(bundles_alone: bool) -> StoreConfig {
     }
 }
 
-fn disk_path(number: usize) -> PathBuf {
+pub(super) fn disk_path(number: usize) -> PathBuf {
     PathBuf::from(format!("/disk{number}"))
 }
 
@@ -461,9 +494,15 @@ struct Delays {
     rng: Arc<Rng>,
     /// A part of the names of the slow workers, and their delay.
     slow: Mutex<Option<(String, Duration)>>,
+    /// The path of the disk that hangs. It is a part of the names of its workers.
+    hung: Mutex<Option<String>>,
 }
 
 impl Pace for Delays {
+    fn is_stuck(&self, name: &str) -> bool {
+        self.hung.lock().as_ref().is_some_and(|path| name.contains(path))
+    }
+
     fn delay(&self, name: &str) -> Option<Duration> {
         if let Some((part, span)) = &*self.slow.lock()
             && name.contains(part)

@@ -37,6 +37,7 @@ mod promise;
 mod references;
 mod release;
 mod shadow;
+mod sick_disks;
 mod sites;
 mod snapshots;
 mod unknown_outcomes;
@@ -102,6 +103,8 @@ pub struct Simulation {
     pub has_tables: bool,
     /// Whether a test of the health status and of `safe-to-stop` replaces the other workloads.
     pub tests_promises: bool,
+    /// Whether a test of repair beside a hung and a slow disk replaces the other workloads.
+    pub has_sick_disks: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -139,6 +142,8 @@ impl Simulation {
                 sites::run(self, &mut sim, &history)
             } else if self.has_tables {
                 warehouse::run(self, &mut sim, &history)
+            } else if self.has_sick_disks {
+                sick_disks::run(self, &mut sim, &history)
             } else if self.tests_promises {
                 promise::run(self, &mut sim, &history)
             } else {

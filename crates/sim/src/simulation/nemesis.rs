@@ -17,7 +17,7 @@ use super::power::PowerNemesis;
 use super::release::Upgrading;
 use crate::rng::Rng;
 
-/// Maximum duration of an injected disk hang. It exceeds every disk timeout.
+/// Maximum duration of an injected disk hang. Most hangs exceed the deadline of a call.
 const HUNG_MILLIS: u64 = 20_000;
 
 /// The fault injector of a run.
@@ -154,7 +154,7 @@ impl Nemesis {
             }
             Trouble::Errors => files.fail_path(&path, Failure::Io),
             Trouble::Slow => machine.slow_down(&path, self.rng.millis(50, 3000)),
-            Trouble::Hung => machine.slow_down(&path, until - now),
+            Trouble::Hung => machine.hang(&path),
             Trouble::Full => files.set_capacity(&path, files.used(&path) + self.rng.below(1 << 20)),
             Trouble::Missing | Trouble::Replaced => files.vanish(&path),
         }
@@ -174,7 +174,8 @@ impl Nemesis {
                 }
             }
             Trouble::Errors => files.heal_path(&path),
-            Trouble::Slow | Trouble::Hung => machine.speed_up(),
+            Trouble::Slow => machine.speed_up(),
+            Trouble::Hung => machine.end_hang(),
             Trouble::Full => machine.free_disks(),
             Trouble::Missing => files.reattach(&path),
             Trouble::Replaced => files.mount(&path),

@@ -48,6 +48,13 @@ fn a_careless_operator_gets_all_the_data_or_a_refusal() {
     }
 }
 
+/// Odd seeds have one machine, and even seeds have three.
+#[test]
+fn repair_and_deletion_finish_beside_a_hung_and_a_slow_disk() {
+    let (output, text) = simulate(&["--seed", "1", "--runs", "2", "--sick-disks"]);
+    assert!(output.status.success(), "{text}\n{}", String::from_utf8_lossy(&output.stderr));
+}
+
 fn check_same_trace(seed: &str, nodes: &str) {
     let arguments = ["--seed", seed, "--nodes", nodes, "--seconds", "2", "--trace"];
     let ((_, first), (_, second)) = (simulate(&arguments), simulate(&arguments));
