@@ -266,4 +266,6 @@ class AllNodes:
         return list(self.cluster.refresh().values())
 
     def log(self):
+        for pid in self.pids():
+            stonecrop.wait_for_log_thread(pid)
         return "\n".join((self.cluster.directory / f"node{node}/log").read_text(errors="replace") for node in self.cluster.nodes)

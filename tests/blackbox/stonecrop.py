@@ -163,6 +163,8 @@ class Server:
 
     def kill(self):
         if self.process is not None:
+            for pid in self.pids():
+                wait_for_log_thread(pid)
             self.process.kill()
             self.process.wait()
             self.process = None
@@ -176,6 +178,8 @@ class Server:
         return [] if self.process is None or self.process.poll() is not None else [self.process.pid]
 
     def log(self):
+        for pid in self.pids():
+            wait_for_log_thread(pid)
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
     def output(self):
@@ -267,6 +271,22 @@ def wait_until(condition, seconds=60, what="the condition"):
             return result
         time.sleep(0.1)
     raise AssertionError(f"{what} did not come true within {seconds} s")
+
+
+def wait_for_log_thread(pid):
+    """Waits until the server has written the lines that it has queued. Its thread `log` sleeps only when it has none."""
+    deadline = time.monotonic() + 2 * PATIENCE
+    try:
+        # The thread is among the first, and /proc lists threads in the order of their start.
+        stats = (pathlib.Path(f"/proc/{pid}/task/{thread}/stat") for thread in os.listdir(f"/proc/{pid}/task")[:8])
+        stat = next((path for path in stats if "(log)" in path.read_text()), None)
+        # The thread also sleeps for a moment when it waits for the queue's lock.
+        idle_count = 0
+        while stat and idle_count < 2 and time.monotonic() < deadline:
+            idle_count = 0 if stat.read_text().split(") ")[1][0] in "RD" else idle_count + 1
+            time.sleep(0.001)
+    except OSError:
+        pass  # The process has ended.
 
 
 def body(size, seed=0):

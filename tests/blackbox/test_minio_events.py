@@ -109,7 +109,7 @@ def test_a_listener_does_not_delay_a_shutdown(make_server):
         assert response.read(1) == b" "
         server.stop()
         assert response.read().strip() == b""
-    assert "shutdown timeout expired" not in server.log_path.read_text()
+    assert "shutdown timeout expired" not in server.log()
 
 
 def test_a_listener_outlasts_the_retention_of_its_queue_but_not_its_bucket(make_server):

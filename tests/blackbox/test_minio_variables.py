@@ -52,7 +52,7 @@ def test_only_a_store_that_is_created_with_the_root_of_minio_allows_every_origin
         server.environment = other
         server.restart()
     assert [allowed_origin(server, "/files/key") for server in (created, converted)] == [ORIGIN, None]
-    assert ["--cors-allow-origin off" in server.log_path.read_text() for server in (created, converted)] == [True, False]
+    assert ["--cors-allow-origin off" in server.log() for server in (created, converted)] == [True, False]
     created.flags = ["--cors-allow-origin", "off"]
     created.restart()
     assert allowed_origin(created, "/files/key") is None
@@ -79,11 +79,11 @@ def test_an_audit_webhook_is_applied_and_an_unusable_service_is_reported(make_se
         server.client().create_bucket(Bucket="audited")
         wait_until(lambda: "audited" in str(hook.messages("/audit")), what="the audit event")
     assert hook.authorization == "verbatim"
-    log = server.log_path.read_text()
+    log = server.log()
     assert "MySQL targets are not supported" in log and "MINIO_IDENTITY_OPENID_*" in log and "hush-hush" not in log
 
 
 def test_the_flags_of_minio_start_a_server(make_server):
     server = make_server(flags=["-quiet", "--anonymous", "--idle-timeout", "30s", "--memlimit=512MiB"]).start()
-    log = server.log_path.read_text()
+    log = server.log()
     assert server.output() == "" and "--anonymous --idle-timeout" in log and f'"memory":{512 << 20}' in log

@@ -1,6 +1,7 @@
 """Starting, stopping, and what is said meanwhile."""
 
 import json
+import os
 import pathlib
 import signal
 import subprocess
@@ -54,6 +55,24 @@ def test_one_log_event_a_request(make_server):
     assert [event["operation"] for event in requests] == ["CreateBucket", "PutObject", "GetObject"]
     assert all(event["request_id"] and event["status"] == 200 for event in requests)
     assert SECRET_KEY not in server.log()
+
+
+def test_a_stalled_reader_of_the_log_blocks_neither_requests_nor_the_exit(make_server):
+    server = make_server()
+    os.mkfifo(server.log_path)
+    reader = os.open(server.log_path, os.O_RDONLY | os.O_NONBLOCK)
+    try:
+        server.spawn()
+        server.log_path.unlink()
+        s3 = server.wait_until_ready().client()
+        s3.create_bucket(Bucket="logged")
+        # These lines exceed the 64 KiB of a pipe.
+        for _ in range(100):
+            s3.put_object(Bucket="logged", Key="k" * 1000, Body=b"")
+        assert server.health("live") == 200
+        server.stop()
+    finally:
+        os.close(reader)
 
 
 def test_configuration_file_and_help(make_server, tmp_path):

@@ -74,15 +74,17 @@ fn main() -> ExitCode {
         is_json = arguments::wants_json(&words);
         run(Cli::read(&words))
     };
-    outcome.unwrap_or_else(|error| {
+    let code = outcome.unwrap_or_else(|error| {
         let message = describe(&error);
         if is_json {
             terminal::print_json_error(message.trim_end());
         }
-        eprintln!("stonecrop: {}", message.trim_end());
+        logging::print_error(&format!("stonecrop: {}", message.trim_end()));
         let is_usage = error.is::<config::Error>() || error.is::<exit::UsageError>();
         ExitCode::from(if is_usage { exit::WRONG_USE } else { exit::NO })
-    })
+    });
+    logging::flush();
+    code
 }
 
 /// Joins the messages of an error and its causes. A cause that its error has already quoted is omitted.

@@ -59,7 +59,7 @@ pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
 
 /// Runs a server with validated settings.
 pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<ExitCode> {
-    logging::start(config.log.log_format, config.log.filter())?;
+    logging::start_queued(config.log.log_format, config.log.filter())?;
     config.minio.log();
     for UnknownVariable { name, similar } in &config.unknown_variables {
         tracing::warn!(variable = name.as_str(), similar = similar.as_deref(), "unknown environment variable ignored");
@@ -458,6 +458,7 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
 
 /// Asks a person whether startup may add directories to a store without parity. The warning is already logged.
 fn confirm_at_start() -> bool {
+    logging::flush();
     cli::terminal::confirm_if_attended(&format!("{NO_PARITY_WARNING} Add the new directories?")).is_ok()
 }
 
@@ -483,7 +484,7 @@ fn announce(config: &Config, url: &str, banner: &Banner<'_>) -> anyhow::Result<(
     if config.is_ephemeral {
         crate::ephemeral::announce(config, banner, url)?;
     } else if !config.log.quiet || generated || banner.join.is_some() {
-        println!("{}", banner.text());
+        logging::print_banner(&banner.text());
     }
     tracing::info!(address = %banner.address, redundancy = banner.redundancy, generated_credentials = generated, "ready");
     Ok(())

@@ -1,7 +1,7 @@
 //! `stonecrop server --ephemeral`: a server for tests, whose data ends with the process (decision 0064).
 //!
 //! The store is in a temporary [`directory`], and is accessed through [`files`]. A watchdog thread ends the process. It
-//! does not depend on the runtime, so neither a stalled request nor a blocked log delays it.
+//! does not depend on the runtime, so neither a stalled request nor a blocked log prevents the exit.
 
 mod directory;
 mod files;
@@ -22,7 +22,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use crate::arguments::ServerArguments;
 use crate::banner::Banner;
 use crate::config::Config;
-use crate::serve;
+use crate::{logging, serve};
 use directory::TemporaryDirectory;
 pub(crate) use directory::enclosing_directory;
 use files::VolatileFiles;
@@ -75,9 +75,9 @@ fn start_watchdog(storage: Arc<Storage>, parent: u32, signalled: Arc<AtomicBool>
         }
         let discarded = storage.discard();
         if let Err(error) = &discarded {
-            // Standard error may have closed with the parent.
-            let _ = writeln!(std::io::stderr(), "stonecrop: {error:#}");
+            logging::print_error(&format!("stonecrop: {error:#}"));
         }
+        logging::flush();
         std::process::exit(if discarded.is_ok() { 0 } else { exit::NO.into() });
     };
     std::thread::Builder::new().name("watchdog".to_owned()).spawn(watch).map(drop).context("cannot start a thread")
