@@ -56,6 +56,19 @@ groups:
         annotations:
           summary: "Disks of {{ $labels.instance }} return corrupt data"
           description: "`stonecrop admin scrub status` identifies the disk. Corrupt shards are repaired automatically, but the disk may be about to fail."
+      - alert: StonecropDiskSlow
+        expr: max by (job, disk, path) (stonecrop_disk_slow) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Disk {{ $labels.path }} is much slower than comparable disks"
+          description: "`stonecrop admin info` shows its node and its latency. Reads avoid the disk, but it may be about to fail."
+      - alert: StonecropLogLinesDropped
+        expr: increase(stonecrop_log_lines_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops log lines"
+          description: Check the process that reads the server's standard error.
       - alert: StonecropScrubOverdue
         expr: time() - stonecrop_scrub_completed_seconds > 30 * 86400
         labels: {severity: warning}

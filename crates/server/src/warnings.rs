@@ -1,7 +1,7 @@
 //! Collects doubts about the metadata, and replication, notification and backup failures, for the cluster status.
 //!
-//! No other server is contacted. The failures are read from the metadata, so every node reports the same ones. Identity
-//! replication is the exception: each node reports the result of its own last check.
+//! Only the warnings about slow disks come from other nodes. The failures are read from the metadata, so every node
+//! reports the same ones. Identity replication is the exception: each node reports the result of its own last check.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,8 +30,9 @@ pub(crate) struct Warnings {
 impl Warnings {
     /// Returns one warning for each failure that is found. A source of warnings that cannot be read is a warning too.
     pub(crate) async fn find(self) -> Vec<String> {
-        let (metadata, keys, replication, targets, backups) = tokio::join!(
+        let (metadata, disks, keys, replication, targets, backups) = tokio::join!(
             self.maintenance.deletion_warnings(),
+            self.maintenance.slow_disk_warnings(),
             self.keys(),
             self.replication(),
             self.targets(),
@@ -40,6 +41,7 @@ impl Warnings {
         let mut all = Vec::new();
         for (kind, found) in [
             ("the metadata", metadata.map_err(anyhow::Error::from)),
+            ("slow disks", Ok(disks)),
             ("keys", keys),
             ("replication", replication),
             ("notifications", targets),

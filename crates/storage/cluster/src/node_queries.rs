@@ -39,6 +39,8 @@ pub enum Topic {
     Activity,
     /// The division of rate limits between the nodes. The topic is used from feature level 7 on.
     Demands,
+    /// The disks that a node finds persistently slow.
+    SlowDisks,
 }
 
 /// Sends and handles the queries between nodes for one topic.
@@ -56,6 +58,7 @@ pub(crate) struct NodeQueries {
     layouts: Arc<Responder>,
     activity: Arc<Responder>,
     demands: Arc<Responder>,
+    slow_disks: Arc<Responder>,
 }
 
 /// Responds to other nodes' queries once it has a handler. The arguments and the result of the RPC are opaque bytes.
@@ -70,6 +73,7 @@ impl NodeQueries {
         server.register(&[Method::Layouts], self.layouts.clone());
         server.register(&[Method::Activity], self.activity.clone());
         server.register(&[Method::Demands], self.demands.clone());
+        server.register(&[Method::SlowDisks], self.slow_disks.clone());
     }
 }
 
@@ -91,6 +95,7 @@ impl Cluster {
             Topic::Layouts => (Method::Layouts, &self.node_queries.layouts),
             Topic::Activity => (Method::Activity, &self.node_queries.activity),
             Topic::Demands => (Method::Demands, &self.node_queries.demands),
+            Topic::SlowDisks => (Method::SlowDisks, &self.node_queries.slow_disks),
         };
         Queries { cluster: self, method, responder }
     }

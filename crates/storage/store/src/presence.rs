@@ -24,14 +24,6 @@ pub(crate) enum Presence {
     Unknown,
 }
 
-/// The smallest failure domain that contains both this node and a disk.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Distance {
-    Node,
-    Rack,
-    Cluster,
-}
-
 /// Pending shard lookups by disk: the position of each lookup in the list of results, and the shard to look up.
 type Open = BTreeMap<DiskId, Vec<(usize, ShardIdentity)>>;
 
@@ -79,18 +71,6 @@ impl Shards {
             }
         }
         false
-    }
-
-    /// Sorts the shards `indices` of a stripe: those on this node first, then those in its rack, then the others.
-    pub(crate) fn sort_by_distance(&self, stripe: &Stripe, indices: &mut [u8]) {
-        let topology = self.cluster().topology();
-        let own_disk = topology.local_disks().next().map(|disk| DiskId(disk.identity().disk_id));
-        let own_rack = own_disk.and_then(|disk| topology.rack(disk));
-        indices.sort_by_cached_key(|index| match stripe.target(&topology, *index) {
-            Some(disk) if topology.disk(disk).is_some_and(|disk| disk.local().is_some()) => Distance::Node,
-            Some(disk) if topology.rack(disk) == own_rack => Distance::Rack,
-            Some(_) | None => Distance::Cluster,
-        });
     }
 
     /// Returns whether a shard's slot is on a local disk whose index lists the shard as intact.

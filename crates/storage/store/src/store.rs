@@ -48,6 +48,7 @@ pub struct StoreConfig {
     pub timeout: Duration,
     /// The minimum time before a shard write counts as slow. A write that has its quorum waits at least this long for
     /// the remaining shards. A write without its quorum waits at least four times as long before it hedges.
+    /// Reads avoid no disk that responds within half of this time.
     pub shard_timeout: Duration,
     /// Number of threads that compute ETags. One serves 16 uploads at 8 GB/s. More threads divide the uploads among
     /// them and leave SIMD lanes empty, at several times the CPU time.

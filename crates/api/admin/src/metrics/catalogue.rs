@@ -66,6 +66,12 @@ const HEALTH: &[Metric] = &[
         "Number of warnings in the health status: failing replication, failing notification targets, missing keys, a \
          differing root secret, overdue backups, objects that cannot be rewritten and findings at tiers.",
     ),
+    (
+        Counter,
+        "stonecrop_log_lines_dropped_total",
+        &[],
+        "Log lines that were dropped because the reader of the log was stalled or gone.",
+    ),
     (Gauge, "stonecrop_ready", &[], "1 if the node is ready for clients, otherwise 0."),
     (Gauge, "stonecrop_writable", &[], "1 if objects over 16 KiB can be written, otherwise 0."),
     (
@@ -180,6 +186,12 @@ const CAPACITY: &[Metric] = &[
         "stonecrop_small_object_bytes",
         &["state"],
         "Bodies of small objects in the cluster: `packed` in bundles, `waiting` in the metadata, or `dead` in bundles.",
+    ),
+    (
+        Gauge,
+        "stonecrop_disk_slow",
+        &["disk", "path"],
+        "1 if this node finds the disk persistently slow, otherwise 0. The disk may belong to another node.",
     ),
     (Gauge, "stonecrop_disk_size_bytes", &["disk", "path"], "Size of the file system of each of this node's disks."),
     (
@@ -366,6 +378,18 @@ const STORAGE: &[Metric] = &[
         &[],
         "Prefetch jobs. Each reads the metadata pages of one command, or of four keys of a flush. They run only while \
          writes wait for such pages.",
+    ),
+    (
+        Counter,
+        "stonecrop_slow_disk_bypasses_total",
+        &[],
+        "Stripe reads that used parity from the start, because a data shard is on a slow or distant disk.",
+    ),
+    (
+        Counter,
+        "stonecrop_latency_probes_total",
+        &[],
+        "Shard reads and writes that measured a slow or distant disk in the background.",
     ),
     (
         Counter,

@@ -64,6 +64,7 @@ impl Background {
             spawn("handoffs", Box::pin(maintenance.handoffs().return_periodically())),
             spawn("index handoffs", Box::pin(maintenance.handoffs().index_when_due())),
             spawn("scrub", Box::pin(scrub(maintenance.clone()))),
+            spawn("slow disks", Box::pin(maintenance.clone().watch_latencies())),
             spawn("discard", Box::pin(discard(maintenance.clone(), discarded))),
             spawn("free", Box::pin(free(maintenance.clone()))),
             spawn("reclaim", Box::pin(reclaim(maintenance.clone()))),

@@ -160,6 +160,7 @@ impl Maintenance {
         };
         self.shared.store.cluster().queries(Topic::Work).respond(Arc::new(respond));
         self.rewriter().register_query_handler();
+        self.share_slow_disks();
     }
 
     /// Executes a query about background work on this node. Returns the node's report if one was requested.

@@ -14,6 +14,7 @@
 //! * [`expiration`] enforces lifecycle rules. [`snapshots`] takes and deletes snapshots on schedule.
 //! * [`rewrite`] copies writes to the pool of their storage class, and removes the pools that become empty.
 //! * [`bundles`] packs small bodies into bundles, and rewrites the bundles that have dead members.
+//! * [`slow_disks`] warns about disks that are persistently slow.
 //! * [`fsck`] is the full consistency check of an idle store.
 //! * [`loss`] determines whether unreadable objects are lost, and [`lost_versions`] lists them.
 //! * [`work_progress`] tracks progress, in the units of [`shard_work`]. [`status`] reports it to this process,
@@ -53,6 +54,7 @@ mod lost_versions;
 mod backups;
 mod cluster_status;
 mod shard_work;
+mod slow_disks;
 mod status;
 mod warnings;
 mod work_progress;
@@ -129,6 +131,7 @@ struct Shared {
     reclaim_requests: ReclaimRequests,
     rewriter: Rewriter,
     packer: Packer,
+    slow_disks: Arc<slow_disks::SlowDisks>,
 }
 
 impl Maintenance {
@@ -171,6 +174,7 @@ impl Maintenance {
                 repairer: repairer.clone(),
                 requests: Arc::default(),
             },
+            slow_disks: Arc::default(),
             expirer: Expirer { store: store.clone() },
             reclaimer: Reclaimer::new(store.clone(), hold),
             reclaim_requests: ReclaimRequests::default(),

@@ -338,7 +338,7 @@ impl Repairer {
     async fn gather(&self, stripe: &Stripe, size: usize, absent: &[u8]) -> Result<Vec<(u8, Bytes)>> {
         let needed = stripe.geometry.data_count();
         let mut sources: Vec<u8> = stripe.indices().filter(|index| !absent.contains(index)).collect();
-        self.store.shards().sort_by_distance(stripe, &mut sources);
+        self.store.shards().sort_sources(stripe, &mut sources, &(0..size));
         let mut sources = sources.into_iter();
         let mut present: Vec<(u8, Bytes)> = Vec::with_capacity(needed);
         let mut pending = FuturesUnordered::new();

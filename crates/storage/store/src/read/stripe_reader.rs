@@ -5,6 +5,9 @@
 //! too. A slow read is still used if it finishes first. The disk that reads a block verifies it against the shard's
 //! identity (I15). Frequently read shards come from `shard_cache`.
 //!
+//! If a requested shard is on a disk that is known to be slow, the read reconstructs it without waiting for a hedge
+//! (`shards/choice.rs`). The slow shard remains a spare.
+//!
 //! Before a read fails, it retries the shards on unreachable nodes once ([`Effort::LastResort`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +21,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
 use crate::error::{Error, Result};
+use crate::latency::Ranking;
 use crate::layout::{ShardRange, StripeRange};
 use crate::read::shard_cache::ShardCache;
 use crate::read::stored::CacheUse;
@@ -40,10 +44,13 @@ pub(crate) async fn read_stripe(
     cache_use: CacheUse,
 ) -> Result<Vec<Bytes>> {
     let mut read = StripeRead::new(shards, stripe, range, cache_use);
-    if read.running.is_empty() {
+    let uncached = read.take_from_cache();
+    if uncached.is_empty() {
         return Ok(read.pieces());
     }
-    let outcome = read.run().await;
+    let ranking = shards.rank_reads(stripe, uncached.len());
+    read.begin(uncached, &ranking);
+    let outcome = read.run(&ranking).await;
     shards.report_faults(stripe, &read.faults);
     outcome
 }
@@ -56,12 +63,16 @@ struct StripeRead<'a> {
     wanted: Vec<ShardRange>,
     /// The range of each shard that decoding needs, regardless of which shard is missing.
     span: Range<usize>,
+    /// The range to fetch for each of `wanted`.
+    fetched: Vec<Range<usize>>,
     arrived: BTreeMap<u8, (Range<usize>, Bytes)>,
     pending: FuturesUnordered<BoxFuture<'a, ReadShard>>,
     running: BTreeMap<u8, Range<usize>>,
     faults: Vec<(u8, ShardFault)>,
     /// Shards whose reads exceeded a hedge delay. They no longer count toward the `k` shards that are expected.
     slow: BTreeSet<u8>,
+    /// Whether the read has stopped waiting for a requested shard, because its disk is slow.
+    is_bypassing: bool,
     effort: Effort,
     /// The shard cache, unless the read bypasses it.
     cache: Option<&'a ShardCache>,
@@ -78,42 +89,60 @@ impl<'a> StripeRead<'a> {
             start..(bytes.end.div_ceil(BLOCK_SIZE) * BLOCK_SIZE).min(range.shard_size)
         };
         let wanted: Vec<ShardRange> = range.shards().collect();
-        let starts = wanted.iter().map(|shard| blocks(&shard.bytes).start);
-        let ends = wanted.iter().map(|shard| blocks(&shard.bytes).end);
+        let fetched: Vec<Range<usize>> = wanted.iter().map(|shard| blocks(&shard.bytes)).collect();
+        let starts = fetched.iter().map(|bytes| bytes.start);
+        let ends = fetched.iter().map(|bytes| bytes.end);
         let span = starts.min().unwrap_or(0)..ends.max().unwrap_or(0);
-        let mut read = Self {
+        Self {
             shards,
             stripe,
             wanted,
             span,
+            fetched,
             arrived: BTreeMap::new(),
             pending: FuturesUnordered::new(),
             running: BTreeMap::new(),
             faults: Vec::new(),
             slow: BTreeSet::new(),
+            is_bypassing: false,
             effort: Effort::Normal,
             cache: (cache_use == CacheUse::Cached).then(|| shards.cache()),
-        };
-        for shard in read.wanted.clone() {
-            let bytes = blocks(&shard.bytes);
-            match read.cache.and_then(|cache| cache.find(&stripe.identity(shard.index), &bytes)) {
-                Some(payload) => drop(read.arrived.insert(shard.index, (bytes, payload))),
-                None => read.start(shard.index, bytes),
-            }
         }
-        shards.read_hedges().earn(read.running.len());
-        read
     }
 
-    async fn run(&mut self) -> Result<Vec<Bytes>> {
-        let mut hedge = self.shards.hedge_delay(self.stripe);
+    /// Takes the requested shards from the cache, and returns the reads for those that it lacks.
+    fn take_from_cache(&mut self) -> Vec<(u8, Range<usize>)> {
+        let mut uncached = Vec::new();
+        for (shard, bytes) in self.wanted.iter().zip(std::mem::take(&mut self.fetched)) {
+            match self.cache.and_then(|cache| cache.find(&self.stripe.identity(shard.index), &bytes)) {
+                Some(payload) => drop(self.arrived.insert(shard.index, (bytes, payload))),
+                None => uncached.push((shard.index, bytes)),
+            }
+        }
+        uncached
+    }
+
+    /// Starts the reads `uncached`, except those from slow disks.
+    fn begin(&mut self, uncached: Vec<(u8, Range<usize>)>, ranking: &Ranking) {
+        self.shards.read_hedges().earn(uncached.len());
+        self.is_bypassing = uncached.iter().any(|(index, _)| ranking.is_slow(*index));
+        if self.is_bypassing {
+            metrics::counter!("stonecrop_slow_disk_bypasses_total").increment(1);
+        }
+        for (index, bytes) in uncached.into_iter().filter(|(index, _)| !ranking.is_slow(*index)) {
+            self.start(index, if self.is_bypassing { self.span.clone() } else { bytes });
+        }
+    }
+
+    async fn run(&mut self, ranking: &Ranking) -> Result<Vec<Bytes>> {
+        let mut hedge = self.shards.hedge_delay(ranking);
         let mut deadline = self.shards.stripe_deadline();
-        let (mut hedged, mut is_late) = (false, false);
+        let mut is_late = false;
         loop {
             if self.wanted.iter().all(|shard| self.arrived.contains_key(&shard.index)) {
                 return Ok(self.pieces());
             }
-            let decoding = hedged || !self.faults.is_empty() || self.effort == Effort::LastResort;
+            let decoding = self.is_bypassing || !self.faults.is_empty() || self.effort == Effort::LastResort;
             if decoding {
                 if self.geometry_data() <= self.covering() {
                     return self.decode().await;
@@ -130,9 +159,11 @@ impl<'a> StripeRead<'a> {
                 () = &mut hedge, if self.stripe.indices().any(|index| self.is_spare(index)) => {
                     // If most disks are late, they are probably overloaded, so hedge only after a second delay.
                     let late_together = 1 < self.wanted.len() && self.arrived.len() * 2 < self.wanted.len();
-                    hedged |= (!late_together || is_late) && self.hedge();
+                    if (!late_together || is_late) && self.hedge() {
+                        self.is_bypassing = true;
+                    }
                     is_late = true;
-                    hedge = self.shards.hedge_delay(self.stripe);
+                    hedge = self.shards.hedge_delay(ranking);
                 }
                 () = &mut deadline => return Err(self.unavailable()),
             }
@@ -202,7 +233,13 @@ impl<'a> StripeRead<'a> {
 
     /// Starts as many additional reads as decoding needs.
     fn start_spares(&mut self) {
-        for index in self.spare_indices().into_iter().take(self.lacking()) {
+        let lacking = self.lacking();
+        if lacking == 0 {
+            return;
+        }
+        let mut spares: Vec<u8> = self.stripe.indices().filter(|index| self.is_spare(*index)).collect();
+        self.shards.sort_sources(self.stripe, &mut spares, &self.span);
+        for index in spares.into_iter().take(lacking) {
             self.start(index, self.span.clone());
         }
     }
@@ -211,14 +248,6 @@ impl<'a> StripeRead<'a> {
     fn lacking(&self) -> usize {
         let timely = self.running.iter().filter(|(index, bytes)| **bytes == self.span && !self.slow.contains(index));
         self.geometry_data().saturating_sub(self.covering() + timely.count())
-    }
-
-    /// Returns the shards that can still be tried: near ones first, and those that the manifest marks as missing last.
-    fn spare_indices(&self) -> Vec<u8> {
-        let mut indices: Vec<u8> = self.stripe.indices().filter(|index| self.is_spare(*index)).collect();
-        self.shards.sort_by_distance(self.stripe, &mut indices);
-        indices.sort_by_key(|index| self.stripe.is_missing(*index));
-        indices
     }
 
     /// Returns whether a shard can still be tried.

@@ -1,6 +1,7 @@
 //! Reads and writes the shards of a stripe on the disks that hold them.
 
 mod charge;
+mod choice;
 mod stripe;
 
 use std::borrow::Cow;
@@ -25,7 +26,7 @@ pub(crate) use self::stripe::Stripe;
 use crate::active::ActiveWrite;
 use crate::error::{Error, Result};
 use crate::hedge::HedgeBudget;
-use crate::latency::KindLatencies;
+use crate::latency::{Latencies, Ranking};
 use crate::read::shard_cache::ShardCache;
 use crate::store::StoreConfig;
 use crate::write::shard_targets::ShardTargets;
@@ -111,8 +112,8 @@ pub(crate) struct Shards {
     env: Env,
     cluster: Arc<Cluster>,
     codecs: Mutex<BTreeMap<Geometry, Codec>>,
-    reads: KindLatencies,
-    appends: KindLatencies,
+    reads: Latencies,
+    appends: Latencies,
     cache: ShardCache,
     read_hedges: HedgeBudget,
     write_hedges: HedgeBudget,
@@ -136,11 +137,11 @@ impl Shards {
         // The last quarter of the budget buffers slow uploads, which do not use the pool.
         env.buffers.raise_limit(config.memory_size_max / 4 * 3);
         Self {
+            reads: Latencies::new(env.clone(), config.shard_timeout / 2),
+            appends: Latencies::new(env.clone(), config.shard_timeout / 2),
             env,
             cluster,
             codecs: Mutex::default(),
-            reads: KindLatencies::new(0.95, HEDGE_DELAY_MIN),
-            appends: KindLatencies::new(0.99, Duration::from_millis(10)),
             cache: ShardCache::new(config.cache_size_max),
             read_hedges: HedgeBudget::default(),
             write_hedges: HedgeBudget::default(),
@@ -173,12 +174,14 @@ impl Shards {
         self.env.clock.sleep(STRIPE_DEADLINE)
     }
 
-    /// Returns a timer for hedging the reads of a stripe: twice the recent 95th percentile latency, within limits.
-    pub(crate) fn hedge_delay(&self, stripe: &Stripe) -> Timer {
-        let topology = self.cluster.topology();
-        let delay = (self.reads.slowest(kinds_in(&topology, stripe.group(&topology))) * 2)
-            .clamp(HEDGE_DELAY_MIN, HEDGE_DELAY_MAX);
-        self.env.clock.sleep(delay)
+    /// Returns a timer for hedging the reads of a stripe: twice their tail latency, within limits.
+    pub(crate) fn hedge_delay(&self, ranking: &Ranking) -> Timer {
+        self.env.clock.sleep((ranking.patience() * 2).clamp(HEDGE_DELAY_MIN, HEDGE_DELAY_MAX))
+    }
+
+    /// Returns the latencies of reads and of appends.
+    pub(crate) fn latencies(&self) -> [&Latencies; 2] {
+        [&self.reads, &self.appends]
     }
 
     /// Returns the read cache.
@@ -196,21 +199,17 @@ impl Shards {
         &self.write_hedges
     }
 
-    /// Returns a timer for hedging writes: four times the recent 99th percentile latency, within limits. It is longer
-    /// than for reads, because a hedged shard is written twice.
-    pub(crate) fn write_hedge_delay(&self, group: GroupId) -> Timer {
-        let delay = (self.append_latency(group) * 4).min(HEDGE_DELAY_MAX).max(self.timeout * 4);
-        self.env.clock.sleep(delay)
+    /// Returns a timer for hedging writes: four times their tail latency, within limits. It is longer than for reads,
+    /// because a hedged shard is written twice.
+    pub(crate) fn write_hedge_delay(&self, ranking: &Ranking) -> Timer {
+        self.env.clock.sleep((ranking.patience() * 4).min(HEDGE_DELAY_MAX).max(self.timeout * 4))
     }
 
-    /// Returns a timer for the remaining shards once a write quorum is durable: twice the recent 99th percentile
-    /// latency, but at least `timeout`.
-    pub(crate) fn straggler_timeout(&self, group: GroupId) -> Timer {
-        self.env.clock.sleep((self.append_latency(group) * 2).max(self.timeout))
-    }
-
-    fn append_latency(&self, group: GroupId) -> Duration {
-        self.appends.slowest(kinds_in(&self.cluster.topology(), group))
+    /// Returns a timer for the remaining shards once a write quorum is durable: twice their tail latency, but at least
+    /// `timeout`. The upper limit keeps a past pause of all disks from delaying later writes.
+    pub(crate) fn straggler_timeout(&self, ranking: &Ranking) -> Timer {
+        let timeout_max = ranking.limit().max(HEDGE_DELAY_MAX);
+        self.env.clock.sleep((ranking.patience() * 2).min(timeout_max).max(self.timeout))
     }
 
     /// Picks the group of a new stripe by jump hash over the writable groups of the write's pool.
@@ -279,12 +278,8 @@ impl Shards {
     ) -> Result<(), AppendFault> {
         let topology = self.cluster.topology();
         let handle = effort.handle(&topology, disk).ok_or(AppendFault::Unavailable)?;
-        let started = self.env.clock.monotonic();
-        match handle.append(shard, destination).await {
-            Ok(()) => {
-                self.appends.record(topology.disk_kind(disk), self.env.clock.monotonic().saturating_sub(started));
-                Ok(())
-            }
+        match self.append_measured(disk, &handle, shard, destination).await {
+            Ok(()) => Ok(()),
             Err(ShardError::Full) => Err(AppendFault::Full),
             Err(ShardError::StaleEpoch { epoch }) => Err(AppendFault::Stale(epoch)),
             Err(error) => {
@@ -335,12 +330,9 @@ impl Shards {
         let mut fault = ShardFault::Unreachable;
         for disk in stripe.locations(topology, index) {
             let Some(handle) = effort.handle(topology, disk) else { continue };
-            let started = self.env.clock.monotonic();
-            match handle.read(&stripe.identity(index), bytes.start as u64..bytes.end as u64).await {
-                Ok(payload) => {
-                    self.reads.record(topology.disk_kind(disk), self.env.clock.monotonic().saturating_sub(started));
-                    return Ok(payload);
-                }
+            let identity = stripe.identity(index);
+            match self.reads.measure(disk, handle.read(&identity, bytes.start as u64..bytes.end as u64)).await {
+                Ok(payload) => return Ok(payload),
                 Err(ShardError::NotFound) if fault == ShardFault::Unreachable => fault = ShardFault::Absent,
                 Err(ShardError::Corrupt) => fault = ShardFault::Corrupt,
                 Err(_) => {}
@@ -435,12 +427,6 @@ impl Shards {
             metrics::counter!("stonecrop_heal_requests_dropped_total").increment(1);
         }
     }
-}
-
-/// Returns the kinds of the disks in a placement group.
-fn kinds_in(topology: &Topology, group: GroupId) -> impl Iterator<Item = Option<&str>> {
-    let slots = topology.group(group).into_iter().flat_map(|row| &row.slots);
-    slots.flat_map(|slot| slot.read_sources()).map(|disk| topology.disk_kind(disk))
 }
 
 fn targets_in(topology: Arc<Topology>, group: GroupId, stripe: StripeId) -> Result<ShardTargets> {

@@ -104,6 +104,17 @@ impl Stripe {
         self.slot(topology, index)?.write_target()
     }
 
+    /// Returns, for each shard, the disks that are expected to serve it: none if the manifest marks it as missing.
+    pub(crate) fn holders(&self, topology: &Topology) -> impl Iterator<Item = impl Iterator<Item = DiskId>> {
+        let slots = topology.group(self.group(topology)).map_or(&[][..], |row| &row.slots[..]);
+        self.indices().map(move |index| {
+            let elsewhere = self.exception.overrides.get(&index).copied();
+            let slot =
+                slots.get(usize::from(index)).copied().filter(|_| elsewhere.is_none() && !self.is_missing(index));
+            elsewhere.into_iter().chain(slot.into_iter().flat_map(Slot::read_sources))
+        })
+    }
+
     /// Returns the disks that may hold a shard, in the order in which to try them.
     pub(crate) fn locations(&self, topology: &Topology, index: u8) -> Vec<DiskId> {
         let elsewhere = self.exception.overrides.get(&index).copied();

@@ -11,6 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use placement::{DiskId, Epoch, GroupId};
 
 use crate::error::{Error, Result};
+use crate::latency::Ranking;
 use crate::shards::{AppendFault, Effort, Shards, WriteTicket};
 use crate::write::shard_targets::ShardTargets;
 use crate::write::stripe_data::DataShards;
@@ -155,7 +156,8 @@ impl<'a> StripeWrite<'a> {
             return Ok(Attempt::Written(WrittenStripe { missing: BTreeSet::new(), ..self.written() }));
         }
         let mut deadline = self.shards.stripe_deadline();
-        let mut hedge = self.shards.write_hedge_delay(self.targets.group);
+        let ranking = self.shards.rank_appends(self.targets.group, quorum);
+        let mut hedge = self.shards.write_hedge_delay(&ranking);
         while self.durable() < quorum {
             if let Some(version) = self.stale {
                 return Ok(Attempt::Stale(version));
@@ -170,13 +172,16 @@ impl<'a> StripeWrite<'a> {
                 },
                 () = &mut hedge => {
                     self.hedge();
-                    hedge = self.shards.write_hedge_delay(self.targets.group);
+                    hedge = self.shards.write_hedge_delay(&ranking);
                 }
                 () = &mut deadline => return Err(self.failure()),
             }
         }
-        let mut straggling = self.shards.straggler_timeout(self.targets.group);
+        let mut straggling = self.shards.straggler_timeout(&ranking);
         while self.settled.len() < self.framed.len() && self.stale.is_none() {
+            if self.awaits_only_slow_disks(&ranking) {
+                straggling = Box::pin(std::future::ready(()));
+            }
             tokio::select! {
                 biased;
                 Some(appended) = self.pending.next() => self.settle(appended),
@@ -280,6 +285,12 @@ impl<'a> StripeWrite<'a> {
     fn has_last_resort(&self) -> bool {
         let topology = self.shards.cluster().topology();
         self.effort == Effort::Normal && self.unavailable.iter().any(|disk| topology.last_resort(*disk).is_some())
+    }
+
+    /// Returns whether all outstanding shards are on their way to disks that would miss the straggler timeout anyway.
+    fn awaits_only_slow_disks(&self, ranking: &Ranking) -> bool {
+        let mut outstanding = self.running.iter().filter(|(index, _)| !self.is_durable(*index));
+        outstanding.all(|(index, disk)| ranking.is_slow(*index) && self.targets.write_target(*index) == Some(*disk))
     }
 
     fn is_running(&self, index: u8) -> bool {
