@@ -41,7 +41,8 @@ struct Pending<'a> {
 
 impl Window {
     /// Awaits `call` and records its latency. A failure within `slow_min` is not recorded, because it may not have
-    /// reached the disk. A call that is dropped after `slow_min` leaves the disk silent until its next response.
+    /// reached the disk. A call that is dropped after half of that time leaves the disk silent until its next
+    /// response. This includes every read that a hedge has overtaken.
     pub(super) async fn measure<T, E>(
         &self,
         clock: &Arc<dyn Clock>,
@@ -116,7 +117,7 @@ impl Drop for Pending<'_> {
     fn drop(&mut self) {
         let silent_since = &self.window.silent_since;
         let is_own = silent_since.load(Relaxed) == self.started;
-        if is_own && self.clock.monotonic() < Duration::from_micros(self.started) + self.slow_min {
+        if is_own && self.clock.monotonic() < Duration::from_micros(self.started) + self.slow_min / 2 {
             let _ = silent_since.compare_exchange(self.started, 0, Relaxed, Relaxed);
         }
     }
@@ -150,7 +151,7 @@ mod tests {
         let manual = Arc::new(ManualClock::new(UnixMillis(0)));
         manual.advance(Duration::from_secs(1));
         let (clock, window): (Arc<dyn Clock>, _) = (manual.clone(), Window::default());
-        for (waited, silence) in [(10, 0), (30, 30)] {
+        for (waited, silence) in [(10, 0), (20, 20)] {
             let never = std::future::pending::<Result<(), ()>>();
             let mut call = Box::pin(window.measure(&clock, Duration::from_millis(25), never));
             assert!(call.as_mut().now_or_never().is_none());
