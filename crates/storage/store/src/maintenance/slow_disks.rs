@@ -183,7 +183,8 @@ impl Maintenance {
 }
 
 fn set_gauge(disk: DiskId, path: String, value: f64) {
-    metrics::gauge!("stonecrop_disk_slow", "disk" => format!("{:032x}", disk.0), "path" => path).set(value);
+    let disk = format!("{:032x}", disk.0);
+    metrics::gauge!("stonecrop_disk_slow", "disk" => disk, "path" => path).set(value);
 }
 
 #[cfg(test)]
