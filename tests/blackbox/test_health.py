@@ -56,7 +56,8 @@ def lose_objects(server, disks):
     server.start()
     keys = unreadable(server.client())
     assert keys
-    wait_until(lambda: (info(server)["unreadable"] or {}).get("count") == len(keys), what="all lost objects to be counted")
+    exact = {"count": len(keys), "truncated": False}.items()
+    wait_until(lambda: exact <= (info(server)["unreadable"] or {}).items(), what="all lost objects to be counted")
     return keys
 
 

@@ -154,6 +154,9 @@ fn text_of(checked: &Checked) -> Result<String, std::fmt::Error> {
     for object in &report.lost_objects {
         writeln!(text, "lost: {}", plain(object))?;
     }
+    if report.lost_objects_truncated {
+        writeln!(text, "more objects may be lost: `stonecrop admin heal lost` lists all of them")?;
+    }
     writeln!(text, "{}", conclusion(checked))?;
     Ok(text)
 }

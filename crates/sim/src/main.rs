@@ -45,6 +45,9 @@ struct Arguments {
     /// Cause the worst failures that the health status or `safe-to-stop` allows, and read all objects afterwards.
     #[arg(long, conflicts_with_all = ["past", "shadow", "sites", "tables"])]
     promise: bool,
+    /// Fail disks of one node while it rebuilds or rebalances, and check that repair proceeds in the order of risk.
+    #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
+    risk: bool,
     /// Print every event of the simulation run. Ignored with --cuts, or if --runs is above 1.
     #[arg(long)]
     trace: bool,
@@ -97,6 +100,7 @@ fn main() -> ExitCode {
                 has_sites: sites,
                 has_tables: tables,
                 tests_promises: promise,
+                tests_risk_order: arguments.risk,
                 is_verbose: trace,
             };
             print(&arguments, &simulation.run())
@@ -167,6 +171,7 @@ fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
         ("--sites", sites),
         ("--tables", tables),
         ("--promise", promise),
+        ("--risk", arguments.risk),
         ("--careless", careless),
     ];
     let mut flags = vec![format!("--seed={seed}"), format!("--seconds={seconds}")];

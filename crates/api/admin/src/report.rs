@@ -71,11 +71,12 @@ fn verdict(health_status: cluster::HealthStatus) -> Verdict {
 
 fn unreadable(objects: UnreadableObjects) -> Option<Unreadable> {
     let lost = objects.are_lost();
-    let UnreadableObjects { count, is_truncated, names, absent_disks } = objects;
+    let UnreadableObjects { count, is_truncated, is_overestimated, names, absent_disks } = objects;
     (0 < count).then_some(Unreadable {
         lost,
         count: count as u64,
         truncated: is_truncated,
+        overestimated: is_overestimated,
         objects: names,
         absent_disks,
     })

@@ -99,6 +99,9 @@ pub struct Unreadable {
     pub count: u64,
     /// Whether there may be more unreadable objects than `count`.
     pub truncated: bool,
+    /// Whether there may be fewer unreadable objects than `count`, which includes small objects in compressed bundles.
+    #[serde(default)]
+    pub overestimated: bool,
     /// A sample of the unreadable objects, as `bucket/key`.
     pub objects: Vec<String>,
     /// Disks that do not respond and may have the missing shards.
@@ -120,8 +123,11 @@ pub struct LostVersions {
 /// An object version that lacks more shards than its parity, or whose data at a tier is lost.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVersion {
-    /// The bucket name.
+    /// The bucket name. For a version in a snapshot, it is the name that addresses the snapshot as a bucket.
     pub bucket: String,
+    /// The name of the snapshot that has the version. Absent for a version in a bucket.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub snapshot: Option<String>,
     /// The object key.
     pub key: String,
     /// The version id. The null version has the string `null`.

@@ -72,6 +72,8 @@ pub(super) struct Machine {
     pub(super) tier: OnceLock<MemoryTier>,
     /// The name of the machine's rack, in runs with racks.
     pub(super) rack: OnceLock<String>,
+    /// The rate limit of repair, in runs that set one.
+    pub(super) repair_rate: OnceLock<u64>,
     pub(super) clock: Arc<SimClock>,
     /// The newest log index that the machine has ever applied.
     applied_max: AtomicU64,
@@ -118,6 +120,7 @@ impl Machine {
             front: OnceLock::new(),
             tier: OnceLock::new(),
             rack: OnceLock::new(),
+            repair_rate: OnceLock::new(),
             applied_max: AtomicU64::new(0),
             clock: Arc::new(SimClock::new(number as u64)),
             moves: AtomicU16::new(0),
@@ -326,11 +329,11 @@ impl Machine {
             Err(error) => return error.into(),
         };
         let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
-        let (store, maintenance, queues) =
-            match Store::open(env.clone(), cluster.clone(), store_config(self.bundles_alone)).await {
-                Ok(opened) => opened,
-                Err(error) => return error.into(),
-            };
+        let config = StoreConfig { repair_rate: self.repair_rate.get().copied(), ..store_config(self.bundles_alone) };
+        let (store, maintenance, queues) = match Store::open(env.clone(), cluster.clone(), config).await {
+            Ok(opened) => opened,
+            Err(error) => return error.into(),
+        };
         let master = MasterKey::parse(MASTER_KEY).expect("the constant is a valid key");
         store.keys().unlock(Arc::new(Envelopes::new(&env, EnvelopeConfig { master, service: None, s3_key: None })));
         if let Some(tier) = self.tier.get() {

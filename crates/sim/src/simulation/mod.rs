@@ -36,6 +36,7 @@ mod power;
 mod promise;
 mod references;
 mod release;
+mod risk_order;
 mod shadow;
 mod sites;
 mod snapshots;
@@ -102,6 +103,8 @@ pub struct Simulation {
     pub has_tables: bool,
     /// Whether a test of the health status and of `safe-to-stop` replaces the other workloads.
     pub tests_promises: bool,
+    /// Whether a test of the order of repair replaces the other workloads.
+    pub tests_risk_order: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -141,6 +144,8 @@ impl Simulation {
                 warehouse::run(self, &mut sim, &history)
             } else if self.tests_promises {
                 promise::run(self, &mut sim, &history)
+            } else if self.tests_risk_order {
+                risk_order::run(self, &mut sim, &history)
             } else {
                 self.run_in(&mut sim, &history)
             }

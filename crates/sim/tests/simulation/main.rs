@@ -2,4 +2,5 @@
 
 mod power_cuts;
 mod promise;
+mod risk_order;
 mod world;

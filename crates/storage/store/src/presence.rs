@@ -9,7 +9,7 @@ use cluster::{DiskHandle, Topology};
 use disk::Disk;
 use erasure::ShardIdentity;
 use futures_util::future::join_all;
-use placement::{DiskId, Slot};
+use placement::DiskId;
 
 use crate::shards::{Shards, Stripe};
 
@@ -65,6 +65,15 @@ impl Shards {
         presences
     }
 
+    /// Returns how many more shards a stripe appears able to lose, without contacting another node.
+    pub(crate) async fn spare_shards(&self, topology: &Topology, stripe: &Stripe) -> i16 {
+        let mut present = 0;
+        for index in stripe.indices() {
+            present += i16::from(self.seems_present(topology, stripe, index).await);
+        }
+        present - i16::try_from(stripe.geometry.data_count()).expect("a stripe has at most 256 shards")
+    }
+
     /// Returns whether a shard appears to be present, without contacting another node.
     pub(crate) async fn seems_present(&self, topology: &Topology, stripe: &Stripe, index: u8) -> bool {
         let slot = stripe.slot(topology, index);
@@ -72,7 +81,12 @@ impl Shards {
             let is_there = match topology.disk(disk) {
                 None => false,
                 Some(DiskHandle::Local(local)) => has_whole(local, stripe, index).await,
-                Some(DiskHandle::Remote(_)) => !stripe.is_missing(index) && slot != Some(Slot::Rebuilding(disk)),
+                Some(DiskHandle::Remote(_)) => {
+                    let responds = topology.disks().get(&disk).is_some_and(|disk| disk.is_responsive());
+                    // The target of a move counts only once the move has finished.
+                    let is_filling = slot.is_some_and(|slot| !slot.is_stable() && slot.write_target() == Some(disk));
+                    responds && !stripe.is_missing(index) && !is_filling
+                }
             };
             if is_there {
                 return true;

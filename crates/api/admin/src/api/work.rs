@@ -41,7 +41,7 @@ impl Continuation {
 
 /// Lists the versions of all buckets that lack more shards than their parity, or whose data at a tier is lost.
 ///
-/// Snapshots are not searched.
+/// The versions that a snapshot has and its bucket no longer has follow those of the buckets.
 #[utoipa::path(
     get,
     path = "/admin/v2/heal/lost",
@@ -55,8 +55,9 @@ pub(crate) async fn lost_versions(
 ) -> ApiResult<LostVersions> {
     let after = query.cursor(VersionCursor::decode)?;
     let store::LostVersions { versions, unavailable_tiers, next } = state.maintenance.lost_versions(after).await?;
-    let version = |store::LostVersion { bucket, key, version, is_latest }| LostVersion {
+    let version = |store::LostVersion { bucket, snapshot, key, version, is_latest }| LostVersion {
         bucket,
+        snapshot,
         key,
         version: version.to_string(),
         latest: is_latest,

@@ -1,27 +1,24 @@
 //! [`Background`]: the tasks that run the maintenance of a node, each on its own schedule.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::ClusterDisk;
 use disk::Disk;
 use env::Task;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use meta::record::WriteId;
-use placement::DiskId;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::Result;
 use crate::maintenance::queues::Queues;
 use crate::maintenance::scrub::{Pace, ScrubProgress};
 use crate::maintenance::snapshots::SnapshotScheduler;
-use crate::maintenance::{Maintenance, orphan_passes};
-use crate::shards::FaultyStripe;
+use crate::maintenance::{Maintenance, orphan_passes, scheduler};
 
-/// Interval between routine checks of the repair index and of the placement slots that await shards.
+/// Interval between checks of whether a scrub is due.
 const REPAIR_PERIOD: Duration = Duration::from_secs(10);
 
 /// How many times per intent epoch a node checks whether the epoch has advanced.
@@ -54,14 +51,11 @@ impl Background {
             maintenance.shared.store.env().spawn.task(name, Box::pin(task))
         };
         let rewriter = || maintenance.rewriter().clone();
-        let (repaired, audited) = (watch::Sender::new(()), watch::Sender::new(()));
-        let (repairs, audits) = (repaired.subscribe(), audited.subscribe());
+        let (repairing, auditing) = scheduler::tasks(maintenance, faults);
         let packer = || maintenance.packer().clone();
         let tasks = vec![
-            spawn("repair on read", Box::pin(repair_on_read(maintenance.clone(), faults))),
-            spawn("repair", Box::pin(repair(maintenance.clone(), repaired, audits))),
-            spawn("census", Box::pin(audit(maintenance.clone(), audited, repairs))),
-            spawn("handoffs", Box::pin(maintenance.handoffs().return_periodically())),
+            spawn("repair", Box::pin(repairing)),
+            spawn("census", Box::pin(auditing)),
             spawn("index handoffs", Box::pin(maintenance.handoffs().index_when_due())),
             spawn("scrub", Box::pin(scrub(maintenance.clone()))),
             spawn("discard", Box::pin(discard(maintenance.clone(), discarded))),
@@ -104,82 +98,6 @@ impl Background {
 }
 
 type Work = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
-
-/// Adds the stripes that reads found damaged to the repair index, and repairs them immediately.
-async fn repair_on_read(maintenance: Maintenance, mut faults: mpsc::Receiver<FaultyStripe>) {
-    while let Some(faulty) = faults.recv().await {
-        log_failure("repair on read", maintenance.repairer().repair_faulty(&faulty).await);
-    }
-}
-
-/// Processes the repair index and the slots that await shards: periodically, on request, whenever the topology changes,
-/// and after the `audits` that expect missing shards. Announces the end of each round through `repaired`.
-async fn repair(maintenance: Maintenance, repaired: watch::Sender<()>, mut audits: watch::Receiver<()>) {
-    let mut topologies = maintenance.shared.store.cluster().subscribe();
-    let mut paused = maintenance.shared.store.cluster().subscribe_paused_work();
-    let mut requests = maintenance.shared.heal_requests.subscribe();
-    loop {
-        log_failure("repair", maintenance.repairer().run().await);
-        log_failure("rebuild", maintenance.rebuilder().run().await);
-        repaired.send_replace(());
-        tokio::select! {
-            () = maintenance.shared.store.env().clock.sleep(REPAIR_PERIOD) => {}
-            Ok(()) = paused.changed() => {}
-            Ok(()) = requests.changed() => {}
-            Ok(()) = topologies.changed() => {}
-            Ok(()) = audits.changed() => {}
-        }
-    }
-}
-
-/// Returns the state of the disks that this node audits; a change triggers a new audit.
-///
-/// The map has the local disks with the address of their handle, which changes when a disk is reopened. On the leader
-/// it also has the unreachable disks of other nodes. The set has the draining disks that no longer have a slot, whose
-/// handoff shards must be moved to their slots.
-fn disks_to_count(maintenance: &Maintenance) -> (BTreeMap<DiskId, Option<usize>>, BTreeSet<DiskId>) {
-    let topology = maintenance.shared.store.cluster().topology();
-    let leads = maintenance.shared.store.cluster().is_leader();
-    let counted = |cluster_disk: &ClusterDisk| {
-        cluster_disk.node == maintenance.shared.store.cluster().node() || (leads && !cluster_disk.is_responsive())
-    };
-    let cluster_disks = topology.disks().iter().filter(|(_, cluster_disk)| counted(cluster_disk));
-    let disks = cluster_disks
-        .map(|(id, cluster_disk)| (*id, cluster_disk.local().map(|disk| Arc::as_ptr(disk).addr())))
-        .collect();
-    (disks, topology.emptied())
-}
-
-/// Runs all shard audits: at the start, periodically, on request, when the disks change, and when one of the `repairs`
-/// finds the last audit outdated. An audit can take hours, so no other task waits for one.
-async fn audit(maintenance: Maintenance, audited: watch::Sender<()>, mut repairs: watch::Receiver<()>) {
-    let store = &maintenance.shared.store;
-    let mut topologies = store.cluster().subscribe();
-    let mut requests = maintenance.shared.heal_requests.subscribe();
-    // Other audits wake no repair. One that keeps failing stays outdated, and the two tasks would spin.
-    let mut wakes_repair = false;
-    loop {
-        let counted = disks_to_count(&maintenance);
-        requests.mark_unchanged();
-        log_failure("census", maintenance.shard_auditor().run().await);
-        // Only a round of repairs that has seen this audit's reports can show that it is outdated.
-        repairs.mark_unchanged();
-        if wakes_repair {
-            audited.send_replace(());
-        }
-        let mut period = store.env().clock.sleep(store.config().audit_period);
-        wakes_repair = loop {
-            tokio::select! {
-                biased;
-                Ok(()) = requests.changed() => break true,
-                // A disk that has returned may have lost shards.
-                Ok(()) = topologies.changed() => if disks_to_count(&maintenance) != counted { break true },
-                () = &mut period => break false,
-                Ok(()) = repairs.changed() => if maintenance.shard_auditor().is_outdated() { break false },
-            }
-        };
-    }
-}
 
 /// Scrubs all local disks concurrently, each at its own rate, when a pass is due or an operator requests one.
 async fn scrub(maintenance: Maintenance) {

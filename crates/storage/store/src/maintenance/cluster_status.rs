@@ -204,7 +204,7 @@ impl Maintenance {
         let read = |view: &dyn View| Ok((Queue::read(view)?, handoffs::count_shards(view, QUEUE_MAX)?));
         let (queue, handoff_shards) = self.shared.store.metadata().query(read).await?;
         let (objects, nodes) = tokio::join!(self.unreadable_objects(), self.query_all(Question::Report));
-        let objects = objects?;
+        let mut objects = objects?;
         let (mut repair, rebuild) = (sum(&nodes, |report| report.repair), sum(&nodes, |report| report.rebuild));
         repair.left = (!queue.truncated).then(|| queue.missing(if objects.are_lost() { 0 } else { i16::MIN }));
         let slots = |is_counted: fn(&Slot) -> bool| self.count_slots(is_counted);
@@ -213,6 +213,8 @@ impl Maintenance {
         let unknown_shards = audits().map(|audit| audit.unknown).sum();
         let slots_rebuilding = slots(|slot| matches!(slot, Slot::Rebuilding(_)));
         let rebuild = of_slots(rebuild, slots_rebuilding);
+        // A stripe is known to be unreadable only after the rebuild of its slots has examined it.
+        objects.is_truncated |= 0 < objects.count && rebuild.left.is_none();
         let slots_vacant = slots(|slot| matches!(slot, Slot::Vacant));
         let is_counted = audits().count() == nodes.len();
         let is_complete = queue.waiting.is_empty() && handoff_shards == 0 && slots_rebuilding + slots_vacant == 0;

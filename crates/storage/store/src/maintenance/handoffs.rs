@@ -2,14 +2,13 @@
 //!
 //! A writer uses a handoff disk if the disk of a slot cannot take a shard. The stripe may then have too many shards on
 //! one node. The metadata's handoff index lists these stripes, and each node fetches the shards that belong on its own
-//! disks. The work has a task of its own, so that it delays no rebuild. It pauses with repair.
+//! disks. The scheduler runs this work after the repairs and before the moves. It pauses with repair.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::Topology;
-use futures_util::FutureExt;
 use meta::command::IndexHandoffs;
 use meta::query::{self, HandoffEntry};
 use meta::record::{Segment, WriteId};
@@ -18,29 +17,20 @@ use placement::StripeId;
 
 use super::background::log_failure;
 use super::repair::{RepairProgress, Repairer};
+use super::scheduler::{Found, Rank, Schedule, Source, StripeTask};
 use crate::error::Result;
 use crate::store::Store;
 
 /// Entries of the handoff index read at a time.
 const PAGE_SIZE: usize = 256;
 
-/// The shortest interval between two passes while the topology does not change.
+/// Interval between checks of whether the handoff index must be completed.
 const PERIOD: Duration = Duration::from_secs(2);
-
-/// The ratio of the pause after a pass that returned no shard to the duration of that pass.
-const IDLE_REST_FACTOR: u32 = 10;
 
 /// The entries of the write index that one command examines after an upgrade, and the ratio of the pause after it to
 /// its duration.
 const INDEX_STEP_SIZE: u32 = 512;
 const INDEX_REST_FACTOR: u32 = 3;
-
-/// The handoff shards of one stripe that belong on this node's disks.
-struct Returnable {
-    segment: Arc<Segment>,
-    number: u32,
-    indices: BTreeSet<u8>,
-}
 
 /// Returns handoff shards to their slots, and completes the handoff index after an upgrade.
 pub struct Handoffs {
@@ -56,53 +46,7 @@ impl Handoffs {
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub async fn run(&self) -> Result<RepairProgress> {
-        let (cluster, throttle) = (self.store.cluster(), self.repairer.throttle());
-        let is_paused = || cluster.paused_work().repair;
-        let (mut progress, mut after) = (RepairProgress::default(), None);
-        while !is_paused() {
-            let topology = cluster.topology();
-            let (last, stripes) =
-                self.store.metadata().query(move |view| returnable(view, &topology, after.as_ref())).await?;
-            let repairs = stripes.into_iter().take_while(|_| !is_paused()).map(|stripe| {
-                let (repairer, throttle) = (self.repairer.clone(), throttle.clone());
-                let Returnable { segment, number, indices } = stripe;
-                let repair = async move {
-                    throttle.pass(repairer.store.shards().repair_charge(&segment, number, indices.len())).await;
-                    repairer.repair_noted(&segment, number, &indices).await
-                };
-                repair.boxed()
-            });
-            progress.follow(repairs).await;
-            after = last;
-            if after.is_none() {
-                break;
-            }
-        }
-        Ok(progress)
-    }
-
-    /// Runs a pass periodically and whenever the topology changes. Never returns.
-    pub(super) async fn return_periodically(self) {
-        let (clock, mut topologies) = (&self.store.env().clock, self.store.cluster().subscribe());
-        loop {
-            let (begun, mut rest_factor) = (clock.monotonic(), IDLE_REST_FACTOR);
-            // The index is usually empty. This node's own state shows that without a call to the leader.
-            let newest = self.store.cluster().consensus().newest();
-            let first = self.store.metadata().query_on(newest, |view| query::handoffs(view, None, 1)).await;
-            if !first.is_ok_and(|first| first.is_empty()) {
-                match self.run().await {
-                    Ok(progress) if 0 < progress.repaired_shards => rest_factor = 0,
-                    Ok(_) => {}
-                    Err(error) => tracing::debug!(%error, "cannot return handoff shards: retrying later"),
-                }
-            }
-            let rest = clock.monotonic().saturating_sub(begun).saturating_mul(rest_factor);
-            tokio::select! {
-                biased;
-                Ok(()) = topologies.changed() => {}
-                () = clock.sleep(rest.max(PERIOD)) => {}
-            }
-        }
+        Schedule::run_once(&self.repairer, Source::Handoffs).await
     }
 
     /// Adds the stripes from before an upgrade to the handoff index. Returns once the index is complete.
@@ -139,13 +83,21 @@ impl Handoffs {
     }
 }
 
+/// Searches the page of the handoff index after `after` for the shards that this node can take, and advances `after`.
+pub(super) async fn search(store: &Store, after: &mut Option<HandoffEntry>) -> Result<Found> {
+    let (topology, from) = (store.cluster().topology(), after.clone());
+    let (last, tasks) = store.metadata().query(move |view| returnable(view, &topology, from.as_ref())).await?;
+    *after = last;
+    Ok(Found { tasks, has_more: after.is_some(), ..Found::default() })
+}
+
 /// Reads the page of the handoff index that follows `after`. Returns its last entry if there may be more, and the
 /// shards that this node can take. Only their manifests are read.
 fn returnable(
     view: &dyn View,
     topology: &Topology,
     after: Option<&HandoffEntry>,
-) -> meta::Result<(Option<HandoffEntry>, Vec<Returnable>)> {
+) -> meta::Result<(Option<HandoffEntry>, Vec<StripeTask>)> {
     let mut page = query::handoffs(view, after, PAGE_SIZE)?;
     let (mut segments, mut stripes) = (BTreeMap::<WriteId, Arc<Segment>>::new(), Vec::new());
     for entry in &page {
@@ -157,7 +109,7 @@ fn returnable(
             segments.extend(query::segment_of(view, entry.write_id)?.map(|it| (entry.write_id, Arc::new(it))));
         }
         if let Some(segment) = segments.get(&entry.write_id).filter(|segment| entry.stripe < segment.stripe_count()) {
-            stripes.push(Returnable { segment: segment.clone(), number: entry.stripe, indices });
+            stripes.push(StripeTask::repair(segment.clone(), entry.stripe, indices, Rank::Handoff));
         }
     }
     Ok((if page.len() == PAGE_SIZE { page.pop() } else { None }, stripes))

@@ -11,12 +11,13 @@ use cluster::{Topology, UnreadableObjects};
 use erasure::ShardIdentity;
 use futures_util::{FutureExt, StreamExt, stream};
 use meta::View;
-use meta::query::{self, Manifests, RepairEntry};
+use meta::query::{self, Manifests, PackedPlace, RepairEntry};
 use meta::record::WriteId;
 
 use crate::error::{Error, Result};
 use crate::maintenance::Maintenance;
 use crate::maintenance::lost_versions::{describe_write, is_member_unreadable};
+use crate::read::member::is_compressed;
 use crate::shards::Stripe;
 
 /// Page size for reading the repair index, and the maximum number of pages.
@@ -54,8 +55,9 @@ impl Maintenance {
             stripes.retain(|stripe| lacks_shards(stripe, &found));
         }
         let writes: Vec<WriteId> = stripes.iter().map(|stripe| stripe.write_id).collect();
-        let (count, names) = store.metadata().query(move |view| objects_of(view, &writes)).await?;
-        Ok(UnreadableObjects { count, is_truncated, names, absent_disks })
+        let Counted { count, is_overestimated, names } =
+            store.metadata().query(move |view| objects_of(view, &writes)).await?;
+        Ok(UnreadableObjects { count, is_truncated, is_overestimated, names, absent_disks })
     }
 }
 
@@ -114,26 +116,42 @@ pub(super) async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet
     (found, silent)
 }
 
-/// Counts the objects that reference `writes`, and returns the names of the first ones.
-fn objects_of(view: &dyn View, writes: &[WriteId]) -> meta::Result<(usize, Vec<String>)> {
-    let (mut objects, mut names) = (BTreeSet::new(), BTreeSet::new());
-    let mut further_members = 0;
+/// The objects that reference unreadable writes.
+#[derive(Default)]
+struct Counted {
+    count: usize,
+    /// Whether the count includes compressed members. Only a read can tell which shards such a member needs.
+    is_overestimated: bool,
+    /// The names of the first objects.
+    names: Vec<String>,
+}
+
+/// Counts the objects that reference `writes`.
+fn objects_of(view: &dyn View, writes: &[WriteId]) -> meta::Result<Counted> {
+    let (mut objects, mut names, mut counted) = (BTreeSet::new(), BTreeSet::new(), Counted::default());
     for &write_id in writes {
-        further_members += unreadable_members(view, write_id)?.saturating_sub(1);
-        // Count objects rather than writes, because the parts of an object are separate writes.
-        let object = query::object_of(view, write_id)?.ok_or(write_id);
-        if objects.insert(object) && objects.len() <= NAMES_MAX {
+        let count = match unreadable_members(view, write_id)? {
+            Some(members) => {
+                counted.is_overestimated |= members.iter().any(is_compressed);
+                members.len()
+            }
+            // Count objects rather than writes, because the parts of an object are separate writes.
+            None => usize::from(objects.insert(query::object_of(view, write_id)?.ok_or(write_id))),
+        };
+        counted.count += count;
+        if 0 < count && names.len() < NAMES_MAX {
             names.insert(describe_write(view, write_id)?);
         }
     }
-    Ok((objects.len() + further_members, names.into_iter().collect()))
+    Ok(Counted { names: names.into_iter().collect(), ..counted })
 }
 
-/// Counts the live members that `layout` cannot deliver. Returns 0 unless it is the layout of a bundle.
-fn unreadable_members(view: &dyn View, layout: WriteId) -> meta::Result<usize> {
-    let Some(write_id) = query::write_of_layout(view, layout)? else { return Ok(0) };
-    let Some(bundle) = query::write_entry(view, write_id)?.and_then(|entry| entry.bundle()) else { return Ok(0) };
-    let Some(record) = query::bundle(view, bundle)? else { return Ok(0) };
+/// Returns the live members that `layout` may not deliver, or `None` unless it is the layout of a bundle.
+fn unreadable_members(view: &dyn View, layout: WriteId) -> meta::Result<Option<Vec<PackedPlace>>> {
+    let Some(write_id) = query::write_of_layout(view, layout)? else { return Ok(None) };
+    let Some(bundle) = query::write_entry(view, write_id)?.and_then(|entry| entry.bundle()) else { return Ok(None) };
+    let Some(record) = query::bundle(view, bundle)? else { return Ok(None) };
     let layout = query::bundle_layout(view, &record)?;
-    Ok(record.live_ranges().filter(|(_, range)| is_member_unreadable(&layout, range)).count())
+    let ranges = record.live_ranges().filter(|(_, range)| is_member_unreadable(&layout, range));
+    Ok(Some(ranges.map(|(_, range)| PackedPlace { write_id, layout: layout.clone(), range }).collect()))
 }

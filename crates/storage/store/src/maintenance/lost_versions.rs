@@ -1,13 +1,15 @@
 //! Finds the versions that reference unreadable writes.
 //!
 //! The write index stores only one reference to each write, and it can be stale: the key may have been overwritten
-//! while a snapshot keeps the write. A complete list, including copies and forks, requires a scan of all versions.
+//! while a snapshot keeps the write. A complete list, including copies, forks and snapshots, requires a scan of all
+//! versions. It reads the buckets first, and then their snapshots.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
 use futures_util::{FutureExt, StreamExt, stream};
+use meta::command::SNAPSHOT_SEPARATOR;
 use meta::query::{self, Annotations, ListVersions, PackedPlace, VersionEntry};
 use meta::record::{MemberId, Segment, VersionName, VersionRecord, WriteId};
 use meta::{BucketId, View};
@@ -36,8 +38,10 @@ const VERSIONS_MAX: usize = 100;
 /// A version whose data, or that of one of its annotations, cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LostVersion {
-    /// The name of the bucket that contains the lost version.
+    /// The name of the bucket that contains the lost version, or the name that addresses its snapshot as a bucket.
     pub bucket: String,
+    /// The name of the snapshot that contains the lost version.
+    pub snapshot: Option<String>,
     /// Its key.
     pub key: String,
     /// Its version id.
@@ -56,10 +60,12 @@ impl fmt::Display for LostVersion {
 /// A position in the scan of all versions. The default is the start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VersionCursor {
-    /// The last bucket that the scan has entered.
+    /// The last bucket that the scan has entered, itself or through its snapshots.
     bucket: String,
     /// The last version that the scan has read in its current bucket; `None` after the end of that bucket.
     marker: Option<(String, Option<VersionName>)>,
+    /// Set once all buckets are read: the name that addresses the last snapshot of `bucket` that the scan has entered.
+    snapshot: Option<String>,
 }
 
 impl VersionCursor {
@@ -96,8 +102,8 @@ pub struct LostVersions {
 }
 
 impl Maintenance {
-    /// Reads one page of the versions of all buckets, and returns those that lack more shards than their parity, or
-    /// whose data at a tier is lost. Snapshots are not searched.
+    /// Reads one page of the versions of all buckets and snapshots, and returns those that lack more shards than their
+    /// parity, or whose data at a tier is lost. A version in a snapshot is omitted if its bucket has it too.
     ///
     /// # Errors
     ///
@@ -192,6 +198,13 @@ pub(super) struct Data {
     pub(super) member: Option<(MemberId, PackedPlace)>,
 }
 
+impl Data {
+    fn is_same(&self, other: &Self) -> bool {
+        let member = |data: &Self| data.member.as_ref().map(|(member, _)| *member);
+        self.write_id == other.write_id && member(self) == member(other)
+    }
+}
+
 /// A predicate that selects the data to search for.
 type IsWanted<'a> = &'a mut dyn FnMut(&Data) -> meta::Result<bool>;
 
@@ -203,21 +216,62 @@ pub(super) fn scan_page(view: &dyn View, cursor: VersionCursor, is_wanted: IsWan
 fn scan(view: &dyn View, mut cursor: VersionCursor, page_size: usize, is_wanted: IsWanted<'_>) -> meta::Result<Page> {
     let (mut found, mut left) = (Vec::new(), page_size);
     while 0 < left {
-        let unfinished = if cursor.marker.is_some() { query::bucket(view, &cursor.bucket)? } else { None };
-        let (bucket, (key_marker, version_marker)) = match unfinished.zip(cursor.marker) {
-            Some(unfinished) => unfinished,
-            None => match query::list_buckets(view, "", &cursor.bucket, 1)?.buckets.pop() {
-                Some(next) => (next, (String::new(), None)),
-                None => return Ok((found, None)),
-            },
+        let bucket = match cursor.step(view)? {
+            Step::Read(bucket) => bucket,
+            Step::Skip => {
+                left -= 1;
+                continue;
+            }
+            Step::End => return Ok((found, None)),
         };
+        let (key_marker, version_marker) = cursor.marker.take().unwrap_or_default();
         let request = ListVersions { key_marker: &key_marker, version_marker, limit: left, ..ListVersions::default() };
         let page = query::list_versions(view, bucket.id, &request)?;
         left = left.saturating_sub(page.entries.len() + 1);
         found.extend(select(view, &bucket, page.entries, is_wanted)?);
-        cursor = VersionCursor { bucket: bucket.record.name, marker: page.next };
+        cursor.marker = page.next;
     }
     Ok((found, Some(cursor)))
+}
+
+/// The next action of a scan.
+enum Step {
+    /// Read this bucket or snapshot from the cursor's marker on.
+    Read(Box<query::Bucket>),
+    /// The cursor has advanced, but there is nothing to read yet.
+    Skip,
+    End,
+}
+
+impl VersionCursor {
+    /// Returns the unfinished bucket or snapshot, or else advances to the next one.
+    fn step(&mut self, view: &dyn View) -> meta::Result<Step> {
+        if self.marker.is_some()
+            && let Some(unfinished) = query::bucket(view, self.snapshot.as_ref().unwrap_or(&self.bucket))?
+        {
+            return Ok(Step::Read(Box::new(unfinished)));
+        }
+        self.marker = None;
+        let Some(last) = &self.snapshot else {
+            if let Some(next) = query::list_buckets(view, "", &self.bucket, 1)?.buckets.pop() {
+                self.bucket.clone_from(&next.record.name);
+                return Ok(Step::Read(Box::new(next)));
+            }
+            *self = Self { snapshot: Some(String::new()), ..Self::default() };
+            return Ok(if query::snapshot_count(view)? == 0 { Step::End } else { Step::Skip });
+        };
+        let owner = query::bucket(view, &self.bucket)?;
+        let snapshots = owner.map(|owner| query::snapshots(view, owner.id, "")).transpose()?.unwrap_or_default();
+        if let Some(next) = snapshots.into_iter().find(|snapshot| *last < snapshot.record.name) {
+            self.snapshot = Some(next.record.name.clone());
+            return Ok(Step::Read(Box::new(next)));
+        }
+        let Some(next) = query::list_buckets_and_deleted(view, &self.bucket, 1)?.buckets.pop() else {
+            return Ok(Step::End);
+        };
+        *self = Self { bucket: next.record.name, marker: None, snapshot: Some(String::new()) };
+        Ok(Step::Skip)
+    }
 }
 
 /// Describes the object version, upload or bundle that references a write, without scanning all versions. `id` is the
@@ -241,19 +295,28 @@ pub(super) fn describe_write(view: &dyn View, id: WriteId) -> meta::Result<Strin
     })
 }
 
-/// Returns those of the listed versions that reference a wanted write.
+/// Returns those of the listed versions that reference a wanted write. Of a snapshot, it omits the data that
+/// the same version has in the snapshot's bucket.
 fn select(
     view: &dyn View,
     bucket: &query::Bucket,
     entries: Vec<VersionEntry>,
     is_wanted: IsWanted<'_>,
 ) -> meta::Result<Vec<Hit>> {
+    let source = bucket.record.snapshot_of;
+    let snapshot = source.and(bucket.record.name.rsplit_once(SNAPSHOT_SEPARATOR)).map(|(_, name)| name);
+    let is_source_live = source.map(|source| query::bucket_by_id(view, source)).transpose()?.flatten().is_some();
     let mut found = Vec::new();
     for entry in entries {
         let VersionEntry::Version { key, name, is_latest, .. } = entry else { continue };
+        let in_bucket = match bucket.record.snapshot_of {
+            Some(source) if is_source_live => writes_of(view, source, &key, name)?,
+            _ => Vec::new(),
+        };
         for data in writes_of(view, bucket.id, &key, name)? {
-            if is_wanted(&data)? {
-                let version = LostVersion { bucket: bucket.record.name.clone(), key, version: name, is_latest };
+            if !in_bucket.iter().any(|other| other.is_same(&data)) && is_wanted(&data)? {
+                let (bucket, snapshot) = (bucket.record.name.clone(), snapshot.map(str::to_owned));
+                let version = LostVersion { bucket, snapshot, key, version: name, is_latest };
                 found.push(Hit { version, compressed: data.member.filter(|(_, place)| is_compressed(place)) });
                 break;
             }

@@ -4,9 +4,9 @@
 //!
 //! * [`background`] has the tasks and their schedules.
 //! * [`repair`] reconstructs missing shards from the rest of their stripe. [`rebuild`] fills a slot on its new disk.
-//!   [`handoffs`] returns shards from handoff disks to their slots.
+//!   [`handoffs`] returns shards from handoff disks to their slots. [`scheduler`] orders this work by risk.
 //! * [`shard_audit`] is the shard audit, which finds missing shards by comparing the manifests with the disk indexes.
-//!   [`scrub`] finds corruption by rereading the disks. [`throttle`] limits the rate of background I/O.
+//!   [`scrub`] finds corruption by rereading the disks.
 //! * [`garbage`] deletes the shards that can no longer be needed. [`orphans`] searches the disks for them, and
 //!   [`orphan_passes`] schedules the full searches. [`intent_epochs`] determines which writes can still be committed.
 //!   [`reclaim`] retires the writes that [`unreferenced`] finds. [`hold`] stops all deletions while the metadata may be
@@ -28,6 +28,7 @@ mod queues;
 mod handoffs;
 mod rebuild;
 mod repair;
+mod scheduler;
 
 mod scrub;
 mod shard_audit;
@@ -77,6 +78,7 @@ use rebuild::Rebuilder;
 use reclaim::Reclaimer;
 use reclaim_requests::ReclaimRequests;
 use repair::Repairer;
+use scheduler::RateLimit;
 use scrub::Scrubber;
 use shard_audit::ShardAuditor;
 use work_progress::WorkProgress;
@@ -151,15 +153,11 @@ impl Maintenance {
             store: store.clone(),
             progress: progress.clone(),
             budget,
-            stray_deletion: stray_deletion.clone(),
+            stray_deletion,
+            rate_limit: RateLimit::new(store.clone()),
         };
         let shared = Shared {
-            rebuilder: Rebuilder {
-                store: store.clone(),
-                progress: progress.clone(),
-                repairer: repairer.clone(),
-                stray_deletion,
-            },
+            rebuilder: Rebuilder { repairer: repairer.clone() },
             shard_auditor: ShardAuditor {
                 store: store.clone(),
                 progress: progress.clone(),

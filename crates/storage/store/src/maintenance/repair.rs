@@ -2,45 +2,37 @@
 //!
 //! The queue is the metadata's repair index, ordered by spare shards, then by age. The command
 //! [`meta::command::RepairDone`] removes a repaired stripe from it. Each node repairs the shards that belong on its own
-//! disks. Several stripes are repaired concurrently, so that their commands share log entries and their shards share
-//! syncs. A separate budget bounds their memory.
+//! disks. The scheduler decides when each stripe is repaired. A separate budget bounds the memory of repairs.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::{Buffers, Bug, CoveragePoint, Throttle};
+use cluster::Topology;
+use env::{Buffers, Bug, CoveragePoint};
 use erasure::{Codec, FramedShard};
-use futures_util::future::BoxFuture;
+use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt, StreamExt, stream};
 use meta::command::{RepairDone, RepairedStripe, ReportMissing};
 use meta::query::{self, Manifests, RepairEntry};
 use meta::record::{Segment, WriteId};
 use meta::{Command, Refusal, View};
+use placement::Slot;
 
 use crate::budget::MemoryBudget;
 use crate::error::{Error, ProposeError, Result};
 use crate::layout::Layout;
 use crate::maintenance::orphans::StrayDeletion;
-use crate::maintenance::shard_work::{Reason, Tally};
+use crate::maintenance::scheduler::{Found, Rank, RateLimit, Schedule, Source, StripeTask};
+use crate::maintenance::shard_work::Tally;
 use crate::maintenance::work_progress::WorkProgress;
 use crate::read::stripe_reader::reconstruct;
-use crate::shards::{FaultyStripe, Stripe};
+use crate::shards::{FaultyStripe, ShardIo, Stripe};
 use crate::store::Store;
 
 /// Entries of the repair index read at a time.
 const PAGE_SIZE: usize = 256;
-
-/// Stripes repaired concurrently, memory permitting. Doubling it makes short stripes a quarter cheaper (83 instead of
-/// 114 CPU-s per GiB with objects of 64 KiB, by `cargo bench -p benches --bench repair`). It does not help other
-/// stripes, and it delays reads more.
-const STRIPES_AT_ONCE: usize = 8;
-
-/// The default rate limit of a node's repair I/O for each of its disks, and its minimum, in bytes per second.
-const RATE_PER_DISK: u64 = 50 << 20;
-const RATE_MIN: u64 = 200 << 20;
 
 /// Up to this total size, the shards of a stripe are reconstructed and framed on the reactor, in less than 30 µs.
 const INLINE_SIZE_MAX: usize = 64 << 10;
@@ -54,45 +46,18 @@ pub struct RepairProgress {
     pub gone_stripes: u64,
     /// Stripes that cannot be repaired now, because too few shards are readable or the target disk is unavailable.
     pub waiting_stripes: u64,
+    /// The bytes that were read and written, as the rate limit counts them.
+    pub charged_bytes: u64,
 }
-
-impl RepairProgress {
-    /// Runs `repairs` concurrently, starting them in order, and counts their outcomes.
-    pub(crate) async fn follow(&mut self, repairs: impl Iterator<Item = Repair> + Send) {
-        let mut repairs = stream::iter(repairs).buffer_unordered(STRIPES_AT_ONCE);
-        while let Some(repaired) = repairs.next().await {
-            match repaired {
-                Ok(Repaired::Complete(shards)) => self.repaired_shards += shards.len() as u64,
-                Ok(Repaired::Elsewhere) => {}
-                Ok(Repaired::Waiting(_)) | Err(_) => self.waiting_stripes += 1,
-            }
-        }
-    }
-}
-
-/// The repair of one stripe.
-pub(crate) type Repair = BoxFuture<'static, Result<Repaired>>;
 
 /// The outcome of repairing one stripe.
-pub(crate) enum Repaired {
-    /// All requested shards that this node is responsible for are in place.
-    Complete(BTreeSet<u8>),
-    /// The repair is incomplete: only the shards with these indices are in place.
-    Waiting(BTreeSet<u8>),
-    /// Other nodes are responsible for the missing shards.
-    Elsewhere,
-}
-
-impl Repaired {
-    /// Returns the shards and bytes that were repaired in stripe `number` of `segment`.
-    pub(crate) fn tally(&self, segment: &Segment, number: u32) -> Tally {
-        let shards = match self {
-            Self::Complete(shards) | Self::Waiting(shards) => shards.len(),
-            Self::Elsewhere => 0,
-        };
-        let size = Layout::of(segment).shard_size(number);
-        Tally { shards: shards as u64, bytes: (shards * size) as u64 }
-    }
+pub(crate) struct Repaired {
+    /// The requested shards that are in place.
+    pub(crate) placed: BTreeSet<u8>,
+    /// Whether these are all requested shards that this node is responsible for.
+    pub(crate) is_complete: bool,
+    /// The bytes that the rate limit counts for the reads and writes.
+    pub(crate) charge: u64,
 }
 
 /// The inputs for restoring the missing shards of a stripe.
@@ -122,11 +87,16 @@ impl Sources {
     }
 }
 
-/// Returns a page of the repair index after `after`, and those of its manifests that still exist.
-fn repair_page(view: &dyn View, after: Option<&RepairEntry>) -> meta::Result<(Vec<RepairEntry>, Segments)> {
+/// Returns a page of the repair index after `after`, and the manifests of its entries with up to `spare_max` spare
+/// shards, if they still exist.
+fn repair_page(
+    view: &dyn View,
+    after: Option<&RepairEntry>,
+    spare_max: i16,
+) -> meta::Result<(Vec<RepairEntry>, Segments)> {
     let page = query::repair_queue(view, after, PAGE_SIZE)?;
     let (mut segments, mut manifests) = (Segments::new(), Manifests::of(view));
-    for entry in &page {
+    for entry in page.iter().take_while(|entry| entry.spare_shards <= spare_max) {
         if let Entry::Vacant(vacant) = segments.entry(entry.write_id)
             && let Some(segment) = manifests.find(entry.write_id)?
         {
@@ -143,9 +113,17 @@ fn live_manifest(view: &dyn View, layout: WriteId) -> meta::Result<Option<Segmen
     if query::write_of_layout(view, layout)?.is_none() { Ok(None) } else { query::segment_of(view, layout) }
 }
 
-/// Returns the rate limit of repair I/O for a node with `disk_count` disks, if the operator has set none.
-fn default_rate(disk_count: usize) -> u64 {
-    (disk_count as u64 * RATE_PER_DISK).max(RATE_MIN)
+/// Returns the largest number of slots of one group that are vacant, being rebuilt, or on an unresponsive disk. The
+/// repair index does not count their shards as missing.
+fn weak_slots_max(topology: &Topology) -> i16 {
+    let responds = |disk| topology.disks().get(&disk).is_some_and(|disk| disk.is_responsive());
+    let is_weak = |slot: &&Slot| match **slot {
+        Slot::Vacant | Slot::Rebuilding(_) => true,
+        slot => !slot.read_sources().all(responds),
+    };
+    let groups = topology.tables().flat_map(|table| table.groups());
+    let count = groups.map(|(_, row)| row.slots.iter().filter(is_weak).count()).max().unwrap_or(0);
+    i16::try_from(count).expect("a stripe has at most 256 shards")
 }
 
 /// Returns the bytes of memory that the repair of `lost_count` shards of a stripe needs.
@@ -161,15 +139,10 @@ pub struct Repairer {
     /// The memory that repairs may hold.
     pub(crate) budget: MemoryBudget,
     pub(crate) stray_deletion: StrayDeletion,
+    pub(crate) rate_limit: RateLimit,
 }
 
 impl Repairer {
-    /// Returns the rate limiter for one pass of repair, rebuild or rebalancing.
-    pub(crate) fn throttle(&self) -> Arc<Throttle> {
-        let rate = self.store.config().repair_rate.unwrap_or_else(|| default_rate(self.store.local_disks().len()));
-        Arc::new(Throttle::new(self.store.env().clock.clone(), rate))
-    }
-
     /// Records missing shards in the metadata, so that their repair survives a restart.
     pub(crate) async fn report_missing(&self, write_id: WriteId, stripes: BTreeMap<u32, BTreeSet<u8>>) -> Result<()> {
         let reported = self.store.metadata().propose(Command::ReportMissing(ReportMissing { write_id, stripes })).await;
@@ -188,21 +161,29 @@ impl Repairer {
 
     /// Adds a stripe that a read found damaged to the repair index, and repairs it immediately unless repair is paused.
     pub(crate) async fn repair_faulty(&self, faulty: &FaultyStripe) -> Result<()> {
+        if let Some(task) = self.record_faulty(faulty).await?.filter(|_| !self.store.cluster().paused_work().repair) {
+            self.perform(&task).await;
+        }
+        Ok(())
+    }
+
+    /// Adds a stripe that a read found damaged to the repair index, and returns this node's part of its repair.
+    pub(crate) async fn record_faulty(&self, faulty: &FaultyStripe) -> Result<Option<StripeTask>> {
         let FaultyStripe { write_id, number, .. } = *faulty;
         let segment = self.store.metadata().query(move |view| live_manifest(view, write_id)).await?;
         // A layout that was deleted or replaced in the meantime needs no repair, and its missing shards are no fault.
-        let Some(segment) = segment else { return Ok(()) };
+        let Some(segment) = segment else { return Ok(None) };
         metrics::counter!("stonecrop_faulty_shards_read_total").increment(faulty.indices.len() as u64);
         let indices = self.still_faulty(&segment, faulty).await;
         if indices.is_empty() {
-            return Ok(());
+            return Ok(None);
         }
         let faulty = FaultyStripe { write_id, number, indices };
         self.report_faulty(&faulty).await?;
-        if !self.store.cluster().paused_work().repair {
-            self.repair_noted(&segment, number, &faulty.indices).await?;
-        }
-        Ok(())
+        let known = segment.exceptions.get(&number).into_iter().flat_map(|exception| &exception.missing);
+        let missing_count = known.chain(&faulty.indices).collect::<BTreeSet<_>>().len();
+        let spare_shards = i16::from(segment.parity) - i16::try_from(missing_count).unwrap_or(i16::MAX);
+        Ok(self.own_task(&Arc::new(segment), number, &faulty.indices, spare_shards).await)
     }
 
     /// Returns the shards that a read reported as faulty, except those that are now readable on a handoff disk. The
@@ -219,64 +200,82 @@ impl Repairer {
         indices
     }
 
-    /// Adds newly placed shards to the progress counters.
-    pub(crate) fn note_placed(&self, reason: Reason, placed: Tally) {
-        if 0 < placed.shards {
-            self.progress.add_placed(reason, self.store.env().clock.monotonic(), placed);
-        }
-    }
-
     /// Makes one pass over the repair index, most urgent stripes first. Ends early if an operator pauses repair.
     ///
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub async fn run(&self) -> Result<RepairProgress> {
-        let throttle = self.throttle();
-        let mut progress = RepairProgress::default();
-        let mut after: Option<RepairEntry> = None;
-        loop {
-            if self.store.cluster().paused_work().repair {
-                return Ok(progress);
+        Schedule::run_once(self, Source::Index).await
+    }
+
+    /// Searches the page of the repair index after `after` for this node's stripes of `rank`, and advances `after`.
+    pub(crate) async fn search_index(&self, after: &mut Option<RepairEntry>, rank: Rank) -> Result<Found> {
+        let weak_count = weak_slots_max(&self.store.cluster().topology());
+        let spare_max = if let Rank::Spare(spare) = rank { i16::from(spare) + weak_count } else { i16::MAX };
+        let from = after.clone();
+        let read = move |view: &dyn View| repair_page(view, from.as_ref(), spare_max);
+        let (mut page, segments) = self.store.metadata().query(read).await?;
+        let mut found = Found { has_more: page.len() == PAGE_SIZE, ..Found::default() };
+        for entry in &page {
+            if spare_max < entry.spare_shards {
+                found.later.insert(Rank::of_spare(entry.spare_shards - weak_count));
+                found.has_more = false;
+                break;
             }
-            let from = after.clone();
-            let (page, segments) = self.store.metadata().query(move |view| repair_page(view, from.as_ref())).await?;
-            let Some(last) = page.last() else {
-                self.progress.end_repair(&progress);
-                return Ok(progress);
+            found.has_unreadable |= entry.spare_shards < 0;
+            let Some(segment) = segments.get(&entry.write_id) else {
+                found.gone_stripes += 1;
+                continue;
             };
-            after = Some(last.clone());
-            let (known, gone): (Vec<_>, Vec<_>) =
-                page.into_iter().partition(|entry| segments.contains_key(&entry.write_id));
-            progress.gone_stripes += gone.len() as u64;
-            let is_paused = || self.store.cluster().paused_work().repair;
-            let repairs = known.into_iter().take_while(|_| !is_paused()).filter_map(|entry| {
-                let segment = segments.get(&entry.write_id)?;
-                let is_own = !self.own_among(segment, entry.stripe, &entry.missing).is_empty();
-                is_own.then(|| self.clone().repair_entry(entry, segment.clone(), throttle.clone()).boxed())
-            });
-            progress.follow(repairs).await;
+            match self.own_task(segment, entry.stripe, &entry.missing, entry.spare_shards).await {
+                Some(task) if rank < task.rank => found.later.extend([task.rank]),
+                task => found.tasks.extend(task),
+            }
         }
+        *after = page.pop();
+        Ok(found)
     }
 
-    async fn repair_entry(
-        self,
-        entry: RepairEntry,
-        segment: Arc<Segment>,
-        throttle: Arc<Throttle>,
-    ) -> Result<Repaired> {
-        // A stripe without a spare shard is not throttled, because the next failure would lose data.
-        if 0 < entry.spare_shards {
-            throttle.pass(self.store.shards().repair_charge(&segment, entry.stripe, entry.missing.len())).await;
-        }
-        self.repair_noted(&segment, entry.stripe, &entry.missing).await
+    /// Returns the repair of this node's shards among `lost`, in a stripe with at most `spare_shards`.
+    async fn own_task(
+        &self,
+        segment: &Arc<Segment>,
+        number: u32,
+        lost: &BTreeSet<u8>,
+        spare_shards: i16,
+    ) -> Option<StripeTask> {
+        let own = Some(self.own_among(segment, number, lost)).filter(|own| !own.is_empty())?;
+        let (topology, stripe) = (self.store.cluster().topology(), Stripe::of(segment, number));
+        let spare_shards = match spare_shards {
+            ..=0 => 0,
+            _ => spare_shards.min(self.store.shards().spare_shards(&topology, &stripe).await),
+        };
+        Some(StripeTask::repair(segment.clone(), number, own, Rank::of_spare(spare_shards)))
     }
 
-    /// Calls [`Repairer::repair_stripe`] and counts the placed shards.
-    pub(crate) async fn repair_noted(&self, segment: &Segment, number: u32, lost: &BTreeSet<u8>) -> Result<Repaired> {
-        let repaired = self.repair_stripe(segment, number, lost).await?;
-        self.note_placed(Reason::Repair, repaired.tally(segment, number));
-        Ok(repaired)
+    /// Returns the charge for `task` if it succeeds: a copy reads one shard, and a reconstruction reads `k`.
+    pub(crate) fn expected_charge(&self, task: &StripeTask) -> u64 {
+        let written_count = task.shards.len();
+        let read_count = if task.rank < Rank::Handoff { usize::from(task.segment.data) } else { written_count };
+        self.store.shards().repair_charge(&task.segment, task.number, ShardIo { read_count, written_count })
+    }
+
+    /// Places the shards of `task` that belong on disks of this node, and adds them to the progress counters.
+    pub(crate) async fn perform(&self, task: &StripeTask) -> Repaired {
+        let StripeTask { segment, number, shards, .. } = task;
+        let (lost, mut io) = (self.own_among(segment, *number, &shards.keys().copied().collect()), ShardIo::default());
+        let placed = self.repair_stripe(segment, *number, &lost, &mut io).await.unwrap_or_else(|error| {
+            // The repair index and the health status show the stripes that wait.
+            tracing::debug!(%error, "cannot repair a stripe");
+            BTreeSet::new()
+        });
+        let (now, bytes) = (self.store.env().clock.monotonic(), Layout::of(segment).shard_size(*number) as u64);
+        for reason in placed.iter().filter_map(|index| shards.get(index)) {
+            self.progress.add_placed(*reason, now, Tally { shards: 1, bytes });
+        }
+        let charge = self.store.shards().repair_charge(segment, *number, io);
+        Repaired { is_complete: placed.len() == lost.len(), placed, charge }
     }
 
     /// Returns those of the shards `lost` that this node is responsible for. There are none until the table of their
@@ -291,11 +290,16 @@ impl Repairer {
         lost.iter().copied().filter(is_own).collect()
     }
 
-    /// Repairs those of the shards `lost` of one stripe that belong on disks of this node.
-    pub(crate) async fn repair_stripe(&self, segment: &Segment, number: u32, lost: &BTreeSet<u8>) -> Result<Repaired> {
-        let lost = self.own_among(segment, number, lost);
+    /// Repairs the shards `lost` of one stripe, and returns those that are in place. Counts its I/O in `io`.
+    async fn repair_stripe(
+        &self,
+        segment: &Segment,
+        number: u32,
+        lost: &BTreeSet<u8>,
+        io: &mut ShardIo,
+    ) -> Result<BTreeSet<u8>> {
         if lost.is_empty() {
-            return Ok(Repaired::Elsewhere);
+            return Ok(BTreeSet::new());
         }
         let _memory = self.budget.reserve_without_timeout(repair_size(segment, number, lost.len())).await?;
         self.stray_deletion.outlast().await;
@@ -304,7 +308,7 @@ impl Repairer {
         let mut placed = BTreeSet::new();
         let mut payloads = Vec::new();
         let mut absent = Vec::new();
-        for &index in &lost {
+        for &index in lost {
             // A shard whose write finished after the commit may be on its disk by now. If it can be read, it needs no
             // repair.
             if self.store.shards().read_at_slot(&stripe, index, size).await.is_ok() {
@@ -316,9 +320,10 @@ impl Repairer {
                 }
             }
         }
+        io.read_count += placed.len() + payloads.len();
         let present = match absent.is_empty() {
             true => Vec::new(),
-            false => self.gather(&stripe, size, &absent).await?,
+            false => self.gather(&stripe, size, &absent, io).await?,
         };
         for framed in self.frame_lost(&stripe, size, Sources { payloads, present, absent }).await? {
             let index = framed.identity().index;
@@ -327,15 +332,16 @@ impl Repairer {
                 || self.store.shards().place(&stripe, framed, self.store.metadata().writes().epoch()).await.is_ok()
             {
                 placed.insert(index);
+                io.written_count += 1;
             }
         }
         self.report_repaired(&stripe, &placed).await?;
-        Ok(if placed.len() == lost.len() { Repaired::Complete(placed) } else { Repaired::Waiting(placed) })
+        Ok(placed)
     }
 
     /// Reads `k` shards of a stripe other than `absent`. If too few are readable, it searches all disks for the rest,
     /// including the absent ones. A disk that was declared lost and has returned can still hold them.
-    async fn gather(&self, stripe: &Stripe, size: usize, absent: &[u8]) -> Result<Vec<(u8, Bytes)>> {
+    async fn gather(&self, stripe: &Stripe, size: usize, absent: &[u8], io: &mut ShardIo) -> Result<Vec<(u8, Bytes)>> {
         let needed = stripe.geometry.data_count();
         let mut sources: Vec<u8> = stripe.indices().filter(|index| !absent.contains(index)).collect();
         self.store.shards().sort_by_distance(stripe, &mut sources);
@@ -360,6 +366,7 @@ impl Repairer {
                 present.extend(found.map(|payload| (index, payload)));
             }
         }
+        io.read_count += present.len();
         if present.len() < needed {
             return Err(Error::Unavailable { reason: "too few shards to repair the stripe".to_owned() });
         }
@@ -397,15 +404,5 @@ impl Repairer {
             Ok(_) | Err(ProposeError::Refused(Refusal::NoSuchWrite)) => Ok(()),
             Err(error) => Err(error.into()),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_default_rate_grows_with_the_disks_beyond_the_fourth() {
-        assert_eq!([0, 1, 4, 5, 24].map(|disk_count| default_rate(disk_count) >> 20), [200, 200, 200, 250, 1200]);
     }
 }

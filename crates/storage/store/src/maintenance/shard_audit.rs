@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::Topology;
-use env::Throttle;
 use futures_util::FutureExt;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use meta::query;
 use meta::record::{Segment, WriteId};
 
 use crate::error::Result;
-use crate::maintenance::repair::{RepairProgress, Repairer};
+use crate::maintenance::repair::Repairer;
+use crate::maintenance::scheduler::{Rank, STRIPES_AT_ONCE, StripeTask};
 use crate::maintenance::work_progress::WorkProgress;
 use crate::presence::Presence;
 use crate::shards::Stripe;
@@ -40,7 +40,17 @@ pub(crate) struct SegmentScan<'a> {
 
 impl<'a> SegmentScan<'a> {
     pub(crate) fn new(store: &'a Store) -> Self {
-        Self { store, after: None, ended: false }
+        Self::after(store, None)
+    }
+
+    /// Continues a scan after the layout `after`.
+    pub(crate) fn after(store: &'a Store, after: Option<WriteId>) -> Self {
+        Self { store, after, ended: false }
+    }
+
+    /// Returns whether the last page has been returned.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.ended
     }
 
     /// Returns the next page of manifests from a fresh view, or an empty page at the end.
@@ -125,7 +135,6 @@ impl ShardAuditor {
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub async fn run(&self) -> Result<ShardAudit> {
-        let throttle = self.repairer.throttle();
         let mut audit = ShardAudit::default();
         let (basis, begun) = (self.basis(), self.store.env().clock.monotonic());
         let mut scan = SegmentScan::new(&self.store);
@@ -155,26 +164,34 @@ impl ShardAuditor {
             }
             // Concurrent proposals are batched into few log entries.
             stream::iter(reports).buffer_unordered(REPORTS_AT_ONCE).try_collect::<()>().await?;
-            self.bring_home(astray, &throttle).await;
+            self.bring_home(astray).await;
         }
     }
 
-    /// Moves shards from handoff disks to the disks of their slots.
-    async fn bring_home(&self, astray: Vec<(Arc<Segment>, StripeShards)>, throttle: &Arc<Throttle>) {
-        let stripes = astray.into_iter().flat_map(|(segment, stripes)| {
-            stripes.into_iter().map(move |(number, indices)| (segment.clone(), number, indices))
-        });
-        let repairs =
-            stripes.take_while(|_| !self.store.cluster().paused_work().rebalance).map(|(segment, number, indices)| {
-                let (repairer, throttle) = (self.repairer.clone(), throttle.clone());
-                let repair = async move {
-                    throttle.pass(repairer.store.shards().repair_charge(&segment, number, indices.len())).await;
-                    repairer.repair_noted(&segment, number, &indices).await
+    /// Moves shards from handoff disks to the disks of their slots, within the rate limit of repair. The handoff index
+    /// may lack them. They are left to the next audit while stripes with missing shards wait.
+    async fn bring_home(&self, astray: Vec<(Arc<Segment>, StripeShards)>) {
+        let (limit, clock) = (&self.repairer.rate_limit, &self.store.env().clock);
+        let mut moves = Vec::new();
+        for (segment, stripes) in astray {
+            for (number, indices) in stripes {
+                let task = StripeTask::repair(segment.clone(), number, indices, Rank::Handoff);
+                let moving = async move {
+                    if self.store.cluster().paused_work().rebalance || limit.has_backlog() {
+                        return;
+                    }
+                    let wait = limit.paid_at().saturating_sub(clock.monotonic());
+                    let expected = self.repairer.expected_charge(&task);
+                    limit.charge(expected);
+                    if !wait.is_zero() {
+                        clock.sleep(wait).await;
+                    }
+                    limit.correct(expected, self.repairer.perform(&task).await.charge);
                 };
-                repair.boxed()
-            });
-        // Ignore the outcome, because the next audit finds the shards that cannot be moved now.
-        RepairProgress::default().follow(repairs).await;
+                moves.push(moving.boxed());
+            }
+        }
+        stream::iter(moves).buffer_unordered(STRIPES_AT_ONCE).collect::<()>().await;
     }
 
     /// Returns those of `writes` that still exist and are not retired.

@@ -9,6 +9,13 @@ use crate::layout::Layout;
 /// transfer.
 const HDD_READ_SIZE_MIN: usize = 1 << 20;
 
+/// The whole shards of one stripe that a repair reads and writes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ShardIo {
+    pub(crate) read_count: usize,
+    pub(crate) written_count: usize,
+}
+
 impl Shards {
     /// Returns the bytes to charge to a rate limit for reading all of `layout`.
     pub(crate) fn read_charge(&self, layout: &Segment) -> u64 {
@@ -19,10 +26,10 @@ impl Shards {
         (0..layout.stripe_count()).map(|number| stripe_charge(layout, number, size_min)).sum()
     }
 
-    /// Returns the bytes to charge to a rate limit for the repair of `lost_count` shards of stripe `number`.
-    pub(crate) fn repair_charge(&self, layout: &Segment, number: u32, lost_count: usize) -> u64 {
-        let written = lost_count * Layout::of(layout).shard_size(number);
-        stripe_charge(layout, number, self.read_size_min(layout)) + written as u64
+    /// Returns the bytes to charge to a rate limit for `io` on stripe `number`.
+    pub(crate) fn repair_charge(&self, layout: &Segment, number: u32, io: ShardIo) -> u64 {
+        let size = Layout::of(layout).shard_size(number);
+        (io.read_count * size.max(self.read_size_min(layout)) + io.written_count * size) as u64
     }
 
     /// Returns the minimum charge for one read of `layout`. The kind of the pool decides, because an operator has

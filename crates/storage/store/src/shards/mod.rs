@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use placement::{DiskId, Epoch, GroupId, PoolId, StripeId};
 use tokio::sync::mpsc;
 
+pub(crate) use self::charge::ShardIo;
 pub(crate) use self::stripe::Stripe;
 use crate::active::ActiveWrite;
 use crate::error::{Error, Result};

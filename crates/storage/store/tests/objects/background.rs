@@ -37,7 +37,7 @@ fn short_epochs() -> StoreConfig {
 }
 
 /// Starts the background tasks. They get the queues of another node, so that `node` stays whole.
-async fn start_background(maintenance: &Maintenance) -> Background {
+pub async fn start_background(maintenance: &Maintenance) -> Background {
     let queues: Queues = Node::start(3, "2+1").await.queues;
     Background::start(maintenance, queues)
 }
@@ -146,7 +146,7 @@ async fn slots_that_settle_cause_a_full_pass() {
 }
 
 /// Waits until `condition` holds.
-async fn wait_until(what: &str, condition: impl Fn() -> bool) {
+pub async fn wait_until(what: &str, condition: impl Fn() -> bool) {
     let waiting = async {
         while !condition() {
             tokio::time::sleep(EPOCH / 4).await;

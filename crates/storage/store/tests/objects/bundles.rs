@@ -1,10 +1,13 @@
 //! Small objects in bundles: they stay readable through packing, rewriting, lost disks and full disks.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
 use env::{Env, SimFiles};
-use store::bucket::NewBucket;
+use futures_util::TryStreamExt;
+use store::bucket::{Bucket, NewBucket};
+use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
 use store::snapshot::TakeSnapshot;
 use store::write::append::Append;
 use store::write::copy::{CopyRequest, CopySource};
@@ -178,11 +181,7 @@ async fn members_wait_while_a_disk_is_absent_and_bundles_are_rebuilt_and_encoded
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn exactly_the_unreadable_members_of_a_lost_bundle_are_reported_and_deleting_them_saves_the_rest() {
     let node = with_packed(WIDTH).await;
-    for disk in node.cluster.topology().local_disks() {
-        let shards = crate::node::held_by(disk).into_iter().map(|shard| shard.identity);
-        disk.delete(shards.filter(|shard| [1, 4, 5].contains(&shard.index)).collect()).await.unwrap();
-    }
-    node.maintenance.shard_auditor().run().await.unwrap();
+    node.destroy_shards(&[1, 4, 5]).await;
     node.assert_numbered([0, 1, 4, 5, 6, 7]).await;
     assert!(matches!(node.get("2").await, Err(Error::Unavailable { .. })));
     let lost = node.maintenance.lost_versions(VersionCursor::default()).await.unwrap().versions;
@@ -197,6 +196,147 @@ async fn exactly_the_unreadable_members_of_a_lost_bundle_are_reported_and_deleti
     assert_eq!(node.rewrite_bundles(BundleSelection::Due).await, 1);
     assert!(node.maintenance.fsck().await.unwrap().is_clean());
     node.assert_numbered([0, 1, 4, 5, 6, 7]).await;
+}
+
+impl Node {
+    /// Deletes the shards with these indices of all stripes, and reports them as missing.
+    async fn destroy_shards(&self, indices: &[u8]) {
+        for disk in self.cluster.topology().local_disks() {
+            let shards = crate::node::held_by(disk).into_iter().map(|shard| shard.identity);
+            disk.delete(shards.filter(|shard| indices.contains(&shard.index)).collect()).await.unwrap();
+        }
+        self.maintenance.shard_auditor().run().await.unwrap();
+    }
+
+    /// Returns those of `numbers` that `bucket` delivers. No object may have wrong bytes.
+    async fn readable_among(&self, bucket: &Bucket, numbers: &BTreeSet<u64>) -> BTreeSet<u64> {
+        let mut readable = BTreeSet::new();
+        for &number in numbers {
+            let Ok(reader) = self.store.get_object(bucket, &number.to_string(), GetRequest::default()).await else {
+                continue;
+            };
+            if let Ok(chunks) = reader.body.try_collect::<Vec<Bytes>>().await {
+                assert!(chunks.concat() == bytes(number, SIZE), "object {number}");
+                readable.insert(number);
+            }
+        }
+        readable
+    }
+}
+
+/// Plays a random history of deletions, salvages, rewrites and power cuts after a loss. A snapshot keeps all objects.
+async fn check_survivors(seed: u64) {
+    let (mut node, all) = (with_packed(2 * WIDTH).await, BTreeSet::from_iter(0..2 * WIDTH));
+    let mut dice = bytes(seed, 64).into_iter();
+    let mut roll = |sides: u8| dice.next().unwrap() % sides;
+    node.store.snapshots().take(TakeSnapshot::manual(node.bucket().await.id, "kept".to_owned())).await.unwrap();
+    let snapshot = node.store.snapshots().list(&node.bucket().await).await.unwrap().pop().unwrap().bucket;
+    let first = roll(6);
+    node.destroy_shards(&[first, (first + 1) % 6, (first + 2 + roll(3)) % 6]).await;
+    let survivors = node.readable_among(&snapshot, &all).await;
+    let (lost, mut deleted) = (&all - &survivors, BTreeSet::new());
+    assert!(!survivors.is_empty() && !lost.is_empty(), "seed {seed}");
+    for _ in 0..6 {
+        match roll(4) {
+            0 => {
+                // A salvage that is cut short, and followed by a power cut.
+                let (packer, limit) = (node.maintenance.packer().clone(), Duration::from_micros(200) * roll(20).into());
+                drop(tokio::time::timeout(limit, async move { packer.salvage().await }).await);
+                node = Node::open_with(node.cut_power(seed).await, 6, "4+2", config()).await;
+            }
+            1 => drop(node.maintenance.packer().rewrite(BundleSelection::All).await.unwrap()),
+            _ => {
+                let numbers = [roll(16), roll(16), roll(16)].map(u64::from);
+                node.delete_numbered(numbers).await;
+                deleted.extend(numbers);
+            }
+        }
+        assert_eq!(node.readable_among(&snapshot, &all).await, survivors, "seed {seed}");
+    }
+    node.maintenance.packer().salvage().await.unwrap();
+    node.maintenance.packer().pack_closed().await.unwrap();
+    node.destroy_shards(&[0, 1, 2, 3, 4, 5]).await;
+    assert_eq!(node.readable_among(&snapshot, &all).await, survivors, "seed {seed}: without the old shards");
+
+    let listed = node.maintenance.lost_versions(VersionCursor::default()).await.unwrap().versions;
+    let expected = |number: &u64| {
+        let snapshot = deleted.contains(number).then(|| "kept".to_owned());
+        (if snapshot.is_some() { "bucket--at-kept" } else { "bucket" }.to_owned(), snapshot, number.to_string())
+    };
+    assert_eq!(listed.len(), lost.len(), "seed {seed}: {listed:?}");
+    let listed: BTreeSet<_> = listed.into_iter().map(|it| (it.bucket, it.snapshot, it.key)).collect();
+    assert_eq!(listed, lost.iter().map(expected).collect(), "seed {seed}");
+    let counted = node.maintenance.unreadable_objects().await.unwrap();
+    assert_eq!((counted.count, counted.is_truncated, counted.is_overestimated), (lost.len(), false, false));
+
+    node.store.buckets().delete(&snapshot).await.unwrap();
+    node.delete_numbered(lost).await;
+    let node = Node::open_with(node.stop().await, 6, "4+2", config()).await;
+    node.maintenance.packer().pack_closed().await.unwrap();
+    assert_eq!(node.totals().await, [0, (&survivors - &deleted).len() as u64, 0], "seed {seed}: packed again");
+    node.assert_numbered(&survivors - &deleted).await;
+    assert!(node.maintenance.fsck().await.unwrap().is_clean(), "seed {seed}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn survivors_outlive_their_damaged_bundle_while_a_snapshot_keeps_the_lost_members() {
+    for seed in 0..2 {
+        check_survivors(seed).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nightly_survivors_outlive_their_damaged_bundle_in_many_histories() {
+    for seed in 2..30 {
+        check_survivors(seed).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_background_tasks_protect_the_survivors_of_a_bundle() {
+    let node = with_packed(WIDTH).await;
+    node.destroy_shards(&[1, 4, 5]).await;
+    let background = crate::background::start_background(&node.maintenance).await;
+    let salvaged = async {
+        while node.totals().await != [6, 2, 6] {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), salvaged).await.unwrap();
+    background.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_of_a_deleted_bucket_is_searched_for_lost_versions() {
+    let node = with_packed(WIDTH).await;
+    let bucket = node.bucket().await;
+    node.store.snapshots().take(TakeSnapshot::manual(bucket.id, "kept".to_owned())).await.unwrap();
+    node.delete_numbered(0..WIDTH).await;
+    node.store.buckets().delete(&bucket).await.unwrap();
+    node.store.buckets().create(NewBucket::new("other", "owner")).await.unwrap();
+    node.destroy_shards(&[1, 4, 5]).await;
+    let page = node.maintenance.lost_versions(VersionCursor::default()).await.unwrap();
+    let listed: Vec<_> = page.versions.iter().map(|it| (it.snapshot.as_deref(), it.key.as_str())).collect();
+    assert_eq!((listed, &page.next), (vec![(Some("kept"), "2"), (Some("kept"), "3")], &None));
+    node.store.buckets().find(&page.versions[0].bucket).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_count_of_lost_members_of_a_compressed_bundle_is_an_upper_bound() {
+    let node = start_with(SimFiles::new(1), config()).await;
+    let request = ClassRequest::Disks(DiskRequest { is_compressed: Some(true), ..DiskRequest::default() });
+    node.store.classes().set(StorageClass::Standard, &request, Consent::LowerTolerance).await.unwrap();
+    node.maintenance.packer().begin().await.unwrap();
+    for number in 0..WIDTH {
+        node.put(&number.to_string(), bytes(number, 500).repeat(20)).await.unwrap();
+    }
+    node.maintenance.packer().pack_closed().await.unwrap();
+    node.destroy_shards(&[1, 4, 5]).await;
+    let counted = node.maintenance.unreadable_objects().await.unwrap();
+    let listed = node.maintenance.lost_versions(VersionCursor::default()).await.unwrap().versions;
+    assert!(counted.is_overestimated && listed.len() <= counted.count, "{counted:?}");
+    let sentence = node.store.health_status().with_unreadable(&counted).sentence();
+    assert!(sentence.starts_with("LOST: at most 8 objects"), "{sentence}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

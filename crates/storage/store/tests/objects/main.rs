@@ -33,6 +33,7 @@ mod nodes;
 mod removal;
 mod repair;
 mod rewrite;
+mod risk_order;
 mod rot;
 mod round_trip;
 mod tiers;

@@ -25,8 +25,8 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
     let (count, unavailable_tiers) = print_versions(session, arguments).await?;
     let status: HealStatus = read(&terminal::plain_response(&session.request(Request::get("heal")).await?))?;
     if let Some(unreadable) = &status.unreadable {
-        // If no version was listed, only snapshots or unfinished uploads have the unreadable data, so print their names
-        // too.
+        // If no version was listed, only unfinished uploads or deleted objects have the unreadable data, so print
+        // their names too.
         eprint!("{}", if 0 < count { advice(unreadable) } else { names(unreadable)? + &advice(unreadable) });
     } else if 0 < count {
         eprintln!("The data of these objects is missing or corrupt.\n{RESTORE}");
@@ -63,7 +63,7 @@ async fn print_versions(session: &Session, arguments: &AdminArguments) -> anyhow
     Ok((count, tiers))
 }
 
-fn line(LostVersion { bucket, key, version, latest }: &LostVersion) -> String {
+fn line(LostVersion { bucket, key, version, latest, .. }: &LostVersion) -> String {
     let version = if *latest { String::new() } else { format!(" (version {version})") };
     plain(&format!("{bucket}/{key}{version}")) + "\n"
 }

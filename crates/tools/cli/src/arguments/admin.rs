@@ -273,7 +273,8 @@ pub(crate) enum HealAction {
     Status(Watch),
     /// List the object versions that have lost more shards than their parity, or their data at a tier.
     ///
-    /// Snapshots are not listed. The exit code is 1 if any data is unreadable, or if the list is incomplete.
+    /// Versions that only a snapshot has are listed under the name of the snapshot. The exit code is 1 if any data is
+    /// unreadable, or if the list is incomplete.
     Lost,
     /// Resume the repair of missing shards if it was paused, and make all nodes search for missing shards now.
     #[command(name = "resume", alias = "start")]

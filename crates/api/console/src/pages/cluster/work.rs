@@ -132,10 +132,17 @@ fn repair(request: &PageRequest, heal: &HealStatus) -> Markup {
     }
 }
 
-fn unreadable(Unreadable { lost, count: total, truncated, objects, absent_disks }: &Unreadable) -> Markup {
+fn unreadable(
+    Unreadable { lost, count: total, truncated, overestimated, objects, absent_disks }: &Unreadable,
+) -> Markup {
     html! {
         p.notice.bad {
-            @if *truncated { "At least " }
+            @match (*truncated, *overestimated) {
+                (false, false) => {},
+                (true, false) => { "At least " },
+                (false, true) => { "At most " },
+                (true, true) => { "An estimated " },
+            }
             (count(*total, "object"))
             @if *lost {
                 " cannot be read or repaired. Restore lost objects from a backup or a replica, or delete them."

@@ -20,6 +20,8 @@ pub struct UnreadableObjects {
     pub count: usize,
     /// Whether there may be more unreadable objects than `count`.
     pub is_truncated: bool,
+    /// Whether there may be fewer unreadable objects than `count`.
+    pub is_overestimated: bool,
     /// The names of some of the unreadable objects.
     pub names: Vec<String>,
     /// Disks that were not searched for the missing shards.
@@ -35,7 +37,13 @@ impl UnreadableObjects {
 
     /// Describes the unreadable objects for the health status.
     pub(super) fn phrase(&self) -> String {
-        let objects = format!("{}{}", if self.is_truncated { "at least " } else { "" }, count(self.count, "object"));
+        let bound = match (self.is_truncated, self.is_overestimated) {
+            (false, false) => "",
+            (true, false) => "at least ",
+            (false, true) => "at most ",
+            (true, true) => "an estimated ",
+        };
+        let objects = format!("{bound}{}", count(self.count, "object"));
         match self.absent_disks.len() {
             0 => format!("{objects} cannot be read or repaired; restore from a backup or a replica"),
             1..=NAMED_MAX => format!("{objects} cannot be read without {}", self.absent_disks.join(", ")),

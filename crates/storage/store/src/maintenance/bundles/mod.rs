@@ -5,6 +5,7 @@
 //! * [`begin`] decides when bundling begins.
 //! * [`pack`] writes the live members of one bundle as a new write.
 //! * [`waiting`] packs the closed bundles, and [`sparse`] rewrites those that have dead members.
+//! * [`salvage`] protects the readable members of bundles that have lost too many shards.
 //! * [`unbundled`] counts and converts the small bodies that are still in the trees of their buckets.
 //!
 //! Invariants:
@@ -14,6 +15,7 @@
 
 mod begin;
 mod pack;
+mod salvage;
 mod sparse;
 mod unbundled;
 mod waiting;

@@ -80,6 +80,8 @@ pub struct FsckReport {
     pub lost_stripes: u64,
     /// The objects that have lost stripes, as `bucket/key`. The length of the list is limited.
     pub lost_objects: Vec<String>,
+    /// Whether more objects may be lost than `lost_objects` names.
+    pub lost_objects_truncated: bool,
     /// Manifests that differ between an object or annotation and the write index or the handoff index, and bundles
     /// whose members do not match their checksums.
     pub inconsistent_manifests: u64,
@@ -197,7 +199,9 @@ impl Fsck {
         check_bundles(&self.store, &mut self.report).await?;
         self.count_tier_writes().await?;
         let layouts = std::mem::take(&mut self.lost_layouts);
+        let has_all_layouts = layouts.len() < PROBLEMS_MAX;
         self.report.lost_objects = lost_objects(&self.store, layouts).await?;
+        self.report.lost_objects_truncated = !has_all_layouts || PROBLEMS_MAX <= self.report.lost_objects.len();
         for disk in self.store.local_disks() {
             self.check_inventory(&disk).await?;
         }

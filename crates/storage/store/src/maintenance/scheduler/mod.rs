@@ -1,0 +1,76 @@
+//! The repair scheduler: runs all repairs, rebuilds and moves of a node in the order of risk (decision 0080).
+//!
+//! A [`search`] reads one source of work page by page, and returns the stripes of one [`Rank`]. Each pair of a rank and
+//! a source is a [`lane`], which keeps its position. [`schedule`] serves the first lane that has work. [`outlook`]
+//! decides which changes of the topology need a new search, and [`rate_limit`] paces the I/O. [`audits`]
+//! runs the shard audits, which feed the repair index.
+//!
+//! Invariants:
+//!
+//! * No stripe is started while an earlier lane has stripes to start or is searching for them.
+//! * The loop never waits for a search, a stripe or the rate limit alone, so it always notices more urgent work.
+//! * A lane rests in proportion to the time that it has spent in vain, so failing work leaves time for later lanes.
+
+mod audits;
+mod lane;
+mod outlook;
+mod rate_limit;
+mod schedule;
+mod search;
+
+use tokio::sync::{mpsc, watch};
+
+use self::outlook::Outlook;
+pub(super) use self::rate_limit::RateLimit;
+pub(super) use self::schedule::{STRIPES_AT_ONCE, Schedule};
+pub(super) use self::search::{Found, Rank, Source, StripeTask};
+use crate::error::Result;
+use crate::maintenance::Maintenance;
+use crate::maintenance::background::log_failure;
+use crate::shards::FaultyStripe;
+
+/// Returns the tasks of the scheduler and of the shard audits, which wake each other. Neither returns.
+pub(super) fn tasks(
+    maintenance: &Maintenance,
+    faults: mpsc::Receiver<FaultyStripe>,
+) -> (impl Future<Output = ()> + use<>, impl Future<Output = ()> + use<>) {
+    let (repaired, audited) = (watch::Sender::new(()), watch::Sender::new(()));
+    let (repairs, audits) = (repaired.subscribe(), audited.subscribe());
+    let end_round = move |result: Result<()>| {
+        log_failure("repair", result);
+        repaired.send_replace(());
+    };
+    (serve(maintenance.clone(), faults, audits, end_round), audits::run(maintenance.clone(), audited, repairs))
+}
+
+/// Serves all sources of work: periodically, on request, when the topology changes, and after the `audits` that expect
+/// missing shards. Calls `end_round` with each error, and whenever all work that can be done is finished.
+async fn serve(
+    maintenance: Maintenance,
+    mut faults: mpsc::Receiver<FaultyStripe>,
+    mut audits: watch::Receiver<()>,
+    mut end_round: impl FnMut(Result<()>),
+) {
+    let cluster = maintenance.shared.store.cluster();
+    let (mut topologies, mut paused) = (cluster.subscribe(), cluster.subscribe_paused_work());
+    let mut requests = maintenance.shared.heal_requests.subscribe();
+    let mut outlook = Outlook::of(cluster);
+    let mut schedule = Schedule::continuous(maintenance.repairer().clone(), maintenance.packer().clone());
+    loop {
+        let takes_fault = schedule.takes_fault();
+        tokio::select! {
+            biased;
+            Ok(()) = paused.changed() => schedule.search_again(),
+            Ok(()) = requests.changed() => schedule.search_again(),
+            Ok(()) = audits.changed() => schedule.search_again(),
+            Ok(()) = topologies.changed() => {
+                let before = std::mem::replace(&mut outlook, Outlook::of(cluster));
+                if outlook.needs_search_after(&before) {
+                    schedule.search_again();
+                }
+            }
+            Some(faulty) = faults.recv(), if takes_fault => schedule.add_fault(faulty),
+            ended = schedule.advance() => ended.into_iter().for_each(&mut end_round),
+        }
+    }
+}
