@@ -3,9 +3,9 @@
 use cluster::DiskCommand;
 use env::SimFiles;
 use erasure::ShardIdentity;
+use meta::Command;
 use meta::command::ReportMissing;
 use meta::record::WriteId;
-use meta::{Command, Consensus};
 use store::StoreConfig;
 use store::bucket::NewBucket;
 
