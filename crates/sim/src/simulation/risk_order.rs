@@ -93,14 +93,12 @@ impl Oracle {
         self.present(stripe).len().saturating_sub(usize::from(self.machine.profile.data()))
     }
 
-    /// Returns the spare shards of each stripe that lacks a shard whose slot has a new disk.
+    /// Returns the spare shards of each stripe that lacks a shard. Returns none while a failed disk has slots, because
+    /// the missing shards may belong in those.
     fn repairable(&self) -> BTreeMap<StripeName, usize> {
-        let has_new_disk = |holders: &BTreeSet<(u8, DiskId)>, index: u8| {
-            let mut disks = holders.iter().filter(|(other, _)| *other == index).map(|(_, disk)| disk);
-            disks.all(|disk| self.failed.contains(disk) && !self.targets.contains(disk))
-        };
-        let stripes = self.seen.iter().filter(|(_, holders)| holders.iter().any(|(it, _)| has_new_disk(holders, *it)));
-        stripes.map(|(stripe, _)| (*stripe, self.spare(stripe))).collect()
+        let (has_disks, parity) = (self.failed.is_disjoint(&self.targets), usize::from(self.machine.profile.parity()));
+        let stripes = self.seen.keys().map(|stripe| (*stripe, self.spare(stripe)));
+        stripes.filter(|(_, spare)| has_disks && *spare < parity).collect()
     }
 
     /// Waits for the next sample, and judges the shards that have appeared.
@@ -183,6 +181,9 @@ pub(super) fn run(
             history.lock().note(turmoil::elapsed(), &format!("disk {disk} is drained"));
             let drain = async move |node: Node| node.cluster.command_disk(&disk, DiskCommand::Drain).await;
             machine.door.visit(drain).await.map_err(|_| "the node has stopped")??;
+            while machine.status().is_some_and(|status| status.open_slots == 0) {
+                sleep(LOOK_PERIOD).await;
+            }
             oracle.look_until_busy().await?;
         }
         for _ in 0..parity {
