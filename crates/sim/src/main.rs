@@ -48,6 +48,10 @@ struct Arguments {
     /// Replace a disk while another hangs and a third is slow, and check that repair and deletion finish.
     #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
     sick_disks: bool,
+    /// Fail disks of one node while it rebuilds or rebalances, and check that repair proceeds in the order of risk.
+    #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
+    #[arg(conflicts_with = "sick_disks")]
+    risk: bool,
     /// Print every event of the simulation run. Ignored with --cuts, or if --runs is above 1.
     #[arg(long)]
     trace: bool,
@@ -101,6 +105,7 @@ fn main() -> ExitCode {
                 has_tables: tables,
                 tests_promises: promise,
                 has_sick_disks: arguments.sick_disks,
+                tests_risk_order: arguments.risk,
                 is_verbose: trace,
             };
             print(&arguments, &simulation.run())
@@ -172,6 +177,7 @@ fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
         ("--tables", tables),
         ("--promise", promise),
         ("--sick-disks", arguments.sick_disks),
+        ("--risk", arguments.risk),
         ("--careless", careless),
     ];
     let mut flags = vec![format!("--seed={seed}"), format!("--seconds={seconds}")];

@@ -36,6 +36,7 @@ mod power;
 mod promise;
 mod references;
 mod release;
+mod risk_order;
 mod shadow;
 mod sick_disks;
 mod sites;
@@ -105,6 +106,8 @@ pub struct Simulation {
     pub tests_promises: bool,
     /// Whether a test of repair beside a hung and a slow disk replaces the other workloads.
     pub has_sick_disks: bool,
+    /// Whether a test of the order of repair replaces the other workloads.
+    pub tests_risk_order: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -146,6 +149,8 @@ impl Simulation {
                 sick_disks::run(self, &mut sim, &history)
             } else if self.tests_promises {
                 promise::run(self, &mut sim, &history)
+            } else if self.tests_risk_order {
+                risk_order::run(self, &mut sim, &history)
             } else {
                 self.run_in(&mut sim, &history)
             }
