@@ -62,7 +62,7 @@ def test_errors_and_a_replacement_are_shown_after_a_restart(make_server, open_ta
     errors = disk_at(server, rotten)["errors"]
     server.restart()
     assert 0 < errors["corrupt"] <= disk_at(server, rotten)["errors"]["corrupt"]
-    assert re.search(rf"USED +FREE +ERRORS.*0 I/O, \d checksum.*ago: Replaced disk {old[:8]}", said(server, "info"), re.S)
+    assert re.search(rf"RECLAIMABLE +FREE +ERRORS.*0 I/O, \d checksum.*ago: Replaced disk {old[:8]}", said(server, "info"), re.S)
     tab.log_in().go("disk", disk=old)
     tab.follow(f"disk {disk_at(server, swapped)['id'][:8]}")
     tab.sees(f"Replaced disk {old[:8]}")

@@ -75,7 +75,7 @@ def test_admin_finds_its_server_as_the_client_does(cli, store, far):
     assert disks("--profile", "far", AWS_ENDPOINT_URL=None) == there
     cli("admin", "info", "--alias", "typo", code=1, said="alias typo not found")
     cli("admin", "info", "--alias", "far", "--profile", "far", code=2, said="only one")
-    assert re.search("USED +FREE +ERRORS", cli("admin", "disk", "list"))
+    assert re.search("RECLAIMABLE +FREE +ERRORS", cli("admin", "disk", "list"))
     assert re.search("1 +up +leader +2 of 2", cli("admin", "node", "list"))
     with urllib.request.urlopen(f"{store.endpoint}/-/health/live") as response:
         assert "stonecrop-" not in str(response.headers)

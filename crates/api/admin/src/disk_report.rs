@@ -1,15 +1,29 @@
 //! Converts the reports about disks to admin API types.
 
 use admin_wire::cluster::Disk;
-use admin_wire::disks::{DiskErrors, DiskEvent, DiskSpace};
+use admin_wire::disks::{DiskErrors, DiskEvent, DiskSpace, DiskUsage};
 use cluster::{Cluster, DiskOverview};
 
 /// Describes a disk.
 pub(crate) fn disk(disk: DiskOverview) -> Disk {
-    let DiskOverview { id, node, path, state, full, weight, slots, kind, is_draining, has_mirror, space, history } =
-        disk;
+    let DiskOverview {
+        id,
+        node,
+        path,
+        state,
+        full,
+        weight,
+        slots,
+        kind,
+        is_draining,
+        has_mirror,
+        space,
+        usage,
+        history,
+    } = disk;
     Disk {
         space: space.map(|space| DiskSpace { used: space.used, free: space.free }),
+        usage: usage.map(|usage| DiskUsage { live: usage.live, reclaimable: usage.reclaimable }),
         errors: history.as_ref().map(|history| DiskErrors { io: history.errors.io, corrupt: history.errors.corrupt }),
         events: history.into_iter().flat_map(|history| history.events).map(event).collect(),
         state: state.to_owned().into(),

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use crate::bundles::SmallObjects;
 use crate::classes::{Class, Rewrite, Suggestion};
-use crate::disks::{DiskErrors, DiskEvent, DiskSpace, StartCommand};
+use crate::disks::{DiskErrors, DiskEvent, DiskSpace, DiskUsage, StartCommand};
 use crate::words::words;
 use crate::work::{Progress, Unreadable};
 
@@ -226,6 +226,8 @@ pub struct Disk {
     pub mirror: Option<bool>,
     /// The used and free space. Null if the disk does not respond. Not reported by releases up to 0.6.1.
     pub space: Option<DiskSpace>,
+    /// The live and reclaimable bytes. Null if the disk does not respond. Not reported by releases up to 0.7.
+    pub usage: Option<DiskUsage>,
     /// The errors of the disk. Null below feature level 7.
     pub errors: Option<DiskErrors>,
     /// The last ten events of the disk, newest first. They are recorded from feature level 7 on.

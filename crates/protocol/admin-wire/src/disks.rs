@@ -14,6 +14,15 @@ pub struct DiskSpace {
     pub free: u64,
 }
 
+/// The division of a disk's files into live and reclaimable bytes. Both include its mirror of the metadata.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DiskUsage {
+    /// The size of the shards and the metadata that are in use.
+    pub live: u64,
+    /// The space of deleted data and of padding, which compaction can free.
+    pub reclaimable: u64,
+}
+
 /// The numbers of errors on a disk. They persist across restarts, and repair does not reduce them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DiskErrors {

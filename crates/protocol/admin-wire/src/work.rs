@@ -257,6 +257,24 @@ pub struct Reclaimed {
     /// The work on small objects. Absent while it is still running, and until bundling begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub small_objects: Option<ReclaimedMembers>,
+    /// The compaction of the disks. Present only if `all` was requested. Releases up to 0.7 do not compact on request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compaction: Option<Compaction>,
+}
+
+/// The progress or the result of a requested compaction on all nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Compaction {
+    /// Whether the work has ended.
+    pub finished: bool,
+    /// The current activity, as a phrase.
+    pub activity: String,
+    /// The bytes by which the files on the disks have shrunk since the request. Concurrent writes reduce the number.
+    pub freed_bytes: u64,
+    /// The reclaimable bytes that remain.
+    pub reclaimable_bytes: u64,
+    /// The reasons why some space was not freed.
+    pub obstacles: Vec<String>,
 }
 
 /// The result of garbage collection in the bundles of small objects.

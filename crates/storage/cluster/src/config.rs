@@ -115,6 +115,8 @@ pub struct ClusterConfig {
     pub disk_index_bytes: usize,
     /// The settings that determine when disks compact and checkpoint.
     pub maintenance: Maintenance,
+    /// The time without requests after which a disk or the metadata is compacted more thoroughly.
+    pub idle_time: Duration,
     /// Settings of the metadata engine.
     pub meta: MetaConfig,
     /// The size up to which the kernel's cache is expected to hold a metadata mirror, in bytes.
@@ -148,6 +150,7 @@ impl ClusterConfig {
             disk_queue_bytes: 64 << 20,
             disk_index_bytes: 128 << 20,
             maintenance: Maintenance::Background,
+            idle_time: Duration::from_secs(30),
             meta: MetaConfig::default(),
             cached_metadata_bytes_max: u64::MAX,
             propose_deadline: Duration::from_secs(10),

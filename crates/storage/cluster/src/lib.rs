@@ -10,6 +10,7 @@
 //! * `health/`: detection of failed, stalled and full nodes, the health status, capacity and speed tests.
 //! * `raft/`: the consensus runtime. `timekeeping/` supplies its timestamps.
 //! * `rpc/`, `security/` and `shards/`: calls between nodes, their certificates, and access to remote disks.
+//! * `space/`: the live and reclaimable bytes of each disk, and compaction on all nodes.
 //! * `admin/`: operator queries and commands.
 //! * `controller` and `tables`: the leader's management of voters, lost disks and the placement tables.
 //! * `pools` and `topology/`: the storage classes, the table of each pool, and their publication on this node.
@@ -52,6 +53,7 @@ mod rebuild_priority;
 mod rpc;
 mod security;
 mod shards;
+mod space;
 mod start;
 mod staying_nodes;
 mod tables;
@@ -94,6 +96,7 @@ pub use raft::QuorumWait;
 pub use read_watermark::ReadWatermark;
 pub use security::ClusterSecret;
 pub use shards::RemoteDisk;
+pub use space::{CompactionRun, DiskUsage};
 pub use topology::{NoGroup, SeenDisks, Topology};
 pub use upgrade::{NodeReach, Upgrade};
 pub use witness::Proof;

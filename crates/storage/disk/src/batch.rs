@@ -84,6 +84,11 @@ impl Task {
         }
     }
 
+    /// Returns whether the task rewrites an existing record.
+    pub(crate) fn is_copy(&self) -> bool {
+        matches!(self, Self::Move { .. } | Self::MoveTombstone { .. })
+    }
+
     /// Returns whether the task's record starts at a sector boundary. Tasks that may use the reserve stay dense.
     fn is_aligned(&self) -> bool {
         matches!(self, Self::Put(shard) if is_aligned(shard.framed.payload().len()))
@@ -105,6 +110,9 @@ pub(crate) struct Batch {
     pub(crate) appends: u64,
     pub(crate) appended_bytes: u64,
     pub(crate) deletes: u64,
+    pub(crate) copied_bytes: u64,
+    /// The bytes that align the records and the end of the batch.
+    pub(crate) padding: u64,
 }
 
 impl Batch {
@@ -121,6 +129,8 @@ impl Batch {
             appends: 0,
             appended_bytes: 0,
             deletes: 0,
+            copied_bytes: 0,
+            padding: 0,
         }
     }
 
@@ -144,6 +154,7 @@ impl Batch {
                 let identity = shard.framed.identity();
                 if !self.touched.contains(&identity) && holds(&identity, State::Live, *source)? {
                     self.add_shard(shard);
+                    self.copied_bytes += shard.framed.payload().len() as u64;
                 }
             }
             Task::Delete(identities) => {
@@ -206,6 +217,7 @@ impl Batch {
         let size = usize::try_from(self.end.next_multiple_of(BATCH_ALIGNMENT) - self.end).expect("less than a sector");
         if 0 < size {
             self.buffers.push(Bytes::from_static(&ZEROS[..size]));
+            self.padding += size as u64;
         }
     }
 

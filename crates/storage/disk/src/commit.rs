@@ -6,6 +6,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -24,6 +25,9 @@ use crate::{Error, Result, superblock};
 /// Maximum size of a batch in bytes, which bounds the commit latency. A single job may exceed it.
 const BATCH_SIZE_MAX: u64 = 16 << 20;
 
+/// While space is short, compaction and deletions grow an extent by the usual increment divided by this number.
+const SHORT_STEP_SHARE: u64 = 4;
+
 /// The open extent, to which records are appended.
 struct Active {
     extent: Extent,
@@ -31,6 +35,25 @@ struct Active {
     /// Offset in the open extent at which the next batch starts.
     next: u64,
     allocated: u64,
+    /// Offset up to which new shards may use the allocation. The rest was taken from the reserve.
+    granted: u64,
+}
+
+/// The space that a record gets in an extent, as offsets.
+struct Allocation {
+    size: u64,
+    /// See [`Active::granted`].
+    granted: u64,
+}
+
+impl Active {
+    /// Returns the offset up to which records of `purpose` fit without a look at the free space.
+    fn limit(&self, purpose: Purpose) -> u64 {
+        match purpose {
+            Purpose::Shard | Purpose::ShardInReserve(_) => self.granted,
+            Purpose::Copy | Purpose::Tombstone => self.allocated,
+        }
+    }
 }
 
 /// The only worker that writes records to the disk's extents.
@@ -73,9 +96,9 @@ impl Writer {
         }
     }
 
-    /// Fails one job. Triggers compaction if the disk is full.
+    /// Fails one job. Triggers compaction if the disk is full, unless compaction itself lacks the space.
     fn refuse(&self, job: Option<Job>, error: Error) {
-        if matches!(error, Error::Full { .. }) {
+        if matches!(error, Error::Full { .. }) && !job.as_ref().is_some_and(|job| job.task.is_copy()) {
             self.wakeup.now();
         }
         respond(job, Err(error));
@@ -86,7 +109,7 @@ impl Writer {
         let sizes = self.device.sizes;
         let Some(active) = &self.active else { return self.start_extent(size, purpose) };
         let end = active.next + size + self.margin(purpose);
-        if end <= active.allocated {
+        if end <= active.limit(purpose) {
             return Ok(());
         }
         if end <= sizes.extent { self.grow(end, purpose) } else { self.start_extent(size, purpose) }
@@ -104,8 +127,12 @@ impl Writer {
     fn grow(&mut self, end: u64, purpose: Purpose) -> Result<()> {
         let device = self.device.clone();
         let active = self.active.as_mut().expect("the caller checked that an extent is open");
-        let generous = end.next_multiple_of(device.sizes.step).min(device.sizes.extent);
-        device.admit(generous - active.allocated, purpose)?;
+        let Allocation { size, granted } = device.admit(active.next..end, purpose)?;
+        let generous = size.min(device.sizes.extent);
+        if generous <= active.allocated {
+            active.granted = granted.min(active.allocated);
+            return Ok(());
+        }
         let allocated = match extent::allocate(&*active.file, generous) {
             Err(error) if is_full(&error) && purpose != Purpose::Shard => {
                 let modest = end.next_multiple_of(BATCH_ALIGNMENT);
@@ -116,6 +143,8 @@ impl Writer {
         match allocated.and_then(|size| active.file.sync_data().map(|()| size)) {
             Ok(size) => {
                 active.allocated = size;
+                active.granted = granted.min(size);
+                self.publish_preallocated();
                 Ok(())
             }
             Err(error) => Err(self.abandon_extent("grow", error)),
@@ -126,8 +155,8 @@ impl Writer {
     fn start_extent(&mut self, size: u64, purpose: Purpose) -> Result<()> {
         let device = self.device.clone();
         let end = RECORDS_START + size + self.margin(purpose);
-        let (generous, modest) = (end.next_multiple_of(device.sizes.step), end.next_multiple_of(BATCH_ALIGNMENT));
-        device.admit(generous, purpose)?;
+        let Allocation { size: generous, granted } = device.admit(0..end, purpose)?;
+        let modest = end.next_multiple_of(BATCH_ALIGNMENT);
         let mut nonce = [0; 8];
         device.entropy.fill(&mut nonce);
         let nonce = u64::from_le_bytes(nonce);
@@ -150,13 +179,20 @@ impl Writer {
         self.seal()?;
         let extent = Extent { id, nonce, end: RECORDS_START, is_sealed: false };
         device.extents.insert_open(extent, file.clone());
-        self.active = Some(Active { extent, file, next: RECORDS_START, allocated });
+        self.active = Some(Active { extent, file, next: RECORDS_START, allocated, granted: granted.min(allocated) });
+        self.publish_preallocated();
         Ok(())
+    }
+
+    fn publish_preallocated(&self) {
+        let unused = self.active.as_ref().map_or(0, |active| active.allocated.saturating_sub(active.next));
+        self.device.demand.preallocated.store(unused, Ordering::Relaxed);
     }
 
     /// Seals the open extent, if there is one, and returns its unused space to the file system.
     fn seal(&mut self) -> Result<()> {
         let Some(active) = self.active.take() else { return Ok(()) };
+        self.publish_preallocated();
         let Extent { id: extent, nonce, end, .. } = active.extent;
         let event = Event::Sealed { extent, nonce, end };
         self.device.extent_log.lock().append(event).map_err(|error| self.device.lost_extent_log(&error))?;
@@ -192,6 +228,8 @@ impl Writer {
             self.device.counters.appends.add(batch.appends);
             self.device.counters.appended_bytes.add(batch.appended_bytes);
             self.device.counters.deletes.add(batch.deletes);
+            self.device.counters.copied_bytes.add(batch.copied_bytes);
+            self.publish_preallocated();
             self.device.counters.records.add(batch.changes.len() as u64);
             if batch.deletes != 0 {
                 self.wakeup.now();
@@ -214,8 +252,11 @@ impl Writer {
     fn assemble(&mut self, waiting: &mut VecDeque<Job>) -> Batch {
         let active = self.active.as_ref().expect("the caller opened an extent");
         let mut batch = Batch::new(active.next, active.extent);
+        let mut is_first = true;
         while let Some((size, purpose)) = waiting.front().and_then(|job| job.task.need()) {
-            let fits = batch.end + size + self.margin(purpose) <= active.allocated;
+            // The caller's check covers the first job, which may have been admitted to the reserve.
+            let limit = if std::mem::take(&mut is_first) { active.allocated } else { active.limit(purpose) };
+            let fits = batch.end + size + self.margin(purpose) <= limit;
             let is_long = !batch.jobs.is_empty() && BATCH_SIZE_MAX < batch.end + size - batch.start;
             if !fits || is_long {
                 break;
@@ -249,6 +290,8 @@ impl Writer {
         }
         active.extent.end = batch.end;
         active.next = batch.end.next_multiple_of(BATCH_ALIGNMENT);
+        let has_copies = batch.jobs.iter().any(|job| job.task.is_copy());
+        device.paddings.add(active.extent.id, batch.padding, if has_copies { batch.padding } else { 0 });
         device.extents.set_end(active.extent.id, batch.end);
         let applied = device.index.apply(&batch.changes, Position { extent: active.extent.id, offset: active.next });
         // If the index update fails, the records are durable but not indexed. Recovery replays them when the disk is
@@ -272,21 +315,31 @@ impl Writer {
 }
 
 impl Device {
-    /// Refuses to allocate extent space for a new shard if that would use the reserved free space.
-    fn admit(&self, growth: u64, purpose: Purpose) -> Result<()> {
+    /// Returns the allocation of an extent in which a record needs the bytes `needed`. Refuses a new shard that would
+    /// use the reserve. The last free bytes are granted in less than a whole increment.
+    fn admit(&self, needed: Range<u64>, purpose: Purpose) -> Result<Allocation> {
         let kept_free = match purpose {
             Purpose::Shard => self.reserve(),
             Purpose::ShardInReserve(Allowance::CollectionSpace) => self.base_reserve(),
             Purpose::ShardInReserve(Allowance::HalfReserve) => self.base_reserve() / 2,
-            Purpose::Copy | Purpose::Tombstone => return Ok(()),
+            Purpose::Copy | Purpose::Tombstone => {
+                let share = if self.demand.is_short.load(Ordering::Relaxed) { SHORT_STEP_SHARE } else { 1 };
+                let step = (self.sizes.step / share).next_multiple_of(BATCH_ALIGNMENT);
+                return Ok(Allocation { size: needed.end.next_multiple_of(step), granted: 0 });
+            }
         };
         let space = self.files.space(&self.directory);
         let space = space.map_err(|error| self.io_error("statfs", self.directory.clone(), error))?;
-        if space.available < growth + kept_free {
-            return Err(self.refuse());
+        let room = self.room(space.available);
+        let end_beside = |kept: u64| needed.start + room.saturating_sub(kept) / BATCH_ALIGNMENT * BATCH_ALIGNMENT;
+        let size = (needed.end - needed.start).next_multiple_of(BATCH_ALIGNMENT);
+        if end_beside(kept_free) < needed.end {
+            return Err(self.refuse_until(size));
         }
-        self.set_full(space.available < growth + self.reserve());
-        Ok(())
+        self.demand.refused.store(size, Ordering::Relaxed);
+        self.set_full(end_beside(self.reserve()) < needed.end);
+        let size = needed.end.next_multiple_of(self.sizes.step).min(end_beside(kept_free));
+        Ok(Allocation { size, granted: end_beside(self.reserve()) })
     }
 
     /// Makes the superblock announce records of `version`. Older releases then refuse the disk, instead of discarding
@@ -309,7 +362,14 @@ impl Device {
         self.check().err().unwrap_or_else(|| self.trouble(error))
     }
 
+    /// Marks the disk as full after the file system has refused space.
     fn refuse(&self) -> Error {
+        self.refuse_until(self.sizes.step)
+    }
+
+    /// Marks the disk as full until it has `needed` bytes beside its reserve.
+    fn refuse_until(&self, needed: u64) -> Error {
+        self.demand.refused.store(needed, Ordering::Relaxed);
         self.set_full(true);
         self.full()
     }

@@ -14,6 +14,7 @@ use crate::device::Device;
 use crate::disk::Shard;
 use crate::extent::{Access, Extent, RECORDS_START};
 use crate::extent_log::Event;
+use crate::garbage::{ExtentUse, Occasion};
 use crate::index::{Position, State};
 use crate::queue::Queue;
 use crate::read::read_whole;
@@ -22,14 +23,16 @@ use crate::report::{Damage, Finding};
 use crate::scan::{Item, Scanner};
 use crate::{Error, Result, truncation};
 
-/// Maximum payload bytes that compaction has in flight to the disk's writer.
-const IN_FLIGHT_BYTES_MAX: u64 = 8 << 20;
-/// Maximum number of records that compaction has in flight to the disk's writer.
-const IN_FLIGHT_RECORDS_MAX: usize = 256;
+/// Maximum payload bytes of a group of copies. One group is read while the disk's writer stores the previous one.
+const GROUP_BYTES_MAX: u64 = 4 << 20;
+/// Maximum number of records in a group of copies.
+const GROUP_RECORDS_MAX: usize = 256;
 /// Number of shards whose record counts are decremented under one acquisition of the index lock.
 const RELEASE_BATCH: usize = 1024;
-/// Garbage threshold for compaction when the disk is full, in percent.
-const GARBAGE_PERCENT_WHEN_FULL: u64 = 10;
+/// The disks on one file system take turns while it has less space than this many extents.
+const SHARED_EXTENTS_MIN: u64 = 32;
+/// The longest wait for the turn. The disk that has it may hang.
+const TURN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of extents that may stay above the garbage threshold while further deletions are expected. An extent with at
 /// least `GARBAGE_PERCENT_NEVER_DEFERRED` percent of garbage is compacted regardless.
 const DEFERRED_EXTENTS_MAX: usize = 2;
@@ -40,6 +43,19 @@ const SMALL_EXTENTS_MAX: usize = 8;
 /// The time after which a run frees space without pauses. It bounds the delay of further compactions, index merges and
 /// checkpoints, which share one worker.
 const PACED_TIME_MAX: Duration = Duration::from_secs(20);
+
+/// The result of one step of a sweep, which compacts all extents that have garbage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SweepStep {
+    /// The step has worked on one extent. Others may remain.
+    Advanced,
+    /// No garbage remains that is worth compacting.
+    Finished,
+    /// The remaining extents with garbage have shards that await repair.
+    Damaged,
+    /// The file system has no space for the live records of the remaining extents.
+    NoRoom,
+}
 
 /// The compactor, which copies live records out of extents so that the extents can be deleted.
 pub(crate) struct Compactor {
@@ -54,61 +70,109 @@ impl Compactor {
     pub(crate) async fn run(&self) -> Result<u64> {
         let mut removed = 0;
         let paced_until = self.clock.monotonic() + PACED_TIME_MAX;
-        let merges_small = SMALL_EXTENTS_MAX <= self.small_extents().len();
-        while let Some(extent) = self.worst_extent().or_else(|| self.small_extents().pop().filter(|_| merges_small)) {
-            self.device.health.require_service()?;
-            if self.empty(&extent).await? {
-                if let Some(file) = self.retire(&extent)? {
-                    self.free(file, paced_until).await;
-                }
-                self.device.counters.compacted_extents.add(1);
-                removed += 1;
-            }
+        let small_count = self.device.extent_uses().iter().filter(|it| self.is_small(it) && !it.is_damaged).count();
+        loop {
+            let available = self.measure_available();
+            let mut candidates = self.device.extent_uses();
+            candidates.retain(|it| !it.is_damaged && self.fits(it, available));
+            let occasion = if self.device.note_shortage(available) {
+                Some(Occasion::Shortage)
+            } else {
+                (self.device.is_idle() && !self.is_deferred()).then_some(Occasion::Idle)
+            };
+            let small = || candidates.iter().rfind(|it| SMALL_EXTENTS_MAX <= small_count && self.is_small(it));
+            let Some(chosen) = self.choose(&candidates, occasion).or_else(small) else { return Ok(removed) };
+            let gives_way = || occasion == Some(Occasion::Idle) && !self.device.is_idle();
+            removed += u64::from(self.compact(chosen.extent, available, paced_until, &gives_way).await?);
         }
-        Ok(removed)
+    }
+
+    /// Compacts the extent with the most garbage among those with a number up to `last`.
+    pub(crate) async fn sweep(&self, last: u32) -> Result<SweepStep> {
+        let available = self.measure_available();
+        let mut left = self.device.extent_uses();
+        left.retain(|it| it.extent.id <= last && it.is_worth(Occasion::Sweep, self.device.sizes.extent));
+        let Some(chosen) = worst(left.iter().filter(|it| !it.is_damaged && self.fits(it, available))) else {
+            return Ok(match left.first() {
+                None => SweepStep::Finished,
+                Some(it) if it.is_damaged => SweepStep::Damaged,
+                Some(_) => SweepStep::NoRoom,
+            });
+        };
+        self.compact(chosen.extent, available, self.clock.monotonic() + PACED_TIME_MAX, &|| false).await?;
+        Ok(SweepStep::Advanced)
+    }
+
+    /// Empties and deletes one extent, and seals it first if it is open. Returns whether the extent is gone.
+    async fn compact(
+        &self,
+        extent: Extent,
+        available: u64,
+        paced_until: Duration,
+        gives_way: &(dyn Fn() -> bool + Sync),
+    ) -> Result<bool> {
+        self.device.health.require_service()?;
+        let turn = self.device.demand.turn.lock().clone();
+        let _turn = match available < SHARED_EXTENTS_MIN * self.device.sizes.extent {
+            true => env::timeout(&*self.clock, TURN_TIMEOUT, turn.0.lock()).await,
+            false => None,
+        };
+        self.device.seal(&self.writer, &extent).await?;
+        // The open extent may have grown before it was sealed.
+        let extent = self.device.extents.get(extent.id).filter(|extent| extent.is_sealed).ok_or(Error::Closed)?;
+        if !self.empty(&extent, gives_way).await? {
+            return Ok(false);
+        }
+        if let Some(file) = self.retire(&extent)? {
+            self.free(file, paced_until).await;
+        }
+        self.device.paddings.remove(extent.id);
+        self.device.counters.compacted_extents.add(1);
+        Ok(true)
+    }
+
+    /// Returns the free bytes of the file system. If it cannot tell, the copies find out whether they fit.
+    fn measure_available(&self) -> u64 {
+        self.device.files.space(&self.device.directory).map_or(u64::MAX, |space| space.available)
+    }
+
+    /// Returns whether the live records of an extent can be copied. A partial copy would use up the last free space.
+    fn fits(&self, candidate: &ExtentUse, available: u64) -> bool {
+        let needed = candidate.live + self.device.sizes.margin + RECORDS_START;
+        candidate.live == 0 || needed <= self.device.room(available)
     }
 
     /// Frees the space of a retired extent.
     async fn free(&self, file: Arc<dyn File>, paced_until: Duration) {
-        let may_wait = || self.clock.monotonic() < paced_until && !self.device.is_full() && !self.writer.is_closed();
+        let is_short = || self.device.is_full() || self.device.demand.is_short.load(Ordering::Relaxed);
+        let may_wait = || self.clock.monotonic() < paced_until && !is_short() && !self.writer.is_closed();
         if let Err(error) = truncation::shorten(&*self.clock, &*file, may_wait).await {
             tracing::warn!(disk = %self.device.path.display(), %error, "cannot truncate a deleted extent");
         }
     }
 
-    /// Returns the sealed extent with the highest garbage ratio, if that ratio reaches the threshold. Extents with
-    /// damaged shards are skipped until they are repaired, because their intact blocks may be the last copy.
-    fn worst_extent(&self) -> Option<Extent> {
-        let threshold = if self.device.is_full() { GARBAGE_PERCENT_WHEN_FULL } else { self.garbage_percent_max };
-        let candidates = self.intact_extents().map(|(extent, live)| {
-            let size = (extent.end - RECORDS_START).max(1);
-            (100 * size.saturating_sub(live) / size, extent)
-        });
-        let candidates: Vec<(u64, Extent)> = candidates.filter(|(percent, _)| threshold <= *percent).collect();
-        let may_wait = self.device.expects_deletions.load(Ordering::Relaxed)
-            && !self.device.is_full()
-            && candidates.len() <= DEFERRED_EXTENTS_MAX;
-        let worst = candidates.into_iter().max_by_key(|(percent, extent)| (*percent, std::cmp::Reverse(extent.id)));
-        worst.filter(|(percent, _)| !may_wait || GARBAGE_PERCENT_NEVER_DEFERRED <= *percent).map(|(_, extent)| extent)
+    /// Returns the candidate with the highest garbage ratio, if that reaches the threshold or is worth the `occasion`.
+    fn choose<'a>(&self, candidates: &'a [ExtentUse], occasion: Option<Occasion>) -> Option<&'a ExtentUse> {
+        let is_due = |it: &&ExtentUse| {
+            (it.extent.is_sealed && it.has_garbage_percent(self.garbage_percent_max))
+                || occasion.is_some_and(|occasion| it.is_worth(occasion, self.device.sizes.extent))
+        };
+        let due = || candidates.iter().filter(is_due);
+        let may_wait = occasion.is_none() && self.is_deferred() && due().count() <= DEFERRED_EXTENTS_MAX;
+        worst(due()).filter(|it| !may_wait || it.has_garbage_percent(GARBAGE_PERCENT_NEVER_DEFERRED))
     }
 
-    fn small_extents(&self) -> Vec<Extent> {
-        let is_small = |extent: &Extent| extent.end < self.device.sizes.extent / 4;
-        self.intact_extents().map(|(extent, _)| extent).filter(is_small).collect()
+    fn is_deferred(&self) -> bool {
+        self.device.expects_deletions.load(Ordering::Relaxed)
     }
 
-    /// Returns the sealed extents that have no damaged shards, each with its live bytes.
-    fn intact_extents(&self) -> impl Iterator<Item = (Extent, u64)> {
-        let sealed = self.device.extents.all().into_iter().filter(|extent| extent.is_sealed);
-        sealed.filter_map(|extent| {
-            let tally = self.device.index.tally(extent.id);
-            (tally.damaged == 0).then_some((extent, tally.bytes))
-        })
+    fn is_small(&self, candidate: &ExtentUse) -> bool {
+        candidate.extent.is_sealed && candidate.extent.end < self.device.sizes.extent / 4
     }
 
     /// Copies the live records out of `extent`. Returns `false` if the index still references the extent, which happens
-    /// when damaged shards were found and quarantined.
-    async fn empty(&self, extent: &Extent) -> Result<bool> {
+    /// when damaged shards were found and quarantined, or when the copying `gives_way` to requests.
+    async fn empty(&self, extent: &Extent, gives_way: &(dyn Fn() -> bool + Sync)) -> Result<bool> {
         if !self.device.extents.exists(extent.id).map_err(|error| self.read_error(extent, error))? {
             self.device.check()?;
             self.bury_unseen(extent).await?;
@@ -118,6 +182,9 @@ impl Compactor {
         let mut scanner = Scanner::sealed(file.clone(), extent, RECORDS_START);
         let mut copies = Copies::new(&self.writer);
         while let Some(item) = scanner.next().map_err(|error| self.read_error(extent, error))? {
+            if gives_way() {
+                return copies.finish().await.map(|()| false);
+            }
             let header = match item {
                 Item::Record(header) => header,
                 Item::Damage { range, .. } => {
@@ -222,6 +289,11 @@ impl Device {
     /// Seals an extent in which damage was found, if it is still open. Otherwise crash recovery could mistake the
     /// damage for a torn tail and drop the records after it. Durable on return.
     pub(crate) async fn seal_damaged(&self, writer: &Queue<Job>, extent: &Extent) -> Result<()> {
+        self.seal(writer, extent).await
+    }
+
+    /// Seals `extent` if it is still open. Durable on return.
+    async fn seal(&self, writer: &Queue<Job>, extent: &Extent) -> Result<()> {
         let mut copies = Copies::new(writer);
         if !extent.is_sealed {
             copies.submit(Task::Seal { extent: extent.id }).await?;
@@ -241,20 +313,27 @@ impl Device {
     }
 }
 
+/// Returns the extent with the highest garbage ratio, and the oldest of equal ones.
+fn worst<'a>(candidates: impl Iterator<Item = &'a ExtentUse>) -> Option<&'a ExtentUse> {
+    candidates.max_by_key(|it| (it.garbage_ratio(), std::cmp::Reverse(it.extent.id)))
+}
+
 pub(crate) fn shard_of(framed: erasure::FramedShard, header: &Header) -> Shard {
     Shard { framed, group: header.group, epoch: header.epoch, intent_epoch: header.intent_epoch }
 }
 
-/// Tasks that another worker has submitted to the writer. The number in flight is limited to bound memory use.
+/// Tasks that another worker submits to the writer. They are queued in groups, which bounds the memory use, and lets
+/// the records of a group share the padding of a batch.
 struct Copies<'a> {
     writer: &'a Queue<Job>,
     waiting: Vec<oneshot::Receiver<Result<()>>>,
+    group: Vec<Task>,
     bytes: u64,
 }
 
 impl<'a> Copies<'a> {
     fn new(writer: &'a Queue<Job>) -> Self {
-        Self { writer, waiting: Vec::new(), bytes: 0 }
+        Self { writer, waiting: Vec::new(), group: Vec::new(), bytes: 0 }
     }
 
     async fn submit(&mut self, task: Task) -> Result<()> {
@@ -262,18 +341,25 @@ impl<'a> Copies<'a> {
             Task::Move { shard, .. } => shard.framed.payload().len() as u64,
             _ => 0,
         };
-        let (done, receiver) = oneshot::channel();
-        let job = Job { task, done, permits: Vec::new() };
-        self.writer.push(job).map_err(|_| Error::Closed)?;
-        self.waiting.push(receiver);
-        if IN_FLIGHT_RECORDS_MAX <= self.waiting.len() || IN_FLIGHT_BYTES_MAX <= self.bytes {
-            self.wait().await?;
+        self.group.push(task);
+        if GROUP_RECORDS_MAX <= self.group.len() || GROUP_BYTES_MAX <= self.bytes {
+            self.queue_group().await?;
+        }
+        Ok(())
+    }
+
+    async fn queue_group(&mut self) -> Result<()> {
+        self.wait().await?;
+        self.bytes = 0;
+        for task in self.group.drain(..) {
+            let (done, receiver) = oneshot::channel();
+            self.writer.push(Job { task, done, permits: Vec::new() }).map_err(|_| Error::Closed)?;
+            self.waiting.push(receiver);
         }
         Ok(())
     }
 
     async fn wait(&mut self) -> Result<()> {
-        self.bytes = 0;
         for receiver in self.waiting.drain(..) {
             receiver.await.map_err(|_| Error::Closed)??;
         }
@@ -281,6 +367,7 @@ impl<'a> Copies<'a> {
     }
 
     async fn finish(mut self) -> Result<()> {
+        self.queue_group().await?;
         self.wait().await
     }
 }

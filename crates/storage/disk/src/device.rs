@@ -10,8 +10,10 @@ use erasure::ShardIdentity;
 use parking_lot::Mutex;
 
 use crate::config::Sizes;
+use crate::demand::Demand;
 use crate::extent::Extents;
 use crate::extent_log::ExtentLog;
+use crate::garbage::Paddings;
 use crate::health::{Counters, Health};
 use crate::index::{Entry, Index, Position, is_damage};
 use crate::report::{Stats, Usage};
@@ -45,6 +47,8 @@ pub(crate) struct Device {
     pub(crate) expects_deletions: AtomicBool,
     /// The number of deleted shards at the last search for garbage in the open extent.
     pub(crate) deletes_examined: AtomicU64,
+    pub(crate) demand: Demand,
+    pub(crate) paddings: Paddings,
     /// The directory lock. Held until the disk is closed or its last worker has stopped.
     pub(crate) lock: Mutex<Option<Box<dyn FileLock>>>,
 }
@@ -129,6 +133,7 @@ impl Device {
             io_errors: counters.io_errors.value(),
             extents: self.extents.count(),
             compacted_extents: counters.compacted_extents.value(),
+            copied_bytes: counters.copied_bytes.value(),
             scrubbed_bytes: counters.scrubbed_bytes.value(),
         }
     }
@@ -140,9 +145,10 @@ impl Device {
         let was_full = self.is_full();
         let space = self.files.space(&self.path);
         let space = space.map_err(|error| self.io_error("statfs", self.path.clone(), error))?;
-        if was_full && self.reserve() + self.sizes.step <= space.available {
+        if was_full && self.reserve() + self.demand.refused.load(Ordering::Relaxed) <= self.room(space.available) {
             self.set_full(false);
         }
+        self.note_shortage(space.available);
         let live = self.index.total();
         Ok(Usage {
             total: space.total,

@@ -105,6 +105,7 @@ pub(crate) struct Counters {
     pub(crate) corrupt_blocks: Counter,
     pub(crate) io_errors: Counter,
     pub(crate) compacted_extents: Counter,
+    pub(crate) copied_bytes: Counter,
     pub(crate) scrubbed_bytes: Counter,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A write enters through [`Disk::append`] and waits in `commit` for a shared sync (group commit). A read looks up the
 //! record's position in `index` and verifies the checksums of the data it reads. `scrub` rereads all data to detect
-//! corruption. `compact` copies the live records out of extents that are mostly garbage. `recover` rebuilds the index
+//! corruption. `compact` copies the live records out of extents that have enough `garbage`. `recover` rebuilds the index
 //! from a checkpoint and the records after it.
 //!
 //! Invariant: an acknowledged shard either survives power loss or is reported as damaged. This crate is independent of
@@ -13,12 +13,14 @@ mod checkpoint;
 mod commit;
 mod compact;
 mod config;
+mod demand;
 mod device;
 mod disk;
 mod error;
 mod extent;
 mod extent_log;
 mod frame;
+mod garbage;
 mod health;
 mod index;
 mod maintenance;
@@ -33,7 +35,9 @@ mod superblock;
 mod truncation;
 
 pub use batch::Allowance;
+pub use compact::SweepStep;
 pub use config::{DiskConfig, Maintenance};
+pub use demand::CompactionTurn;
 pub use disk::{Disk, Shard};
 pub use error::{Error, Result};
 pub use record::{CHECKSUM_TABLE_OFFSET, payload_offset};

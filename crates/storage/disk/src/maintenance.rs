@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::oneshot;
 
 use crate::checkpoint;
-use crate::compact::Compactor;
+use crate::compact::{Compactor, SweepStep};
 use crate::config::{DiskConfig, Maintenance};
 use crate::device::Device;
 use crate::queue::{EndWithWorker, Queue};
@@ -18,6 +18,8 @@ pub(crate) enum MaintenanceTask {
     Look,
     /// Compacts extents, and reports the number of extents removed.
     Compact(oneshot::Sender<Result<u64>>),
+    /// Compacts one of the extents with a number up to the given one, whatever the garbage threshold.
+    Sweep(u32, oneshot::Sender<Result<SweepStep>>),
     /// Writes the final checkpoint and stops the worker.
     Close(oneshot::Sender<Result<()>>),
 }
@@ -80,6 +82,9 @@ impl Maintainer {
                     let result = self.tidy().await;
                     // A failed send is ignored, because the caller may have stopped waiting for the result.
                     let _ = done.send(result);
+                }
+                MaintenanceTask::Sweep(last, done) => {
+                    let _ = done.send(self.compactor.sweep(last).await);
                 }
                 MaintenanceTask::Close(done) => {
                     let _ = done.send(self.keep_index());

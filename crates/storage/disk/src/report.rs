@@ -157,6 +157,8 @@ pub struct Stats {
     pub extents: u64,
     /// Extents emptied and removed by compaction.
     pub compacted_extents: u64,
+    /// Payload bytes that compaction has copied.
+    pub copied_bytes: u64,
     /// Bytes read by scrubbing.
     pub scrubbed_bytes: u64,
 }

@@ -82,11 +82,11 @@ pub use error::{Error, Result};
 pub use etag::Etag;
 pub use keys::{ObjectEncryption, ObjectKeys};
 pub use maintenance::{
-    Background, BackupAges, BundleConfig, BundleReport, BundleSelection, ClassReport, Conversion, ConversionCursor,
-    Freshness, FsckReport, HealReport, LostVersion, LostVersions, Maintenance, NodeWork, Packer, PoolReport, Problem,
-    Queues, RebalanceReport, Reclaimed, RepairProgress, Retired, RewriteReport, Rewriter, Rewritten, ScrubProgress,
-    ScrubReport, ShardAudit, ShardAuditReport, ShardWork, Status, Tally, Unbundled, UnreadableWrite, VersionCursor,
-    Waiting, WorkReport,
+    Background, BackupAges, BundleConfig, BundleReport, BundleSelection, ClassReport, CompactionPhase,
+    CompactionReport, Conversion, ConversionCursor, Freshness, FsckReport, HealReport, LostVersion, LostVersions,
+    Maintenance, NodeWork, Packer, PoolReport, Problem, Queues, RebalanceReport, Reclaimed, RepairProgress, Retired,
+    RewriteReport, Rewriter, Rewritten, ScrubProgress, ScrubReport, ShardAudit, ShardAuditReport, ShardWork, Status,
+    Tally, Unbundled, UnreadableWrite, VersionCursor, Waiting, WorkReport,
 };
 pub use meta::record::PoolState;
 pub use object::{Attributes, Object, PartSummary};

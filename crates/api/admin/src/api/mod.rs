@@ -169,6 +169,7 @@ fn documented() -> OpenApiRouter<AdminState> {
         (routes!(work::start_heal), AnyOf(&[Action::AdminHeal])),
         (routes!(work::stop_heal), AnyOf(&[Action::AdminHeal])),
         (routes!(work::reclaim), AnyOf(&[Action::AdminHeal])),
+        (routes!(work::reclaim_progress), AnyOf(&[Action::AdminHeal])),
         (routes!(bundles::convert), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(work::held), AnyOf(&[Action::AdminDataUsageInfo])),
         (routes!(work::rebalance_status), AnyOf(&[Action::AdminServerInfo, Action::AdminRebalance])),

@@ -2,7 +2,7 @@
 
 use admin_wire::refusal::Code;
 use admin_wire::work::{
-    Done, HealStatus, Held, HeldSnapshot, LostVersion, LostVersions, Ordered, RebalanceStatus, Reclaimed,
+    Compaction, Done, HealStatus, Held, HeldSnapshot, LostVersion, LostVersions, Ordered, RebalanceStatus, Reclaimed,
     ReclaimedMembers, ScrubStatus,
 };
 use axum::Json;
@@ -10,7 +10,7 @@ use axum::extract::{Query, State};
 use cluster::Work;
 use http::StatusCode;
 use serde::Deserialize;
-use store::{BundleSelection, VersionCursor};
+use store::{BundleSelection, CompactionPhase, CompactionReport, VersionCursor};
 use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult};
@@ -86,9 +86,13 @@ pub(crate) async fn stop_heal(State(state): State<AdminState>) -> ApiResult<Done
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ReclaimScope {
-    /// Whether to rewrite every bundle that holds a deleted object. By default, a third of it must be deleted.
+    /// Whether to rewrite every bundle that holds a deleted object, and then to compact the disks of all nodes. By
+    /// default, a third of a bundle must be deleted.
     #[serde(default)]
     all: bool,
+    /// Whether to respond without waiting for the work.
+    #[serde(default)]
+    detach: bool,
 }
 
 /// Starts garbage collection of deleted small objects, and of the data that only deleted snapshots referenced.
@@ -102,14 +106,39 @@ pub(crate) async fn reclaim(
 ) -> ApiResult<Reclaimed> {
     refuse_read_only(&state)?;
     let selection = if scope.all { BundleSelection::All } else { BundleSelection::Due };
-    let done = state.maintenance.reclaim(selection).await?;
+    let done = if scope.detach {
+        state.maintenance.request_reclaim(selection);
+        None
+    } else {
+        state.maintenance.reclaim(selection).await?
+    };
+    if scope.all { reclaim_progress(State(state)).await } else { reclaimed(&state, done).await.map(Json) }
+}
+
+/// Reports the progress or the result of the latest garbage collection with `all` that this node has received.
+#[utoipa::path(get, path = "/admin/v2/reclaim/progress", tag = "work", responses((status = 200, body = Reclaimed)))]
+pub(crate) async fn reclaim_progress(State(state): State<AdminState>) -> ApiResult<Reclaimed> {
+    let (done, CompactionReport { phase, freed_bytes, reclaimable_bytes, obstacles }) =
+        state.maintenance.reclaim_progress()?;
+    let activity = match phase {
+        _ if done.is_some() => "finished",
+        CompactionPhase::Collecting => "collecting garbage",
+        CompactionPhase::Deleting => "waiting for deletions",
+        CompactionPhase::Compacting => "compacting",
+    };
+    let (finished, activity) = (done.is_some(), activity.to_owned());
+    let compaction = Some(Compaction { finished, activity, freed_bytes, reclaimable_bytes, obstacles });
+    Ok(Json(Reclaimed { compaction, ..reclaimed(&state, done).await? }))
+}
+
+async fn reclaimed(state: &AdminState, done: Option<store::Reclaimed>) -> Result<Reclaimed, Refused> {
     let is_bundling = state.maintenance.packer().report().await?.is_bundling;
     let small_objects = done.filter(|_| is_bundling).map(|done| ReclaimedMembers {
         bodies: done.retired.members,
         rewritten_bundles: done.rewritten.bundles,
         unreadable_bundles: done.rewritten.unreadable,
     });
-    Ok(Json(Reclaimed { writes: done.map(|done| done.retired.writes), small_objects }))
+    Ok(Reclaimed { writes: done.map(|done| done.retired.writes), small_objects, compaction: None })
 }
 
 /// Reports how much space each snapshot retains for data that its bucket no longer contains.

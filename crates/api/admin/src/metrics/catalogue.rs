@@ -189,6 +189,18 @@ const CAPACITY: &[Metric] = &[
         "Free space on the file system of each of this node's disks.",
     ),
     (Gauge, "stonecrop_disk_shard_bytes", &["disk", "path"], "Space that shards use on each of this node's disks."),
+    (
+        Gauge,
+        "stonecrop_disk_live_bytes",
+        &["disk", "path"],
+        "Space of the shards and the metadata in use on each of this node's disks.",
+    ),
+    (
+        Gauge,
+        "stonecrop_disk_reclaimable_bytes",
+        &["disk", "path"],
+        "Space that compaction can free on each of this node's disks.",
+    ),
 ];
 
 const REQUESTS: &[Metric] = &[

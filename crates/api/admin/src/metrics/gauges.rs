@@ -59,6 +59,8 @@ fn set_disks(seen: &Observation) {
         metrics::gauge!("stonecrop_disk_size_bytes", &labels).set(number(disk.total));
         metrics::gauge!("stonecrop_disk_free_bytes", &labels).set(number(disk.free));
         metrics::gauge!("stonecrop_disk_shard_bytes", &labels).set(number(disk.shards));
+        metrics::gauge!("stonecrop_disk_live_bytes", &labels).set(number(disk.usage.live));
+        metrics::gauge!("stonecrop_disk_reclaimable_bytes", &labels).set(number(disk.usage.reclaimable));
     }
 }
 

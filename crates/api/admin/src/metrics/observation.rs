@@ -48,6 +48,7 @@ pub(super) struct DiskSpace {
     pub(super) total: u64,
     pub(super) free: u64,
     pub(super) shards: u64,
+    pub(super) usage: cluster::DiskUsage,
 }
 
 /// The cached capacity, bucket usage and warnings of the cluster.
@@ -180,6 +181,7 @@ impl Observer {
                 total: usage.total,
                 free: usage.available,
                 shards: usage.live,
+                usage: cluster::DiskUsage::of(self.state.cluster.engine(), disk, &usage),
             });
         }
         disks

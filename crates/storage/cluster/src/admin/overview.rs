@@ -17,6 +17,7 @@ use crate::health::metadata::MetadataReport;
 use crate::health::status::HealthStatus;
 use crate::health::watcher::Watcher;
 use crate::membership::fleet::Fleet;
+use crate::space::DiskUsage;
 use crate::topology::Topology;
 
 /// A summary of the cluster's state.
@@ -99,6 +100,8 @@ pub struct DiskOverview {
     pub has_mirror: Option<bool>,
     /// The disk's used and free space. `None` if the disk does not respond.
     pub space: Option<DiskSpace>,
+    /// The disk's live and reclaimable bytes. `None` if its node has not reported them.
+    pub usage: Option<DiskUsage>,
     /// The disk's errors and events. `None` until its node has recorded them.
     pub history: Option<DiskHistory>,
 }
@@ -115,7 +118,8 @@ impl Cluster {
         let index = newest.as_ref().map_or(0, |reading| reading.index);
         let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
         let fleet = Fleet::read(view.as_ref())?;
-        let (capacities, disk_reports) = tokio::join!(biased; self.capacities(), Watcher::refresh(self, index));
+        let (capacities, disk_reports, usages) =
+            tokio::join!(biased; self.capacities(), Watcher::refresh(self, index), self.disk_usages());
         let (capacity, spaces) = (capacities.of_objects(self).await, capacities.spaces());
         let health_status = self.health_status();
         let topology = self.topology();
@@ -151,6 +155,7 @@ impl Cluster {
                 is_draining: state.is_draining(),
                 has_mirror: report.and_then(|report| Some(report.disks()?.mirrors.contains(&id))),
                 space: spaces.get(&id).copied(),
+                usage: usages.get(&id).copied(),
                 history: histories.remove(&id),
             }
         };

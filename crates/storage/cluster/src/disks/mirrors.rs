@@ -146,6 +146,8 @@ impl Monitor {
     /// stops the writes of all nodes.
     ///
     /// While such a disk refuses shards, the metadata is collected periodically. Deletions alone start no collection.
+    ///
+    /// Also starts the compaction of disks that are idle or short of space, and that of idle metadata.
     fn keep_space_free(&mut self, topology: &Topology) {
         let engine = self.consensus.engine();
         let (mirrors, stored_bytes) = (engine.mirrors(), engine.space().stored_bytes);
@@ -157,6 +159,7 @@ impl Monitor {
         });
         let mirrored: Vec<_> = mirrored.map(|(id, _)| file_system(id)).collect();
         let mut is_space_wanted = false;
+        let now = self.env.clock.monotonic();
         for (id, disk) in disks() {
             let count = mirrored.iter().filter(|other| **other == file_system(id)).count() as u64;
             let log_bytes = match self.usages.get(id) {
@@ -165,8 +168,12 @@ impl Monitor {
             };
             disk.keep_free(log_bytes, count * collection_space(stored_bytes));
             is_space_wanted |= 0 < count && self.usages.get(id).is_some_and(|usage| usage.full);
+            let floor = self.usages.get(id).filter(|_| 0 < count).map_or(0, |usage| engine.refusal_floor(usage.total));
+            let turn = file_system(id).map(|number| self.turns.entry(number).or_default().clone());
+            disk.share_file_system(floor, turn.unwrap_or_default());
+            disk.compact_if_due(now, self.config.idle_time);
         }
-        let now = self.env.clock.monotonic();
+        engine.compact_if_idle(self.config.idle_time);
         if is_space_wanted && self.reclaim_at <= now {
             engine.reclaim_space();
             self.reclaim_at =

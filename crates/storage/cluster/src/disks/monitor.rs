@@ -72,6 +72,8 @@ pub(crate) struct Monitor {
     pub(crate) reread_at: Duration,
     /// When a full disk may next cause a collection of the metadata, on the monotonic clock.
     pub(crate) reclaim_at: Duration,
+    /// The turn to compact on each file system, by its device number.
+    pub(crate) turns: BTreeMap<u64, disk::CompactionTurn>,
     /// Runs probes on directories whose disks may hang.
     pub(crate) probes: DiskProbes,
     /// The retry backoff of each directory whose disk or mirror failed to return to service.

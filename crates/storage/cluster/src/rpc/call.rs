@@ -90,11 +90,13 @@ pub(crate) enum Method {
     Activity,
     /// Reports the node's demand for each rate limit. Used from feature level 7 on.
     Demands,
+    /// Reports the live and the reclaimable bytes of the node's disks, or compacts them.
+    Space,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 32] = [
+    pub(crate) const ALL: [Self; 33] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -127,6 +129,7 @@ impl Method {
         Self::ShardReadXxh3,
         Self::Activity,
         Self::Demands,
+        Self::Space,
     ];
 
     /// Returns the method's name in the request path.
@@ -164,6 +167,7 @@ impl Method {
             Self::ShardReadXxh3 => "shard/read-xxh3",
             Self::Activity => "node/activity",
             Self::Demands => "node/demands",
+            Self::Space => "node/space",
         }
     }
 
@@ -194,7 +198,7 @@ impl Method {
                 Class::Control
             }
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
-            Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms => Class::Metadata,
+            Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms | Self::Space => Class::Metadata,
             Self::Work | Self::RootSecret | Self::Layouts | Self::Activity | Self::Demands => Class::Metadata,
             Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {

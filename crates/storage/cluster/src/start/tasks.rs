@@ -104,6 +104,7 @@ impl Parts {
             server.register(&[Method::Measure], cluster.speed_meter.clone());
             server.register(&[Method::AddDisk, Method::AddDiskOfKind], cluster.additions.clone());
             server.register(&[Method::DiskRooms], Arc::new(capacities));
+            server.register(&[Method::Space], Arc::new(crate::space::LocalSpace::of(cluster)));
             server.register(&[Method::MetadataDisks], Arc::new(DiskReports::of(cluster)));
             // A node that got its first certificate during this start has had no server until then.
             let (env, opened, floor) = (self.env.clone(), self.opened.clone(), self.witnesses.floor());

@@ -1,12 +1,15 @@
 //! The methods of a [`Disk`] that start, prepare and defer compaction.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 
 use super::Disk;
 use crate::Result;
 use crate::batch::{Job, Task};
+use crate::compact::SweepStep;
+use crate::demand::CompactionTurn;
 use crate::extent::Extent;
 use crate::maintenance::MaintenanceTask;
 
@@ -25,6 +28,39 @@ impl Disk {
         let (done, receiver) = oneshot::channel();
         self.maintenance.push(MaintenanceTask::Compact(done)).map_err(|_| self.stopped())?;
         receiver.await.unwrap_or_else(|_| Err(self.stopped()))
+    }
+
+    /// Returns the number of the newest extent. A sweep up to that number ends although shards keep arriving.
+    pub fn newest_extent(&self) -> u32 {
+        self.device.extents.all().last().map_or(0, |extent| extent.id)
+    }
+
+    /// Compacts one extent that has garbage and a number up to `last`. The open extent is included, and
+    /// [`Disk::defer_compaction`] is ignored.
+    ///
+    /// # Errors
+    ///
+    /// As [`Disk::compact`].
+    pub async fn sweep(&self, last: u32) -> Result<SweepStep> {
+        self.device.health.require_service()?;
+        let (done, receiver) = oneshot::channel();
+        self.maintenance.push(MaintenanceTask::Sweep(last, done)).map_err(|_| self.stopped())?;
+        receiver.await.unwrap_or_else(|_| Err(self.stopped()))
+    }
+
+    /// Describes the other users of the file system. The metadata refuses writes below `floor` free bytes, and the
+    /// other disks have the same `turn`.
+    pub fn share_file_system(&self, floor: u64, turn: CompactionTurn) {
+        self.device.demand.floor.store(floor, Ordering::Relaxed);
+        *self.device.demand.turn.lock() = turn;
+    }
+
+    /// Starts compaction if the last [`Disk::usage`] has found space short, or if the disk has served no request for
+    /// `idle_time`. Call it periodically with the monotonic time `now`. Does no I/O.
+    pub fn compact_if_due(&self, now: Duration, idle_time: Duration) {
+        if self.device.becomes_idle(now, idle_time) || self.device.demand.is_short.load(Ordering::Relaxed) {
+            self.wakeup.now();
+        }
     }
 
     /// Announces that many shards will be deleted in the order in which they were written. Compaction then leaves up to

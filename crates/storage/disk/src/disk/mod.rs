@@ -128,6 +128,8 @@ impl Disk {
             collection_space: 0.into(),
             expects_deletions: false.into(),
             deletes_examined: 0.into(),
+            demand: Default::default(),
+            paddings: Default::default(),
             lock: Mutex::new(Some(lock)),
         });
         let report = recovered.report;

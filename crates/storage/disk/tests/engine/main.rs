@@ -11,4 +11,5 @@ mod model;
 mod operations;
 mod padding;
 mod refusals;
+mod space;
 mod support;

@@ -22,8 +22,8 @@ use crate::roots::PackList;
 
 /// A pack is sparse when less than this share of it is live, in percent.
 const LIVE_PERCENT_MIN: u64 = 70;
-/// The same share while a mirror is short of space. It applies only to exact sizes.
-const LIVE_PERCENT_MIN_WHEN_SHORT: u64 = 90;
+/// The same share while a mirror or its disk is short of space. It applies only to exact sizes.
+const LIVE_PERCENT_MIN_WHEN_SHORT: u64 = 95;
 /// Garbage collection is due when the packs exceed their live size at the last collection by this percentage.
 const GROWTH_PERCENT: u64 = 50;
 /// Garbage collection is due when the number of packs has grown by this much and by [`GROWTH_PERCENT`], regardless of
@@ -60,6 +60,12 @@ pub(super) struct Collector {
     range_bytes: u64,
     /// Whether a collection was requested since the last one began.
     is_requested: bool,
+    /// Whether the present collection was requested.
+    is_wanted: bool,
+    /// The live share in percent that replaces [`LIVE_PERCENT_MIN`] until the present collection ends.
+    live_percent_min: Option<u64>,
+    /// The garbage that the last marking has found in each pack, in bytes.
+    dead: BTreeMap<PackId, u64>,
 }
 
 /// The next step of a collection.
@@ -115,6 +121,16 @@ impl Collector {
         self.is_requested = true;
     }
 
+    /// Begins a collection that empties the packs with a live share below `live_percent_min`.
+    pub(super) fn begin(&mut self, live_percent_min: u64) {
+        (self.phase, self.live_percent_min) = (Phase::Starting(Purpose::First), Some(live_percent_min));
+    }
+
+    /// Returns the known garbage in the packs of `base`, in bytes.
+    pub(super) fn dead_bytes(&self, base: &Base) -> u64 {
+        base.packs().keys().filter_map(|id| self.dead.get(id)).sum()
+    }
+
     /// Cancels the garbage collection in progress. Call it after an error, and before installing trees that are not
     /// derived from the current ones.
     pub(super) fn abandon(&mut self) {
@@ -124,6 +140,9 @@ impl Collector {
     /// Runs the next step of garbage collection, starting a collection if one is due. Returns the trees that replace
     /// `base` if the step has moved frames or removed packs.
     pub(super) fn step(&mut self, core: &Core, base: &Base) -> Result<Option<Base>> {
+        if !self.is_under_way() {
+            self.live_percent_min = None;
+        }
         let collected = match std::mem::take(&mut self.phase) {
             Phase::Idle if self.is_due(core, base) => self.start(core, base, Purpose::First)?,
             Phase::Idle => None,
@@ -162,7 +181,7 @@ impl Collector {
         let roots: Vec<_> = roots_of(base.forest())?.into_iter().map(|(_, root)| root).chain([forest]).collect();
         (self.forest, self.pack_count) = (Some(forest), base.packs().len());
         if purpose == Purpose::First {
-            (self.start_bytes, self.is_requested) = (base.stored_bytes(), false);
+            (self.start_bytes, self.is_wanted) = (base.stored_bytes(), std::mem::take(&mut self.is_requested));
         }
         let range_bytes = u64::from(config.pack_bytes_max).div_ceil(RANGE_SHARE);
         self.range_bytes = range_bytes * roots.len().div_ceil(RANGE_TREE_COUNT) as u64;
@@ -187,8 +206,12 @@ impl Collector {
         }
         let Marked { mut sizes, frames, bounds } = marking.finish();
         self.live_bytes = sizes.values().sum();
+        let dead = |pack: PackUse| (pack.id, pack.length.saturating_sub(pack.live_bytes));
+        self.dead = pack_uses(&packs, &sizes).into_iter().map(dead).collect();
         if frames.is_some() {
-            let live_min = if core.is_short_of_space() { LIVE_PERCENT_MIN_WHEN_SHORT } else { LIVE_PERCENT_MIN };
+            let is_short = self.is_wanted || core.is_short_of_space();
+            let live_min = if is_short { LIVE_PERCENT_MIN_WHEN_SHORT } else { LIVE_PERCENT_MIN };
+            let live_min = live_min.max(self.live_percent_min.unwrap_or(0));
             return self.empty(core, base, sparse_packs(&pack_uses(&packs, &sizes), live_min, 1).into(), frames);
         }
         if Bug::PackDeletedByEstimate.is_injected() {
@@ -209,17 +232,18 @@ impl Collector {
     /// Returns the phase that empties the sparse ones of `packs`, whose live sizes are estimates.
     fn plan(&self, core: &Core, base: &Base, packs: &[PackUse], bounds: Vec<Vec<u8>>) -> Result<Phase> {
         let space = core.mirrors.measure_least_space();
+        let live_min = self.live_percent_min.unwrap_or(LIVE_PERCENT_MIN);
         let largest = packs.iter().map(|pack| pack.length).fold(self.range_bytes, u64::max);
         if space < base.stored_bytes() / PASS_SPACE_SHARE || space / MOVED_SPACE_SHARE < largest {
             // These methods are slow, but remove packs in each step. New addresses for shared pages could take more
             // space than that frees, so forwarding is preferred, whatever memory its lists need.
             return Ok(match forwards(core, base)? {
                 true => Phase::Starting(Purpose::Forwarding),
-                false => Phase::Emptying { sparse: sparse_packs(packs, LIVE_PERCENT_MIN, 1).into(), frames: None },
+                false => Phase::Emptying { sparse: sparse_packs(packs, live_min, 1).into(), frames: None },
             });
         }
         // Each step of a pass can write two small packs.
-        let sparse = sparse_packs(packs, LIVE_PERCENT_MIN, 2 * (bounds.len() + 1));
+        let sparse = sparse_packs(packs, live_min, 2 * (bounds.len() + 1));
         if sparse.is_empty() {
             return Ok(Phase::Idle);
         }

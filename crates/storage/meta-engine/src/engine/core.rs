@@ -10,6 +10,7 @@ use tokio::sync::{Notify, watch};
 
 use super::agreement::EffectsMarks;
 use super::base::Base;
+use super::compaction::Compaction;
 use super::layers::{Frozen, Layers, Marks};
 use super::snapshot_fetch::Fetching;
 use super::snapshot_source::SnapshotSource;
@@ -52,6 +53,7 @@ pub(super) struct Core {
     /// The snapshot being fetched from another node.
     pub(super) fetching: Fetching,
     pub(super) prefetcher: Arc<Prefetcher>,
+    pub(super) compaction: Compaction,
 }
 
 /// The newest metadata state, to which log entries are applied. Only the holder of its lock may change it.
@@ -123,6 +125,7 @@ impl Core {
             space: Notify::new(),
             durable: watch::Sender::new(durable),
             snapshots: SnapshotSource::new(env.clock.clone()),
+            compaction: Compaction::default(),
             fetching: Fetching::new(env.clock.clone()),
             prefetcher: Arc::new(Prefetcher::new(env.spawn.clone(), config.prefetch_threads, config.page_cache_bytes)),
         }

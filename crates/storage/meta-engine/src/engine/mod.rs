@@ -34,6 +34,7 @@ mod collector;
 #[cfg(test)]
 mod collector_tests;
 mod committed;
+mod compaction;
 mod core;
 mod effects;
 mod fold;
@@ -85,7 +86,7 @@ pub use self::scrub::MetaScrub;
 use self::scrub::scrub_after;
 pub use self::snapshot_fetch::{FetchedSnapshot, PageSource, PagesFuture};
 pub use self::snapshot_source::{PageRequest, SnapshotHeader};
-pub use self::space::MetaSpace;
+pub use self::space::{MetaSpace, MirrorUsage};
 use self::worker::Job;
 use crate::error::{Error, Result};
 use crate::log::{LogId, MetaLog};
@@ -322,6 +323,7 @@ impl MetaEngine {
             let (outcome, edits) = decide(&layers, step)?;
             for edit in edits {
                 effects.add(&edit);
+                self.core.compaction.note(&edit);
                 if let Some(level) = edit.level()? {
                     layers.marks.level = level;
                 }

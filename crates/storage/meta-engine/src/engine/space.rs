@@ -18,7 +18,32 @@ pub struct MetaSpace {
     pub spare_bytes: Option<u64>,
 }
 
+/// The division of the files of each complete mirror, in bytes. The open segment of the log is in neither part.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MirrorUsage {
+    /// The packs, without the garbage that the last marking has found.
+    pub live: u64,
+    /// That garbage, the packs that await their removal, and the closed segments of the log.
+    pub reclaimable: u64,
+}
+
 impl MetaEngine {
+    /// Returns the live and the reclaimable bytes of each mirror. The call never waits for a disk.
+    pub fn mirror_usage(&self) -> MirrorUsage {
+        let (stored, compaction) = (self.core.current().base.stored_bytes(), &self.core.compaction);
+        let dead = compaction.dead_bytes.load(Ordering::Relaxed).min(stored);
+        let unreleased = compaction.unreleased_bytes.load(Ordering::Relaxed);
+        MirrorUsage { live: stored - dead, reclaimable: dead + unreleased + self.core.log.closed_bytes() }
+    }
+
+    /// Returns the free bytes below which a mirror on a file system of `total` bytes refuses commands that add data.
+    pub fn refusal_floor(&self, total: u64) -> u64 {
+        if self.core.flush_lacked_space.load(Ordering::Relaxed) {
+            return total;
+        }
+        reserve_of(total) + self.core.unfolded_bytes() + self.core.config.log_segment_bytes
+    }
+
     /// Returns the size of the metadata and its free space, as last measured. The call never waits for a disk.
     pub fn space(&self) -> MetaSpace {
         MetaSpace { stored_bytes: self.core.current().base.stored_bytes(), spare_bytes: self.spare_bytes() }

@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use super::Durable;
 use super::base::{Base, state_hash};
 use super::collector::Collector;
+use super::compaction::{Request, Rounds};
 use super::core::Core;
 use super::fold::fold;
 use super::layers::Marks;
@@ -27,6 +28,10 @@ pub(super) enum Job {
     Flush(Option<oneshot::Sender<Result<()>>>),
     /// Flushes, collects garbage although the packs have not grown, and releases what only the previous root needs.
     Reclaim,
+    /// Flushes, and collects garbage in rounds until little is gained.
+    Compact(Request),
+    /// Removes the packs that only the previous root record or finished readers have needed.
+    Release,
     /// Copies all packs to a mirror that has already joined the log.
     Fill(Arc<Mirror>, oneshot::Sender<Result<()>>),
     /// Installs a fetched snapshot.
@@ -53,6 +58,8 @@ pub(super) struct Worker {
     /// Replaced trees that readers may still be using.
     old_bases: Vec<Weak<Base>>,
     collector: Collector,
+    /// The compaction in progress.
+    rounds: Option<Rounds>,
 }
 
 /// The initial state of the metadata engine's background worker.
@@ -68,19 +75,20 @@ impl Worker {
         let Start { newest, previous, next_number, fills } = start;
         let fills = if core.config.is_transient { Vec::new() } else { fills };
         let collector = Collector::default();
-        Self { core, jobs, fills, newest, previous, next_number, old_bases: Vec::new(), collector }
+        Self { core, jobs, fills, newest, previous, next_number, old_bases: Vec::new(), collector, rounds: None }
     }
 
     /// Runs jobs until the engine closes. While the queue is empty, fills mirrors and collects garbage.
     pub(super) async fn run(mut self) {
         loop {
-            let job = if self.fills.is_empty() && !self.collector.is_under_way() {
+            let job = if self.fills.is_empty() && !self.collector.is_under_way() && self.rounds.is_none() {
                 self.jobs.recv().await
             } else {
                 match self.jobs.try_recv() {
                     Ok(job) => Some(job),
                     Err(TryRecvError::Empty) => {
                         if self.fills.is_empty() {
+                            self.advance_compaction();
                             self.collect_some().await
                         } else {
                             self.fill_some()
@@ -94,6 +102,15 @@ impl Worker {
             match job {
                 Some(Job::Flush(done)) => self.flush_and_notify(done).await,
                 Some(Job::Reclaim) => self.reclaim().await,
+                Some(Job::Compact(request)) => {
+                    self.flush_and_notify(None).await;
+                    self.rounds.get_or_insert_default().add(request);
+                }
+                Some(Job::Release) => {
+                    if let Err(error) = self.release() {
+                        tracing::error!(%error, source = causes(&error), "cannot release old metadata packs");
+                    }
+                }
                 Some(Job::Fill(mirror, done)) => {
                     let missing = self.core.current().base.packs().clone();
                     self.fills.push(Fill { mirror, missing, done: Some(done) });
@@ -133,6 +150,31 @@ impl Worker {
         if let Err(error) = self.let_go_of_previous() {
             tracing::error!(%error, source = causes(&error), "cannot release old metadata packs");
         }
+    }
+
+    /// Begins the next round of the compaction in progress, or ends it.
+    fn advance_compaction(&mut self) {
+        let Some(mut rounds) = self.rounds.take() else { return };
+        if !rounds.is_awaited() {
+            return self.collector.abandon();
+        }
+        if !self.collector.is_under_way() {
+            let may_collect = self.newest.is_some() && !self.core.config.is_transient;
+            match rounds.next(self.core.current().base.stored_bytes()).filter(|_| may_collect) {
+                Some(live_percent_min) => self.collector.begin(live_percent_min),
+                None if self.core.has_flush_failed() => return rounds.end(&Err("the flush has failed".to_owned())),
+                None => return rounds.end(&self.release().map_err(|error| error.to_string())),
+            }
+        }
+        self.rounds = Some(rounds);
+    }
+
+    fn release(&mut self) -> Result<()> {
+        self.let_go_of_previous()?;
+        self.discard_unneeded();
+        // Raft purges the log only up to a snapshot that is complete, so the last purge may have stopped short.
+        self.core.durable.send_modify(|_| {});
+        Ok(())
     }
 
     /// Folds the applied changes into the trees and makes them durable.
@@ -202,6 +244,8 @@ impl Worker {
         {
             needed.insert(*id, pack.length);
         }
+        let unreleased = needed.iter().filter(|(id, _)| !current.base.packs().contains_key(id));
+        self.core.compaction.unreleased_bytes.store(unreleased.map(|(_, length)| length).sum(), Ordering::Relaxed);
         let listed: Vec<SealedPack> = needed.into_iter().map(|(id, length)| SealedPack { id, length }).collect();
         if let Err(error) = current.base.ground().packs.discard_unlisted(&listed) {
             tracing::warn!(%error, source = causes(&error), "cannot remove metadata packs");
@@ -237,7 +281,12 @@ impl Worker {
         if collected.is_ok() && self.is_previous_costly() {
             collected = self.let_go_of_previous();
         }
+        let dead_bytes = self.collector.dead_bytes(&self.core.current().base);
+        self.core.compaction.dead_bytes.store(dead_bytes, Ordering::Relaxed);
         if let Err(error) = collected {
+            if let Some(rounds) = self.rounds.take() {
+                rounds.end(&Err(error.to_string()));
+            }
             tracing::error!(%error, source = causes(&error), "garbage collection of metadata packs failed");
             self.collector.abandon();
             // Remove any partly written pack, which could keep the disk full.

@@ -178,6 +178,7 @@ impl MetaLog {
         let (needless, kept) = state.tail.segments.iter().partition(|segment| segment.first < floor);
         let needless: Vec<SegmentName> = needless;
         state.tail.segments = kept;
+        state.tail.sizes.retain(|first, _| floor <= *first);
         if !needless.is_empty() {
             state.stream.push(Operation::Remove(needless.into()));
             self.shared.work.notify_waiters();
@@ -275,6 +276,13 @@ impl MetaLog {
     /// Returns the number of segments that have not been purged.
     pub(crate) fn segment_count(&self) -> usize {
         self.shared.state.lock().tail.segments.len()
+    }
+
+    /// Returns the bytes of the segments before the open one. Those of an earlier start count with the usual size.
+    pub(crate) fn closed_bytes(&self) -> u64 {
+        let tail = &self.shared.state.lock().tail;
+        let closed = tail.segments.iter().rev().skip(1);
+        closed.map(|name| tail.sizes.get(&name.first).copied().unwrap_or(tail.segment_size)).sum()
     }
 
     /// Returns the payload bytes appended since the log was opened.
@@ -377,6 +385,7 @@ fn new_state(recovered: Recovered, lineage_id: u128, nonce: u64, config: LogConf
             nonce,
             segment_size: config.segment_size,
             segments,
+            sizes: Default::default(),
             floor: hard_state.floor.max(1),
             next,
             offset: 0,

@@ -1,5 +1,6 @@
 //! State shared by the log's callers and its writers.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use env::{Clock, UnixMillis};
@@ -53,6 +54,8 @@ pub(super) struct Tail {
     pub(super) segment_size: u64,
     /// All segments of the log, with the open one last. Empty until the first segment is started.
     pub(super) segments: Vec<SegmentName>,
+    /// The size of each segment that was started since the log was opened, by its first record.
+    pub(super) sizes: BTreeMap<Sequence, u64>,
     pub(super) floor: Sequence,
     /// Sequence number of the next record.
     pub(super) next: Sequence,
@@ -160,6 +163,7 @@ impl State {
         self.tail.end = size_min.max(self.tail.offset + payload);
         self.tail.next += 1;
         let size = self.tail.end;
+        self.tail.sizes.insert(name.first, size);
         self.stream.push(Operation::Begin { name, size, bytes: bytes.into(), last: self.tail.next - 1 });
     }
 }

@@ -11,6 +11,7 @@
 //!   [`orphan_passes`] schedules the full searches. [`intent_epochs`] determines which writes can still be committed.
 //!   [`reclaim`] retires the writes that [`unreferenced`] finds. [`hold`] stops all deletions while the metadata may be
 //!   outdated, and [`warnings`] reports that.
+//! * [`compaction`] frees the space of deleted data on all nodes, at an operator's request.
 //! * [`expiration`] enforces lifecycle rules. [`snapshots`] takes and deletes snapshots on schedule.
 //! * [`rewrite`] copies writes to the pool of their storage class, and removes the pools that become empty.
 //! * [`bundles`] packs small bodies into bundles, and rewrites the bundles that have dead members.
@@ -32,6 +33,7 @@ mod repair;
 mod scrub;
 mod shard_audit;
 
+mod compaction;
 mod expiration;
 mod garbage;
 pub(crate) mod hold;
@@ -87,6 +89,7 @@ pub use bundles::{
     BundleConfig, BundleReport, BundleSelection, Conversion, ConversionCursor, Packer, Rewritten, Unbundled,
 };
 pub use cluster_status::{HealReport, NodeWork, RebalanceReport, Waiting};
+pub use compaction::{CompactionPhase, CompactionReport};
 pub use fsck::{FsckReport, Problem};
 pub use lost_versions::{LostVersion, LostVersions, VersionCursor};
 pub use queues::Queues;

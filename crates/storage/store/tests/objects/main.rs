@@ -35,6 +35,7 @@ mod repair;
 mod rewrite;
 mod rot;
 mod round_trip;
+mod space;
 mod tiers;
 mod tolerance;
 mod unreferenced;

@@ -58,7 +58,7 @@ pub(super) fn summary(small: SmallObjects) -> String {
     format!("small objects have {packed} in bundles, and {waiting} waiting in the metadata{dead}\n{older}")
 }
 
-pub(super) fn reclaimed(Reclaimed { writes, small_objects }: &Reclaimed) -> String {
+pub(super) fn reclaimed(Reclaimed { writes, small_objects, .. }: &Reclaimed) -> String {
     let ReclaimedMembers { bodies, rewritten_bundles, unreadable_bundles } = small_objects.unwrap_or_default();
     let mut out = match writes.map(|writes| writes + bodies) {
         None => {

@@ -20,6 +20,7 @@ mod metadata;
 mod overview;
 mod parity;
 mod probe;
+mod reclaim;
 mod request;
 mod root_secret;
 mod session;
@@ -46,7 +47,7 @@ use serde_json::Value;
 
 use crate::arguments::{
     AdminArguments, AdminCommand, BucketAction, DiskAction, HealAction, LimitAction, MetadataAction, RebalanceAction,
-    ScrubAction, Watch,
+    ReclaimScope, ScrubAction, Watch,
 };
 use crate::hooks::ServerHooks;
 use crate::{exit, terminal};
@@ -108,6 +109,9 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
         }
         if let AdminCommand::Bundle = &arguments.command {
             return bundles::convert(&session, arguments).await;
+        }
+        if let AdminCommand::Reclaim(ReclaimScope { all: true }) = &arguments.command {
+            return reclaim::run(&session, arguments).await;
         }
         match watch(&arguments.command).and_then(Watch::period) {
             Some(period) => follow(&session, arguments, period).await,

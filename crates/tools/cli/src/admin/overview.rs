@@ -154,7 +154,8 @@ pub(super) fn disks(seen: &Overview, node: u64) -> String {
     let columns = [
         Column::Left("DISK"),
         Column::Left("STATE"),
-        Column::Right("USED"),
+        Column::Right("LIVE"),
+        Column::Right("RECLAIMABLE"),
         Column::Right("FREE"),
         Column::Left("ERRORS"),
         Column::Right("WEIGHT"),
@@ -174,11 +175,12 @@ pub(super) fn disks(seen: &Overview, node: u64) -> String {
             DiskState::Removed | DiskState::Other(_) => Tone::Plain,
         };
         let full = if disk.full { "FULL" } else { "" };
-        let [used, free, errors] = disk_figures(disk);
+        let [live, reclaimable, free, errors] = disk_figures(disk);
         table.row([
             (format!("{:.8}", disk.id), Tone::Plain),
             (disk.state.to_string(), tone),
-            used,
+            live,
+            reclaimable,
             free,
             errors,
             (format!("{} GiB", disk.weight), Tone::Plain),
@@ -191,12 +193,14 @@ pub(super) fn disks(seen: &Overview, node: u64) -> String {
     table.text() + &events(&disks, Env::real().clock.now().0)
 }
 
-/// Returns the table cells with a disk's used space, free space and errors.
-fn disk_figures(disk: &Disk) -> [(String, Tone); 3] {
+/// Returns the table cells with a disk's live, reclaimable and free space, and its errors.
+fn disk_figures(disk: &Disk) -> [(String, Tone); 4] {
     let cell = |text: Option<String>, tone| (text.unwrap_or_else(|| "-".to_owned()), tone);
     let has_errors = disk.errors.is_some_and(|errors| 0 < errors.total());
     [
-        cell(disk.space.map(|space| bytes(space.used)), Tone::Plain),
+        // A node of an older release reports only the size of its shards.
+        cell(disk.usage.map(|usage| usage.live).or(disk.space.map(|space| space.used)).map(bytes), Tone::Plain),
+        cell(disk.usage.map(|usage| bytes(usage.reclaimable)).or(disk.space.map(|_| "unknown".into())), Tone::Plain),
         cell(disk.space.map(|space| bytes(space.free)), Tone::Plain),
         cell(disk.errors.map(|errors| errors.to_string()), if has_errors { Tone::Fair } else { Tone::Plain }),
     ]

@@ -76,7 +76,9 @@ impl Request {
             AdminCommand::Metadata(_) => Self::get("metadata/doubts"),
             AdminCommand::Held => Self::get("held"),
             AdminCommand::Reclaim(ReclaimScope { all: false }) => Self::post("reclaim"),
-            AdminCommand::Reclaim(ReclaimScope { all: true }) => Self::post("reclaim").with_query("all=true"),
+            AdminCommand::Reclaim(ReclaimScope { all: true }) => {
+                Self::post("reclaim").with_query("all=true&detach=true")
+            }
             AdminCommand::Bundle => Self::post("bundle"),
             AdminCommand::Upgrade(UpgradeAction::Status) => Self::get("upgrade"),
             AdminCommand::Upgrade(UpgradeAction::Finish) => Self::post("upgrade/finish"),

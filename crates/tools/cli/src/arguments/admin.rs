@@ -42,10 +42,10 @@ pub(crate) struct ReclaimArguments {
     scope: ReclaimScope,
 }
 
-/// The flag that selects the bundles that garbage collection rewrites.
+/// The flag that selects how thorough garbage collection is.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct ReclaimScope {
-    /// Rewrite every bundle that holds a deleted small object, not only those of which a third is deleted.
+    /// Also rewrite every bundle that holds a deleted small object, and compact the disks and metadata of all nodes.
     #[arg(long)]
     pub(crate) all: bool,
 }
@@ -195,8 +195,8 @@ pub(crate) enum AdminCommand {
     Scrub(ScrubAction),
     /// Start garbage collection now, to free the space of deleted snapshots and small objects.
     ///
-    /// The command waits up to 20 seconds for the work, which then continues in the background. The exit code is 1 if a
-    /// bundle of small objects cannot be rewritten.
+    /// The command waits up to 20 seconds for the work, which then continues in the background. With `--all`, it shows
+    /// the progress until the end, and reports the bytes freed. The exit code is 1 if some space cannot be freed.
     Reclaim(ReclaimScope),
     /// Move small objects from the metadata into erasure-coded bundles, which take less space.
     ///

@@ -38,8 +38,8 @@ pub(crate) enum Command {
     Backup(Box<BackupCommand>),
     /// Start garbage collection now, to free the space of deleted snapshots and small objects.
     ///
-    /// The command waits up to 20 seconds for the work, which then continues in the background. The exit code is 1 if a
-    /// bundle of small objects cannot be rewritten.
+    /// The command waits up to 20 seconds for the work, which then continues in the background. With `--all`, it shows
+    /// the progress until the end, and reports the bytes freed. The exit code is 1 if some space cannot be freed.
     Reclaim(Box<ReclaimArguments>),
     /// Serve buckets to an AI agent by the Model Context Protocol, on standard input and output.
     ///

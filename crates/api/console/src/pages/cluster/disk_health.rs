@@ -12,6 +12,14 @@ fn bar(DiskSpace { used, free }: DiskSpace) -> Markup {
     html! { progress value=(used) max=(used.saturating_add(free).max(1)) aria-label="Used space" {} }
 }
 
+/// Describes the live and the reclaimable bytes of a disk, which include its metadata.
+fn division(disk: &Disk) -> String {
+    disk.usage.map_or_else(
+        || "live and reclaimable space unknown".to_owned(),
+        |usage| format!("{} live, {} reclaimable", size(usage.live), size(usage.reclaimable)),
+    )
+}
+
 /// Renders the lines of a disk's tile in the grid.
 pub(super) fn tile(disk: &Disk) -> Markup {
     html! {
@@ -26,7 +34,8 @@ pub(super) fn tile(disk: &Disk) -> Markup {
 pub(super) fn cells(disk: &Disk) -> Markup {
     html! {
         td.number {
-            @if let Some(space) = disk.space { (size(space.used)) small { (size(space.free)) " free" } } @else { "–" }
+            @if let Some(space) = disk.space { (size(space.used)) small { (size(space.free)) " free" } small { (division(disk)) } }
+            @else { "–" }
         }
         td.extra { @if let Some(errors) = disk.errors { (errors) } @else { "–" } }
         td.extra {
@@ -43,6 +52,7 @@ pub(super) fn details(disk: &Disk) -> Markup {
         dd {
             @if let Some(space) = disk.space {
                 (size(space.used)) " used, " (size(space.free)) " free" (bar(space))
+                small { (division(disk)) }
                 small { "Includes parity. Directories on one file system divide its free space." }
             } @else { "Unknown while the disk is unavailable" }
         }
