@@ -261,9 +261,10 @@ impl Worker {
     }
 
     /// Writes the newest root record again. This releases the packs and log entries that only the previous one needs.
+    /// Without a previous record, the whole log is the fallback.
     fn let_go_of_previous(&mut self) -> Result<()> {
-        let (Some(newest), Some(previous)) = (&self.newest, &self.previous) else { return Ok(()) };
-        if newest.packs == previous.packs && newest.applied == previous.applied {
+        let Some(newest) = &self.newest else { return Ok(()) };
+        if self.previous.as_ref().is_some_and(|it| newest.packs == it.packs && newest.applied == it.applied) {
             return Ok(());
         }
         let (marks, base) = (Marks::of_record(newest), self.core.current().base.clone());
