@@ -2,7 +2,7 @@
 //!
 //! A write enters through [`Disk::append`] and waits in `commit` for a shared sync (group commit). A read looks up the
 //! record's position in `index` and verifies the checksums of the data it reads. `scrub` rereads all data to detect
-//! corruption. `compact` copies the live records out of extents that have enough `garbage`. `recover` rebuilds the index
+//! corruption. `compact` copies the live records out of extents with enough `garbage`. `recover` rebuilds the index
 //! from a checkpoint and the records after it.
 //!
 //! Invariant: an acknowledged shard either survives power loss or is reported as damaged. This crate is independent of

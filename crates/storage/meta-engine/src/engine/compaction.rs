@@ -161,7 +161,7 @@ impl MetaEngine {
         }
     }
 
-    /// Requests the removal of the packs and log segments that the state no longer needs. Returns whether there are any.
+    /// Requests the removal of the packs and log segments that are no longer needed. Returns whether there are any.
     fn release_old_files(&self) -> bool {
         let purged = self.core.log.state().purged.map(|id| id.index);
         let purgeable = self.core.durable.borrow().purgeable.map(|id| id.index);
