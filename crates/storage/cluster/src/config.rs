@@ -117,6 +117,8 @@ pub struct ClusterConfig {
     pub allows_direct_io: bool,
     /// The settings that determine when disks compact and checkpoint.
     pub maintenance: Maintenance,
+    /// The time without requests after which a disk or the metadata is compacted more thoroughly.
+    pub idle_time: Duration,
     /// Settings of the metadata engine.
     pub meta: MetaConfig,
     /// The size up to which the kernel's cache is expected to hold a metadata mirror, in bytes.
@@ -151,6 +153,7 @@ impl ClusterConfig {
             disk_index_bytes: 128 << 20,
             allows_direct_io: true,
             maintenance: Maintenance::Background,
+            idle_time: Duration::from_secs(30),
             meta: MetaConfig::default(),
             cached_metadata_bytes_max: u64::MAX,
             propose_deadline: Duration::from_secs(10),

@@ -2,7 +2,7 @@
 //!
 //! A write enters through [`Disk::append`] and waits in `commit` for a shared sync (group commit). A read looks up the
 //! record's position in `index` and verifies the checksums of the data it reads. `scrub` rereads all data to detect
-//! corruption. `compact` copies the live records out of extents that are mostly garbage. `recover` rebuilds the index
+//! corruption. `compact` copies the live records out of extents with enough `garbage`. `recover` rebuilds the index
 //! from a checkpoint and the records after it.
 //!
 //! Invariant: an acknowledged shard either survives power loss or is reported as damaged. This crate is independent of
@@ -13,6 +13,7 @@ mod checkpoint;
 mod commit;
 mod compact;
 mod config;
+mod demand;
 mod device;
 mod direct_io;
 mod disk;
@@ -20,6 +21,7 @@ mod error;
 mod extent;
 mod extent_log;
 mod frame;
+mod garbage;
 mod health;
 mod index;
 mod maintenance;
@@ -34,7 +36,9 @@ mod superblock;
 mod truncation;
 
 pub use batch::Allowance;
+pub use compact::SweepStep;
 pub use config::{DiskConfig, Maintenance};
+pub use demand::CompactionTurn;
 pub use disk::{Disk, Shard};
 pub use error::{Error, Result};
 pub use record::{CHECKSUM_TABLE_OFFSET, payload_offset};

@@ -92,11 +92,13 @@ pub(crate) enum Method {
     Demands,
     /// Returns the disks that the node finds persistently slow.
     SlowDisks,
+    /// Reports the live and the reclaimable bytes of the node's disks, or compacts them.
+    Space,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 33] = [
+    pub(crate) const ALL: [Self; 34] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -130,6 +132,7 @@ impl Method {
         Self::Activity,
         Self::Demands,
         Self::SlowDisks,
+        Self::Space,
     ];
 
     /// Returns the method's name in the request path.
@@ -168,6 +171,7 @@ impl Method {
             Self::Activity => "node/activity",
             Self::Demands => "node/demands",
             Self::SlowDisks => "node/slow-disks",
+            Self::Space => "node/space",
         }
     }
 
@@ -198,7 +202,7 @@ impl Method {
                 Class::Control
             }
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
-            Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms | Self::SlowDisks => Class::Metadata,
+            Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms | Self::SlowDisks | Self::Space => Class::Metadata,
             Self::Work | Self::RootSecret | Self::Layouts | Self::Activity | Self::Demands => Class::Metadata,
             Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {

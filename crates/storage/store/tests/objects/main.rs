@@ -37,6 +37,7 @@ mod risk_order;
 mod rot;
 mod round_trip;
 mod slow_disks;
+mod space;
 mod tiers;
 mod tolerance;
 mod unreferenced;
