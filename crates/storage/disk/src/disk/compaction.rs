@@ -45,7 +45,7 @@ impl Disk {
         self.device.health.require_service()?;
         let (done, receiver) = oneshot::channel();
         self.maintenance.push(MaintenanceTask::Sweep(last, done)).map_err(|_| self.stopped())?;
-        receiver.await.unwrap_or_else(|_| Err(self.stopped()))
+        self.outcome(receiver).await
     }
 
     /// Describes the other users of the file system. The metadata refuses writes below `floor` free bytes, and the
