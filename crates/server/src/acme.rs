@@ -23,6 +23,7 @@ use instant_acme::{
     Account, AccountCredentials, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeType, Error, HttpClient,
     Identifier, Key, NewOrder, Order, OrderStatus, RetryPolicy,
 };
+use jobs::JobHandle;
 use zeroize::Zeroizing;
 
 use crate::certificates::report_expiry;
@@ -64,7 +65,7 @@ pub(crate) struct AcmeCertificate {
 
 impl AcmeCertificate {
     /// Serves the stored certificate, and renews it whenever that is due. Never returns.
-    pub(crate) async fn follow(self) {
+    pub(crate) async fn follow(self, job: JobHandle) {
         let roots = self.env.blocking(Roots::of_system).await;
         let client = Client::new(&self.env, Reach::Everywhere, &roots);
         let mut current = self.kept().await;
@@ -91,14 +92,17 @@ impl AcmeCertificate {
                     current = Some(fresh);
                     if BACKOFF_MIN < Duration::from_millis(left) {
                         tracing::info!(domains = self.config.domains.join(" "), "serving a new certificate");
+                        job.succeed();
                         backoff = BACKOFF_MIN;
                         continue;
                     }
                     tracing::error!(
                         "the new certificate is already due for renewal: the clock of this machine must be wrong"
                     );
+                    job.fail(&"the new certificate is already due for renewal");
                 }
                 Err(error) => {
+                    job.fail(&error);
                     let (error, retry_seconds) = (format!("{error:#}"), backoff.as_secs());
                     tracing::warn!(
                         error,

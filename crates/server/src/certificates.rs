@@ -9,6 +9,7 @@ use anyhow::{Context, bail};
 use cli::arguments::read_text;
 use env::{Env, Files};
 use https::{Certificate, Certificates, Roots};
+use jobs::JobHandle;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_rustls::TlsAcceptor;
 use zeroize::Zeroizing;
@@ -84,11 +85,11 @@ impl KeptCertificates {
 
     /// Reloads or renews the certificates until the future is dropped. The ACME account and certificate are stored in
     /// `directories`.
-    pub(crate) async fn follow(self, env: Env, directories: Vec<PathBuf>) {
+    pub(crate) async fn follow(self, env: Env, job: JobHandle, directories: Vec<PathBuf>) {
         let Self { shown, source, hangup, .. } = self;
         match source {
-            Source::Files(files) => files.follow(env, shown, hangup).await,
-            Source::Acme(config) => AcmeCertificate { env, config, shown, directories }.follow().await,
+            Source::Files(files) => files.follow(env, job, shown, hangup).await,
+            Source::Acme(config) => AcmeCertificate { env, config, shown, directories }.follow(job).await,
         }
     }
 }
@@ -118,7 +119,7 @@ struct ReadFiles {
 impl ReadFiles {
     /// Reloads the certificate files periodically, and immediately on SIGHUP. An unusable file is logged once, and the
     /// previous certificates stay in use. Never returns.
-    async fn follow(mut self, env: Env, shown: Arc<Certificates>, mut hangup: Signal) {
+    async fn follow(mut self, env: Env, job: JobHandle, shown: Arc<Certificates>, mut hangup: Signal) {
         loop {
             tokio::select! {
                 () = env.clock.sleep(PERIOD) => {}
@@ -126,6 +127,7 @@ impl ReadFiles {
             }
             let (files, config) = (env.files.clone(), self.config.clone());
             let read = env.blocking(move || read(files.as_ref(), &config)).await;
+            job.record(&read);
             let failure = read.as_ref().err().map(|error| format!("{error:#}"));
             if let Some(error) = failure.as_ref().filter(|_| failure != self.failure) {
                 tracing::warn!(error, "cannot reload the certificates");

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Cluster, profile_with_parity};
-use env::Clock;
+use jobs::Schedule;
 use meta::{level, query};
 use store::Store;
 use store::class::{ClassRequest, Consent, DiskRequest, PoolId, Profile, StorageClass};
@@ -68,21 +68,12 @@ impl FirstClasses {
     }
 
     /// Tries once to define the classes, and starts a task that retries if they are still pending.
-    pub(crate) async fn begin(self, tasks: &mut Tasks, clock: Arc<dyn Clock>) {
+    pub(crate) async fn begin(self, tasks: &mut Tasks) {
         if let Err(error) = self.define().await {
             tracing::warn!("cannot define the storage classes of MinIO's variables yet, retrying: {error:#}");
-            tasks.start("first classes", self.retry(clock));
-        }
-    }
-
-    /// Repeats the attempt until it succeeds.
-    async fn retry(self, clock: Arc<dyn Clock>) {
-        loop {
-            clock.sleep(RETRY_INTERVAL).await;
-            match self.define().await {
-                Ok(()) => return,
-                Err(error) => tracing::debug!(%error, "the storage classes are still pending"),
-            }
+            tasks.group().periodic("first-classes", Schedule::every(RETRY_INTERVAL), self, |classes, pass| {
+                Box::pin(async move { classes.define().await.map(|()| pass.finish_job()) })
+            });
         }
     }
 

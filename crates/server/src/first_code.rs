@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use cluster::{Cluster, ClusterDisk, Topology};
 use env::{Clock, Env};
+use jobs::JobHandle;
 use store::Store;
 use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
 
@@ -44,7 +45,7 @@ struct FirstCode {
 /// Starts the task, unless the code is final. Call it before any bucket is created.
 pub(crate) async fn start(env: &Env, tasks: &mut Tasks, config: &Config, stack: &Stack) -> anyhow::Result<()> {
     if let Some(code) = FirstCode::pending(config, stack).await? {
-        tasks.start("first code", code.settle(env.clock.clone()));
+        tasks.service("first-code", |job| code.settle(job, env.clock.clone()));
     }
     Ok(())
 }
@@ -62,12 +63,14 @@ impl FirstCode {
     }
 
     /// Waits for the third node, and makes the code final.
-    async fn settle(self, clock: Arc<dyn Clock>) {
+    async fn settle(self, job: JobHandle, clock: Arc<dyn Clock>) {
         let mut topologies = self.cluster.subscribe();
         while topologies.wait_for(|topology| self.has_all_nodes(topology)).await.is_ok() {
             let disk_count = self.cluster.topology().disks().len();
             clock.sleep(if self.listed_count == 0 { QUIET_TIME } else { QUIET_TIME_OF_LIST }).await;
-            match self.correct(disk_count).await {
+            let corrected = self.correct(disk_count).await;
+            job.record(&corrected);
+            match corrected {
                 Ok(()) => return,
                 Err(error) => tracing::debug!(%error, "the erasure code is not final yet"),
             }

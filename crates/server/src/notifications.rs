@@ -22,6 +22,6 @@ pub(crate) async fn start(
     let roots = if config.targets.is_empty() { Roots::none() } else { authorities::roots(env, pem).await? };
     let notifier = Arc::new(Notifier::new(env, store.clone(), config.targets.clone(), &roots, &config.s3.region));
     let running = notifier.clone();
-    tasks.start("notifications", async move { running.run().await });
+    tasks.service("notifications", |job| async move { running.run(job).await });
     Ok(notifier)
 }

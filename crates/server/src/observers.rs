@@ -6,17 +6,17 @@ use std::sync::Arc;
 use cluster::Cluster;
 use env::Env;
 use https::{Client, Reach};
+use jobs::Group;
 use s3::Observer;
 use telemetry::{Audit, Origin, Traces};
 
 use crate::config::ObserversConfig;
-use crate::tasks::Group;
 
 /// Starts the audit log and the trace exporter in `group`, if configured. They flush their remaining records when it is
 /// stopped. The CAs in `authorities` (PEM) are trusted in addition to the system's.
 pub(crate) async fn start(
     env: &Env,
-    group: &mut Group,
+    group: &Group,
     config: &ObserversConfig,
     cluster: &Cluster,
     directories: &[PathBuf],
@@ -32,12 +32,12 @@ pub(crate) async fn start(
     if let Some(config) = config.audit.clone() {
         let audit = Arc::new(Audit::open(env, client.clone(), origin, config, directories.to_vec()).await);
         observers.push(audit.clone());
-        group.start("audit", |stop| audit.run(stop));
+        group.draining_service("audit-log", |job, stop| audit.run(job, stop));
     }
     if let Some(config) = config.traces.clone() {
         let traces = Arc::new(Traces::new(env, client, origin, config));
         observers.push(traces.clone());
-        group.start("traces", |stop| traces.run(stop));
+        group.draining_service("traces", |job, stop| traces.run(job, stop));
     }
     Ok(observers)
 }

@@ -90,8 +90,8 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
 pub(crate) fn keep_history(env: &Env, tasks: &mut Tasks, state: &AdminState) {
     let (clock, AdminState { history, cluster, .. }) = (env.clock.clone(), state.clone());
     admin::share_activity(state);
-    tasks.start("disk history", cluster::DiskRecorder::default().run(cluster.clone()));
-    tasks.start("history", async move { history.record(clock.as_ref(), &cluster).await });
+    cluster::DiskRecorder::default().start(tasks.group(), cluster.clone());
+    tasks.service("activity", |_| async move { history.record(clock.as_ref(), &cluster).await });
 }
 
 /// Returns the routes of the admin API, of its earlier version, and of IAM for commands such as `stonecrop admin user`.

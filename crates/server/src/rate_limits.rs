@@ -6,6 +6,7 @@ use admission::{EXCHANGE_PERIOD, Gate, RateLimits, stored};
 use cluster::{Cluster, Topic};
 use env::{Clock, Env};
 use futures_util::FutureExt;
+use jobs::JobHandle;
 
 use crate::tasks::Tasks;
 
@@ -20,15 +21,16 @@ pub(crate) fn start(env: &Env, tasks: &mut Tasks, cluster: &Arc<Cluster>, gate: 
         std::future::ready(received).boxed()
     }));
     let mut follower = Follower { cluster: cluster.clone(), gate: gate.clone(), version: Some(0) };
-    follower.refresh();
-    tasks.start("rate limits", follower.run(env.clock.clone()));
+    // The job reports a failure in its first round.
+    drop(follower.refresh());
+    tasks.service("rate-limits", |job| follower.run(job, env.clock.clone()));
     let gate = gate.clone();
-    tasks.start("fair queuing", async move { gate.run(is_fair).await });
+    tasks.service("fair-queuing", |_| async move { gate.run(is_fair).await });
 }
 
 /// Lifts the limits before the older `tasks` stop, so that paced transfers can finish within the shutdown timeout.
 pub(crate) fn lift_at_shutdown(tasks: &mut Tasks, gate: Arc<Gate>) {
-    tasks.group().start("end of rate limits", |stop| async move {
+    tasks.group().draining_service("rate-limit-release", |_, stop| async move {
         stop.cancelled().await;
         gate.limiter().enforce(&RateLimits::new(), 1);
     });
@@ -42,9 +44,9 @@ struct Follower {
 }
 
 impl Follower {
-    async fn run(mut self, clock: Arc<dyn Clock>) {
+    async fn run(mut self, job: JobHandle, clock: Arc<dyn Clock>) {
         loop {
-            self.refresh();
+            job.record(&self.refresh());
             let mut period = clock.sleep(EXCHANGE_PERIOD);
             if let Some(demands) = self.gate.limiter().divide(self.nodes()) {
                 let message = serde_json::to_vec(&(self.cluster.node().0, demands)).expect("demands are plain values");
@@ -62,7 +64,7 @@ impl Follower {
         1 + self.cluster.queries(Topic::Demands).other_count()
     }
 
-    fn refresh(&mut self) {
+    fn refresh(&mut self) -> anyhow::Result<u64> {
         let view = self.cluster.consensus().newest().view;
         let enforced = stored::version(view.as_ref()).and_then(|version| {
             if self.version != Some(version) {
@@ -73,6 +75,7 @@ impl Follower {
         if let (Err(error), Some(_)) = (&enforced, self.version) {
             tracing::error!(%error, "cannot read the rate limits: the previous ones stay in force");
         }
-        self.version = enforced.ok();
+        self.version = enforced.as_ref().ok().copied();
+        Ok(enforced?)
     }
 }

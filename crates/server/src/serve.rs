@@ -1,6 +1,6 @@
 //! `stonecrop server`: wiring, signals and shutdown.
 //!
-//! Every background task of this crate is in one list ([`Tasks`]). The order of start determines the order of shutdown:
+//! Every background job of this crate is in one list ([`Tasks`]). The order of start determines the order of shutdown:
 //!
 //! 1. Work that resumes at the next start is dropped, such as replication and inventory reports.
 //! 2. The listeners drain their requests.
@@ -8,6 +8,11 @@
 //! 4. The delivery of events stops.
 //! 5. The store closes.
 
+#[cfg(test)]
+#[path = "serve_tests.rs"]
+mod tests;
+
+use std::convert::Infallible;
 use std::mem::ManuallyDrop;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -19,9 +24,10 @@ use admin::{Local, Metrics, MetricsAccess};
 use anyhow::Context;
 use cli::exit;
 use cluster::{Entry, LocalMetadata, NO_PARITY_WARNING};
-use env::{Clock, CountedFiles, Env};
+use env::{CountedFiles, Env};
 use http::Extensions;
 use identity::Directory;
+use jobs::{Group, Jobs, Schedule};
 use provision::Plan;
 use replication::Sites;
 use s3::{Frontend, Limits, Peer};
@@ -42,7 +48,7 @@ use crate::operators::{self, Services};
 use crate::signals::Signals;
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::Startup;
-use crate::tasks::{Group, Tasks};
+use crate::tasks::Tasks;
 use crate::{
     admin_pointer, authorities, browser, cors, credentials, keys, logging, notifications, observers, supervisor,
 };
@@ -133,11 +139,13 @@ struct Started {
 async fn serve(
     env: Env,
     signals: &mut Signals,
-    config: Config,
+    mut config: Config,
     metrics: Metrics,
     resources: Resources,
 ) -> anyhow::Result<End> {
-    let mut started = Started { tasks: Tasks::new(&env), stack: None };
+    // The listeners start before the cluster, so the server supplies the node's registry.
+    let jobs = config.cluster.jobs.get_or_insert_with(|| Jobs::new(&env)).clone();
+    let mut started = Started { tasks: Tasks::new(jobs), stack: None };
     let end = run_node(env, &mut started, signals, config, metrics, resources).await;
     let stopped = started.tasks.stop().await;
     let closed = match started.stack {
@@ -168,7 +176,7 @@ async fn run_node(
     resources: Resources,
 ) -> anyhow::Result<End> {
     let Started { tasks, stack } = started;
-    tasks.start("metrics", keep_metrics(env.clock.clone(), metrics.clone()));
+    keep_metrics(tasks.group(), metrics.clone());
     let certificates = config.tls.as_ref().map(|tls| KeptCertificates::open(&env, tls)).transpose()?;
     let authorities = authorities::read(env.files.as_ref(), config.tls.as_ref().map(|tls| &tls.certificates))?;
     let acceptor = certificates.as_ref().map(|certificates| certificates.acceptor(&env)).transpose()?;
@@ -188,8 +196,10 @@ async fn run_node(
         supervisor::write_url(path, &url);
     }
     let is_waiting = &config.cluster.is_waiting;
-    let mut respond_early = |listener| Startup::begin(&env, tasks, listener, (&acceptor, &limits), is_waiting);
-    let (startup, admin_startup) = (respond_early(listener)?, admin_listener.map(respond_early).transpose()?);
+    let mut respond_early =
+        |name, listener| Startup::begin(&env, tasks, name, listener, (&acceptor, &limits), is_waiting);
+    let startup = respond_early("s3-startup-listener", listener)?;
+    let admin_startup = admin_listener.map(|listener| respond_early("admin-startup-listener", listener)).transpose()?;
     let opened = tokio::select! {
         opened = open(&env, stack, tasks, &config, &authorities, resources) => opened?,
         // Startup may wait for other nodes. A signal can safely interrupt it, because the next start resumes it.
@@ -304,24 +314,22 @@ async fn run_node(
     deliver_logs(flushing, frontend.clone());
     crate::rate_limits::start(&env, tasks, &stack.cluster, &frontend.gate, config.s3.fair_queuing);
     let listeners = tasks.group();
-    startup.end(&env, listeners, router);
+    startup.end(&env, listeners, "s3-listener", router);
     if let Some(startup) = admin_startup {
-        startup.end(&env, listeners, admin);
+        startup.end(&env, listeners, "admin-listener", admin);
     }
     crate::rate_limits::lift_at_shutdown(tasks, frontend.gate.clone());
     operators::keep_history(&env, tasks, &state);
-    tasks.start("sites", sites.run());
+    tasks.service("replication", |job| sites.run(job));
     #[cfg(feature = "tables")]
-    s3::table_tasks(&frontend).into_iter().for_each(|(name, task)| tasks.start(name, task));
-    tasks.start("inventories", async move { frontend.deliver_inventories().await });
-    let store = stack.store.clone();
-    tasks.start("shadows", async move { store.shadows().sweep().await });
+    s3::start_table_jobs(tasks.group(), &frontend);
+    frontend.start_inventories(tasks.group());
+    stack.store.shadows().start_sweep(tasks.group());
     if may_lack_keys {
-        let (clock, store) = (env.clock.clone(), stack.store.clone());
-        tasks.start("missing keys", async move { missing_keys.watch(clock.as_ref(), &store).await });
+        missing_keys.start_search(tasks.group(), stack.store.clone());
     }
     if let Some(certificates) = certificates {
-        tasks.start("certificates", certificates.follow(env, directories));
+        tasks.service("certificates", |job| certificates.follow(env, job, directories));
     }
     if !config.is_ephemeral {
         supervisor::ready(&url);
@@ -333,7 +341,7 @@ async fn run_node(
 async fn wait_for_end(config: &Config, tasks: &mut Tasks, stack: &Stack, signals: &mut Signals) -> anyhow::Result<End> {
     // Each commit wakes this future. On the main thread, that would cost two context switches.
     let (cluster, (report, failed)) = (stack.cluster.clone(), tokio::sync::oneshot::channel());
-    tasks.start("failure", async move { drop(report.send(cluster.failed().await)) });
+    tasks.service("node-failure", |_| async move { drop(report.send(cluster.failed().await)) });
     let end = tokio::select! {
         () = signals.wait_for_end(&stack.maintenance) => Ok(End::Asked),
         Ok(failure) = failed => Err(failure),
@@ -395,7 +403,7 @@ async fn open<'a>(
     carry_out(&config.plan, &env, stack, &directory).await;
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
     if let Some(classes) = first_classes {
-        classes.begin(tasks, env.clock.clone()).await;
+        classes.begin(tasks).await;
     }
     let directory = Arc::new(directory);
     Ok(Opened { env, stack, directories, pair, origin, token, directory, keyring, may_lack_keys, cors_origins })
@@ -427,11 +435,11 @@ async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
 const METRICS_PERIOD: Duration = Duration::from_secs(5);
 
 /// Aggregates the metrics periodically, which bounds their memory even if they are never scraped.
-async fn keep_metrics(clock: Arc<dyn Clock>, metrics: Metrics) {
-    loop {
-        clock.sleep(METRICS_PERIOD).await;
+fn keep_metrics(group: &Group, metrics: Metrics) {
+    group.periodic("metrics", Schedule::every(METRICS_PERIOD), metrics, |metrics, _| {
         metrics.sum_up();
-    }
+        Box::pin(std::future::ready(Ok::<(), Infallible>(())))
+    });
 }
 
 async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
@@ -462,18 +470,18 @@ fn confirm_at_start() -> bool {
 }
 
 /// Persists the last use of access keys periodically and at shutdown.
-fn note_uses(group: &mut Group, directory: Arc<Directory>) {
-    group.start("uses of access keys", |stop| async move {
-        stop.run_until_cancelled(directory.keep_uses()).await;
+fn note_uses(group: &Group, directory: Arc<Directory>) {
+    group.draining_service("key-last-use", |job, stop| async move {
+        stop.run_until_cancelled(directory.keep_uses(&job)).await;
         directory.flush_uses().await;
     });
 }
 
 /// Delivers bucket access logs periodically and at shutdown.
-fn deliver_logs(group: &mut Group, frontend: Arc<Frontend>) {
-    group.start("logs of buckets", |stop| async move {
-        frontend.deliver_logs(&stop).await;
-        frontend.flush_logs().await;
+fn deliver_logs(group: &Group, frontend: Arc<Frontend>) {
+    group.draining_service("access-logs", |job, stop| async move {
+        frontend.deliver_logs(&job, &stop).await;
+        frontend.flush_logs(&job).await;
     });
 }
 

@@ -6,13 +6,14 @@ use std::sync::atomic::AtomicBool;
 use anyhow::Context;
 use axum::Router;
 use env::Env;
+use jobs::{Group, JobHandle};
 use s3::Limits;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use crate::tasks::{Group, Tasks};
+use crate::tasks::Tasks;
 
 /// A temporary HTTP server for one listener, which serves health checks until the node has started.
 pub(crate) struct Startup {
@@ -38,6 +39,7 @@ impl Startup {
     pub(crate) fn begin(
         env: &Env,
         tasks: &mut Tasks,
+        name: &'static str,
         listener: TcpListener,
         (acceptor, limits): (&Option<TlsAcceptor>, &Limits),
         is_waiting: &Arc<AtomicBool>,
@@ -54,21 +56,21 @@ impl Startup {
             (watch::Sender::new(None), CancellationToken::new(), CancellationToken::new());
         let held = s3::hold(env, admin::starting_routes(is_waiting.clone()), router.subscribe(), is_waiting.clone());
         let held = admin::refuse_while_waiting(held, is_waiting.clone());
-        let (serving, guard) = (temporary.run(env.clone(), held, shutdown.clone()), drained.clone().drop_guard());
-        tasks.start("startup listener", async move {
-            serving.await;
+        let (env, stop, guard) = (env.clone(), shutdown.clone(), drained.clone().drop_guard());
+        tasks.service(name, |job| async move {
+            temporary.run(env, job, held, stop).await;
             drop(guard);
         });
         Ok(Self { main, router, shutdown, drained })
     }
 
     /// Passes the requests that waited for startup, and all new ones, to `router`. Stopping `group` drains both.
-    pub(crate) fn end(self, env: &Env, group: &mut Group, router: Router) {
+    pub(crate) fn end(self, env: &Env, group: &Group, name: &'static str, router: Router) {
         let (Self { main, router: waiting, shutdown, drained }, env) = (self, env.clone());
         waiting.send_replace(Some(router.clone()));
         shutdown.cancel();
-        group.start("listener", |stop| async move {
-            main.run(env, router, stop).await;
+        group.draining_service(name, |job, stop| async move {
+            main.run(env, job, router, stop).await;
             drained.cancelled().await;
         });
     }
@@ -76,9 +78,10 @@ impl Startup {
 
 impl Server {
     /// Serves `router` until `shutdown` is cancelled, and then waits for the requests in progress, with a timeout.
-    async fn run(self, env: Env, router: Router, shutdown: CancellationToken) {
+    async fn run(self, env: Env, job: JobHandle, router: Router, shutdown: CancellationToken) {
         if let Err(error) = s3::serve(&env, self.listener, self.acceptor, router, self.limits, shutdown).await {
             tracing::error!(%error, "a listener failed");
+            job.abandon(&error);
         }
     }
 }

@@ -1,81 +1,53 @@
-//! [`Tasks`]: the background tasks of a server, stopped in reverse order of start.
+//! [`Tasks`]: the groups of jobs of a server, stopped in reverse order of start.
 
-use std::panic::{AssertUnwindSafe, resume_unwind};
-use std::sync::Arc;
+use env::TaskFailed;
+use jobs::{Group, JobHandle, Jobs};
 
-use env::{Env, Spawn, Task, TaskFailed};
-use futures_util::FutureExt;
-use tokio_util::sync::CancellationToken;
-
-/// A list of named tasks. Dropping the list does not stop them; call [`Tasks::stop`].
+/// A list of groups of jobs. Dropping the list does not stop them; call [`Tasks::stop`].
 pub(crate) struct Tasks {
-    spawn: Arc<dyn Spawn>,
+    jobs: Jobs,
     groups: Vec<Group>,
 }
 
-/// Tasks that are cancelled together and finish concurrently, so that their timeouts do not add up.
-pub(crate) struct Group {
-    spawn: Arc<dyn Spawn>,
-    stop: CancellationToken,
-    tasks: Vec<Task>,
-}
-
 impl Tasks {
-    pub(crate) fn new(env: &Env) -> Self {
-        Self { spawn: env.spawn.clone(), groups: Vec::new() }
+    pub(crate) fn new(jobs: Jobs) -> Self {
+        Self { jobs, groups: Vec::new() }
     }
 
-    /// Starts a task that is stopped by dropping `work`, which must be cancel safe.
-    pub(crate) fn start(&mut self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
-        self.group().start(name, |stop| async move { stop.run_until_cancelled(work).await.unwrap_or_default() });
+    /// Starts a service in a group of its own. It is stopped by dropping its future, which must be cancel safe.
+    pub(crate) fn service<F>(&mut self, name: &'static str, work: impl FnOnce(JobHandle) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.group().service(name, work);
     }
 
-    /// Appends a group for tasks that have work to finish when they are stopped.
-    pub(crate) fn group(&mut self) -> &mut Group {
-        self.groups.push_mut(Group { spawn: self.spawn.clone(), stop: CancellationToken::new(), tasks: Vec::new() })
+    /// Appends a group.
+    pub(crate) fn group(&mut self) -> &Group {
+        self.groups.push_mut(self.jobs.group())
     }
 
-    /// Stops all tasks, the newest first. A task or group is cancelled only after all newer ones have ended.
+    /// Stops all groups, the newest first. A group is cancelled only after all newer ones have ended.
     ///
     /// # Errors
     ///
-    /// Returns the first task in that order that has panicked. All other tasks are stopped regardless.
+    /// Returns the first job in that order that has panicked. All other jobs are stopped regardless.
     pub(crate) async fn stop(self) -> Result<(), TaskFailed> {
         let mut outcome = Ok(());
-        for group in self.groups.into_iter().rev() {
-            group.stop.cancel();
-            for task in group.tasks {
-                outcome = outcome.and(task.join().await);
-            }
+        for group in self.groups.iter().rev() {
+            outcome = outcome.and(group.stop().await);
         }
         outcome
     }
 }
 
-impl Group {
-    /// Starts the future that `work` returns. It must end in bounded time after its token is cancelled.
-    ///
-    /// A panic is logged at once, because the task may not be joined for months.
-    pub(crate) fn start<F>(&mut self, name: &'static str, work: impl FnOnce(CancellationToken) -> F)
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        let task = AssertUnwindSafe(work(self.stop.child_token())).catch_unwind().map(move |outcome| {
-            if let Err(panic) = outcome {
-                tracing::error!(task = name, "a background task has panicked: restart the server");
-                resume_unwind(panic);
-            }
-        });
-        self.tasks.push(self.spawn.task(name, Box::pin(task)));
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::future::pending;
+    use std::sync::Arc;
 
+    use env::Env;
     use parking_lot::Mutex;
-    use tokio::sync::{Barrier, oneshot};
+    use tokio::sync::oneshot;
     use tokio::task::yield_now;
 
     use super::*;
@@ -85,7 +57,7 @@ mod tests {
     /// Starts a task that records its cancellation, lets all other tasks run, and then records its end.
     fn start_recording(tasks: &mut Tasks, name: &'static str, events: &Events) {
         let events = events.clone();
-        tasks.group().start(name, |stop| async move {
+        tasks.group().draining_service(name, |_, stop| async move {
             stop.cancelled().await;
             events.lock().push(format!("{name} cancelled"));
             yield_now().await;
@@ -95,7 +67,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_task_is_cancelled_only_after_the_newer_ones_have_ended() {
-        let (mut tasks, events) = (Tasks::new(&Env::real()), Events::default());
+        let (mut tasks, events) = (Tasks::new(Jobs::new(&Env::real())), Events::default());
         start_recording(&mut tasks, "audit", &events);
         start_recording(&mut tasks, "listener", &events);
         yield_now().await;
@@ -105,42 +77,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_tasks_of_a_group_finish_concurrently() {
-        let (mut tasks, barrier) = (Tasks::new(&Env::real()), Arc::new(Barrier::new(2)));
-        let group = tasks.group();
-        for name in ["first", "second"] {
-            let barrier = barrier.clone();
-            group.start(name, |stop| async move {
-                stop.cancelled().await;
-                barrier.wait().await;
-            });
-        }
-        tasks.stop().await.unwrap();
-        assert_eq!(Arc::strong_count(&barrier), 1, "both tasks have ended");
-    }
-
-    #[tokio::test]
-    async fn endless_work_is_dropped_and_finished_work_is_no_failure() {
-        let (mut tasks, resource) = (Tasks::new(&Env::real()), Arc::new(()));
-        let (held, (started, has_started)) = (resource.clone(), oneshot::channel());
-        tasks.start("finished", async {});
-        tasks.start("endless", async move {
-            started.send(()).unwrap();
-            pending::<()>().await;
-            drop(held);
-        });
-        has_started.await.unwrap();
-        assert_eq!(Arc::strong_count(&resource), 2);
-        tasks.stop().await.unwrap();
-        assert_eq!(Arc::strong_count(&resource), 1);
-    }
-
-    #[tokio::test]
     async fn a_panic_is_reported_and_the_older_tasks_still_finish() {
-        let (mut tasks, events) = (Tasks::new(&Env::real()), Events::default());
+        let (mut tasks, events) = (Tasks::new(Jobs::new(&Env::real())), Events::default());
         let (started, has_started) = oneshot::channel();
         start_recording(&mut tasks, "audit", &events);
-        tasks.start("replication", async move {
+        tasks.service("replication", |_| async move {
             started.send(()).unwrap();
             panic!("injected bug");
         });

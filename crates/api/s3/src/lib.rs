@@ -76,7 +76,7 @@ pub use hold::hold;
 pub use iam_api::Logins;
 pub use iam_call::iam_router;
 #[cfg(feature = "tables")]
-pub use iceberg::table_tasks;
+pub use iceberg::start_table_jobs;
 pub use observer::{LoggedObject, ObservedRequest, Observer, RedactedHead};
 pub use operation::extension::key_usage::key_usage_page;
 pub use operation::with_cors;

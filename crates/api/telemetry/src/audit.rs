@@ -7,6 +7,7 @@ use std::time::Duration;
 use env::Env;
 use http::StatusCode;
 use https::Client;
+use jobs::JobHandle;
 use parking_lot::Mutex;
 use s3::{ObservedRequest, Observer};
 use tokio::sync::mpsc;
@@ -67,19 +68,19 @@ impl Audit {
 
     /// Queues and delivers audit events until `stop` is cancelled. Events still undelivered after a short grace period
     /// stay queued for the next start.
-    pub async fn run(self: Arc<Self>, stop: CancellationToken) {
+    pub async fn run(self: Arc<Self>, job: JobHandle, stop: CancellationToken) {
         let (written, wakeups) = mpsc::channel(1);
         let writing = async {
-            self.write(written, &stop).await;
+            self.write(job.part(), written, &stop).await;
             self.env.clock.sleep(SHUTDOWN_TIME_MAX).await;
         };
         tokio::select! {
             () = writing => {}
-            () = self.deliver(wakeups) => {}
+            () = self.deliver(&job, wakeups) => {}
         }
     }
 
-    async fn write(&self, written: mpsc::Sender<()>, stop: &CancellationToken) {
+    async fn write(&self, job: JobHandle, written: mpsc::Sender<()>, stop: &CancellationToken) {
         let (mut is_last, mut is_dropping) = (false, false);
         while !is_last {
             is_last = stop.run_until_cancelled(self.env.clock.sleep(WRITE_PERIOD)).await.is_none();
@@ -92,6 +93,7 @@ impl Audit {
                         tracing::error!(%error, "audit events are being dropped");
                     }
                 }
+                job.record(&appended);
                 is_dropping = appended.is_err();
                 // Wake the delivery task. A full channel is harmless, because one pending wakeup is enough.
                 let _ = written.try_send(());
@@ -101,10 +103,10 @@ impl Audit {
 
     /// Delivers queued batches of audit events. Returns once the task that writes the queue has ended and the queue is
     /// empty.
-    async fn deliver(&self, mut wakeups: mpsc::Receiver<()>) {
+    async fn deliver(&self, job: &JobHandle, mut wakeups: mpsc::Receiver<()>) {
         loop {
             while let Some(events) = self.with_queue(Queue::oldest).await {
-                self.send(&events).await;
+                self.send(job, &events).await;
                 self.with_queue(Queue::remove_oldest).await;
             }
             if wakeups.recv().await.is_none() {
@@ -115,7 +117,7 @@ impl Audit {
 
     /// Retries until the webhook accepts all `events`. Rejections are retried too, because an operator can fix causes
     /// such as a wrong token. On 413 the batch is split, and a single oversized event is dropped.
-    async fn send(&self, mut events: &[Vec<u8>]) {
+    async fn send(&self, job: &JobHandle, mut events: &[Vec<u8>]) {
         let (mut count_max, mut failures) = (events.len(), 0);
         while !events.is_empty() {
             let (batch, rest) = events.split_at(count_max.min(events.len()));
@@ -123,16 +125,19 @@ impl Audit {
             match attempt.as_ref().map(http::Response::status) {
                 Ok(status) if status.is_success() => {
                     count("delivered", batch.len());
+                    job.succeed();
                     events = rest;
                 }
                 Ok(StatusCode::PAYLOAD_TOO_LARGE) if 1 < batch.len() => count_max = batch.len() / 2,
                 Ok(StatusCode::PAYLOAD_TOO_LARGE) => {
                     tracing::error!(size = batch[0].len(), "audit event dropped: too large for the webhook");
+                    job.fail(&"an event is too large for the webhook");
                     count("dropped", 1);
                     events = rest;
                 }
                 _ => {
                     tracing::warn!(webhook = ?self.webhook, reason = reason(&attempt), "retrying audit delivery");
+                    job.fail(&reason(&attempt));
                     self.env.clock.sleep(pause(&self.env, &attempt, failures)).await;
                     failures += 1;
                 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::Env;
 use https::Client;
+use jobs::JobHandle;
 use s3::{ObservedRequest, Observer};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
@@ -66,13 +67,13 @@ impl Traces {
     }
 
     /// Exports spans until `stop` is cancelled, then flushes the remaining spans within a short grace period.
-    pub async fn run(self: Arc<Self>, stop: CancellationToken) {
+    pub async fn run(self: Arc<Self>, job: JobHandle, stop: CancellationToken) {
         let exporting = async {
             let mut is_last = false;
             while !is_last {
                 is_last = stop.run_until_cancelled(self.env.clock.sleep(EXPORT_PERIOD)).await.is_none();
                 for spans in self.buffer.take() {
-                    let accepted = self.export(&spans).await;
+                    let accepted = self.export(&job, &spans).await;
                     count("delivered", accepted);
                     count("dropped", spans.len() - accepted);
                 }
@@ -89,13 +90,14 @@ impl Traces {
     }
 
     /// Sends `spans` with retries, and returns how many the collector accepted.
-    async fn export(&self, spans: &[Box<str>]) -> usize {
+    async fn export(&self, job: &JobHandle, spans: &[Box<str>]) -> usize {
         let (collector, body) = (&self.config.collector, Bytes::from(span::export_request(self.origin, spans)));
         let mut failures = 0;
         loop {
             let attempt = collector.post(&self.client, "application/json", body.clone()).await;
             let is_retryable = match &attempt {
                 Ok(response) if response.status().is_success() => {
+                    job.succeed();
                     return spans.len().saturating_sub(rejected(response.body()).unwrap_or(0));
                 }
                 Ok(response) => RETRYABLE.contains(&response.status().as_u16()),
@@ -103,6 +105,7 @@ impl Traces {
             };
             if !is_retryable || failures == RETRIES_MAX {
                 tracing::warn!(?collector, reason = reason(&attempt), count = spans.len(), "spans are dropped");
+                job.fail(&reason(&attempt));
                 return 0;
             }
             self.env.clock.sleep(pause(&self.env, &attempt, failures)).await;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use env::UnixMillis;
+use jobs::JobHandle;
 use meta::Command;
 use meta::command::{DocumentState, SetDocument};
 use parking_lot::Mutex;
@@ -59,21 +60,29 @@ impl Directory {
     }
 
     /// Persists the recorded uses of access keys periodically. Runs until the future is dropped.
-    pub async fn keep_uses(&self) {
+    pub async fn keep_uses(&self, job: &JobHandle) {
         loop {
             self.documents.env.clock.sleep(FLUSH_PERIOD).await;
-            self.flush_uses().await;
+            job.record(&self.try_flush_uses().await);
         }
     }
 
     /// Persists the recorded uses of access keys. Uses that cannot be written are kept for the next flush.
     pub async fn flush_uses(&self) {
+        // Each failure is logged.
+        drop(self.try_flush_uses().await);
+    }
+
+    /// Works like [`Directory::flush_uses`], and returns the last error.
+    async fn try_flush_uses(&self) -> Result<()> {
+        let mut outcome = Ok(());
         let mut waiting = std::mem::take(&mut *self.uses.0.lock());
         while let Some((access_key, last)) = waiting.pop_first() {
             let Err(error) = self.flush(&access_key, &last).await else { continue };
             tracing::warn!(%error, "cannot record the last use of an access key");
             self.uses.0.lock().entry(access_key).or_insert(last);
-            if matches!(error, Error::Meta(_)) {
+            outcome = Err(error);
+            if matches!(outcome, Err(Error::Meta(_))) {
                 // The flush stops at a metadata error: each remaining write would wait as long for it, which would
                 // delay a shutdown.
                 break;
@@ -83,6 +92,7 @@ impl Directory {
         for (access_key, last) in waiting {
             uses.entry(access_key).or_insert(last);
         }
+        outcome
     }
 
     async fn flush(&self, access_key: &str, last: &LastUse) -> Result<()> {

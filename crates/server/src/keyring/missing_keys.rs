@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::Clock;
+use jobs::{Group, Schedule};
 use parking_lot::Mutex;
 use store::Store;
 
@@ -26,17 +26,24 @@ impl MissingKeys {
         self.0.lock().iter().map(|key| format!("objects need the missing key {key} ({advice})")).collect()
     }
 
-    /// Repeats the search for missing encryption keys until it finds none.
-    pub(crate) async fn watch(&self, clock: &dyn Clock, store: &Store) {
-        loop {
-            let started = clock.monotonic();
-            match self.search(store).await {
-                Ok(()) if self.0.lock().is_empty() => return,
-                Ok(()) => {}
-                Err(error) => tracing::warn!(%error, "the search for missing keys failed and will be retried"),
-            }
-            clock.sleep(INTERVAL_MIN.max((clock.monotonic() - started) * INTERVAL_FACTOR)).await;
-        }
+    /// Starts the job that repeats the search for missing encryption keys until it finds none.
+    pub(crate) fn start_search(self, group: &Group, store: Store) {
+        group.periodic(
+            "missing-keys",
+            Schedule::every(INTERVAL_MIN).starting_now(),
+            (self, store),
+            |(keys, store), pass| {
+                Box::pin(async move {
+                    let searched = keys.search(store).await;
+                    if searched.is_ok() && keys.0.lock().is_empty() {
+                        pass.finish_job();
+                    } else {
+                        pass.next_in(INTERVAL_MIN.max(pass.elapsed() * INTERVAL_FACTOR));
+                    }
+                    searched
+                })
+            },
+        );
     }
 
     /// Searches all versions for missing encryption keys. Reports each at once, but withdraws one only after a complete

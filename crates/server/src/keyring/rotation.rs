@@ -9,12 +9,12 @@ use cluster::Topic;
 use futures_util::{FutureExt, StreamExt, stream};
 use iam::SecretKey;
 use identity::Directory;
+use jobs::Group;
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::{Keyring, Origin};
 use crate::config::KeyPair;
-use crate::tasks::Group;
 
 /// One node's role in a rotation of the root secret.
 struct Participant {
@@ -38,7 +38,7 @@ struct Request {
 ///
 /// Rotations run in a task of `group`, so that neither a disconnecting client nor a shutdown interrupts one after its
 /// commit.
-pub(crate) fn rotator(group: &mut Group, keyring: Keyring, directory: Arc<Directory>, origin: Origin) -> RootRotator {
+pub(crate) fn rotator(group: &Group, keyring: Keyring, directory: Arc<Directory>, origin: Origin) -> RootRotator {
     let participant = Arc::new(Participant { keyring, directory, origin, turn: Mutex::default() });
     let weak = Arc::downgrade(&participant);
     participant.keyring.cluster.queries(Topic::RootSecret).respond(Arc::new(move |step: Vec<u8>| {
@@ -50,7 +50,7 @@ pub(crate) fn rotator(group: &mut Group, keyring: Keyring, directory: Arc<Direct
         .boxed()
     }));
     let (requests, received) = mpsc::channel(1);
-    group.start("rotation", |stop| participant.coordinate(received, stop));
+    group.draining_service("root-secret-rotation", |_, stop| participant.coordinate(received, stop));
     Arc::new(move |verified, secret| {
         let (requests, (outcome, receiver)) = (requests.clone(), oneshot::channel());
         async move {

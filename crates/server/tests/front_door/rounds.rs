@@ -113,7 +113,7 @@ impl Clusters {
         let clock = Arc::new(RoundClock { real, has_started, round_ended: Notify::new() });
         let sites = Arc::new(self.sites_in(Env { clock: clock.clone(), ..network.env() }));
         tokio::select! {
-            () = sites.run() => unreachable!("the scheduler runs until it is dropped"),
+            () = sites.run(jobs::JobHandle::unlisted(&self.here.env)) => unreachable!("the scheduler runs until it is dropped"),
             () = clock.round_ended.notified() => {}
         }
     }

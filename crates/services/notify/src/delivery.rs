@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use env::{Backoff, Bug};
+use jobs::JobHandle;
 use store::events::Events;
 
 use crate::dial::Dialer;
@@ -45,15 +46,19 @@ impl<'a> Delivery<'a> {
     }
 
     /// Delivers events whenever this node is the leader. Never returns. Cancel safe.
-    pub(crate) async fn run(mut self) {
+    pub(crate) async fn run(mut self, job: JobHandle) {
         let clock = &self.dialer.env.clock;
         loop {
             self.sink.take_if(|(_, used)| *used + IDLE_TIME_MAX < clock.monotonic());
             let delay = match self.events.leader_index() {
-                None => BACKOFF.first,
+                None => {
+                    job.succeed();
+                    BACKOFF.first
+                }
                 Some(index) if self.drained_at == Some(index) => LOOK_PERIOD,
-                Some(index) => self.step(index).await.unwrap_or_else(|error| {
+                Some(index) => self.step(&job, index).await.unwrap_or_else(|error| {
                     tracing::debug!(%error, name = self.target.id(), "an event queue is unavailable");
+                    job.fail(&format!("target {}: {error}", self.target.id()));
                     self.back_off()
                 }),
             };
@@ -62,11 +67,12 @@ impl<'a> Delivery<'a> {
     }
 
     /// Sends one batch of events, read at Raft log index `index` or later. Returns the delay before the next step.
-    async fn step(&mut self, index: u64) -> store::Result<Duration> {
+    async fn step(&mut self, job: &JobHandle, index: u64) -> store::Result<Duration> {
         let (id, clock) = (self.target.id(), &self.dialer.env.clock);
         let events = self.events.waiting(id, self.batch_length).await?;
         let Some(&(last, _)) = events.last() else {
             self.drained_at = Some(index);
+            job.succeed();
             return Ok(LOOK_PERIOD);
         };
         if Bug::CursorBeforeSend.is_injected() {
@@ -82,7 +88,11 @@ impl<'a> Delivery<'a> {
             // delivered.
             self.batch_length = 1;
             // Servers close idle connections, so only an error on a new connection counts as a failure.
-            return if was_connected { Ok(Duration::ZERO) } else { self.fail(self.target.explain(&failure)).await };
+            return if was_connected {
+                Ok(Duration::ZERO)
+            } else {
+                self.fail(job, self.target.explain(&failure)).await
+            };
         }
         if BATCH_TIME < clock.monotonic().saturating_sub(begun) {
             self.batch_length = self.batch_length.div_ceil(2);
@@ -90,6 +100,7 @@ impl<'a> Delivery<'a> {
             self.batch_length = BATCH_LENGTH_MAX.min(self.batch_length * 2);
         }
         self.events.acknowledge(id, last).await?;
+        job.succeed();
         let delivered = metrics::counter!("stonecrop_notify_delivered_total", "target" => id.to_owned());
         delivered.increment(messages.len() as u64);
         if 0 < std::mem::take(&mut self.failures) {
@@ -111,13 +122,14 @@ impl<'a> Delivery<'a> {
         Ok(())
     }
 
-    async fn fail(&mut self, reason: String) -> store::Result<Duration> {
+    async fn fail(&mut self, job: &JobHandle, reason: String) -> store::Result<Duration> {
         let id = self.target.id();
         metrics::counter!("stonecrop_notify_failures_total", "target" => id.to_owned()).increment(1);
         if self.failures == 0 {
             tracing::warn!(name = id, reason, "delivery to a notification target failed: its events remain queued");
         }
-        self.events.set_error(id, reason).await?;
+        self.events.set_error(id, reason.clone()).await?;
+        job.fail(&format!("target {id}: {reason}"));
         Ok(self.back_off())
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use env::Env;
 use futures_util::future::join_all;
 use https::Roots;
+use jobs::JobHandle;
 use s3_wire::events::find_target;
 use store::Store;
 use store::events::Backlog;
@@ -55,17 +56,20 @@ impl Notifier {
 
     /// Runs the background tasks for events. Most of them work only while this node is the leader. Never returns.
     /// Cancel safe.
-    pub async fn run(&self) {
+    pub async fn run(&self, job: JobHandle) {
         let events = self.store.events();
-        let deliveries: Vec<_> =
-            self.targets.iter().map(|target| Delivery::new(events, &self.dialer, target, &self.region).run()).collect();
+        let deliveries: Vec<_> = self
+            .targets
+            .iter()
+            .map(|target| Delivery::new(events, &self.dialer, target, &self.region).run(job.part()))
+            .collect();
         tokio::join!(
             join_all(deliveries),
-            self.repeat(RESTORE_PERIOD, || events.expand_restores()),
-            self.repeat(SWEEP_PERIOD, || events.trim_feeds()),
-            self.repeat(SWEEP_PERIOD, || self.report_unconfigured()),
-            self.report_reads(),
-            self.measure(),
+            self.repeat(job.part(), RESTORE_PERIOD, || events.expand_restores()),
+            self.repeat(job.part(), SWEEP_PERIOD, || events.trim_feeds()),
+            self.repeat(job.part(), SWEEP_PERIOD, || self.report_unconfigured()),
+            self.report_reads(job.part()),
+            self.measure(job),
         );
     }
 
@@ -122,20 +126,21 @@ impl Notifier {
     }
 
     /// Runs `step` periodically while this node is the leader. `step` returns whether more work may remain.
-    async fn repeat<F: Future<Output = store::Result<bool>>>(&self, period: Duration, step: impl Fn() -> F) {
+    async fn repeat<F>(&self, job: JobHandle, period: Duration, step: impl Fn() -> F)
+    where
+        F: Future<Output = store::Result<bool>>,
+    {
         loop {
-            let done = if self.store.events().leader_index().is_some() { step().await } else { Ok(false) };
-            let done =
-                done.inspect_err(|error| tracing::warn!(%error, "event queue maintenance failed and will be retried"));
+            let done = job.report(if self.store.is_leader() { step().await } else { Ok(false) });
             let delay = done.map_or(SWEEP_PERIOD, |has_more| if has_more { REST } else { period });
             self.dialer.env.clock.sleep(delay).await;
         }
     }
 
     /// Enqueues the events of this node's reads. The pause lets one command carry many of them.
-    async fn report_reads(&self) {
+    async fn report_reads(&self, job: JobHandle) {
         loop {
-            self.store.events().report_reads().await;
+            job.record(&self.store.events().report_reads().await);
             self.dialer.env.clock.sleep(REST).await;
         }
     }
@@ -151,10 +156,12 @@ impl Notifier {
     }
 
     /// Updates the backlog gauges periodically. This runs on every node.
-    async fn measure(&self) {
+    async fn measure(&self, job: JobHandle) {
         let mut known: BTreeMap<String, TargetStatus> = BTreeMap::new();
         loop {
-            if let Ok(status) = self.status().await {
+            let status = self.status().await;
+            job.record(&status);
+            if let Ok(status) = status {
                 known.values_mut().for_each(|status| *status = TargetStatus::default());
                 known.extend(status);
             }

@@ -83,7 +83,7 @@ async fn delivered() -> usize {
         lifetime += Duration::from_millis(1);
         assert!(lifetime < Duration::from_millis(500), "the queue does not drain");
         tokio::select! {
-            () = notifier.run() => {}
+            () = notifier.run(jobs::JobHandle::unlisted(&Env::real())) => {}
             () = clock.sleep(lifetime) => {}
         }
     }

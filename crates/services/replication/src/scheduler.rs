@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use env::Task;
 use futures_util::future::BoxFuture;
+use jobs::JobHandle;
 use store::bucket::BucketId;
 use tokio::sync::Semaphore;
 
@@ -59,31 +60,24 @@ impl Job {
 }
 
 impl Sites {
-    /// Runs replication until the future is dropped.
-    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+    /// Runs replication until the future is dropped. Each loop is a part of the job of `handle`.
+    pub fn run(self: Arc<Self>, handle: JobHandle) -> BoxFuture<'static, ()> {
         // Boxing the future makes this crate compile the replication rounds, instead of each crate that calls it
         // (decision 0034).
-        Box::pin(self.schedule())
+        Box::pin(self.schedule(handle))
     }
 
-    async fn schedule(self: Arc<Self>) {
+    async fn schedule(self: Arc<Self>, handle: JobHandle) {
         let (mut running, mut turns) = (BTreeMap::<String, Running>::new(), BTreeMap::new());
         loop {
             self.env.clock.sleep(TICK).await;
-            let Ok(jobs) = self
-                .jobs()
-                .await
-                .inspect_err(|error| tracing::warn!(%error, "cannot read the replication configuration"))
-            else {
-                continue;
-            };
+            let Some(jobs) = handle.report(self.jobs().await) else { continue };
             running.retain(|name, running| jobs.get(name) == Some(&running.job));
             for (name, job) in jobs {
                 let site = job.site().map(|site| site.name.clone());
                 let turns = turns.entry(site).or_insert_with(|| Arc::new(Semaphore::new(ROUNDS_AT_ONCE)));
                 running.entry(name).or_insert_with(|| {
-                    let task =
-                        self.env.spawn.task("replication", Box::pin(self.clone().repeat(job.clone(), turns.clone())));
+                    let task = handle.spawn(Box::pin(self.clone().repeat(handle.part(), job.clone(), turns.clone())));
                     Running { job, task }
                 });
             }
@@ -120,7 +114,7 @@ impl Sites {
             .collect())
     }
 
-    async fn repeat(self: Arc<Self>, job: Job, turns: Arc<Semaphore>) {
+    async fn repeat(self: Arc<Self>, part: JobHandle, job: Job, turns: Arc<Semaphore>) {
         let interval = Duration::from_secs(job.site().map_or(IDLE_SECONDS, |site| site.options.every_seconds));
         let mut backoff = 0;
         loop {
@@ -139,6 +133,14 @@ impl Sites {
             };
             if let (Err(error), 0) = (&outcome, backoff) {
                 tracing::warn!(site = job.site().map(|site| &site.name), %error, "replication round failed");
+            }
+            let site = job.site().map_or("that was removed", |site| &site.name);
+            match &outcome {
+                Ok(true) => part.succeed(),
+                Ok(false) => {
+                    part.fail(&format!("site {site}: a round is incomplete; see `stonecrop replicate status`"))
+                }
+                Err(error) => part.fail(&format!("site {site}: {error}")),
             }
             let has_failed = !outcome.unwrap_or(false);
             metrics::counter!("stonecrop_replication_failed_rounds_total").increment(has_failed.into());

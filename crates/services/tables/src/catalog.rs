@@ -8,6 +8,7 @@ use bytes::Bytes;
 use encryption::Protection;
 use env::Env;
 use http::HeaderMap;
+use jobs::Group;
 use store::Store;
 use store::bucket::{Bucket, ConfigurationKind};
 use tokio::sync::{Notify, Semaphore};
@@ -59,8 +60,8 @@ pub struct Call<'a> {
 }
 
 impl Catalog {
-    /// Creates the service. Its owner runs [`Catalog::run_purges`], [`Catalog::run_maintenance`] and
-    /// [`Catalog::run_metadata_tables`].
+    /// Creates the service. Its owner calls [`Catalog::start_purges`], [`Catalog::start_maintenance`] and
+    /// [`Catalog::start_metadata_tables`].
     pub fn new(env: Env, store: Store) -> Self {
         let (purges, maintenance_requests, inventory_requests, locks) = Default::default();
         let memory = Arc::new(Semaphore::new(BUDGET));
@@ -83,11 +84,8 @@ impl Catalog {
             if let Operation::Maintenance(operation) = route.operation {
                 return Box::pin(operation::maintenance::handle(self, &memory, &request, operation)).await;
             }
-            let _guards = tokio::select! {
-                biased;
-                guards = self.locks.lock(call.bucket.id, request.changed_entries()) => guards,
-                () = async { self.env.clock.sleep(LOCK_TIMEOUT).await } => return Err(contended()),
-            };
+            let locking = self.locks.lock(call.bucket.id, request.changed_entries());
+            let _guards = env::timeout(self.env.clock.as_ref(), LOCK_TIMEOUT, locking).await.ok_or_else(contended)?;
             self.run(&memory, &request).await
         })
     }
@@ -108,16 +106,16 @@ impl Catalog {
         resolved.await.map_err(|error| if attempt.lacks_key() { Error::Unavailable(error.to_string()) } else { error })
     }
 
-    /// Deletes the files of purged tables. Never returns, and may be cancelled at any time.
-    pub async fn run_purges(&self) {
-        purge::run(self).await;
+    /// Starts the job that deletes the files of purged tables.
+    pub fn start_purges(self: &Arc<Self>, group: &Group) {
+        purge::start_job(group, self.clone());
     }
 
-    /// Maintains tables while this node is the leader. Never returns, and may be cancelled at any time.
+    /// Starts the job that maintains tables on the leader.
     ///
     /// `pass_size` is [`crate::SWEEP_PASS_SIZE`], except in tests.
-    pub fn run_maintenance(&self, pass_size: usize) -> futures_util::future::BoxFuture<'_, ()> {
-        Box::pin(schedule::run(self, pass_size))
+    pub fn start_maintenance(self: &Arc<Self>, group: &Group, pass_size: usize) {
+        schedule::start(group, self.clone(), pass_size);
     }
 
     pub(crate) fn memory(&self) -> Memory {

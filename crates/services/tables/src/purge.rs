@@ -4,8 +4,10 @@
 //! the table does the work, and the leader resumes purges that were interrupted, forked or restored.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
+use jobs::{Group, Pass, Schedule};
 use meta::warehouse::{CLAIMS_PREFIX, PURGE_NAME, PURGES_PREFIX, WAREHOUSE_KEY, claim_key, purge_key};
 use parking_lot::Mutex;
 use store::bucket::{Bucket, BucketId};
@@ -17,7 +19,7 @@ use crate::attempt::Attempt;
 use crate::caller::Caller;
 use crate::catalog::{ATTEMPTS_MAX, Catalog, contended};
 use crate::claim;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::name::Collection;
 use crate::record::{Claim, ClaimState};
 
@@ -80,25 +82,31 @@ pub(crate) fn enqueue(catalog: &Catalog, bucket: &Bucket) {
     catalog.purges.added.notify_one();
 }
 
-pub(crate) async fn run(catalog: &Catalog) {
-    let mut next_scan = catalog.env.clock.sleep(FIRST_SCAN_DELAY);
-    loop {
-        tokio::select! {
-            biased;
-            () = &mut next_scan => {
-                if let Err(error) = scan(catalog).await {
-                    tracing::debug!(%error, "cannot list buckets to resume purges");
-                }
-                next_scan = catalog.env.clock.sleep(SCAN_INTERVAL);
-            }
-            () = catalog.purges.added.notified() => {
-                let buckets = std::mem::take(&mut *catalog.purges.buckets.lock());
-                for bucket in buckets.values() {
-                    visit(catalog, bucket).await;
-                }
-            }
-        }
+/// Starts the job that finishes the queued purges, and on the leader scans all buckets for interrupted ones.
+pub(crate) fn start_job(group: &Group, catalog: Arc<Catalog>) {
+    let (scan_due, queue) = (catalog.env.clock.monotonic() + FIRST_SCAN_DELAY, catalog.clone());
+    let schedule = Schedule::every(SCAN_INTERVAL).starting_after(FIRST_SCAN_DELAY).woken_by(move || {
+        let catalog = queue.clone();
+        async move { catalog.purges.added.notified().await }
+    });
+    group.periodic("table-purges", schedule, (catalog, scan_due), |(catalog, scan_due), pass| {
+        Box::pin(run_pass(catalog, pass, scan_due))
+    });
+}
+
+async fn run_pass(catalog: &Catalog, pass: &mut Pass, scan_due: &mut Duration) -> Result<()> {
+    let queued = std::mem::take(&mut *catalog.purges.buckets.lock());
+    for bucket in queued.values() {
+        visit(catalog, pass, bucket).await;
     }
+    let left = scan_due.saturating_sub(catalog.env.clock.monotonic());
+    if !left.is_zero() {
+        pass.next_in(left);
+        return Ok(());
+    }
+    let scanned = scan(catalog, pass).await;
+    *scan_due = catalog.env.clock.monotonic() + SCAN_INTERVAL;
+    scanned
 }
 
 /// Removes a catalog that has no namespace and no purge, so that the bucket can be deleted. A failure is harmless.
@@ -118,26 +126,22 @@ pub(crate) async fn remove_empty_catalog(catalog: &Catalog, bucket: &Bucket) {
     }
 }
 
-async fn scan(catalog: &Catalog) -> Result<()> {
-    let mut after = String::new();
-    while catalog.store.is_leader() {
-        let mut page = catalog.store.buckets().list("", Some(&after), PAGE_SIZE).await?;
-        for bucket in &page {
-            visit(catalog, bucket).await;
-        }
-        let Some(last) = page.pop() else { break };
-        after = last.name;
+async fn scan(catalog: &Catalog, pass: &mut Pass) -> Result<()> {
+    let mut buckets = catalog.store.buckets().visit_all();
+    while let Some(bucket) = buckets.next().await? {
+        visit(catalog, pass, &bucket).await;
     }
     Ok(())
 }
 
-async fn visit(catalog: &Catalog, bucket: &Bucket) {
-    if let Err(error) = finish_all(catalog, bucket).await {
-        tracing::debug!(bucket = bucket.name, %error, "cannot list the purges of a warehouse");
+async fn visit(catalog: &Catalog, pass: &mut Pass, bucket: &Bucket) {
+    match finish_all(catalog, pass, bucket).await {
+        Ok(()) | Err(Error::NoSuchWarehouse(_)) => {}
+        Err(error) => pass.fail_bucket(&bucket.name, error),
     }
 }
 
-async fn finish_all(catalog: &Catalog, bucket: &Bucket) -> Result<()> {
+async fn finish_all(catalog: &Catalog, pass: &mut Pass, bucket: &Bucket) -> Result<()> {
     let warehouses = catalog.store.warehouses();
     // A replica receives the deletions from its source.
     if !warehouses.has_catalog(bucket).await? || warehouses.readable(bucket).await?.snapshot_of.is_some() {
@@ -151,6 +155,7 @@ async fn finish_all(catalog: &Catalog, bucket: &Bucket) -> Result<()> {
             let Some(folder) = marked_folder(&marker.key) else { continue };
             if let Err(error) = finish(catalog, bucket, folder).await {
                 tracing::warn!(bucket = bucket.name, folder, %error, "cannot purge a table; the leader will retry");
+                pass.fail_bucket(&bucket.name, error);
             }
         }
         next = page.next;

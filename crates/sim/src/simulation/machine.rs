@@ -338,19 +338,16 @@ impl Machine {
         }
         let _background =
             (!LocalMetadata::of(&cluster).is_read_only()).then(|| Background::start(&maintenance, queues));
+        let services = cluster.jobs().group();
         if let Some(old) = self.migration_source.get() {
-            old.serve(&env, store.clone());
+            old.serve(&services, &store);
         }
         let catalog = Arc::new(tables::Catalog::new(env.clone(), store.clone()));
         if let Some(&pass_size) = self.sweep_pass_size.get() {
-            let catalog = catalog.clone();
-            drop(
-                env.spawn.task("table maintenance", Box::pin(async move { catalog.run_maintenance(pass_size).await })),
-            );
+            catalog.start_maintenance(&services, pass_size);
         }
         if let Some(&pacing) = self.metadata_pacing.get() {
-            let catalog = catalog.clone();
-            drop(env.spawn.task("metadata tables", Box::pin(async move { catalog.run_metadata_tables(pacing).await })));
+            catalog.start_metadata_tables(&services, pacing);
         }
         let node = Node { cluster, store, maintenance, catalog };
         if let Some(front) = self.front.get()

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Env, UnixMillis};
+use env::UnixMillis;
 use futures_util::future::BoxFuture;
 use futures_util::stream;
 use md5::{Digest, Md5};
@@ -80,9 +80,9 @@ impl MigrationSource {
     }
 
     /// Connects a node to this migration source, and runs the background copy until its machine stops.
-    pub(super) fn serve(&self, env: &Env, store: Store) {
+    pub(super) fn serve(&self, group: &jobs::Group, store: &Store) {
         store.shadows().connect_by(Arc::new(self.clone()));
-        drop(env.spawn.task("shadows", Box::pin(async move { store.shadows().sweep().await })));
+        store.shadows().start_sweep(group);
     }
 
     async fn respond(&self, millis_max: u64) -> Result<()> {

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Clock, Env, Task, UnixMillis};
+use env::{Clock, Env, UnixMillis};
 use futures_util::future::BoxFuture;
+use jobs::{Group, Jobs};
 use meta::{Consensus, View, query};
 use meta_engine::MetaEngine;
 use parking_lot::Mutex;
@@ -69,7 +70,7 @@ pub struct Cluster {
     pub(crate) log_segment_bytes: u64,
     pub(crate) has_new_disks: bool,
     pub(crate) stopping: watch::Sender<bool>,
-    pub(crate) tasks: Mutex<Vec<Task>>,
+    pub(crate) tasks: Group,
 }
 
 impl Cluster {
@@ -173,6 +174,11 @@ impl Cluster {
         self.publisher.refresh(self.consensus.as_ref())
     }
 
+    /// Returns the registry of this node's background jobs. [`Cluster::close`] fails if one of them has panicked.
+    pub fn jobs(&self) -> &Jobs {
+        &self.links.jobs
+    }
+
     /// Returns the confirmed time, which has certainly passed. Anything that is due by then may expire.
     pub fn confirmed_time(&self) -> UnixMillis {
         self.consensus.times().confirmed
@@ -267,12 +273,7 @@ impl Cluster {
 
     async fn stop_all(&self) -> Result<()> {
         self.stopping.send_replace(true);
-        let tasks = std::mem::take(&mut *self.tasks.lock());
-        let mut watched = Ok(());
-        for task in tasks {
-            let ended = task.join().await;
-            watched = watched.and(ended);
-        }
+        let watched = self.tasks.stop().await;
         self.witnesses.prepare_stop().await;
         let decided = self.consensus.close().await;
         self.witnesses.join().await;
@@ -289,6 +290,7 @@ impl Cluster {
         }
         watched?;
         parted?;
+        self.jobs().check()?;
         decided
     }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use disk::Maintenance;
+use jobs::Jobs;
 use meta_engine::MetaConfig;
 use placement::Profile;
 
@@ -103,6 +104,8 @@ pub struct ClusterConfig {
     pub provenance: Provenance,
     /// The flag that a start sets while it waits for disks.
     pub is_waiting: Arc<AtomicBool>,
+    /// The registry of a caller that starts jobs before the node does. Otherwise the node creates its own.
+    pub jobs: Option<Jobs>,
     /// The ID of the copy of the metadata that an operator has chosen, although it may be outdated.
     pub accept_metadata: Option<String>,
     /// Largest size of a disk's extents, in bytes.
@@ -142,6 +145,7 @@ impl ClusterConfig {
             waits_for_disks: false,
             provenance: Provenance::Detected,
             is_waiting: Arc::default(),
+            jobs: None,
             accept_metadata: None,
             extent_size_max: 256 << 20,
             disk_files_max: 256,

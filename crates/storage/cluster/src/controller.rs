@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
+use jobs::JobHandle;
 use meta::record::DiskPool;
 use meta::{Consensus, View};
 use placement::{DiskId, DiskState, NodeId, PoolId, RackId, Table};
@@ -54,15 +55,14 @@ pub(crate) struct Controller {
 
 impl Controller {
     /// Runs the controller until `stopping` is set.
-    pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
+    pub(crate) async fn run(mut self, job: JobHandle, mut stopping: watch::Receiver<bool>) {
         let mut documents = self.consensus.documents();
         loop {
             documents.borrow_and_update();
             if self.consensus.is_leader() {
-                if let Err(error) = self.work().await {
-                    tracing::warn!(%error, "cluster controller round failed: retrying");
-                }
+                job.report(self.work().await);
             } else {
+                job.stand_by();
                 self.silent_disks.clear();
                 self.silent_nodes.clear();
             }
@@ -344,10 +344,7 @@ mod tests {
         // The log is written only while the handle of the epochs exists.
         std::mem::forget(cluster.witnesses.clone());
         cluster.stopping.send_replace(true);
-        let tasks = std::mem::take(&mut *cluster.tasks.lock());
-        for task in tasks {
-            task.join().await.unwrap();
-        }
+        cluster.tasks.stop().await.unwrap();
         Controller {
             env,
             consensus: cluster.consensus.clone(),

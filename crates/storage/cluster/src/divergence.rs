@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use env::Env;
 use futures_util::future::join_all;
+use jobs::JobHandle;
 use meta_engine::{Agreement, EffectsMark};
 use placement::NodeId;
 use tokio::sync::watch;
@@ -63,7 +64,7 @@ impl Tally {
 
 impl Comparison {
     /// Compares this node with the voters periodically, until `stopping` is set or this node has diverged.
-    pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
+    pub(crate) async fn run(self, job: JobHandle, mut stopping: watch::Receiver<bool>) {
         loop {
             tokio::select! {
                 biased;
@@ -75,9 +76,11 @@ impl Comparison {
                     "this node's metadata has diverged from the other nodes, so it no longer serves requests. Stop the \
                      node, keep its disks for inspection, and run the cluster without it"
                 );
+                job.abandon(&"this node's metadata has diverged from the other nodes");
                 self.consensus.condemn().await;
                 return;
             }
+            job.succeed();
         }
     }
 
@@ -197,8 +200,16 @@ mod tests {
             let config = MetaConfig { lineage_id: Some(CLUSTER), ..MetaConfig::default() };
             let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
             let peers = door.peers(id, &known);
-            let consensus =
-                RaftConsensus::start(&env, opened, id, peers.clone(), Duration::from_secs(10), None).await.unwrap();
+            let consensus = RaftConsensus::start(
+                (&env, &jobs::Jobs::new(&env)),
+                opened,
+                id,
+                peers.clone(),
+                Duration::from_secs(10),
+                None,
+            )
+            .await
+            .unwrap();
             consensus.serve(&listening.server);
             let lies = Arc::new(AtomicBool::new(false));
             let liar = Liar { marks: MarksHandler(consensus.clone()), lies: lies.clone() };
@@ -248,7 +259,8 @@ mod tests {
         nodes[1].lies.store(true, Ordering::SeqCst);
         let Node { listening, consensus, comparison, .. } = nodes.remove(0);
         let stopping = watch::Sender::new(false);
-        comparison.run(stopping.subscribe()).await;
+        let job = JobHandle::unlisted(&comparison.env);
+        comparison.run(job, stopping.subscribe()).await;
         let refused = create_bucket(&consensus, "after").await;
         assert!(matches!(refused, Err(meta::Error::Inconsistent(_))), "{refused:?}");
         assert!(consensus.read().await.is_err() && !consensus.can_commit());

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use env::Env;
+use jobs::JobHandle;
 use placement::{DiskId, NodeId};
 use tokio::sync::watch;
 
@@ -36,12 +37,14 @@ pub(crate) struct Follower {
 
 impl Follower {
     /// Keeps the topology in sync with the metadata until `stopping` is set.
-    pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
+    pub(crate) async fn run(mut self, job: JobHandle, mut stopping: watch::Receiver<bool>) {
         let mut documents = self.consensus.documents();
         loop {
             documents.borrow_and_update();
             let down = self.down.borrow_and_update().clone();
-            if let Err(error) = self.refresh(&down) {
+            let refreshed = self.refresh(&down);
+            job.record(&refreshed);
+            if let Err(error) = refreshed {
                 tracing::error!(%error, "cannot apply the latest cluster configuration");
             }
             tokio::select! {

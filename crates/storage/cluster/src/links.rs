@@ -5,7 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Env, Listener, Task};
+use env::{Env, Listener};
+use jobs::{Group, Jobs};
 use meta::level::FeatureLevel;
 use parking_lot::Mutex;
 use placement::NodeId;
@@ -23,6 +24,8 @@ const TWIN_DEADLINE: Duration = Duration::from_secs(3);
 /// The RPC client, and the RPC server once the node has a certificate.
 pub(crate) struct Links {
     env: Env,
+    /// The registry of the node. The links are its first component.
+    pub(crate) jobs: Jobs,
     pub(crate) levels: Arc<FeatureLevels>,
     /// The configured addresses at which other nodes may be found.
     seeds: Vec<String>,
@@ -37,8 +40,7 @@ pub(crate) struct Links {
 struct Open {
     tls: Arc<Tls>,
     server: Arc<Server>,
-    listener: Task,
-    announcer: Task,
+    tasks: Group,
 }
 
 /// Listens for other nodes on `address`.
@@ -66,12 +68,18 @@ pub(crate) async fn listen(env: &Env, address: &str) -> Result<Box<dyn Listener>
 impl Links {
     /// Creates the RPC endpoints, not yet connected, for a release that supports feature level `highest`. `seeds` are
     /// addresses of other nodes. Machines that know `secret` may join.
-    pub(crate) fn new(env: &Env, highest: FeatureLevel, seeds: Vec<String>, secret: Option<ClusterSecret>) -> Self {
+    pub(crate) fn new(
+        env: &Env,
+        jobs: Jobs,
+        highest: FeatureLevel,
+        seeds: Vec<String>,
+        secret: Option<ClusterSecret>,
+    ) -> Self {
         let levels = Arc::new(FeatureLevels::new(highest));
         let peers = Arc::new(Peers::new(env.clone(), levels.clone()));
         let stopping = watch::Sender::new(false);
         let (bound, open) = Default::default();
-        Self { env: env.clone(), levels, seeds, secret, peers, bound, open, stopping }
+        Self { env: env.clone(), jobs, levels, seeds, secret, peers, bound, open, stopping }
     }
 
     /// Binds `address` before the node creates or joins a cluster, so that a failure leaves nothing changed.
@@ -122,7 +130,8 @@ impl Links {
         };
         let server = Server::new(self.env.clone(), self.levels.clone(), tls.clone());
         let running = server.clone().run(listener, self.stopping.subscribe());
-        let listener = self.env.spawn.task("node-listener", Box::pin(running));
+        let tasks = self.jobs.group();
+        tasks.draining_service("node-listener", |_, _| running);
         self.peers.use_tls(tls.clone());
         let directory = Directory::new(&self.env, credentials, address, self.peers.clone())?;
         server.register(&[Method::Addresses], directory.clone());
@@ -130,8 +139,8 @@ impl Links {
             server.register(&[Method::Introduce], Arc::new(Introduction::of_member(secret.clone(), credentials)));
         }
         let announcing = announce(directory, tls.clone(), self.seeds.clone(), self.stopping.subscribe());
-        let announcer = self.env.spawn.task("node-announcer", Box::pin(announcing));
-        *self.open.lock() = Some(Open { tls, server: server.clone(), listener, announcer });
+        tasks.draining_service("node-announcer", |_, _| announcing);
+        *self.open.lock() = Some(Open { tls, server: server.clone(), tasks });
         Ok(server)
     }
 
@@ -168,7 +177,6 @@ impl Links {
         self.stopping.send_replace(true);
         let open = self.open.lock().take();
         let Some(open) = open else { return Ok(()) };
-        open.announcer.join().await?;
-        Ok(open.listener.join().await?)
+        Ok(open.tasks.stop().await?)
     }
 }

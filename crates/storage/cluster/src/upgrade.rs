@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use env::{Bug, CoveragePoint, Env};
 use futures_util::future::join_all;
+use jobs::{Group, Schedule};
 use meta::command::RaiseLevel;
 use meta::level::FeatureLevel;
 use meta::{Command, Consensus};
 use placement::NodeId;
 use serde::Serialize;
-use tokio::sync::watch;
 
 use crate::cluster::Cluster;
 use crate::documents;
@@ -115,25 +115,19 @@ impl Upgrader {
         }
     }
 
-    /// Raises the feature level after the grace period while this node is the leader. Runs until `stopping` is set.
-    pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
-        let mut grace = GracePeriod::default();
-        loop {
-            tokio::select! {
-                biased;
-                _ = stopping.wait_for(|stopping| *stopping) => return,
-                () = self.round(&mut grace) => {}
-            }
-        }
-    }
-
-    async fn round(&self, grace: &mut GracePeriod) {
-        if !self.consensus.is_leader() {
-            *grace = GracePeriod::default();
-        } else if let Err(error) = self.look_after(grace).await {
-            tracing::warn!(%error, "cannot check or raise the feature level: retrying");
-        }
-        self.env.clock.sleep(PERIOD).await;
+    /// Starts the job that raises the feature level after the grace period, while this node is the leader.
+    pub(crate) fn start(self, group: &Group) {
+        let schedule = Schedule::every(PERIOD).starting_now();
+        group.periodic("upgrade", schedule, (self, GracePeriod::default()), |(upgrader, grace), pass| {
+            Box::pin(async move {
+                if upgrader.consensus.is_leader() {
+                    return upgrader.look_after(grace).await;
+                }
+                *grace = GracePeriod::default();
+                pass.stand_by();
+                Ok(())
+            })
+        });
     }
 
     async fn look_after(&self, grace: &mut GracePeriod) -> Result<()> {

@@ -62,6 +62,7 @@ pub mod etag;
 
 mod active;
 mod body_store;
+mod bucket_visit;
 mod budget;
 mod hedge;
 mod keys;
@@ -75,6 +76,7 @@ mod store;
 mod error;
 mod maintenance;
 
+pub use bucket_visit::BucketVisit;
 pub use checksum::{Checksum, ChecksumAlgorithm, ChecksumKind, ChecksumRequest, checksum_of};
 pub use cluster::Capacity;
 pub use condition::{EtagCondition, Precondition, ReadConditions};

@@ -10,6 +10,7 @@ use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 use iam::Account;
 use iam::acl::Acl;
+use jobs::JobHandle;
 use s3_wire::timestamp;
 use store::PutRequest;
 use tokio_util::sync::CancellationToken;
@@ -32,7 +33,7 @@ const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 
 impl Frontend {
     /// Delivers access logs when they reach their age or size threshold, until the server shuts down.
-    pub async fn deliver_logs(&self, shutdown: &CancellationToken) {
+    pub async fn deliver_logs(&self, job: &JobHandle, shutdown: &CancellationToken) {
         let age = self.config.bucket_log_delivery;
         let step = (age / 10).clamp(STEP_MIN, STEP_MAX);
         loop {
@@ -41,38 +42,42 @@ impl Frontend {
                 () = self.logs.large.notified() => {}
                 () = shutdown.cancelled() => return,
             }
-            self.deliver_due(Due::Aged(age)).await;
+            self.deliver_due(job, Due::Aged(age)).await;
         }
     }
 
     /// Delivers all buffered log lines, with a timeout. Called at shutdown.
-    pub async fn flush_logs(&self) {
-        tokio::select! {
-            () = self.deliver_due(Due::Now) => {}
-            () = self.env.clock.sleep(SHUTDOWN_TIMEOUT) => tracing::warn!("final access log delivery timed out"),
+    pub async fn flush_logs(&self, job: &JobHandle) {
+        if env::timeout(self.env.clock.as_ref(), SHUTDOWN_TIMEOUT, self.deliver_due(job, Due::Now)).await.is_none() {
+            tracing::warn!("final access log delivery timed out");
         }
     }
 
-    async fn deliver_due(&self, due: Due) {
-        let mut failed = Vec::new();
+    async fn deliver_due(&self, job: &JobHandle, due: Due) {
+        let (mut failed, mut round) = (Vec::new(), None);
         while let Some(batch) = self.logs.take(due) {
             for part in parts(batch) {
-                failed.extend(self.deliver_part(part).await);
+                failed.extend(self.deliver_part(part, round.get_or_insert(Ok(()))).await);
             }
         }
         for batch in failed {
             self.logs.put_back(batch);
         }
+        if let Some(round) = round {
+            job.record(&round);
+        }
     }
 
     /// Delivers a batch of access log lines as one object. Returns the batch if the failure is retryable.
-    async fn deliver_part(&self, batch: Batch) -> Option<Batch> {
+    /// Any failure becomes the result of the `round`.
+    async fn deliver_part(&self, batch: Batch, round: &mut std::result::Result<(), String>) -> Option<Batch> {
         let Batch { bucket, lines } = &batch;
         let outcome = self.deliver(bucket, lines).await;
         if let Err(error) = &outcome {
             let (name, target) = (bucket.name.as_str(), bucket.logging.target.as_str());
             tracing::warn!(bucket = name, target, lines = lines.len(), %error, "cannot deliver a bucket access log");
             metrics::counter!("stonecrop_bucket_log_failures_total").increment(1);
+            *round = Err(format!("bucket {name}: {error}"));
         }
         match outcome.map_err(|error| error.code()) {
             Ok(()) => count("delivered", lines.len()),

@@ -19,7 +19,6 @@ use std::sync::Arc;
 use admission::{Arrival, Direction};
 use axum::body::Body;
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderMap, Method, StatusCode};
@@ -52,7 +51,7 @@ const BODY_SIZE_MAX: usize = 16 * 1024 * 1024;
 
 /// The catalog, and the state of its entry point.
 pub(crate) struct Iceberg {
-    catalog: Catalog,
+    catalog: Arc<Catalog>,
     /// The memory for bodies that must be read before their signature can be verified. It is separate, so that they
     /// cannot delay verified requests.
     unverified_bodies: BufferedBodies,
@@ -77,7 +76,7 @@ enum Endpoint<'a> {
 impl Iceberg {
     pub(crate) fn new(env: &env::Env, store: &Store, limits: &Limits) -> Self {
         Self {
-            catalog: Catalog::new(env.clone(), store.clone()),
+            catalog: Arc::new(Catalog::new(env.clone(), store.clone())),
             unverified_bodies: BufferedBodies::new(limits.xml_bytes_max / 4, limits.body_timeout, env.clock.clone()),
             web_sessions: WebSessions::default(),
         }
@@ -121,15 +120,12 @@ impl<'a> Endpoint<'a> {
     }
 }
 
-/// Returns the background tasks of the catalog, with their names. The futures never resolve.
-pub fn table_tasks(frontend: &Arc<Frontend>) -> [(&'static str, BoxFuture<'static, ()>); 3] {
-    let [purging, sweeping, publishing] = [(); 3].map(|()| frontend.clone());
-    let (pass_size, pacing) = (tables::SWEEP_PASS_SIZE, tables::Pacing::new(frontend.config.lifecycle_day));
-    [
-        ("table purges", Box::pin(async move { purging.iceberg.catalog.run_purges().await })),
-        ("table maintenance", Box::pin(async move { sweeping.iceberg.catalog.run_maintenance(pass_size).await })),
-        ("metadata tables", Box::pin(async move { publishing.iceberg.catalog.run_metadata_tables(pacing).await })),
-    ]
+/// Starts the background jobs of the catalog.
+pub fn start_table_jobs(group: &jobs::Group, frontend: &Frontend) {
+    let catalog = &frontend.iceberg.catalog;
+    catalog.start_purges(group);
+    catalog.start_maintenance(group, tables::SWEEP_PASS_SIZE);
+    catalog.start_metadata_tables(group, tables::Pacing::new(frontend.config.lifecycle_day));
 }
 
 /// Returns whether a request addresses the catalog. On the host of a bucket, the same path is a key.

@@ -8,11 +8,13 @@ mod delivery;
 mod lists;
 mod row;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bucket_config::Document;
 use bucket_config::inventory::{Inventories, Scheduled};
-use store::bucket::{Bucket, Hlc};
+use jobs::{Group, Pass, Schedule};
+use store::bucket::Bucket;
 
 use crate::error::{ErrorCode, Result};
 use crate::frontend::Frontend;
@@ -21,22 +23,15 @@ use crate::settings::{self, kind};
 /// The maximum interval between two scans of all buckets for inventory reports that are due.
 const INTERVAL_MAX: Duration = Duration::from_secs(60);
 
-/// The number of buckets per listing page.
-const PAGE_SIZE: usize = 256;
-
 /// The maximum number of attempts to update a bucket's inventory configurations while its configuration changes
 /// concurrently.
 const ATTEMPTS_MAX: usize = 16;
 
 impl Frontend {
-    /// Delivers inventory reports while this node is the leader. Never returns, and may be cancelled at any time.
-    pub async fn deliver_inventories(&self) {
-        loop {
-            self.env.clock.sleep((self.config.lifecycle_day / 10).min(INTERVAL_MAX)).await;
-            if let Err(error) = visit_buckets(self).await {
-                tracing::debug!(%error, "cannot list buckets for inventory reports");
-            }
-        }
+    /// Starts the job that delivers inventory reports on the leader.
+    pub fn start_inventories(self: Arc<Self>, group: &Group) {
+        let schedule = Schedule::every((self.config.lifecycle_day / 10).min(INTERVAL_MAX)).on_leader();
+        group.periodic("inventory-reports", schedule, self, |frontend, pass| Box::pin(visit_buckets(frontend, pass)));
     }
 }
 
@@ -69,36 +64,32 @@ pub(crate) async fn change(
     Err(ErrorCode::OperationAborted.into())
 }
 
-async fn visit_buckets(frontend: &Frontend) -> Result<()> {
-    let mut after = String::new();
-    while frontend.store.is_leader() {
-        let mut page = frontend.store.buckets().list("", Some(&after), PAGE_SIZE).await?;
-        for bucket in page.iter().filter(|bucket| bucket.configured != Hlc::ZERO) {
-            if let Err(error) = visit_bucket(frontend, bucket).await {
-                tracing::warn!(bucket = bucket.name, %error, "cannot schedule the inventory reports of a bucket");
-            }
+async fn visit_buckets(frontend: &Frontend, pass: &mut Pass) -> Result<()> {
+    let mut buckets = frontend.store.buckets().visit_configured();
+    while let Some(bucket) = buckets.next().await? {
+        if let Err(error) = visit_bucket(frontend, pass, &bucket).await {
+            tracing::warn!(bucket = bucket.name, %error, "cannot schedule the inventory reports of a bucket");
+            pass.fail_bucket(&bucket.name, error);
         }
-        let Some(last) = page.pop() else { break };
-        after = last.name;
     }
     Ok(())
 }
 
 /// Delivers the due inventory reports of a bucket. Rereads the configurations after each report, which may take a long
 /// time.
-async fn visit_bucket(frontend: &Frontend, bucket: &Bucket) -> Result<()> {
+async fn visit_bucket(frontend: &Frontend, pass: &mut Pass, bucket: &Bucket) -> Result<()> {
     let mut after = String::new();
     while frontend.store.is_leader() {
         let Inventories(all) = read(frontend, bucket).await?;
         let (now, day) = (frontend.env.clock.now(), frontend.config.lifecycle_day);
         let Some((id, due)) = all.into_iter().find(|(id, next)| after < *id && next.is_due(now, day)) else { break };
-        report(frontend, bucket, &due).await?;
+        report(frontend, pass, bucket, &due).await?;
         after = id;
     }
     Ok(())
 }
 
-async fn report(frontend: &Frontend, bucket: &Bucket, due: &Scheduled) -> Result<()> {
+async fn report(frontend: &Frontend, pass: &mut Pass, bucket: &Bucket, due: &Scheduled) -> Result<()> {
     let (began, day, id) = (frontend.env.clock.now(), frontend.config.lifecycle_day, &due.inventory.id);
     let mut next = due.clone();
     let outcome = match delivery::deliver(frontend, bucket, &due.inventory, began).await {
@@ -109,6 +100,7 @@ async fn report(frontend: &Frontend, bucket: &Bucket, due: &Scheduled) -> Result
         Err(error) => {
             let destination = &due.inventory.destination.bucket;
             tracing::warn!(bucket = bucket.name, id, destination, %error, "cannot deliver an inventory report");
+            pass.fail_bucket(&bucket.name, error);
             next.note_failure(frontend.env.clock.now(), day);
             "failed"
         }

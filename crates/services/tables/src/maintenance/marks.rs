@@ -5,11 +5,11 @@
 //! Keys with the same hash share a mark, which can only keep a file. The next pass uses another hash function.
 
 use iceberg::Metadata;
+use jobs::Pace;
 use store::Store;
 use store::bucket::Bucket;
 use store::list::{ListRequest, ListedObject};
 
-use super::pace::Pace;
 use crate::attempt::Attempt;
 use crate::error::{Error, Result};
 use crate::location::{BucketNames, KEY_SIZE_MAX, is_generated};

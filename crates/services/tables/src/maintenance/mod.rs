@@ -5,7 +5,6 @@
 
 mod entries;
 mod marks;
-pub(crate) mod pace;
 pub(crate) mod plan;
 pub(crate) mod schedule;
 pub(crate) mod state;

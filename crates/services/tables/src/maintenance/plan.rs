@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use jobs::Pace;
 use s3_wire::table_maintenance::{Orphan, Plan, TablePlan};
 use store::bucket::Bucket;
 
 use super::SWEEP_PASS_SIZE;
 use super::entries::Entries;
 use super::marks::{Marks, Scope};
-use super::pace::Pace;
 use super::subject::{Stop, Subject};
 use crate::attempt::Attempt;
 use crate::catalog::{ATTEMPTS_MAX, Catalog, contended};

@@ -2,10 +2,12 @@
 //!
 //! A job stays in the bucket's state until its result is stored, so the next leader repeats an interrupted run.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use jobs::{Group, Pass, Schedule};
 use s3_wire::table_maintenance::{Job, Run, Status};
-use store::bucket::{Bucket, Hlc};
+use store::bucket::Bucket;
 
 use super::entries::Entries;
 use super::state::{State, is_writable};
@@ -21,48 +23,48 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(10);
 /// The maximum interval after a run with failures.
 const RETRY_SECONDS: u64 = 60 * 60;
 
-const PAGE_SIZE: usize = 256;
-
 /// The number of stored failures. They must fit into a bucket configuration.
 const FAILURES_MAX: usize = 200;
 
-pub(crate) async fn run(catalog: &Catalog, pass_size: usize) {
-    loop {
-        let wait = scan(catalog, pass_size).await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "cannot list buckets for table maintenance");
-            SCAN_INTERVAL
-        });
-        tokio::select! {
-            biased;
-            () = catalog.maintenance_requests.notified() => {}
-            () = catalog.env.clock.sleep(wait) => {}
-        }
-    }
+pub(crate) fn start(group: &Group, catalog: Arc<Catalog>, pass_size: usize) {
+    let requests = catalog.clone();
+    // The job also runs on other nodes, where it resets the gauge.
+    let schedule = Schedule::every(SCAN_INTERVAL).starting_now().woken_by(move || {
+        let catalog = requests.clone();
+        async move { catalog.maintenance_requests.notified().await }
+    });
+    group.periodic("table-maintenance", schedule, catalog, move |catalog, pass| {
+        Box::pin(scan(catalog, pass, pass_size))
+    });
 }
 
-/// Visits all buckets, and returns the time until the next scan.
-async fn scan(catalog: &Catalog, pass_size: usize) -> Result<Duration> {
-    let (mut after, mut wait, mut failing_count) = (Some(String::new()), SCAN_INTERVAL, 0_u32);
-    while catalog.store.is_leader() && catalog.store.warehouses().confirmed_time().0 != 0 && after.is_some() {
-        let is_configured = |bucket: &Bucket| bucket.configured != Hlc::ZERO;
-        let page = catalog.store.buckets().list_where(is_configured, "", after.as_deref(), PAGE_SIZE).await?;
-        for bucket in &page {
-            match visit(catalog, bucket, pass_size).await {
-                Ok(status) => {
-                    wait = wait.min(due_in(catalog, &status));
-                    let has_failed = status.last_run.is_some_and(|run| 0 < run.failed_tables);
-                    failing_count += u32::from(status.settings.enabled && has_failed);
-                }
-                Err(error) => {
-                    tracing::warn!(bucket = bucket.name, %error, "cannot maintain the tables of a bucket");
+/// Visits all buckets, and sets the time of the next scan.
+async fn scan(catalog: &Catalog, pass: &mut Pass, pass_size: usize) -> Result<()> {
+    let (mut buckets, mut wait, mut failing_count) = (catalog.store.buckets().visit_configured(), SCAN_INTERVAL, 0_u32);
+    while catalog.store.warehouses().confirmed_time().0 != 0
+        && let Some(bucket) = buckets.next().await?
+    {
+        match visit(catalog, &bucket, pass_size).await {
+            Ok(status) => {
+                wait = wait.min(due_in(catalog, &status));
+                if status.settings.enabled && status.last_run.is_some_and(|run| 0 < run.failed_tables) {
+                    pass.fail_bucket(&bucket.name, "the last run has failed for some tables");
                     failing_count += 1;
                 }
             }
+            Err(error) => {
+                tracing::warn!(bucket = bucket.name, %error, "cannot maintain the tables of a bucket");
+                pass.fail_bucket(&bucket.name, error);
+                failing_count += 1;
+            }
         }
-        after = page.get(PAGE_SIZE - 1).map(|last| last.name.clone());
     }
     metrics::gauge!("stonecrop_catalog_maintenance_failing_buckets").set(failing_count);
-    Ok(wait)
+    if !catalog.store.is_leader() {
+        pass.stand_by();
+    }
+    pass.next_in(wait);
+    Ok(())
 }
 
 /// Does the bucket's next run if it is due. Returns the status that is in effect afterwards.

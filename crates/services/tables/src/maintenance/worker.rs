@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use encryption::Protection;
 use iceberg::Expiry;
+use jobs::Pace;
 use s3_wire::table_maintenance::{Job, Run};
 use store::bucket::{Bucket, Hlc};
 use store::change::{Condition, KEYS_MAX};
 use store::list::ListedObject;
 
 use super::marks::{Marks, Scope};
-use super::pace::Pace;
 use super::state::State;
 use super::subject::{Stop, Subject};
 use crate::attempt::Attempt;
@@ -75,7 +75,8 @@ enum Step<'a> {
 
 impl<'a> Worker<'a> {
     pub(super) fn new(catalog: &'a Catalog, memory: &'a Memory, bucket: &'a Bucket, job: Job) -> Self {
-        let pace = Pace::new(&catalog.env, if job.scheduled { REST_FACTOR_SCHEDULED } else { REST_FACTOR_REQUESTED });
+        let pace =
+            Pace::fine_grained(&catalog.env, if job.scheduled { REST_FACTOR_SCHEDULED } else { REST_FACTOR_REQUESTED });
         let run = Run { number: job.number, started_millis: catalog.env.clock.now().0, ..Run::default() };
         Self { catalog, memory, bucket, job, pace, configured: None, protection: None, pause_millis: 0, run }
     }

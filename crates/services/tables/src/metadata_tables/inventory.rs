@@ -4,6 +4,7 @@
 //! ranges of keys in which the new snapshot differs. Without the old snapshot, it rewrites all.
 
 use iceberg::DataFile;
+use jobs::Pace;
 use parquet_file::{File, Writer};
 use store::bucket::{Bucket, Hlc};
 use store::described::{DescribedPage, DescribedVersion};
@@ -16,7 +17,6 @@ use super::schedule::{Progress, Update};
 use super::table::{self, FileLimit, Table, is_small};
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
-use crate::maintenance::pace::Pace;
 
 /// The table properties that identify the snapshot that the table shows, and the encryption of all its files.
 const SNAPSHOT: &str = "stonecrop.snapshot";
@@ -154,7 +154,7 @@ async fn rewrite(
     let Catalog { env, store, .. } = update.catalog;
     let (bucket, writer) = (update.source.name.clone(), Writer::new(&MetadataTable::Inventory.columns()));
     let mut encoder = Encoder { bucket, limit: update.pacing.limit(), writer, sequence: Hlc::ZERO };
-    let (mut files, mut start, mut pace) = (Vec::new(), Some((after, None)), Pace::new(env, REST_FACTOR));
+    let (mut files, mut start, mut pace) = (Vec::new(), Some((after, None)), Pace::fine_grained(env, REST_FACTOR));
     while let Some(marker) = start {
         let DescribedPage { mut versions, next } =
             store.listings().described_versions(&snapshot.bucket, "", marker).await?;

@@ -12,8 +12,11 @@ mod rows;
 mod schedule;
 mod table;
 
+use std::sync::Arc;
+
 use futures_util::future::BoxFuture;
 use iceberg::Identifier;
+use jobs::Group;
 use store::bucket::Bucket;
 
 pub use self::configuration::{MetadataConfiguration, TableEncryption, TableState, TableStatus};
@@ -148,11 +151,11 @@ impl Catalog {
         inventory::release_snapshots(self, source, None).await
     }
 
-    /// Updates metadata tables while this node is the leader. Never returns, and may be cancelled at any time.
-    pub fn run_metadata_tables(&self, pacing: Pacing) -> BoxFuture<'_, ()> {
+    /// Starts the jobs that update metadata tables on the leader.
+    pub fn start_metadata_tables(self: &Arc<Self>, group: &Group, pacing: Pacing) {
         // A long update of an inventory must not delay the journals.
-        let [journals, inventories] =
-            [MetadataTable::Journal, MetadataTable::Inventory].map(|table| schedule::run(self, table, pacing));
-        Box::pin(async { _ = futures_util::future::join(journals, inventories).await })
+        for table in [MetadataTable::Journal, MetadataTable::Inventory] {
+            schedule::start(group, self.clone(), table, pacing);
+        }
     }
 }

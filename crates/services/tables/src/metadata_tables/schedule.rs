@@ -1,17 +1,17 @@
 //! Updates the metadata tables of one kind, one bucket at a time, while this node is the leader.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use store::bucket::{Bucket, BucketId, Hlc};
+use jobs::{Group, Pass, Schedule};
+use store::bucket::{Bucket, BucketId};
 
 use super::table::{FileLimit, Table};
 use super::{MetadataConfiguration, MetadataTable, TableEncryption, TableState, TableStatus, inventory, journal};
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
 use crate::memory::Memory;
-
-const PAGE_SIZE: usize = 256;
 
 /// The shortest interval between two scans, however short the days of a test are.
 const INTERVAL_MIN: Duration = Duration::from_millis(200);
@@ -74,59 +74,63 @@ impl Pacing {
         FileLimit { rows: self.file_rows }
     }
 
+    /// Returns the interval between two scans that find no backlog.
+    fn interval(self) -> Duration {
+        (self.hour() / 60).max(INTERVAL_MIN)
+    }
+
     fn hour(self) -> Duration {
         self.day / 24
     }
 }
 
-pub(super) async fn run(catalog: &Catalog, kind: MetadataTable, pacing: Pacing) {
-    let (clock, mut hourly) = (&catalog.env.clock, BTreeMap::new());
-    loop {
-        let (mut scan, started) = (Scan::default(), clock.monotonic());
-        match scan.visit_all((catalog, kind, pacing), &hourly).await {
-            Ok(()) => {
-                metrics::gauge!("stonecrop_metadata_tables_failing", "table" => kind.name()).set(scan.failing_count);
-                hourly = scan.hourly;
-            }
-            Err(error) => tracing::debug!(%error, "cannot list buckets for metadata tables"),
-        }
-        // A backlog gets half of the time.
-        let worked = clock.monotonic().saturating_sub(started);
-        let interval = (pacing.hour() / 60).max(INTERVAL_MIN);
-        tokio::select! {
-            biased;
-            () = catalog.inventory_requests.notified(), if kind == MetadataTable::Inventory => {}
-            () = clock.sleep(if scan.is_behind { worked.min(interval) } else { interval }) => {}
+pub(super) fn start(group: &Group, catalog: Arc<Catalog>, kind: MetadataTable, pacing: Pacing) {
+    // The job also runs on other nodes, where it resets the gauge and the hourly state.
+    let (schedule, requests) = (Schedule::every(pacing.interval()).starting_now(), catalog.clone());
+    let requested = move || {
+        let catalog = requests.clone();
+        async move { catalog.inventory_requests.notified().await }
+    };
+    let (name, schedule) = match kind {
+        MetadataTable::Journal => ("journal-tables", schedule),
+        MetadataTable::Inventory => ("inventory-tables", schedule.woken_by(requested)),
+    };
+    group.periodic(name, schedule, (catalog, BTreeMap::new()), move |(catalog, hourly), pass| {
+        Box::pin(scan((catalog, kind, pacing), pass, hourly))
+    });
+}
+
+async fn scan(
+    (catalog, kind, pacing): (&Catalog, MetadataTable, Pacing),
+    pass: &mut Pass,
+    hourly: &mut BTreeMap<BucketId, Hourly>,
+) -> Result<()> {
+    let (mut scan, mut buckets) = (Scan::default(), catalog.store.buckets().visit_configured());
+    while let Some(bucket) = buckets.next().await? {
+        let visit = async {
+            let Some(update) = Update::new(catalog, &bucket, kind, pacing).await? else { return Ok(()) };
+            scan.visit(pass, &update, hourly.get(&bucket.id).cloned().unwrap_or_default()).await
+        };
+        if let Err::<_, Error>(error) = Box::pin(visit).await {
+            tracing::warn!(bucket = bucket.name, %error, "cannot access a metadata configuration");
+            pass.fail_bucket(&bucket.name, error);
         }
     }
+    metrics::gauge!("stonecrop_metadata_tables_failing", "table" => kind.name()).set(scan.failing_count);
+    *hourly = scan.hourly;
+    if scan.is_behind {
+        // A backlog gets half of the time.
+        pass.next_in(pass.elapsed().min(pacing.interval()));
+    }
+    if !catalog.store.is_leader() {
+        pass.stand_by();
+    }
+    Ok(())
 }
 
 impl Scan {
-    async fn visit_all(
-        &mut self,
-        (catalog, kind, pacing): (&Catalog, MetadataTable, Pacing),
-        hourly: &BTreeMap<BucketId, Hourly>,
-    ) -> Result<()> {
-        let mut after = Some(String::new());
-        while catalog.store.is_leader() && after.is_some() {
-            let is_configured = |bucket: &Bucket| bucket.configured != Hlc::ZERO;
-            let page = catalog.store.buckets().list_where(is_configured, "", after.as_deref(), PAGE_SIZE).await?;
-            for bucket in &page {
-                let visit = async {
-                    let Some(update) = Update::new(catalog, bucket, kind, pacing).await? else { return Ok(()) };
-                    self.visit(&update, hourly.get(&bucket.id).cloned().unwrap_or_default()).await
-                };
-                if let Err::<_, Error>(error) = Box::pin(visit).await {
-                    tracing::warn!(bucket = bucket.name, %error, "cannot access a metadata configuration");
-                }
-            }
-            after = page.get(PAGE_SIZE - 1).map(|last| last.name.clone());
-        }
-        Ok(())
-    }
-
     /// Updates a journal at each visit. An inventory, and the expiry of both tables, wait until they are due.
-    async fn visit(&mut self, update: &Update<'_>, mut hourly: Hourly) -> Result<()> {
+    async fn visit(&mut self, pass: &mut Pass, update: &Update<'_>, mut hourly: Hourly) -> Result<()> {
         let Update { catalog, kind, pacing, .. } = *update;
         let (started, mut status) = (catalog.env.clock.monotonic(), update.state.status.clone());
         let is_due = hourly.due <= started || status == TableStatus::Backfilling;
@@ -154,7 +158,10 @@ impl Scan {
                 .increment(1);
         }
         self.hourly.insert(update.source.id, hourly);
-        self.failing_count += u32::from(matches!(status, TableStatus::Failed { .. }));
+        if let TableStatus::Failed { message, .. } = &status {
+            pass.fail_bucket(&update.source.name, message);
+            self.failing_count += 1;
+        }
         update.store_status(status).await
     }
 }

@@ -68,7 +68,7 @@ impl Front {
         let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, sites.clone(), config));
         *self.sites.lock() = Some(sites.clone());
         let listener = env.net.listen(format!("0.0.0.0:{PORT}")).await?;
-        drop(env.spawn.task("sites", sites.clone().run()));
+        node.cluster.jobs().group().service("replication", |job| sites.clone().run(job));
         drop(env.spawn.task("rival", Box::pin(self.clone().compete(env.clone(), sites))));
         drop(env.spawn.task("s3", Box::pin(self.accept(env.clone(), listener, frontend))));
         Ok(())
@@ -81,7 +81,7 @@ impl Front {
                 tokio::select! {
                     biased;
                     () = env.clock.sleep(self.rng.millis(1000, 2500)) => {}
-                    () = sites.clone().run() => {}
+                    () = sites.clone().run(jobs::JobHandle::unlisted(&env)) => {}
                 }
             }
         }

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use env::Env;
 use futures_util::future::join_all;
+use jobs::JobHandle;
 use meta::{Consensus, View};
 use placement::NodeId;
 use tokio::sync::Mutex;
@@ -84,10 +85,12 @@ impl CopyCheck {
     }
 
     /// Stamps each disk that opens, and reviews the marks that other nodes set. Returns when the node stops.
-    pub async fn run(&self) {
+    pub async fn run(&self, job: JobHandle) {
         let (mut topologies, mut documents) = (self.cluster.subscribe(), self.cluster.consensus.documents());
         loop {
-            if let Err(error) = self.update().await {
+            let updated = self.update().await;
+            job.record(&updated);
+            if let Err(error) = updated {
                 tracing::debug!(%error, "cannot check whether the store is a copy");
                 self.cluster.env.clock.sleep(RETRY_INTERVAL).await;
                 continue;

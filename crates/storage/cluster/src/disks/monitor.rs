@@ -94,9 +94,11 @@ pub(crate) struct Retry {
 
 impl Monitor {
     /// Runs the disk monitor until `stopping` is set.
-    pub(crate) async fn run(mut self, mut stopping: watch::Receiver<bool>) {
+    pub(crate) async fn run(mut self, job: jobs::JobHandle, mut stopping: watch::Receiver<bool>) {
         loop {
-            if let Err(error) = self.look().await {
+            let looked = self.look().await;
+            job.record(&looked);
+            if let Err(error) = looked {
                 tracing::error!(%error, "disk monitoring failed: retrying later");
             }
             let addition = tokio::select! {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use disk::Disk;
+use jobs::{Group, Schedule};
 use meta::Consensus;
 use meta::level::FeatureLevel;
 use placement::{DiskId, Slot};
@@ -33,19 +34,12 @@ pub struct DiskRecorder {
 }
 
 impl DiskRecorder {
-    /// Records the history of the disks of `cluster`'s own node. Never returns.
-    pub async fn run(mut self, cluster: Arc<Cluster>) {
-        let mut topology = cluster.subscribe();
-        loop {
-            if let Err(error) = self.record(&cluster).await {
-                tracing::debug!(%error, "cannot record the history of the disks: retrying later");
-            }
-            tokio::select! {
-                biased;
-                Ok(()) = topology.changed() => {}
-                () = cluster.env.clock.sleep(PERIOD) => {}
-            }
-        }
+    /// Starts the job that records the history of the disks of `cluster`'s own node.
+    pub fn start(self, group: &Group, cluster: Arc<Cluster>) {
+        let schedule = Schedule::every(PERIOD).starting_now().woken_by_changes(cluster.subscribe());
+        group.periodic("disk-history", schedule, (self, cluster), |(recorder, cluster), _| {
+            Box::pin(recorder.record(cluster))
+        });
     }
 
     async fn record(&mut self, cluster: &Cluster) -> Result<()> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
+use jobs::JobHandle;
 use meta::Consensus;
 use placement::NodeId;
 use tokio::sync::watch;
@@ -68,7 +69,7 @@ impl Renewal {
     }
 
     /// Renews the certificate after each third of its lifetime, until `stopping` is set.
-    pub(crate) async fn run(self, mut stopping: watch::Receiver<bool>) {
+    pub(crate) async fn run(self, job: JobHandle, mut stopping: watch::Receiver<bool>) {
         let mut delay = LIFETIME / 3;
         loop {
             tokio::select! {
@@ -76,7 +77,9 @@ impl Renewal {
                 _ = stopping.wait_for(|stopping| *stopping) => return,
                 () = self.env.clock.sleep(delay) => {}
             }
-            delay = match self.renew().await {
+            let renewed = self.renew().await;
+            job.record(&renewed);
+            delay = match renewed {
                 Ok(()) => {
                     tracing::info!("this node's certificate was renewed");
                     LIFETIME / 3

@@ -66,7 +66,7 @@ impl StoppedNode {
 
     async fn open_all(env: &Env, mut config: ClusterConfig) -> Result<Self> {
         let highest = config.meta.highest_level;
-        let links = Links::new(env, highest, Vec::new(), None);
+        let links = Links::new(env, jobs::Jobs::new(env), highest, Vec::new(), None);
         let Local { identity, open, opened, witnesses, .. } = Local::open(env, &mut config, &links).await?;
         let (log, disks) = (opened.log.clone(), open.into_values().collect());
         let node = Self { opened, witnesses, node: identity.node, cluster_id: identity.cluster_id, disks };

@@ -11,7 +11,6 @@ use disk::{Disk, DiskConfig};
 use env::Env;
 use meta::{Consensus, query};
 use meta_engine::Opened;
-use parking_lot::Mutex;
 use placement::{DiskId, NodeId, Table};
 use tokio::sync::watch;
 
@@ -56,7 +55,8 @@ const WAIT_BACKOFF: Duration = Duration::from_millis(500);
 pub(crate) async fn start(env: &Env, mut config: ClusterConfig) -> Result<Cluster> {
     let seeds = config.node.as_ref().map_or_else(Vec::new, |node| node.entry.seeds().to_vec());
     let secret = config.node.as_ref().and_then(|node| node.discovery.as_ref()).map(|all| all.secret.clone());
-    let links = Arc::new(Links::new(env, config.meta.highest_level, seeds, secret));
+    let jobs = config.jobs.take().unwrap_or_else(|| jobs::Jobs::new(env));
+    let links = Arc::new(Links::new(env, jobs, config.meta.highest_level, seeds, secret));
     let started = async {
         let Local { env, sites, identity, disk_config, mut open, opened, witnesses } =
             Local::open(env, &mut config, &links).await?;
@@ -117,8 +117,8 @@ async fn start_consensus(
         opened.engine.check_gap()?;
     }
     raise_vote(opened, identity.node, own, floor).await?;
-    let consensus =
-        RaftConsensus::start(env, opened.clone(), identity.node, peers, config.propose_deadline, floor.last).await?;
+    let (node, deadline) = (identity.node, config.propose_deadline);
+    let consensus = RaftConsensus::start((env, &links.jobs), opened.clone(), node, peers, deadline, floor.last).await?;
     if let (Some(server), Some(file)) = (listening, &identity.file) {
         // The addresses in the log are newer than those in the node file, and take precedence.
         let known = file.peers.iter().cloned().chain(consensus.addresses().await?);
@@ -261,7 +261,7 @@ impl Parts {
             log_segment_bytes: self.config.meta.log_segment_bytes,
             has_new_disks: !admitted.is_empty(),
             stopping: watch::Sender::new(false),
-            tasks: Mutex::new(Vec::new()),
+            tasks: self.links.jobs.group(),
         };
         if self.inspects() {
             return Ok(cluster);
@@ -311,7 +311,7 @@ impl Parts {
         monitor.tell_witnesses().await;
         if let Some(clock) = clock {
             let keeping = clock.run(cluster.publisher.clone(), cluster.stopping.subscribe());
-            cluster.tasks.lock().push(self.env.spawn.task("clock", Box::pin(keeping)));
+            cluster.tasks.draining_service("clock-file", |_, _| keeping);
         }
         self.begin_to_watch(&cluster, monitor, renewal, begins).await?;
         Ok(cluster)

@@ -85,14 +85,13 @@ impl Parts {
             peers: self.links.peers.clone(),
         };
         let clocks = ClockReader::new(self.env.clone(), self.node(), self.consensus.clone(), self.links.peers.clone());
-        let mut tasks = vec![
-            self.env.spawn.task("availability", Box::pin(watcher.run(stopping()))),
-            self.env.spawn.task("clocks", Box::pin(clocks.run(stopping()))),
-            self.env.spawn.task("upgrade", Box::pin(upgrader.run(stopping()))),
-            self.env.spawn.task("disk-monitor", Box::pin(monitor.run(stopping()))),
-            self.env.spawn.task("controller", Box::pin(controller.run(stopping()))),
-            self.env.spawn.task("follower", Box::pin(follower.run(stopping()))),
-        ];
+        let tasks = &cluster.tasks;
+        tasks.draining_service("availability", |_, _| watcher.run(stopping()));
+        tasks.draining_service("clock-comparison", |_, _| clocks.run(stopping()));
+        upgrader.start(tasks);
+        tasks.draining_service("disk-monitor", |job, _| monitor.run(job, stopping()));
+        tasks.draining_service("controller", |job, _| controller.run(job, stopping()));
+        tasks.draining_service("topology", |job, _| follower.run(job, stopping()));
         if let Some(server) = self.links.server() {
             let shards = ShardService::new(self.env.clone(), cluster.publisher.clone());
             server.register(&ShardService::METHODS, Arc::new(shards));
@@ -128,15 +127,13 @@ impl Parts {
             server.register(&[Method::Metadata], Arc::new(MetadataHandler(self.consensus.clone())));
             let (env, consensus, peers) = (self.env.clone(), self.consensus.clone(), self.links.peers.clone());
             let metadata = MetadataWatcher { env, node: self.node(), consensus, peers, down };
-            tasks.push(self.env.spawn.task("metadata-watcher", Box::pin(metadata.run(stopping()))));
-            tasks.push(self.env.spawn.task("divergence", Box::pin(comparison.run(stopping()))));
-            tasks
-                .push(self.env.spawn.task("liveness", Box::pin(liveness.run(stopping(), cluster.leaving.subscribe()))));
+            tasks.draining_service("metadata-watcher", |_, _| metadata.run(stopping()));
+            tasks.draining_service("divergence", |job, _| comparison.run(job, stopping()));
+            tasks.draining_service("liveness", |_, _| liveness.run(stopping(), cluster.leaving.subscribe()));
         }
         if let Some(renewal) = renewal {
-            tasks.push(self.env.spawn.task("renewal", Box::pin(renewal.run(stopping()))));
+            tasks.draining_service("node-certificate", |job, _| renewal.run(job, stopping()));
         }
-        cluster.tasks.lock().append(&mut tasks);
         Ok(())
     }
 }

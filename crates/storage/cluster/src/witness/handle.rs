@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use env::Task;
+use jobs::{Group, Jobs};
 use meta_engine::Opened;
 use parking_lot::Mutex;
 use placement::DiskId;
@@ -33,7 +33,7 @@ pub(crate) struct Witnesses {
     proof: Proof,
     wishes: watch::Sender<Wish>,
     pub(super) standing: watch::Receiver<Standing>,
-    keeper: Arc<Mutex<Option<Task>>>,
+    keeper: Arc<Mutex<Option<Group>>>,
     /// Set if the node's changes stay in memory.
     pub(super) transience: Option<Transience>,
 }
@@ -82,7 +82,7 @@ impl Witnesses {
     }
 
     /// Starts the keeper of the log in `opened`, and waits until the epoch lists exactly the working mirrors.
-    pub(super) async fn start_keeper(&mut self, opened: Opened, passes: Passes) {
+    pub(super) async fn start_keeper(&mut self, jobs: &Jobs, opened: Opened, passes: Passes) {
         let (env, first) = (&self.context.env, self.standing.borrow().clone());
         let number = first.committed.number;
         let standing;
@@ -102,7 +102,7 @@ impl Witnesses {
             uncommitted: Vec::new(),
             backoffs: BTreeMap::new(),
         };
-        *self.keeper.lock() = Some(env.spawn.task("witnesses", Box::pin(keeper.run())));
+        self.keeper.lock().insert(jobs.group()).draining_service("witnesses", |_, _| keeper.run());
         self.wish(|_| {}).await;
     }
 
@@ -166,7 +166,7 @@ impl Witnesses {
     pub(crate) async fn join(&self) {
         let keeper = self.keeper.lock().take();
         if let Some(keeper) = keeper
-            && let Err(error) = keeper.join().await
+            && let Err(error) = keeper.stop().await
         {
             tracing::error!(%error, "the keeper of the epochs failed");
         }

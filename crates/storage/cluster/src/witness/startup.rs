@@ -399,7 +399,7 @@ impl Startup<'_> {
         open: &mut OpenDisks,
     ) -> Result<Local> {
         let mut witnesses = Witnesses::new(&self.context, self.config, assessment.proof(), epoch);
-        witnesses.start_keeper(opened.clone(), passes).await;
+        witnesses.start_keeper(&self.links.jobs, opened.clone(), passes).await;
         Ok(Local {
             env: self.context.env.clone(),
             sites: assessment.survey.sites,

@@ -56,22 +56,35 @@ impl Events<'_> {
 
     /// Waits for a buffered read, and then enqueues the events of all. Every node calls this repeatedly. Reads that
     /// cannot be proposed are dropped and counted.
-    pub async fn report_reads(self) {
+    ///
+    /// # Errors
+    ///
+    /// The last error that has dropped reads.
+    pub async fn report_reads(self) -> crate::Result<()> {
+        let mut outcome = Ok(());
         let unreported = &self.store.event_state().reads;
         unreported.added.notified().await;
         let Buffer { reads, .. } = std::mem::take(&mut *unreported.buffer.lock());
         for (bucket, reads) in reads {
             let count = reads.len();
             let select = move |view: &dyn View| query::wanted_reads(view, bucket, reads);
-            let wanted = self.query_newest(select).await.inspect_err(|_| count_dropped(count)).unwrap_or_default();
+            let wanted = self.query_newest(select).await.unwrap_or_else(|error| {
+                count_dropped(count);
+                outcome = Err(error);
+                Vec::new()
+            });
             for reads in wanted.chunks(EVENT_STEP_MAX) {
                 match self.propose(QueueCommand::ReportReads { bucket, reads: reads.to_vec() }).await {
                     // A refusal means that the bucket was deleted.
                     Ok(()) | Err(ProposeError::Refused(_)) => {}
-                    Err(_) => count_dropped(reads.len()),
+                    Err(error) => {
+                        count_dropped(reads.len());
+                        outcome = Err(error.into());
+                    }
                 }
             }
         }
+        outcome
     }
 }
 

@@ -1,4 +1,4 @@
-//! [`Background`]: the tasks that run the maintenance of a node, each on its own schedule.
+//! [`Background`]: the jobs that run the maintenance of a node, each on its own schedule.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use cluster::ClusterDisk;
 use disk::Disk;
-use env::Task;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use jobs::{Group, JobHandle, Schedule};
 use meta::record::WriteId;
 use placement::DiskId;
 use tokio::sync::{mpsc, watch};
-use tokio_util::sync::CancellationToken;
 
 use crate::error::Result;
+use crate::maintenance::epoch_schedule::EpochSchedule;
 use crate::maintenance::queues::Queues;
 use crate::maintenance::scrub::{Pace, ScrubProgress};
 use crate::maintenance::snapshots::SnapshotScheduler;
@@ -30,80 +30,43 @@ const LOOKS_PER_EPOCH: u32 = 8;
 /// How often retired segments are freed.
 const FREE_PERIOD: Duration = Duration::from_secs(2);
 
-/// The running maintenance tasks. Dropping this value does not stop them; call [`Background::stop`].
+/// The running maintenance jobs. Dropping this value does not stop them; call [`Background::stop`].
 pub struct Background {
-    tasks: Vec<Task>,
-    cancelled: CancellationToken,
+    group: Group,
 }
 
 impl Background {
-    /// Starts all maintenance tasks.
+    /// Starts all maintenance jobs, in the registry of the store's node.
     pub fn start(maintenance: &Maintenance, queues: Queues) -> Self {
-        let cancelled = CancellationToken::new();
+        // A job can be cancelled at any await point, so each step must be safe to repeat.
+        let group = maintenance.shared.store.cluster().jobs().group();
         let Queues { faults, discarded } = queues;
-        let spawn = |name, work: Work| {
-            let token = cancelled.clone();
-            let task = async move {
-                // A maintenance task can be cancelled at any await point, so each step must be safe to repeat.
-                tokio::select! {
-                    biased;
-                    () = token.cancelled() => {}
-                    () = work => {}
-                }
-            };
-            maintenance.shared.store.env().spawn.task(name, Box::pin(task))
-        };
-        let rewriter = || maintenance.rewriter().clone();
         let (repaired, audited) = (watch::Sender::new(()), watch::Sender::new(()));
         let (repairs, audits) = (repaired.subscribe(), audited.subscribe());
-        let packer = || maintenance.packer().clone();
-        let tasks = vec![
-            spawn("repair on read", Box::pin(repair_on_read(maintenance.clone(), faults))),
-            spawn("repair", Box::pin(repair(maintenance.clone(), repaired, audits))),
-            spawn("census", Box::pin(audit(maintenance.clone(), audited, repairs))),
-            spawn("handoffs", Box::pin(maintenance.handoffs().return_periodically())),
-            spawn("index handoffs", Box::pin(maintenance.handoffs().index_when_due())),
-            spawn("scrub", Box::pin(scrub(maintenance.clone()))),
-            spawn("discard", Box::pin(discard(maintenance.clone(), discarded))),
-            spawn("free", Box::pin(free(maintenance.clone()))),
-            spawn("reclaim", Box::pin(reclaim(maintenance.clone()))),
-            spawn("requested reclaim", Box::pin(maintenance.clone().serve_reclaim_requests())),
-            spawn("lifecycle", Box::pin(lifecycle(maintenance.clone()))),
-            spawn("collect", Box::pin(collect(maintenance.clone()))),
-            spawn("orphans", Box::pin(orphan_passes::run(maintenance.garbage_collector().orphans.clone()))),
-            spawn("newest shards", Box::pin(maintenance.garbage_collector().hold.clone().run())),
-            spawn("copy check", Box::pin(check_for_copy(maintenance.clone()))),
-            spawn("advance-epoch", Box::pin(advance_epoch(maintenance.clone()))),
-            spawn("follow-epoch", Box::pin(follow_epoch(maintenance.clone()))),
-            spawn("snapshots", Box::pin(snapshots(maintenance.clone()))),
-            spawn("rewrite", Box::pin(rewriter().run_passes())),
-            spawn("rewrite hinted", Box::pin(rewriter().run_hinted())),
-            spawn("count pools", Box::pin(rewriter().run_surveys())),
-            spawn("pools", Box::pin(rewriter().run_pools())),
-            spawn("compaction control", Box::pin(rewriter().run_compaction_control())),
-            spawn("tier deletions", Box::pin(rewriter().run_tier_deletions())),
-            spawn("tier audit", Box::pin(rewriter().run_tier_audits())),
-            spawn("tier findings", Box::pin(rewriter().run_tier_findings())),
-            spawn("pack", Box::pin(packer().run_packing())),
-            spawn("rewrite bundles", Box::pin(packer().run_rewriting())),
-            spawn("return metadata space", Box::pin(packer().run_space_return())),
-            spawn("count small objects", Box::pin(packer().run_counts())),
-        ];
-        Self { tasks, cancelled }
+        group.service("repair-on-read", |_job| repair_on_read(maintenance.clone(), faults));
+        group.service("repair", |_job| repair(maintenance.clone(), repaired, audits));
+        group.service("shard-audit", |_job| audit(maintenance.clone(), audited, repairs));
+        maintenance.handoffs().start_returns(&group);
+        maintenance.handoffs().start_indexing(&group);
+        group.service("scrub", |job| scrub(maintenance.clone(), job));
+        group.service("discard", |job| discard(maintenance.clone(), job, discarded));
+        start_collection(&group, maintenance);
+        let schedule = Schedule::every(maintenance.expirer().period()).starting_now().on_leader();
+        group.periodic("lifecycle", schedule, maintenance.expirer().clone(), |expirer, pass| {
+            Box::pin(expirer.run_pass(pass))
+        });
+        SnapshotScheduler { store: maintenance.shared.store.clone() }.start(&group);
+        maintenance.rewriter().start(&group);
+        maintenance.packer().start(&group);
+        Self { group }
     }
 
-    /// Cancels the tasks and waits for them to end.
+    /// Cancels the jobs and waits for them to end.
     pub async fn stop(self) {
-        self.cancelled.cancel();
-        for task in self.tasks {
-            if let Err(error) = task.join().await {
-                tracing::error!(%error, "background task failed");
-            }
-        }
+        // A panic was logged when it happened, and closing the cluster returns it.
+        drop(self.group.stop().await);
     }
 }
-
-type Work = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Adds the stripes that reads found damaged to the repair index, and repairs them immediately.
 async fn repair_on_read(maintenance: Maintenance, mut faults: mpsc::Receiver<FaultyStripe>) {
@@ -182,24 +145,38 @@ async fn audit(maintenance: Maintenance, audited: watch::Sender<()>, mut repairs
 }
 
 /// Scrubs all local disks concurrently, each at its own rate, when a pass is due or an operator requests one.
-async fn scrub(maintenance: Maintenance) {
+async fn scrub(maintenance: Maintenance, job: JobHandle) {
+    // Each disk is a part of the job, so that the other disks do not hide its failures.
+    let mut parts: BTreeMap<u128, JobHandle> = BTreeMap::new();
     let mut requests = maintenance.scrubber().requests.subscribe();
     let mut passes = FuturesUnordered::new();
     let mut busy: BTreeSet<u128> = BTreeSet::new();
     let mut requested: Option<RequestedScrub> = None;
     loop {
-        for disk in maintenance.shared.store.local_disks() {
+        let disks = maintenance.shared.store.local_disks();
+        parts.retain(|id, _| disks.iter().any(|disk| disk.identity().disk_id == *id));
+        for disk in disks {
             let id = disk.identity().disk_id;
-            if !busy.contains(&id) && maintenance.scrubber().is_due(&disk).await.unwrap_or(false) {
-                busy.insert(id);
-                passes.push(scrub_pass(maintenance.clone(), disk, Pace::Slow).boxed());
+            if busy.contains(&id) {
+                continue;
+            }
+            let part = parts.entry(id).or_insert_with(|| job.part());
+            match maintenance.scrubber().is_due(&disk).await {
+                Ok(true) => {
+                    busy.insert(id);
+                    passes.push(scrub_pass(maintenance.clone(), part.clone(), disk, Pace::Slow).boxed());
+                }
+                checked => part.record(&checked),
             }
         }
         tokio::select! {
             biased;
             Ok(()) = requests.changed() => {
                 // A requested scrub replaces the throttled passes in progress, and starts from the beginning.
-                let pass = |disk| scrub_pass(maintenance.clone(), disk, Pace::Fast).boxed();
+                let pass = |disk: Arc<Disk>| {
+                    let part = parts.entry(disk.identity().disk_id).or_insert_with(|| job.part());
+                    scrub_pass(maintenance.clone(), part.clone(), disk, Pace::Fast).boxed()
+                };
                 passes = maintenance.shared.store.local_disks().into_iter().map(pass).collect();
                 busy = maintenance.shared.store.local_disks().iter().map(|disk| disk.identity().disk_id).collect();
                 requested = Some(RequestedScrub { left: busy.clone(), total: ScrubProgress::default() });
@@ -235,99 +212,58 @@ impl RequestedScrub {
     }
 }
 
-async fn scrub_pass(maintenance: Maintenance, disk: Arc<Disk>, pace: Pace) -> (u128, ScrubProgress) {
+async fn scrub_pass(maintenance: Maintenance, job: JobHandle, disk: Arc<Disk>, pace: Pace) -> (u128, ScrubProgress) {
     let id = disk.identity().disk_id;
     let result = maintenance.scrubber().scrub_disk(&disk, pace).await;
     let progress = *result.as_ref().unwrap_or(&ScrubProgress::default());
-    log_failure("scrub", result);
-    if maintenance.shared.progress.scrub(id).is_none_or(|bookmark| bookmark.cursor.is_some()) {
-        // The scrub pass was interrupted and is due again immediately, so back off.
+    let is_interrupted = maintenance.shared.progress.scrub(id).is_none_or(|bookmark| bookmark.cursor.is_some());
+    if result.is_ok() && is_interrupted {
+        job.fail(&format!("an I/O error has interrupted the scrub of {}", disk.path().display()));
+    } else {
+        job.report(result);
+    }
+    if is_interrupted {
+        // The scrub pass is due again immediately, so back off.
         maintenance.shared.store.env().clock.sleep(REPAIR_PERIOD).await;
     }
     (id, progress)
 }
 
-async fn discard(maintenance: Maintenance, mut discarded: mpsc::Receiver<WriteId>) {
+async fn discard(maintenance: Maintenance, job: JobHandle, mut discarded: mpsc::Receiver<WriteId>) {
     while let Some(write_id) = discarded.recv().await {
-        log_failure("discard", maintenance.garbage_collector().delete_discarded(write_id).await);
+        job.report(maintenance.garbage_collector().delete_discarded(write_id).await);
     }
 }
 
-async fn free(maintenance: Maintenance) {
-    loop {
-        if maintenance.shared.store.cluster().is_leader() {
-            log_failure("free", maintenance.garbage_collector().free_retired().await);
+/// Starts the jobs of garbage collection, and those that maintain its conditions.
+fn start_collection(group: &Group, maintenance: &Maintenance) {
+    let (store, collector) = (&maintenance.shared.store, maintenance.garbage_collector());
+    let epoch_period = store.config().epoch_period;
+    let schedule = Schedule::every(FREE_PERIOD).starting_now().on_leader();
+    group.periodic("free-retired", schedule, collector.clone(), |collector, _| Box::pin(collector.free_retired()));
+    maintenance.reclaimer().clone().start(group);
+    group.service("reclaim-requests", |job| maintenance.clone().serve_reclaim_requests(job));
+
+    let caught_up = watch::Sender::new(());
+    let schedule = Schedule::every(epoch_period).starting_now().woken_by_changes(caught_up.subscribe());
+    group.periodic("collect-recent", schedule, (collector.clone(), true), |(collector, is_first), _| {
+        // At the start, the first full pass covers the shards of recent writes.
+        match std::mem::take(is_first) {
+            true => collector.collect_records().boxed(),
+            false => collector.run_recent().map(|collected| Ok(collected?.retired_segments)).boxed(),
         }
-        maintenance.shared.store.env().clock.sleep(FREE_PERIOD).await;
-    }
+    });
+    orphan_passes::start(group, collector.orphans.clone());
+    group.service("newest-shards", |job| collector.hold.clone().run(job));
+    let checked = store.clone();
+    group.service("copy-check", |job| async move { checked.bodies().tiers.copy_check.run(job).await });
+    EpochSchedule::new(maintenance.clone(), caught_up).start(group);
+    let schedule = Schedule::every(epoch_period / LOOKS_PER_EPOCH);
+    group
+        .periodic("follow-epoch", schedule, maintenance.intent_epochs().clone(), |epochs, _| Box::pin(epochs.follow()));
 }
 
-async fn reclaim(maintenance: Maintenance) {
-    loop {
-        maintenance.shared.store.env().clock.sleep(maintenance.reclaimer().period()).await;
-        if maintenance.shared.store.cluster().is_leader() {
-            log_failure("reclaim", maintenance.reclaimer().run_if_due().await);
-        }
-    }
-}
-
-async fn lifecycle(maintenance: Maintenance) {
-    loop {
-        if maintenance.shared.store.cluster().is_leader() {
-            log_failure("lifecycle", maintenance.expirer().run().await);
-        }
-        maintenance.shared.store.env().clock.sleep(maintenance.expirer().period()).await;
-    }
-}
-
-async fn snapshots(maintenance: Maintenance) {
-    let scheduler = SnapshotScheduler { store: maintenance.shared.store.clone() };
-    let mut delay = scheduler.period();
-    loop {
-        scheduler.store.env().clock.sleep(std::mem::replace(&mut delay, scheduler.period())).await;
-        if scheduler.store.cluster().is_leader() {
-            log_failure("snapshots", scheduler.run().await.map(|next| delay = next));
-        }
-    }
-}
-
-/// Collects the garbage of recent writes once per intent epoch.
-async fn collect(maintenance: Maintenance) {
-    // At the start, the first full pass covers the shards of recent writes.
-    log_failure("collect", maintenance.garbage_collector().collect_records().await);
-    loop {
-        maintenance.shared.store.env().clock.sleep(maintenance.shared.store.config().epoch_period).await;
-        log_failure("collect", maintenance.garbage_collector().run_recent().await);
-    }
-}
-
-async fn check_for_copy(maintenance: Maintenance) {
-    maintenance.shared.store.bodies().tiers.copy_check.run().await;
-}
-
-async fn advance_epoch(maintenance: Maintenance) {
-    loop {
-        maintenance.shared.store.env().clock.sleep(maintenance.shared.store.config().epoch_period).await;
-        if maintenance.shared.store.cluster().is_leader() {
-            log_failure("advance-epoch", maintenance.intent_epochs().advance().await);
-        }
-    }
-}
-
-async fn follow_epoch(maintenance: Maintenance) {
-    loop {
-        maintenance
-            .shared
-            .store
-            .env()
-            .clock
-            .sleep(maintenance.shared.store.config().epoch_period / LOOKS_PER_EPOCH)
-            .await;
-        log_failure("follow-epoch", maintenance.intent_epochs().follow().await);
-    }
-}
-
-pub(super) fn log_failure<T>(work: &'static str, result: Result<T>) {
+fn log_failure<T>(work: &'static str, result: Result<T>) {
     if let Err(error) = result {
         tracing::warn!(work, %error, "background task failed and will be retried");
     }

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use jobs::{Pace, Pass};
 use meta::command::{Expire, StepLifecycle, Transition, TransitionOutcome};
 use meta::lifecycle::Subject;
 use meta::query::{self, DueEntry, LifecycleState};
@@ -49,44 +50,51 @@ impl Expirer {
     ///
     /// `Unavailable` when the metadata cannot be read or changed.
     pub async fn run(&self) -> Result<()> {
+        self.run_pass(&mut Pass::unscheduled(self.store.env())).await
+    }
+
+    /// Works like [`Expirer::run`], but ends early if `pass` does.
+    pub(super) async fn run_pass(&self, pass: &mut Pass) -> Result<()> {
         for LifecycleState { bucket, generation, index } in
             self.store.metadata().query(|view| query::lifecycles(view)).await?
         {
             match index {
                 LifecycleIndex::Building(_) | LifecycleIndex::Draining => {
-                    self.step_lifecycle(bucket, generation).await?
+                    self.step_lifecycle(pass, bucket, generation).await?
                 }
                 LifecycleIndex::Complete => {}
             }
             if index != LifecycleIndex::Draining {
-                self.expire_due(bucket, generation).await?;
+                self.expire_due(pass, bucket, generation).await?;
+            }
+            if !pass.checkpoint(&mut Pace::unlimited(self.store.env())).await {
+                break;
             }
         }
         Ok(())
     }
 
     /// Builds or removes the lifecycle index of a bucket.
-    async fn step_lifecycle(&self, bucket: BucketId, generation: Hlc) -> Result<()> {
+    async fn step_lifecycle(&self, pass: &mut Pass, bucket: BucketId, generation: Hlc) -> Result<()> {
         let step = Command::StepLifecycle(StepLifecycle { bucket, generation, limit: STEP_SIZE });
+        let mut pace = Pace::new(self.store.env(), REST_FACTOR);
         loop {
-            let began = self.store.env().clock.monotonic();
             let reply = match self.store.metadata().propose(step.clone()).await {
                 // The bucket was deleted or its lifecycle rules were replaced. The next expiration run removes this
                 // index.
                 Err(ProposeError::Refused(_)) => return Ok(()),
                 reply => reply?,
             };
-            if reply == (Reply::Drained { finished: true }) {
+            if reply == (Reply::Drained { finished: true }) || !pass.checkpoint(&mut pace).await {
                 return Ok(());
             }
-            self.rest_after(began).await;
         }
     }
 
     /// Applies the entries of a lifecycle index that are due at the confirmed time.
-    async fn expire_due(&self, bucket: BucketId, generation: Hlc) -> Result<()> {
+    async fn expire_due(&self, pass: &mut Pass, bucket: BucketId, generation: Hlc) -> Result<()> {
+        let mut pace = Pace::new(self.store.env(), REST_FACTOR);
         loop {
-            let began = self.store.env().clock.monotonic();
             let now = self.store.cluster().confirmed_time();
             let mut due =
                 self.store.metadata().query(move |view| query::due(view, bucket, generation, BATCH_SIZE)).await?;
@@ -107,7 +115,9 @@ impl Expirer {
                     outcome => self.record(outcome.map_err(Error::from)?),
                 }
             }
-            self.rest_after(began).await;
+            if !pass.checkpoint(&mut pace).await {
+                return Ok(());
+            }
         }
     }
 
@@ -124,12 +134,6 @@ impl Expirer {
             Reply::Transitioned(TransitionOutcome::Obsolete) => {}
             _ => metrics::counter!("stonecrop_lifecycle_expirations_total").increment(1),
         }
-    }
-
-    /// Sleeps in proportion to the time worked, to leave the metadata to client requests.
-    async fn rest_after(&self, began: Duration) {
-        let worked = self.store.env().clock.monotonic().saturating_sub(began);
-        self.store.env().clock.sleep(worked * REST_FACTOR).await;
     }
 }
 

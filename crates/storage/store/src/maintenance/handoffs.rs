@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use cluster::Topology;
 use futures_util::FutureExt;
+use jobs::{Group, Pace, Pass, Schedule};
 use meta::command::IndexHandoffs;
 use meta::query::{self, HandoffEntry};
 use meta::record::{Segment, WriteId};
 use meta::{Command, Reply, View, level};
 use placement::StripeId;
 
-use super::background::log_failure;
 use super::repair::{RepairProgress, Repairer};
 use crate::error::Result;
 use crate::store::Store;
@@ -81,28 +81,25 @@ impl Handoffs {
         Ok(progress)
     }
 
-    /// Runs a pass periodically and whenever the topology changes. Never returns.
-    pub(super) async fn return_periodically(self) {
-        let (clock, mut topologies) = (&self.store.env().clock, self.store.cluster().subscribe());
-        loop {
-            let (begun, mut rest_factor) = (clock.monotonic(), IDLE_REST_FACTOR);
-            // The index is usually empty. This node's own state shows that without a call to the leader.
-            let newest = self.store.cluster().consensus().newest();
-            let first = self.store.metadata().query_on(newest, |view| query::handoffs(view, None, 1)).await;
-            if !first.is_ok_and(|first| first.is_empty()) {
-                match self.run().await {
-                    Ok(progress) if 0 < progress.repaired_shards => rest_factor = 0,
-                    Ok(_) => {}
-                    Err(error) => tracing::debug!(%error, "cannot return handoff shards: retrying later"),
-                }
-            }
-            let rest = clock.monotonic().saturating_sub(begun).saturating_mul(rest_factor);
-            tokio::select! {
-                biased;
-                Ok(()) = topologies.changed() => {}
-                () = clock.sleep(rest.max(PERIOD)) => {}
-            }
+    /// Starts the job that runs a pass periodically and whenever the topology changes.
+    pub(super) fn start_returns(self, group: &Group) {
+        let schedule = Schedule::every(PERIOD).starting_now().woken_by_changes(self.store.cluster().subscribe());
+        group.periodic("handoffs", schedule, self, |handoffs, pass| Box::pin(handoffs.return_shards(pass)));
+    }
+
+    async fn return_shards(&self, pass: &mut Pass) -> Result<()> {
+        // The index is usually empty. This node's own state shows that without a call to the leader.
+        let newest = self.store.cluster().consensus().newest();
+        let first = self.store.metadata().query_on(newest, |view| query::handoffs(view, None, 1)).await;
+        let is_empty = first.is_ok_and(|first| first.is_empty());
+        let returned = if is_empty { Ok(0) } else { self.run().await.map(|progress| progress.repaired_shards) };
+        if !matches!(returned, Ok(1..)) {
+            pass.next_in(pass.elapsed().saturating_mul(IDLE_REST_FACTOR).max(PERIOD));
         }
+        if self.store.cluster().paused_work().repair {
+            pass.stand_by();
+        }
+        returned.map(drop)
     }
 
     /// Adds the stripes from before an upgrade to the handoff index. Returns once the index is complete.
@@ -111,31 +108,34 @@ impl Handoffs {
     ///
     /// `Unavailable` when the metadata cannot be changed, and `NotImplemented` below the feature level of the index.
     pub async fn complete_index(&self) -> Result<()> {
-        let (clock, step) = (&self.store.env().clock, Command::IndexHandoffs(IndexHandoffs { limit: INDEX_STEP_SIZE }));
+        let step = Command::IndexHandoffs(IndexHandoffs { limit: INDEX_STEP_SIZE });
+        let mut pace = Pace::new(self.store.env(), INDEX_REST_FACTOR);
         loop {
-            let begun = clock.monotonic();
             if self.store.metadata().propose(step.clone()).await? == (Reply::Drained { finished: true }) {
                 return Ok(());
             }
-            clock.sleep(clock.monotonic().saturating_sub(begun).saturating_mul(INDEX_REST_FACTOR)).await;
+            pace.rest().await;
         }
     }
 
-    /// Completes the handoff index once the feature level has it and this node leads. Returns when it is complete.
-    pub(super) async fn index_when_due(self) {
-        loop {
-            let newest = self.store.cluster().consensus().newest();
-            if level::HANDOFF_INDEX <= newest.view.level() {
-                match self.store.metadata().query_small(newest, |view| query::are_handoffs_indexed(view)).await {
-                    Ok(true) => return,
-                    Ok(false) if self.store.is_leader() => log_failure("index handoffs", self.complete_index().await),
-                    Ok(false) | Err(_) => {}
-                }
-            } else {
-                drop(newest);
-            }
-            self.store.env().clock.sleep(PERIOD).await;
+    /// Starts the job that completes the handoff index once the feature level has it and this node leads.
+    pub(super) fn start_indexing(self, group: &Group) {
+        let schedule = Schedule::every(PERIOD).starting_now();
+        group.periodic("handoff-index", schedule, self, |handoffs, pass| Box::pin(handoffs.index_if_due(pass)));
+    }
+
+    async fn index_if_due(&self, pass: &mut Pass) -> Result<()> {
+        let newest = self.store.cluster().consensus().newest();
+        if newest.view.level() < level::HANDOFF_INDEX {
+            pass.stand_by();
+        } else if self.store.metadata().query_small(newest, |view| query::are_handoffs_indexed(view)).await? {
+            pass.finish_job();
+        } else if self.store.is_leader() {
+            self.complete_index().await?;
+        } else {
+            pass.stand_by();
         }
+        Ok(())
     }
 }
 

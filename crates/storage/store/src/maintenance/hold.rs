@@ -11,11 +11,11 @@ use cluster::{Doubts, FutureShards, SeenDisks};
 use disk::{Disk, InventoryEntry};
 use env::UnixMillis;
 use erasure::ShardIdentity;
+use jobs::JobHandle;
 use meta::query;
 use tokio::sync::Mutex;
 
 use crate::error::{Error, Result};
-use crate::maintenance::background::log_failure;
 use crate::metadata::first_write_id_at;
 use crate::store::Store;
 
@@ -59,12 +59,10 @@ impl CollectionHold {
     }
 
     /// Examines each local disk as soon as it opens.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run(self, job: JobHandle) {
         let mut topologies = self.store.cluster().subscribe();
         loop {
-            let examined = self.examine_opened_disks().await;
-            if examined.is_err() {
-                log_failure("examine disks", examined);
+            if job.report(self.examine_opened_disks().await).is_none() {
                 self.store.env().clock.sleep(RETRY_INTERVAL).await;
             } else if topologies.changed().await.is_err() {
                 return;

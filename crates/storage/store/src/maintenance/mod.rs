@@ -2,7 +2,7 @@
 //!
 //! [`Maintenance`] is the entry point. Client requests pass work to it only through [`queues`]. In reading order:
 //!
-//! * [`background`] has the tasks and their schedules.
+//! * [`background`] starts the jobs. [`epoch_schedule`] advances the intent epoch, also across restarts.
 //! * [`repair`] reconstructs missing shards from the rest of their stripe. [`rebuild`] fills a slot on its new disk.
 //!   [`handoffs`] returns shards from handoff disks to their slots.
 //! * [`shard_audit`] is the shard audit, which finds missing shards by comparing the manifests with the disk indexes.
@@ -32,6 +32,7 @@ mod repair;
 mod scrub;
 mod shard_audit;
 
+mod epoch_schedule;
 mod expiration;
 mod garbage;
 pub(crate) mod hold;

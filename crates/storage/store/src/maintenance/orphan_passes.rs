@@ -12,37 +12,38 @@ use std::time::Duration;
 use cluster::Topology;
 use disk::Disk;
 use env::Bug;
+use jobs::{Group, Pass, Schedule};
 use placement::{DiskId, Epoch, PoolId};
 
-use crate::maintenance::background::log_failure;
+use crate::error::Result;
 use crate::maintenance::orphans::OrphanSearch;
 
 /// Ratio of the interval between routine passes to the duration of a pass. They use 1% of the time, unless the interval
 /// reaches its maximum.
 const INTERVAL_FACTOR: u32 = 100;
 
-/// Runs the full passes of `search`. Never returns.
-pub(super) async fn run(search: OrphanSearch) {
-    let is_requested = AtomicBool::new(true);
-    tokio::join!(watch_topology(&search, &is_requested), run_passes(&search, &is_requested));
+/// Starts the jobs that run the full passes of `search`.
+pub(super) fn start(group: &Group, search: OrphanSearch) {
+    let is_requested = Arc::new(AtomicBool::new(true));
+    let (watched, requests) = (search.clone(), is_requested.clone());
+    group.service("orphan-triggers", |_| async move { watch_topology(&watched, &requests).await });
+    let schedule = Schedule::every(search.store.config().epoch_period).starting_now();
+    group.periodic("orphans", schedule, (search, is_requested, Duration::ZERO), |(search, is_requested, due), pass| {
+        Box::pin(run_if_due(search, is_requested, due, pass))
+    });
 }
 
-async fn run_passes(search: &OrphanSearch, is_requested: &AtomicBool) {
-    let (clock, config) = (&search.store.env().clock, search.store.config());
-    let mut due = Duration::ZERO;
-    loop {
-        let started = clock.monotonic();
-        let is_due = is_requested.swap(false, Ordering::Relaxed) || due <= started;
-        if is_due && !Bug::NoFullOrphanPass.is_injected() {
-            let result = search.search_all().await;
-            let took = clock.monotonic().saturating_sub(started);
-            // The deadline is checked once per epoch, so it is set one epoch before the maximum.
-            let interval_max = config.orphan_period_max.saturating_sub(config.epoch_period);
-            due = if result.is_ok() { started + (took * INTERVAL_FACTOR).min(interval_max) } else { started };
-            log_failure("collect", result);
-        }
-        clock.sleep(config.epoch_period).await;
+async fn run_if_due(search: &OrphanSearch, is_requested: &AtomicBool, due: &mut Duration, pass: &Pass) -> Result<()> {
+    let (started, config) = (search.store.env().clock.monotonic(), search.store.config());
+    let is_due = is_requested.swap(false, Ordering::Relaxed) || *due <= started;
+    if is_due && !Bug::NoFullOrphanPass.is_injected() {
+        *due = started;
+        search.search_all().await?;
+        // The deadline is checked once per epoch, so it is set one epoch before the maximum.
+        let interval_max = config.orphan_period_max.saturating_sub(config.epoch_period);
+        *due += (pass.elapsed() * INTERVAL_FACTOR).min(interval_max);
     }
+    Ok(())
 }
 
 /// Requests a pass after each change that may have left garbage. It also runs during a pass, so that it sees a disk

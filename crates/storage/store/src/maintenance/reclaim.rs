@@ -17,8 +17,10 @@ use std::time::Duration;
 
 use cluster::{Capacity, MetadataReport};
 use env::Bug;
+use jobs::{Group, Pace, Pass, Schedule};
 use meta::command::{EndWalk, GatherManifests, RetireMembers, RetireUnnamed};
 use meta::query::{self, Reference};
+use meta::record::Hlc;
 use meta::{Command, Refusal, Reply};
 use parking_lot::Mutex;
 
@@ -79,9 +81,24 @@ impl Reclaimer {
         }
     }
 
-    /// Returns the interval between calls of [`Reclaimer::run_if_due`].
-    pub(crate) fn period(&self) -> Duration {
-        interval_min(&self.store).min(LOOK_PERIOD_MAX)
+    /// Starts the job that runs the scans that are due, on the leader.
+    pub(super) fn start(self, group: &Group) {
+        let schedule = Schedule::every(interval_min(&self.store).min(LOOK_PERIOD_MAX)).on_leader();
+        let inherited = query::unreferenced_since(self.store.cluster().consensus().newest().view.as_ref());
+        group.periodic("reclaim", schedule, (self, inherited.unwrap_or(None)), |(reclaimer, inherited), pass| {
+            reclaimer.resume(inherited);
+            Box::pin(reclaimer.run_if_due(pass))
+        });
+    }
+
+    /// Makes the first scan due once the work that this process has `inherited` from an earlier one has waited for the
+    /// minimum interval. A store that never runs for that interval would otherwise never scan.
+    fn resume(&self, inherited: &mut Option<Hlc>) {
+        let confirmed = self.store.cluster().confirmed_time();
+        let age = |since: Hlc| Duration::from_millis(confirmed.0.saturating_sub(since.millis().0));
+        if inherited.take_if(|since| interval_min(&self.store) <= age(*since)).is_some() {
+            *self.due.lock() = Duration::ZERO;
+        }
     }
 
     /// Returns whether garbage collection scans are disabled, because one on this node has miscounted its records, or
@@ -91,8 +108,11 @@ impl Reclaimer {
     }
 
     /// Calls [`Reclaimer::run`] if the interval since the last scan has passed or space is short.
-    pub(crate) async fn run_if_due(&self) -> Result<Retired> {
+    async fn run_if_due(&self, pass: &mut Pass) -> Result<Retired> {
         self.gather_manifests().await?;
+        if self.is_faulty() {
+            pass.fail("garbage collection on this node has stopped because of a bug; see its log");
+        }
         let has_paused = *self.due.lock() <= self.store.env().clock.monotonic();
         if self.may_find().await? && (has_paused || self.is_short_of_space().await) {
             self.run().await
@@ -153,12 +173,12 @@ impl Reclaimer {
     /// Migrates the manifests that predate an upgrade into the write index.
     async fn gather_manifests(&self) -> Result<()> {
         while !self.store.metadata().query(|view| query::are_manifests_gathered(view)).await? {
-            let started = self.store.env().clock.monotonic();
+            let mut pace = self.pace(REST_FACTOR);
             let step = Command::GatherManifests(GatherManifests { limit: GATHER_SIZE });
             if self.store.metadata().propose(step).await? == (Reply::Drained { finished: true }) {
                 tracing::info!("metadata index upgrade finished; snapshots are now available");
             }
-            self.rest_after(started, REST_FACTOR).await;
+            pace.rest().await;
         }
         Ok(())
     }
@@ -173,9 +193,9 @@ impl Reclaimer {
                 rest_factor = if self.is_short_of_space().await { 0 } else { REST_FACTOR };
                 next_look = clock.monotonic() + LOOK_PERIOD_MAX;
             }
-            let started = clock.monotonic();
+            let mut pace = self.pace(rest_factor);
             let Some(batch) = scan.step().await.map_err(|error| self.note_failure(error))? else { return Ok(retired) };
-            self.rest_after(started, rest_factor).await;
+            pace.rest().await;
             if !batch.references.is_empty() && !Bug::NeverWalked.is_injected() {
                 self.retire(&batch, &mut retired).await?;
             }
@@ -223,10 +243,9 @@ impl Reclaimer {
         error.into()
     }
 
-    /// Sleeps in proportion to the time worked, to leave the metadata to client requests.
-    async fn rest_after(&self, started: Duration, factor: u32) {
-        let worked = self.store.env().clock.monotonic().saturating_sub(started);
-        self.store.env().clock.sleep((worked * factor).max(self.store.config().scan_rest_min)).await;
+    /// Starts to measure one step of work.
+    fn pace(&self, rest_factor: u32) -> Pace<'_> {
+        Pace::new(self.store.env(), rest_factor).resting_at_least(self.store.config().scan_rest_min)
     }
 }
 

@@ -63,7 +63,7 @@ impl Maintenance {
     }
 
     /// Carries out the requests. One run satisfies all that have arrived before it began.
-    pub(super) async fn serve_reclaim_requests(self) {
+    pub(super) async fn serve_reclaim_requests(self, job: jobs::JobHandle) {
         let (requests, mut served) = (&self.shared.reclaim_requests, 0);
         let mut latest = requests.latest.subscribe();
         while let Ok(Latest { any, for_all }) =
@@ -73,6 +73,11 @@ impl Maintenance {
             let result = self.scan_and_rewrite(selection).await;
             if let Err(error) = &result {
                 tracing::warn!(%error, "requested garbage collection failed");
+            }
+            if result.as_ref().is_err_and(|reason| reason == HELD) {
+                job.stand_by()
+            } else {
+                job.record(&result)
             }
             served = any;
             requests.finished.send_replace(Some((served, result)));

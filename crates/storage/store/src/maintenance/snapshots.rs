@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use env::UnixMillis;
+use jobs::{Group, Pass};
 use meta::command::{DropReason, DropSnapshot, SNAPSHOT_TOTAL_MAX, TakeSnapshot};
 use meta::record::{SnapshotKind, SnapshotRecord};
 use meta::{Command, Refusal, TreeId, View, query};
@@ -45,17 +46,23 @@ struct Round {
 }
 
 impl SnapshotScheduler {
+    /// Starts the job of the snapshot scheduler.
+    pub(super) fn start(self, group: &Group) {
+        let schedule = jobs::Schedule::every(self.period()).on_leader();
+        group.periodic("snapshots", schedule, self, |scheduler, pass| Box::pin(scheduler.run(pass)));
+    }
+
     /// Returns the interval between runs of the snapshot scheduler, unless a schedule requires a shorter one.
-    pub(crate) fn period(&self) -> Duration {
+    fn period(&self) -> Duration {
         (self.store.config().lifecycle_day / 10).min(PERIOD_MAX)
     }
 
-    /// Takes and deletes the snapshots that are due. Returns the time until the scheduler's next run.
+    /// Takes and deletes the snapshots that are due, and sets the time of the next pass.
     ///
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be read or changed.
-    pub(crate) async fn run(&self) -> Result<Duration> {
+    async fn run(&self, pass: &mut Pass) -> Result<()> {
         let (cluster, clock) = (self.store.cluster(), &self.store.env().clock);
         let (mut wake, mut rest) = (clock.monotonic() + self.period(), Duration::ZERO);
         let mut next = Some(String::new());
@@ -73,19 +80,23 @@ impl SnapshotScheduler {
             (wake, next) = (wake.min(begun + round.delay), round.next);
             if 0 < round.left_out {
                 tracing::warn!(buckets = round.left_out, "too many snapshots: the default schedule skips some buckets");
+                pass.fail("the default schedule skips buckets, because the number of snapshots is near its limit");
             }
             for (bucket, command) in round.commands {
-                self.propose(&bucket, command).await?;
+                self.propose(pass, &bucket, command).await?;
             }
         }
-        Ok(wake.saturating_sub(clock.monotonic()).max(rest))
+        pass.next_in(wake.saturating_sub(clock.monotonic()).max(rest));
+        Ok(())
     }
 
-    async fn propose(&self, bucket: &str, command: Command) -> Result<()> {
+    async fn propose(&self, pass: &mut Pass, bucket: &str, command: Command) -> Result<()> {
         match self.store.metadata().propose(command).await {
             Err(ProposeError::Unknown(error)) => return Err(error),
             Err(error @ (ProposeError::Full | ProposeError::Refused(Refusal::TooManySnapshots))) => {
-                tracing::warn!(bucket, error = %Error::from(error), "cannot create a scheduled snapshot");
+                let error = Error::from(error);
+                tracing::warn!(bucket, %error, "cannot create a scheduled snapshot");
+                pass.fail_bucket(bucket, error);
             }
             // A refused snapshot command means that the state has changed. The scheduler's next run plans again.
             _ => {}

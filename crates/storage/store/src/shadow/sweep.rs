@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use env::Throttle;
 use futures_util::{StreamExt, stream};
+use jobs::{Group, Schedule};
 use meta::command::DrainShadow;
 use meta::{Command, View, query};
 use serde::{Deserialize, Serialize};
@@ -81,28 +82,29 @@ enum Found {
 }
 
 impl Shadows<'_> {
-    /// Runs the background copy of all migrations while this node is the leader. Never returns; cancel safe.
-    pub async fn sweep(self) {
-        loop {
-            let delay = if self.store.cluster().is_leader() { self.step_all().await } else { Ok(LOOK_PERIOD) };
-            let delay = delay.inspect_err(
-                |error| tracing::warn!(%error, "copying from the migration source failed and will be retried"),
-            );
-            self.store.env().clock.sleep(delay.unwrap_or(RETRY_BACKOFF)).await;
-        }
+    /// Starts the job that runs the background copy of all migrations on the leader.
+    pub fn start_sweep(self, group: &Group) {
+        let schedule = Schedule::every(LOOK_PERIOD).starting_now().on_leader();
+        group.periodic("shadow-copy", schedule, self.store.clone(), |store, pass| {
+            Box::pin(async move {
+                let delay = store.shadows().step_all(pass).await;
+                pass.next_in(*delay.as_ref().unwrap_or(&RETRY_BACKOFF));
+                delay
+            })
+        });
     }
 
     /// Advances every migration by one page. Returns the time to wait before the next step.
-    async fn step_all(self) -> Result<Duration> {
+    async fn step_all(self, pass: &mut jobs::Pass) -> Result<Duration> {
         let metadata = self.store.metadata();
         let mut delays = Vec::new();
         for (bucket, shadow) in metadata.query_on(metadata.read_since(0).await?, query::shadows).await? {
-            delays.push(self.step(bucket, shadow).await?);
+            delays.push(self.step(pass, bucket, shadow).await?);
         }
         Ok(delays.into_iter().min().unwrap_or(LOOK_PERIOD))
     }
 
-    async fn step(self, id: BucketId, shadow: Hlc) -> Result<Duration> {
+    async fn step(self, pass: &mut jobs::Pass, id: BucketId, shadow: Hlc) -> Result<Duration> {
         let metadata = self.store.metadata();
         let reading = metadata.read().await?;
         let found_at = reading.index;
@@ -124,7 +126,10 @@ impl Shadows<'_> {
             self.propose(&bucket, None, Some(&progress)).await?;
         }
         let has_failed = progress.after.is_empty() && progress.previous.is_some_and(|pass| 0 < pass.failed);
-        Ok(if has_failed || progress.error.is_some() { RETRY_BACKOFF } else { Duration::ZERO })
+        let error = progress.error.or_else(|| has_failed.then(|| "some keys cannot be copied".to_owned()));
+        let Some(error) = error else { return Ok(Duration::ZERO) };
+        pass.fail_bucket(&bucket.name, error);
+        Ok(RETRY_BACKOFF)
     }
 
     /// Waits until the operator changes the migration's settings, or this node loses leadership.

@@ -1,12 +1,15 @@
 //! Tests the triggers of background orphan searches and shard audits, and that they delay no other task.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use cluster::{Cluster, DiskCommand};
 use disk::{Disk, Shard};
-use env::{Env, Failure, SimFiles};
+use env::{Clock, Env, Failure, RealClock, SimFiles, UnixMillis};
 use erasure::{BlockHash, FramedShard, ShardIdentity};
+use futures_util::future::BoxFuture;
+use jobs::JobState;
 use meta::command::ReportMissing;
 use meta::record::WriteId;
 use meta::{Command, query};
@@ -210,5 +213,73 @@ async fn repair_does_not_wait_for_an_audit() {
         assert!(is_stored(&node.cluster, kept));
     }
     assert_eq!(node.maintenance.status().audit, None, "the audit is still running");
+    background.stop().await;
+}
+
+/// The clock of a machine that keeps running while its server is stopped. Its wall clock can also be set ahead.
+#[derive(Default)]
+struct Machine {
+    real: RealClock,
+    passed_minutes: AtomicU64,
+    ahead_minutes: AtomicU64,
+}
+
+impl Clock for Machine {
+    fn now(&self) -> UnixMillis {
+        let minutes = self.passed_minutes.load(Ordering::SeqCst) + self.ahead_minutes.load(Ordering::SeqCst);
+        UnixMillis(self.real.now().0 + minutes * MINUTE_MILLIS)
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.real.monotonic()
+    }
+
+    fn sleep(&self, span: Duration) -> BoxFuture<'static, ()> {
+        self.real.sleep(span)
+    }
+
+    fn boot_time(&self) -> Duration {
+        self.monotonic() + Duration::from_secs(60 * self.passed_minutes.load(Ordering::SeqCst))
+    }
+
+    fn boot_id(&self) -> Option<u128> {
+        Some(1)
+    }
+}
+
+impl Machine {
+    /// Starts the node after a pause of `minutes`, and waits for the first pass of the job that advances the epoch.
+    async fn start(self: &Arc<Self>, files: SimFiles, minutes: u64) -> (Node, Background) {
+        self.passed_minutes.fetch_add(minutes, Ordering::SeqCst);
+        let env = Env { clock: self.clone(), ..Env::real() };
+        let mut node = Node::open_in(env.clone(), files, 3, "2+1", Node::config()).await;
+        let (_, maintenance, queues) = store::Store::open(env, node.cluster.clone(), Node::config()).await.unwrap();
+        let background = Background::start(&maintenance, queues);
+        node.maintenance = maintenance;
+        let has_run = |job: &jobs::JobStatus| job.state == JobState::Idle && job.last_success.is_some();
+        let status = || node.cluster.jobs().statuses().into_iter().find(|job| job.name == "advance-epoch").unwrap();
+        wait_until("the first pass", || has_run(&status())).await;
+        (node, background)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_that_only_runs_briefly_advances_its_epoch_once_per_period_and_frees_its_orphans() {
+    let machine = Arc::new(Machine::default());
+    let (mut node, mut background) = machine.start(SimFiles::new(1), 0).await;
+    let disk = node.cluster.topology().local_disks().next().unwrap().clone();
+    let orphan = plant_orphan(&disk, 0).await;
+    drop(disk);
+    // Each start has the pause before it, the error of the wall clock, and the epoch that it must reach.
+    let day = 24 * 60;
+    for (minutes, ahead, expected) in [(0, 0, 0), (4, 0, 0), (7, 0, 1), (0, 0, 1), (1, day, 1), (1, 0, 1), (9, 0, 2)] {
+        assert!(is_stored(&node.cluster, orphan));
+        background.stop().await;
+        let files = node.stop().await;
+        machine.ahead_minutes.store(ahead, Ordering::SeqCst);
+        (node, background) = machine.start(files, minutes).await;
+        assert_eq!(epoch(&node.cluster), expected, "after {minutes} minutes, {ahead} minutes ahead");
+    }
+    wait_until("the deletion of the orphan", || !is_stored(&node.cluster, orphan)).await;
     background.stop().await;
 }

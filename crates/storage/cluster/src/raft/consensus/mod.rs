@@ -13,7 +13,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use env::{Bug, Env, Task};
+use env::{Bug, Env};
+use jobs::{Group, Jobs, Role};
 use meta::command::RaiseLevel;
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading, level, query};
 use meta_engine::{MetaEngine, Opened};
@@ -53,10 +54,6 @@ const FOLLOWERS_SILENT_MILLIS_MAX: u64 = 3000;
 /// How long a leader that steps down waits for a successor: twice the duration of an election.
 const STEP_ASIDE_MAX: Duration = Duration::from_secs(4);
 
-/// The number of tasks, at the end of the consensus's task list, that run until Raft stops, so that closing aborts them
-/// instead of waiting.
-const FOLLOWERS: usize = 3;
-
 /// Maximum number of log entries in one call to a follower.
 const ENTRIES_PER_CALL_MAX: u64 = 64;
 
@@ -84,7 +81,10 @@ pub(crate) struct RaftConsensus {
     quorum_waits: Arc<AtomicUsize>,
     /// The queues for proposals and reads. `None` once the node is stopping.
     queues: Mutex<Option<Queues>>,
-    tasks: Mutex<Vec<Task>>,
+    /// The jobs that serve the queues. They end when the queues are closed and empty.
+    queue_jobs: Group,
+    /// The jobs that run until Raft stops, so that closing aborts them instead of waiting.
+    raft_jobs: Group,
 }
 
 #[derive(Clone)]
@@ -103,7 +103,7 @@ impl RaftConsensus {
     ///
     /// [`Error::Consensus`] when the log or the state machine fails.
     pub(crate) async fn start(
-        env: &Env,
+        (env, jobs): (&Env, &Jobs),
         opened: Opened,
         node: NodeId,
         peers: Arc<Peers>,
@@ -169,14 +169,13 @@ impl RaftConsensus {
             floor,
         };
         let purge = purge::run(opened.engine.durable(), raft.clone());
-        let tasks = vec![
-            env.spawn.task("raft-batcher", Box::pin(batcher.run(proposed))),
-            env.spawn.task("raft-reader", Box::pin(reader.run(waiting))),
-            env.spawn.task("raft-leader-log", Box::pin(leader::log_changes(raft.metrics()))),
-            env.spawn.task("raft-purge", Box::pin(purge)),
-            env.spawn.task("raft-heartbeats", Box::pin(sender.run())),
-        ];
-        Ok(Arc::new(Self {
+        let (queue_jobs, raft_jobs) = (jobs.group(), jobs.group());
+        queue_jobs.draining_service("raft-batcher", |_, _| batcher.run(proposed));
+        queue_jobs.draining_service("raft-reader", |_, _| reader.run(waiting));
+        raft_jobs.service("raft-leader-log", |_| leader::log_changes(raft.metrics()));
+        raft_jobs.service("raft-purge", |_| purge);
+        raft_jobs.service("raft-heartbeats", |_| sender.run());
+        let consensus = Arc::new(Self {
             env: env.clone(),
             node,
             admission: Arc::new(Admission::new(node, opened.engine.clone(), raft.metrics())),
@@ -193,8 +192,11 @@ impl RaftConsensus {
             heartbeats,
             quorum_waits: Arc::default(),
             queues: Mutex::new(Some(Queues { proposals, reads })),
-            tasks: Mutex::new(tasks),
-        }))
+            queue_jobs,
+            raft_jobs,
+        });
+        jobs.follow(Arc::<Self>::downgrade(&consensus));
+        Ok(consensus)
     }
 
     /// Initializes a Raft group of this node at `address`, if this is the first start. If the node is the only voter,
@@ -353,14 +355,9 @@ impl RaftConsensus {
     /// log. [`Error::Task`] when a task panicked.
     pub(crate) async fn close(&self) -> Result<()> {
         drop(self.queues.lock().take());
-        let mut tasks = std::mem::take(&mut *self.tasks.lock());
-        // The last tasks in the list run until Raft stops, so they are aborted instead of awaited.
-        let followers = tasks.split_off(tasks.len().saturating_sub(FOLLOWERS));
-        for task in tasks {
-            task.join().await?;
-        }
+        self.queue_jobs.stop().await?;
         let flushed = self.engine.flush().await;
-        followers.iter().for_each(Task::abort);
+        self.raft_jobs.abort();
         let stopped = self.raft.shutdown().await;
         self.engine.close().await;
         stopped.map_err(|error| Error::Consensus { reason: error.to_string() })?;
@@ -404,6 +401,16 @@ impl RaftConsensus {
             caught_up = caught_up => caught_up,
             () = &mut expired => Err(meta::Error::NoQuorum),
         }
+    }
+}
+
+impl Role for RaftConsensus {
+    fn is_leader(&self) -> bool {
+        Self::is_leader(self)
+    }
+
+    fn has_quorum(&self) -> bool {
+        self.can_commit()
     }
 }
 

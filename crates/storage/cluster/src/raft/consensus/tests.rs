@@ -67,7 +67,9 @@ impl Node {
         let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
         let log = opened.log.clone();
         let consensus =
-            RaftConsensus::start(&env, opened, node, peers, Duration::from_millis(400), floor).await.unwrap();
+            RaftConsensus::start((&env, &Jobs::new(&env)), opened, node, peers, Duration::from_millis(400), floor)
+                .await
+                .unwrap();
         consensus.serve(&listening.server);
         Self { consensus, log, listening }
     }
@@ -89,8 +91,8 @@ impl Node {
 
     /// Stops the node as if its process were killed, without a flush.
     async fn kill(self) {
-        let tasks = std::mem::take(&mut *self.consensus.tasks.lock());
-        tasks.iter().for_each(Task::abort);
+        self.consensus.queue_jobs.abort();
+        self.consensus.raft_jobs.abort();
         self.consensus.raft.shutdown().await.unwrap();
         self.listening.stop().await;
     }
@@ -139,7 +141,8 @@ async fn a_leader_that_starts_again_in_its_term_does_not_answer_what_was_before(
     leader.kill().await;
     loses_entries.store(true, Ordering::SeqCst);
     // Elections are disabled, so that no other node becomes leader however long the restart takes.
-    follower.consensus.tasks.lock().iter().for_each(Task::abort);
+    follower.consensus.queue_jobs.abort();
+    follower.consensus.raft_jobs.abort();
     follower.consensus.raft.runtime_config().elect(false);
     let again = Listening::start(&door, FIRST).await;
     let leader = Node::start(&door, disks[0].kill(), FIRST, peers, again).await;

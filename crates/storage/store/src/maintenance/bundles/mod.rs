@@ -21,6 +21,7 @@ mod waiting;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jobs::Group;
 use meta::query;
 use meta::record::{BundleId, Bundling};
 use parking_lot::Mutex;
@@ -104,6 +105,14 @@ impl Packer {
             counted: Notify::new(),
         };
         Self { shared: Arc::new(shared) }
+    }
+
+    /// Starts the jobs of the packer.
+    pub(crate) fn start(&self, group: &Group) {
+        self.start_packing(group);
+        self.start_rewriting(group);
+        self.start_space_return(group);
+        self.start_counts(group);
     }
 
     /// Returns the totals of this node's newest state. It contacts no other node.

@@ -5,13 +5,13 @@
 use std::time::Duration;
 
 use env::UnixMillis;
+use jobs::{Group, Pass, Schedule};
 use meta::record::BundleId;
 use meta::{View, query};
 
 use super::Packer;
 use super::pack::Outcome;
 use crate::error::{Error, Result};
-use crate::maintenance::background::log_failure;
 use crate::maintenance::lost_versions::is_unreadable;
 
 /// Bundles that are examined in one step.
@@ -74,35 +74,49 @@ impl Packer {
         self.search(selection, Caller::Operator, &mut Duration::default()).await
     }
 
-    /// On the leader, rewrites the due bundles after members have died, and periodically.
-    pub(crate) async fn run_rewriting(self) {
-        let (config, mut seen, mut due) = (self.store().config(), None, Duration::ZERO);
-        loop {
-            self.sleep(WATCH_PERIOD.min(config.rewrite_pause_min)).await;
-            let totals = self.report().await.ok().filter(|totals| totals.is_bundling && self.may_run());
-            let Some(dead_bytes) = totals.map(|totals| totals.dead_bytes) else {
-                seen = None;
-                continue;
-            };
-            if due <= self.monotonic() {
-                self.rewind().await;
-            } else if seen == Some(dead_bytes) {
-                continue;
-            }
-            let (started, mut productive) = (self.monotonic(), Duration::ZERO);
-            let result = match dead_bytes {
-                0 => Ok(Rewritten::default()),
-                _ => self.search(BundleSelection::Due, Caller::Background, &mut productive).await,
-            };
-            let spent = self.monotonic().saturating_sub(started + productive);
-            let age = config.bundles.dead_age_max;
-            due = self.monotonic() + (spent * PAUSE_FACTOR_IDLE).clamp(age / IDLE_SHARE_MIN, age / IDLE_SHARE_MAX);
-            let is_finished = result.as_ref().is_ok_and(|rewritten| rewritten.unreadable == 0);
-            seen = is_finished.then_some(dead_bytes);
-            log_failure("rewrite bundles", result);
-            let pause_min = if is_finished { Duration::ZERO } else { config.rewrite_pause_min };
-            self.sleep((spent * PAUSE_FACTOR_MIN).clamp(pause_min, pause_min.max(age / IDLE_SHARE_MAX))).await;
+    /// Starts the job that rewrites the due bundles on the leader: after members have died, and periodically.
+    pub(super) fn start_rewriting(&self, group: &Group) {
+        let schedule = Schedule::every(self.watch_period());
+        group.periodic(
+            "bundle-rewrite",
+            schedule,
+            (self.clone(), None, Duration::ZERO),
+            |(packer, seen, due), pass| Box::pin(packer.rewrite_if_due(pass, seen, due)),
+        );
+    }
+
+    fn watch_period(&self) -> Duration {
+        WATCH_PERIOD.min(self.store().config().rewrite_pause_min)
+    }
+
+    /// Searches if the dead bytes differ from those that the last complete search has `seen`, or a search is `due`.
+    async fn rewrite_if_due(&self, pass: &mut Pass, seen: &mut Option<u64>, due: &mut Duration) -> Result<()> {
+        let (config, earlier) = (self.store().config(), seen.take());
+        let totals = Some(self.report().await?).filter(|totals| totals.is_bundling && self.may_run());
+        let Some(dead_bytes) = totals.map(|totals| totals.dead_bytes) else {
+            pass.stand_by();
+            return Ok(());
+        };
+        if *due <= self.monotonic() {
+            self.rewind().await;
+        } else if earlier == Some(dead_bytes) {
+            *seen = earlier;
+            return Ok(());
         }
+        let (started, mut productive) = (self.monotonic(), Duration::ZERO);
+        let result = match dead_bytes {
+            0 => Ok(Rewritten::default()),
+            _ => self.search(BundleSelection::Due, Caller::Background, &mut productive).await,
+        };
+        let spent = self.monotonic().saturating_sub(started + productive);
+        let age = config.bundles.dead_age_max;
+        *due = self.monotonic() + (spent * PAUSE_FACTOR_IDLE).clamp(age / IDLE_SHARE_MIN, age / IDLE_SHARE_MAX);
+        let is_finished = result.as_ref().is_ok_and(|rewritten| rewritten.unreadable == 0);
+        *seen = is_finished.then_some(dead_bytes);
+        let pause_min = if is_finished { Duration::ZERO } else { config.rewrite_pause_min };
+        let pause = (spent * PAUSE_FACTOR_MIN).clamp(pause_min, pause_min.max(age / IDLE_SHARE_MAX));
+        pass.next_in(pause + self.watch_period());
+        result.map(drop)
     }
 
     fn may_run(&self) -> bool {

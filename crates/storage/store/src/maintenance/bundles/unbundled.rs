@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use jobs::{Group, Schedule};
 use meta::command::BundleBodies;
 use meta::query::{self, UnbundledBody};
 use meta::{BucketId, Command, Refusal, View};
@@ -11,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Packer;
 use crate::error::{Error, ProposeError, Result};
-use crate::maintenance::background::log_failure;
 
 /// Versions that one step reads.
 const PAGE_SIZE: usize = 1024;
@@ -165,21 +165,30 @@ impl Packer {
         known().map(|(count, _)| count)
     }
 
-    /// Counts the unbundled bodies on request, for at most a hundredth of the time.
-    pub(crate) async fn run_counts(self) {
-        loop {
-            self.shared.count_requests.notified().await;
-            let started = self.monotonic();
-            if self.shared.state.lock().unbundled.is_none_or(|(_, expires)| expires <= started) {
-                let counted = self.count().await.map(|count| {
-                    let now = self.monotonic();
-                    self.shared.state.lock().unbundled =
-                        Some((count, now + now.saturating_sub(started) * LIFETIME_FACTOR));
-                });
-                log_failure("count small objects", counted);
-            }
-            self.shared.counted.notify_waiters();
+    /// Starts the job that counts the unbundled bodies on request, for at most a hundredth of the time.
+    pub(super) fn start_counts(&self, group: &Group) {
+        let shared = self.shared.clone();
+        let schedule = Schedule::on_demand().woken_by(move || {
+            let shared = shared.clone();
+            async move { shared.count_requests.notified().await }
+        });
+        group.periodic("small-object-count", schedule, self.clone(), |packer, _| {
+            Box::pin(async move {
+                let counted = packer.count_if_outdated().await;
+                packer.shared.counted.notify_waiters();
+                counted
+            })
+        });
+    }
+
+    async fn count_if_outdated(&self) -> Result<()> {
+        let started = self.monotonic();
+        if self.shared.state.lock().unbundled.is_none_or(|(_, expires)| expires <= started) {
+            let count = self.count().await?;
+            let now = self.monotonic();
+            self.shared.state.lock().unbundled = Some((count, now + now.saturating_sub(started) * LIFETIME_FACTOR));
         }
+        Ok(())
     }
 
     async fn count(&self) -> Result<Unbundled> {

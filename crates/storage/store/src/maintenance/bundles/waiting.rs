@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use env::Bug;
 use futures_util::{FutureExt, StreamExt, stream};
+use jobs::{Group, Pass, Schedule};
 use meta::record::{BundleId, Bundling};
 use meta::{View, query};
 
 use super::Packer;
 use super::pack::Outcome;
 use crate::error::{Error, Result};
-use crate::maintenance::background::log_failure;
 
 /// Bundles that are packed concurrently.
 const BUNDLES_AT_ONCE: usize = 4;
@@ -38,20 +38,26 @@ const RETURN_SIZE_MIN: u64 = 1 << 20;
 const RETURN_SHARE: u64 = 4;
 
 impl Packer {
-    /// On the leader, begins bundling when it is due and then packs each bundle that is closed.
-    pub(crate) async fn run_packing(self) {
-        let mut topologies = self.store().cluster().subscribe();
-        loop {
-            let pause = match self.store().is_leader() {
-                true => self.step().await.unwrap_or_else(|error| self.pause_after(error)),
-                false => WATCH_PERIOD,
-            };
-            tokio::select! {
-                biased;
-                () = self.sleep(pause) => {}
-                Ok(()) = topologies.changed() => {}
-            }
+    /// Starts the job that begins bundling when it is due and then packs each bundle that is closed, on the leader.
+    pub(super) fn start_packing(&self, group: &Group) {
+        let topologies = self.store().cluster().subscribe();
+        let schedule = Schedule::every(WATCH_PERIOD).starting_now().on_leader().woken_by_changes(topologies);
+        group.periodic("bundle-packing", schedule, self.clone(), |packer, pass| Box::pin(packer.run_packing(pass)));
+    }
+
+    async fn run_packing(&self, pass: &mut Pass) -> Result<()> {
+        let (stepped, retry) = (self.step().await, self.store().config().rewrite_pause_min);
+        pass.next_in(match stepped {
+            Ok(pause) => pause,
+            Err(Error::DiskFull) => retry * FULL_PAUSE_FACTOR,
+            Err(_) => retry,
+        });
+        // The health status reports missing and full disks. Members wait safely until they return.
+        if matches!(stepped, Err(Error::DiskFull | Error::TooFewDisks { .. })) {
+            pass.stand_by();
+            return Ok(());
         }
+        stepped.map(drop)
     }
 
     /// Does the leader's work that is due, and returns the pause before the next step.
@@ -61,17 +67,6 @@ impl Packer {
             return Ok(WATCH_PERIOD);
         }
         Ok(if self.pack_closed().await? == 0 { IDLE_PERIOD } else { BUSY_PERIOD })
-    }
-
-    fn pause_after(&self, error: Error) -> Duration {
-        // The health status reports missing and full disks. Members wait safely until they return.
-        let pause = self.store().config().rewrite_pause_min;
-        match error {
-            Error::DiskFull => return pause * FULL_PAUSE_FACTOR,
-            Error::TooFewDisks { .. } => {}
-            error => log_failure::<()>("pack", Err(error)),
-        }
-        pause
     }
 
     /// Packs the closed bundles that have waiting members, and returns their number.
@@ -117,19 +112,23 @@ impl Packer {
 
     /// On every node, returns the metadata space of packed bodies once packing has paused. The metadata engine collects
     /// its garbage only after growth, so a packed backlog would stay on the mirrors of an idle store.
-    pub(crate) async fn run_space_return(self) {
+    pub(super) fn start_space_return(&self, group: &Group) {
         // The space of the bodies that were packed before this start may not have been returned.
-        let (mut seen, mut unreturned) = (0, 0);
-        loop {
-            self.sleep(QUIET_TIME).await;
-            let Ok(totals) = self.report().await else { continue };
-            let packed = totals.packed_bytes.saturating_sub(std::mem::replace(&mut seen, totals.packed_bytes));
-            unreturned += packed;
-            let engine = self.store().cluster().engine();
-            if packed == 0 && RETURN_SIZE_MIN.max(engine.space().stored_bytes / RETURN_SHARE) <= unreturned {
-                engine.reclaim_space();
-                unreturned = 0;
-            }
+        let state = (self.clone(), 0, 0);
+        group.periodic("metadata-space", Schedule::every(QUIET_TIME), state, |(packer, seen, unreturned), _| {
+            Box::pin(packer.return_space(seen, unreturned))
+        });
+    }
+
+    async fn return_space(&self, seen: &mut u64, unreturned: &mut u64) -> Result<()> {
+        let totals = self.report().await?;
+        let packed = totals.packed_bytes.saturating_sub(std::mem::replace(seen, totals.packed_bytes));
+        *unreturned += packed;
+        let engine = self.store().cluster().engine();
+        if packed == 0 && RETURN_SIZE_MIN.max(engine.space().stored_bytes / RETURN_SHARE) <= *unreturned {
+            engine.reclaim_space();
+            *unreturned = 0;
         }
+        Ok(())
     }
 }

@@ -131,7 +131,7 @@ impl Rewriter {
     ///
     /// `Unavailable` when the metadata cannot be read or changed.
     pub async fn run_pass(&self) -> Result<()> {
-        self.rewrite_hinted().await;
+        self.rewrite_hinted().await?;
         self.pass().await?;
         if self.store().is_leader() {
             self.free_at_tiers().await?;

@@ -117,7 +117,7 @@ impl Rewriter {
     }
 
     /// Rewrites the writes that requests have queued, until the queue is empty. The next pass retries any that fail.
-    pub(super) async fn rewrite_hinted(&self) {
+    pub(super) async fn rewrite_hinted(&self) -> Result<()> {
         let rewriting = async {
             loop {
                 let hinted = self.store().rewrite_hints().take(HINTS_AT_ONCE);
@@ -127,13 +127,10 @@ impl Rewriter {
                 self.rewrite_listed(hinted).await?;
             }
         };
-        let rewritten: Result<()> = tokio::select! {
+        tokio::select! {
             biased;
             rewritten = rewriting => rewritten,
             never = self.keep_limits_fresh() => match never {},
-        };
-        if let Err(error) = rewritten {
-            tracing::warn!(%error, "cannot look up the queued writes; the next pass will rewrite them");
         }
     }
 

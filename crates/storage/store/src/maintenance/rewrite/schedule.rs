@@ -1,14 +1,15 @@
-//! The background tasks of the rewriter. Each is idle until it has work.
+//! The jobs of the rewriter. Each is idle until it has work.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use jobs::{Group, JobHandle, Pass, Schedule};
 use meta::query::Classes;
 use meta::record::PoolState;
 
 use super::pass::PassSummary;
 use super::{Rewriter, has_several_pools};
-use crate::maintenance::background::log_failure;
+use crate::error::Result;
 
 /// Ratio of the pause between passes to the time that counting takes, and the longest pause.
 const PAUSE_FACTOR: u32 = 100;
@@ -46,14 +47,45 @@ impl Pause {
 }
 
 impl Rewriter {
+    /// Starts the jobs of the rewriter.
+    pub(crate) fn start(&self, group: &Group) {
+        group.service("rewrite", |job| self.clone().run_passes(job));
+        let rewriter = self.clone();
+        let schedule = Schedule::on_demand().woken_by(move || {
+            let rewriter = rewriter.clone();
+            async move { rewriter.store().rewrite_hints().wait().await }
+        });
+        group.periodic("rewrite-queued", schedule, self.clone(), |rewriter, _| Box::pin(rewriter.rewrite_hinted()));
+        // This job completes the surveys that took too long for the request that started them.
+        let rewriter = self.clone();
+        let schedule = Schedule::on_demand().woken_by(move || {
+            let rewriter = rewriter.clone();
+            async move { rewriter.shared.survey_requests.notified().await }
+        });
+        group.periodic("pool-count", schedule, self.clone(), |rewriter, _| Box::pin(rewriter.survey()));
+        let schedule = Schedule::every(IDLE_PERIOD).starting_now().on_leader();
+        group.periodic("pools", schedule, self.clone(), |rewriter, pass| Box::pin(rewriter.run_pools(pass)));
+        group.service("compaction-control", |_| self.clone().run_compaction_control());
+        group.service("tier-deletions", |job| self.clone().run_tier_deletions(job));
+        group.service("tier-audit", |job| self.clone().run_tier_audits(job));
+        group.service("tier-findings", |job| self.clone().run_tier_findings(job));
+    }
+
+    /// Makes this node audit the tiers now, if it is the leader.
+    pub(crate) fn wake_tier_audit(&self) {
+        if has_tier(&self.classes()) {
+            self.shared.audit_requests.notify_one();
+        }
+    }
+
     /// Runs passes over the write index for as long as there are several pools.
-    pub(crate) async fn run_passes(self) {
+    async fn run_passes(self, job: JobHandle) {
         let mut paused = self.store().cluster().subscribe_paused_work();
         loop {
-            let classes = self.wait_for_classes(has_several_pools).await;
+            let classes = self.stand_by_until(&job, has_several_pools).await;
             paused.mark_unchanged();
             let mut topologies = self.store().cluster().subscribe();
-            let pause = self.timed_pass().await;
+            let pause = self.timed_pass(&job).await;
             let clock = &self.store().env().clock;
             let topology_changed = async {
                 clock.sleep(pause.shortest).await;
@@ -70,57 +102,36 @@ impl Rewriter {
         }
     }
 
-    async fn timed_pass(&self) -> Pause {
+    async fn timed_pass(&self, job: &JobHandle) -> Pause {
         let (started, pause_min) = (self.monotonic(), self.store().config().rewrite_pause_min);
-        let passed = self.pass().await;
-        let mut pass = *passed.as_ref().unwrap_or(&PassSummary::default());
-        if passed.is_err() {
-            log_failure("rewrite", passed);
+        let Some(mut pass) = job.report(self.pass().await) else {
             return Pause { shortest: pause_min, longest: pause_min };
-        }
+        };
         let is_crowded = self.shared.state.lock().crowded.includes(self.store().cluster().node());
         if 0 < pass.misplaced && pass.switched == 0 && is_crowded {
             // The garbage in extents whose compaction is deferred counts as used space.
             self.store().cluster().topology().local_disks().for_each(|disk| disk.resume_compaction());
             // Rebalancing leaves its old shards for garbage collection, which would otherwise run only minutes later.
             let collecting = self.monotonic();
-            log_failure("collect", self.shared.garbage_collector.run().await);
+            job.report(self.shared.garbage_collector.run().await);
             pass.failing += self.monotonic().saturating_sub(collecting);
         }
         Pause::after(pass, self.monotonic().saturating_sub(started), pause_min)
     }
 
-    /// Rewrites the writes that requests queue.
-    pub(crate) async fn run_hinted(self) {
-        loop {
-            self.store().rewrite_hints().wait().await;
-            self.rewrite_hinted().await;
+    /// Deletes replaced layouts on disks, and seals and drops closed pools. The job also runs with a single pool,
+    /// because replaced bundles enter its deletion list.
+    async fn run_pools(&self, pass: &mut Pass) -> Result<()> {
+        if self.tend_pools().await? {
+            pass.next_in(BUSY_PERIOD);
         }
-    }
-
-    /// Completes the surveys that took too long for the request that started them.
-    pub(crate) async fn run_surveys(self) {
-        loop {
-            self.shared.survey_requests.notified().await;
-            log_failure("count", self.survey().await);
-        }
-    }
-
-    /// On the leader, deletes replaced layouts on disks, and seals and drops closed pools. The task also runs with
-    /// a single pool, because replaced bundles enter its deletion list.
-    pub(crate) async fn run_pools(self) {
-        loop {
-            let tended = if self.store().is_leader() { self.tend_pools().await } else { Ok(false) };
-            let period = if matches!(tended, Ok(true)) { BUSY_PERIOD } else { IDLE_PERIOD };
-            log_failure("pools", tended);
-            self.store().env().clock.sleep(period).await;
-        }
+        Ok(())
     }
 
     /// Defers compaction on the local disks while a pool on disks is being emptied. The rewriter deletes shards in the
     /// order of their writes, so compaction at its usual threshold would copy half of them shortly before their
     /// deletion.
-    pub(crate) async fn run_compaction_control(self) {
+    async fn run_compaction_control(self) {
         let mut topologies = self.store().cluster().subscribe();
         loop {
             let topology = topologies.borrow_and_update().clone();
@@ -136,14 +147,17 @@ impl Rewriter {
         }
     }
 
-    /// On the leader, deletes the listed layouts at tiers. It is a task of its own, because a tier can hang.
-    pub(crate) async fn run_tier_deletions(self) {
+    /// On the leader, deletes the listed layouts at tiers. It is a job of its own, because a tier can hang.
+    async fn run_tier_deletions(self, job: JobHandle) {
         loop {
-            self.wait_for_classes(has_tier).await;
+            self.stand_by_until(&job, has_tier).await;
             if self.store().is_leader() {
-                log_failure("tier deletions", self.free_at_tiers().await);
+                let freed = self.free_at_tiers().await.map_err(|error| error.to_string());
+                let obstacle = self.shared.state.lock().deletion_obstacle.clone();
+                job.report(freed.and(obstacle.map_or(Ok(()), Err)));
             } else {
                 self.shared.state.lock().deletion_obstacle = None;
+                job.stand_by();
             }
             let has_failed = self.shared.state.lock().deletion_obstacle.is_some();
             let period = if has_failed { self.store().config().rewrite_pause_min } else { IDLE_PERIOD };
@@ -153,10 +167,10 @@ impl Rewriter {
 
     /// On the leader, audits the tiers once per scrub period. The schedule is kept in memory, so a new leader audits
     /// within one intent epoch. An audit that has failed or has found differences is repeated after the audit period.
-    pub(crate) async fn run_tier_audits(self) {
+    async fn run_tier_audits(self, job: JobHandle) {
         let (config, mut due) = (self.store().config(), Duration::ZERO);
         loop {
-            self.wait_for_classes(has_tier).await;
+            self.stand_by_until(&job, has_tier).await;
             tokio::select! {
                 biased;
                 () = self.shared.audit_requests.notified() => due = Duration::ZERO,
@@ -164,14 +178,23 @@ impl Rewriter {
             }
             if !self.store().is_leader() {
                 self.shared.state.lock().tier_findings.clear();
+                job.stand_by();
                 due = Duration::ZERO;
             } else if due <= self.monotonic() {
                 let audited = self.audit_tiers().await;
                 let period = if matches!(audited, Ok(true)) { config.scrub_period } else { config.audit_period };
                 due = self.monotonic() + period.min(config.scrub_period);
-                log_failure("tier audit", audited);
+                job.report(audited);
             }
         }
+    }
+
+    /// Works like [`Rewriter::wait_for_classes`]. If it has to wait, `job` is on standby.
+    pub(super) async fn stand_by_until(&self, job: &JobHandle, is_wanted: fn(&Classes) -> bool) -> Arc<Classes> {
+        if !is_wanted(&self.classes()) {
+            job.stand_by();
+        }
+        self.wait_for_classes(is_wanted).await
     }
 
     /// Waits until the classes and pools satisfy `is_wanted`, and returns them.

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use jobs::JobHandle;
 use meta::record::WriteId;
 use serde::{Deserialize, Serialize};
 
@@ -37,11 +38,11 @@ impl Rewriter {
 
     /// Requests an audit when this node has found or repaired a loss. Fetches the leader's findings at least once per
     /// intent epoch.
-    pub(crate) async fn run_tier_findings(self) {
+    pub(super) async fn run_tier_findings(self, job: JobHandle) {
         let (tiers, clock) = (&self.store().bodies().tiers, &self.store().env().clock);
         let (period, mut pause) = (self.store().config().epoch_period, REQUEST_PAUSE_MIN);
         loop {
-            self.wait_for_classes(has_tier).await;
+            self.stand_by_until(&job, has_tier).await;
             tokio::select! {
                 biased;
                 () = tiers.changes.notified() => {
@@ -51,17 +52,18 @@ impl Rewriter {
                 }
                 () = clock.sleep(period) => pause = REQUEST_PAUSE_MIN,
             }
-            self.fetch_tier_findings().await;
+            job.record(&self.fetch_tier_findings().await);
         }
     }
 
-    async fn fetch_tier_findings(&self) {
-        let Ok(nodes) = self.query_nodes(Question::Report).await else { return };
+    async fn fetch_tier_findings(&self) -> Result<()> {
+        let nodes = self.query_nodes(Question::Report).await?;
         for pool in self.classes().pools.keys() {
             let found = nodes.reports.values().find_map(|node| node.tier_findings.get(pool));
             let TierFindings { missing_count, missing, .. } = found.cloned().unwrap_or_default();
             self.store().bodies().tiers.note_audit(*pool, missing_count, &missing);
         }
+        Ok(())
     }
 
     /// Audits all tiers from this node. Returns whether they match the write index. The findings appear in reports.
