@@ -85,6 +85,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: More than 1% of S3 requests fail, apart from those over a rate limit
+      - alert: StonecropJobFailing
+        expr: stonecrop_job_failing > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The background job {{ $labels.name }} on {{ $labels.instance }} is dead or keeps failing"
+          description: "`stonecrop admin jobs` shows its last error. A dead job needs a restart of the node."
       - alert: StonecropCertificateExpires
         expr: stonecrop_certificate_expires_seconds - time() < 7 * 86400
         labels: {severity: warning}

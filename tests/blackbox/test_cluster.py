@@ -1,6 +1,7 @@
 """Four real nodes of four disks on loopback: any node serves any client, through kills and restarts."""
 
 import concurrent.futures
+import json
 import time
 
 import pytest
@@ -38,6 +39,15 @@ def test_what_one_node_took_every_node_serves(clients, size):
         with pytest.raises(ClientError) as error:
             client.get_object(Bucket=BUCKET, Key=key)
         assert error.value.response["Error"]["Code"] == "NoSuchKey"
+
+
+def test_the_jobs_of_all_nodes_are_listed(cluster):
+    def nodes():
+        jobs = json.loads(cluster.admin("jobs", "--json"))["jobs"]
+        return [job["node"] for job in jobs if job["name"] == "lifecycle" and not job["failing"]]
+
+    wait_until(lambda: nodes() == cluster.nodes, what="the jobs of all nodes")
+    assert cluster.admin("jobs").count(" raft-batcher ") == len(cluster.nodes)
 
 
 def test_a_range_is_read_through_another_node(clients):

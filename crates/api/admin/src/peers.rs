@@ -1,4 +1,4 @@
-//! Queries between nodes for request statistics and traces (`docs/formats/node-calls.md`).
+//! Queries between nodes for request statistics, traces and jobs (`docs/formats/node-calls.md`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,6 +21,8 @@ pub(crate) enum PeerQuery {
     Statistics,
     /// Requests the usage of the node's busiest and throttled access keys.
     Keys,
+    /// Requests the status of the node's background jobs.
+    Jobs,
     /// Requests the node's trace from its entry in `positions` on.
     Trace { positions: BTreeMap<u64, u64>, filter: TraceQuery },
 }
@@ -40,17 +42,18 @@ impl PeerQuery {
     }
 }
 
-/// Makes this node respond to the queries of other nodes for its request statistics and its trace.
+/// Makes this node respond to the queries of other nodes for its request statistics, its trace and its jobs.
 pub fn share_activity(state: &AdminState) {
     // The cluster owns the handler, so the handler must not hold the whole state.
     let (node, history, trace) = (state.cluster.node().0, state.history.clone(), state.trace.clone());
-    let gate = state.gate.clone();
+    let (gate, registry) = (state.gate.clone(), state.cluster.jobs().clone());
     state.cluster.queries(Topic::Activity).respond(Arc::new(move |query| {
-        let (history, trace, gate) = (history.clone(), trace.clone(), gate.clone());
+        let (history, trace, gate, registry) = (history.clone(), trace.clone(), gate.clone(), registry.clone());
         async move {
             match serde_json::from_slice(&query).ok()? {
                 PeerQuery::Statistics => serde_json::to_vec(&history.statistics()).ok(),
                 PeerQuery::Keys => serde_json::to_vec(&notable(&gate.usage(), SHARED_MAX)).ok(),
+                PeerQuery::Jobs => serde_json::to_vec(&crate::api::jobs::of_node(node, &registry)).ok(),
                 PeerQuery::Trace { positions, filter } => {
                     let query = TraceQuery { after: positions.get(&node).copied(), ..filter };
                     serde_json::to_vec(&trace(query, TraceWait::Never).await).ok()

@@ -18,6 +18,7 @@ pub mod classes;
 pub mod cluster;
 pub mod disks;
 pub mod imports;
+pub mod jobs;
 pub mod limits;
 pub mod metadata;
 pub mod notify;

@@ -22,11 +22,14 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
     let metadata = async {
         // Skip the queries for background work and warnings: without a quorum, they would only time out.
         if !state.cluster.health().can_commit {
-            return (None, None, Vec::new());
+            return (None, None, super::jobs::local_warnings(&state));
         }
         let rewriter = state.maintenance.rewriter();
-        let (heal, rewrite, warnings) =
-            tokio::join!(state.maintenance.heal_report(), rewriter.report(Freshness::LastPass), (state.warnings)());
+        let (heal, rewrite, warnings) = tokio::join!(
+            state.maintenance.heal_report(),
+            rewriter.report(Freshness::LastPass),
+            super::jobs::warnings(&state)
+        );
         (heal.ok(), rewrite.ok(), warnings)
     };
     let small_objects = bundles::small_objects(state.maintenance.packer(), state.cluster.health().can_commit);

@@ -11,6 +11,7 @@ mod classes;
 pub(crate) mod cluster;
 pub(crate) mod disks;
 mod imports;
+pub(crate) mod jobs;
 mod limits;
 mod metadata;
 pub(crate) mod nodes;
@@ -113,6 +114,7 @@ fn documented() -> OpenApiRouter<AdminState> {
         (routes!(cluster::table), AnyOf(&[Action::AdminServerInfo, Action::AdminStorageInfo])),
         (routes!(activity::activity), AnyOf(&[Action::AdminServerInfo])),
         (routes!(activity::certificates), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(jobs::list_jobs), AnyOf(&[Action::AdminServerInfo])),
         (routes!(cluster::upgrade), AnyOf(&[Action::AdminServerInfo, Action::AdminServerUpdate])),
         (routes!(cluster::finish_upgrade), AnyOf(&[Action::AdminServerUpdate])),
         (routes!(metadata::list_doubts), AnyOf(&[Action::AdminServerInfo, Action::AdminConfigUpdate])),

@@ -63,8 +63,21 @@ const HEALTH: &[Metric] = &[
         Gauge,
         "stonecrop_warnings",
         &[],
-        "Number of warnings in the health status: failing replication, failing notification targets, missing keys, a \
-         differing root secret, overdue backups, objects that cannot be rewritten and findings at tiers.",
+        "Number of warnings in the health status: failing jobs, failing replication, failing notification targets, \
+         missing keys, a differing root secret, overdue backups, objects that cannot be rewritten and findings at \
+         tiers.",
+    ),
+    (
+        Gauge,
+        "stonecrop_job_failing",
+        &["name"],
+        "1 if a background job of this node is dead or keeps failing, otherwise 0.",
+    ),
+    (
+        Gauge,
+        "stonecrop_job_last_success_seconds",
+        &["name"],
+        "Unix time of the last successful round of a background job. It is absent until the first one on this node.",
     ),
     (Gauge, "stonecrop_ready", &[], "1 if the node is ready for clients, otherwise 0."),
     (Gauge, "stonecrop_writable", &[], "1 if objects over 16 KiB can be written, otherwise 0."),

@@ -51,6 +51,17 @@ pub(super) fn set_all(seen: &Observation) {
     }
     set_disks(seen);
     set_process(seen);
+    set_jobs(seen);
+}
+
+/// Sets the gauges of this node's jobs. Their label is not `job`, because Prometheus reserves that name.
+fn set_jobs(seen: &Observation) {
+    for job in &seen.jobs {
+        metrics::gauge!("stonecrop_job_failing", "name" => job.name).set(u8::from(job.is_failing));
+        if let Some(time) = job.last_success {
+            metrics::gauge!("stonecrop_job_last_success_seconds", "name" => job.name).set(number(time.0 / 1000));
+        }
+    }
 }
 
 fn set_disks(seen: &Observation) {

@@ -28,6 +28,7 @@ pub(super) struct Observation {
     pub(super) health: Health,
     pub(super) metadata: Option<MetadataReport>,
     pub(super) prefetch: PrefetchCounts,
+    pub(super) jobs: Vec<jobs::JobStatus>,
     pub(super) bundles: Option<BundleReport>,
     pub(super) process: Option<ProcessUsage>,
     /// The disks of this node that respond.
@@ -117,6 +118,7 @@ impl Observer {
             health: cluster.health(),
             metadata: cluster.mirrors().reports().remove(&cluster.node()),
             prefetch: cluster.engine().prefetch_counts(),
+            jobs: cluster.jobs().statuses(),
             bundles: maintenance.packer().report().await.ok(),
             process: self.env.blocking(ProcessUsage::read).await,
             disks,
@@ -165,7 +167,7 @@ impl Observer {
         let (overview, buckets) =
             tokio::join!(self.state.cluster.overview(), self.state.store.buckets().all_with_usage());
         let unreadable = self.state.maintenance.unreadable_objects().await.ok()?;
-        let warnings = (self.state.warnings)().await;
+        let warnings = crate::api::jobs::warnings(&self.state).await;
         let rewrite = self.state.maintenance.rewriter().report(Freshness::LastPass).await.ok();
         Some(Holdings { overview: overview.ok()?, buckets: buckets.ok()?, rewrite, unreadable, warnings, at })
     }

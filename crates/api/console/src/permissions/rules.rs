@@ -69,7 +69,7 @@ pub(super) fn of_page(page: &str) -> Needs {
         "roles" => All(&[A::ListRoles]),
         "policies" => All(&[A::ListPolicies]),
 
-        "nodes" | "certificates" | "replication" | "backups" => All(&[A::AdminServerInfo]),
+        "nodes" | "jobs" | "certificates" | "replication" | "backups" => All(&[A::AdminServerInfo]),
         "site" => Root,
         "notifications" => Any(&[A::AdminServerInfo, A::AdminConfigUpdate]),
         "shadows" => All(&[A::AdminDescribeBatchJob]),

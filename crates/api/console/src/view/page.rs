@@ -34,7 +34,7 @@ const IDENTITIES: [Entry; 5] = [
 const OPERATIONS: [Entry; 7] = [
     ("Nodes and disks", Icon::DISKS, &["nodes", "node", "disk"]),
     ("Storage classes", Icon::LAYERS, &["classes", "class"]),
-    ("Background work", Icon::CYCLE, &["work"]),
+    ("Background work", Icon::CYCLE, &["work", "jobs"]),
     ("Live trace", Icon::PULSE, &["trace"]),
     ("Rate limits", Icon::GAUGE, &["limits", "limit"]),
     ("Certificates", Icon::LOCK, &["certificates"]),

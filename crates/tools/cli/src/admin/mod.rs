@@ -14,6 +14,7 @@ mod connection;
 mod iam;
 mod identities;
 mod inventory;
+mod jobs;
 mod limits;
 mod lost;
 mod metadata;
@@ -192,6 +193,7 @@ fn shown(command: &AdminCommand, response: &Value) -> anyhow::Result<String> {
 fn watch(command: &AdminCommand) -> Option<Watch> {
     match command {
         AdminCommand::Info(watch)
+        | AdminCommand::Jobs(watch)
         | AdminCommand::Bucket(BucketAction::List(watch))
         | AdminCommand::Heal(HealAction::Status(watch))
         | AdminCommand::Limit(LimitAction::Status(watch))

@@ -56,6 +56,7 @@ impl Request {
             AdminCommand::Info(_) => Self::get("cluster"),
             AdminCommand::Token => Self::post("join-tokens"),
             AdminCommand::Activity => Self::get("activity"),
+            AdminCommand::Jobs(_) => Self::get("jobs"),
             AdminCommand::Certificates => Self::get("certificates"),
             AdminCommand::MetricsToken => Self::post("metrics-tokens"),
             AdminCommand::Account(action) => account(action),

@@ -23,6 +23,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         AdminCommand::Info(_) => overview::of(&read(response)?)?,
         AdminCommand::Token => format!("{}\n", read::<JoinToken>(response)?.token),
         AdminCommand::Activity => activity::of(&read(response)?),
+        AdminCommand::Jobs(_) => super::jobs::of(&read(response)?, env::Env::real().clock.now().0),
         AdminCommand::Certificates => activity::certificates(&read(response)?),
         AdminCommand::MetricsToken => format!("{}\n", read::<MetricsToken>(response)?.token),
         AdminCommand::Trace(_)

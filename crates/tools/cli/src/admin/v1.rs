@@ -25,6 +25,7 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::Class(_) => (Method::GET, "classes".to_owned()),
         AdminCommand::Limit(_) | AdminCommand::Metadata(_) => return Request::of(command),
         AdminCommand::Activity => (Method::GET, "activity".to_owned()),
+        AdminCommand::Jobs(_) => (Method::GET, "jobs".to_owned()),
         AdminCommand::Certificates => (Method::GET, "certificates".to_owned()),
         AdminCommand::MetricsToken => (Method::POST, "metrics-token".to_owned()),
         AdminCommand::Trace(_) => (Method::GET, "trace".to_owned()),

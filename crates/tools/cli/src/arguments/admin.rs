@@ -184,6 +184,8 @@ pub(crate) enum AdminCommand {
     /// List, drain and delete nodes.
     #[command(subcommand)]
     Node(NodeAction),
+    /// Show the state, the last success and the last error of the background jobs on all nodes.
+    Jobs(Watch),
     /// Show or control the repair of missing shards.
     #[command(subcommand)]
     Heal(HealAction),

@@ -97,6 +97,7 @@ pub const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin node drain", &["admin node drain 3 --wait"]),
     ("admin node undrain", &["admin node undrain 3"]),
     ("admin node delete", &["admin node delete 3 --wait"]),
+    ("admin jobs", &["admin jobs", "admin jobs --json"]),
     ("admin heal", &["admin heal status --watch", "admin heal resume --wait"]),
     ("admin heal status", &["admin heal status", "admin heal status --watch=10"]),
     ("admin heal lost", &["admin heal lost", "admin heal lost --json"]),

@@ -9,6 +9,7 @@ pub(super) mod disk;
 mod disk_health;
 pub(super) mod grid;
 pub(super) mod health_status;
+mod jobs;
 pub(super) mod limits;
 pub(super) mod nodes;
 pub(super) mod routes;

@@ -1,6 +1,6 @@
 //! The routes of the pages for the cluster.
 
-use super::{accounts, certificates, class, classes, disk, limits, nodes, trace, work};
+use super::{accounts, certificates, class, classes, disk, jobs, limits, nodes, trace, work};
 use crate::pages::bucket::list;
 use crate::pages::{overview, pages};
 
@@ -15,6 +15,7 @@ pages! {
     "classes" => classes::list { "rate" => classes::limit_rate }
     "class" => class::show { "disks" => class::set_disks, "tier" => class::set_tier, "delete" => class::remove }
     "work" => work::show { "order" => work::order }
+    "jobs" => jobs::show {}
     "trace" => trace::show {}
     "limits" => limits::list { "add" => limits::save }
     "limit" => limits::show { "save" => limits::save, "delete" => limits::delete }

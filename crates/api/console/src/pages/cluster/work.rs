@@ -66,6 +66,12 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             }
             (button(request, "reclaim", "Run now"))
         }
+        @if request.may(Action::AdminServerInfo) {
+            section.card.split {
+                div { h2 { "Jobs" } (hint("The state, the last success and the last error of each background job.")) }
+                a.button href=(crate::view::url("jobs", &[])) { "Show jobs" }
+            }
+        }
     }))
 }
 
