@@ -35,7 +35,8 @@ impl Node {
         let (env, directory, url) = (Env::real(), tempfile::tempdir().unwrap(), collector.local_addr().unwrap());
         let flags = format!(
             "stonecrop server --address 127.0.0.1:0 --admin-address {admin} --node-address {node} --init --quiet \
-             --access-key {ACCESS_KEY} --secret-key {SECRET_KEY} --audit-webhook http://{url} --otlp-endpoint http://{url}"
+             --access-key {ACCESS_KEY} --secret-key {SECRET_KEY} --audit-webhook http://{url} \
+             --otlp-endpoint http://{url}"
         );
         let line = flags.split(' ').chain(directory.path().to_str());
         let Command::Server(arguments) = Cli::try_parse_from(line).unwrap().command else { unreachable!() };

@@ -112,8 +112,9 @@ impl Clusters {
         let (real, has_started) = (self.here.env.clock.clone(), AtomicBool::new(false));
         let clock = Arc::new(RoundClock { real, has_started, round_ended: Notify::new() });
         let sites = Arc::new(self.sites_in(Env { clock: clock.clone(), ..network.env() }));
+        let job = jobs::JobHandle::unlisted(&self.here.env);
         tokio::select! {
-            () = sites.run(jobs::JobHandle::unlisted(&self.here.env)) => unreachable!("the scheduler runs until it is dropped"),
+            () = sites.run(job) => unreachable!("the scheduler runs until it is dropped"),
             () = clock.round_ended.notified() => {}
         }
     }
