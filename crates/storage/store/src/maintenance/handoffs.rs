@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::Topology;
+use jobs::{Group, Pace, Pass};
 use meta::command::IndexHandoffs;
 use meta::query::{self, HandoffEntry};
 use meta::record::{Segment, WriteId};
 use meta::{Command, Reply, View, level};
 use placement::StripeId;
 
-use super::background::log_failure;
 use super::repair::{RepairProgress, Repairer};
 use super::scheduler::{Found, Rank, Schedule, Source, StripeTask};
 use crate::error::Result;
@@ -55,31 +55,34 @@ impl Handoffs {
     ///
     /// `Unavailable` when the metadata cannot be changed, and `NotImplemented` below the feature level of the index.
     pub async fn complete_index(&self) -> Result<()> {
-        let (clock, step) = (&self.store.env().clock, Command::IndexHandoffs(IndexHandoffs { limit: INDEX_STEP_SIZE }));
+        let step = Command::IndexHandoffs(IndexHandoffs { limit: INDEX_STEP_SIZE });
+        let mut pace = Pace::new(self.store.env(), INDEX_REST_FACTOR);
         loop {
-            let begun = clock.monotonic();
             if self.store.metadata().propose(step.clone()).await? == (Reply::Drained { finished: true }) {
                 return Ok(());
             }
-            clock.sleep(clock.monotonic().saturating_sub(begun).saturating_mul(INDEX_REST_FACTOR)).await;
+            pace.rest().await;
         }
     }
 
-    /// Completes the handoff index once the feature level has it and this node leads. Returns when it is complete.
-    pub(super) async fn index_when_due(self) {
-        loop {
-            let newest = self.store.cluster().consensus().newest();
-            if level::HANDOFF_INDEX <= newest.view.level() {
-                match self.store.metadata().query_small(newest, |view| query::are_handoffs_indexed(view)).await {
-                    Ok(true) => return,
-                    Ok(false) if self.store.is_leader() => log_failure("index handoffs", self.complete_index().await),
-                    Ok(false) | Err(_) => {}
-                }
-            } else {
-                drop(newest);
-            }
-            self.store.env().clock.sleep(PERIOD).await;
+    /// Starts the job that completes the handoff index once the feature level has it and this node leads.
+    pub(super) fn start_indexing(self, group: &Group) {
+        let schedule = jobs::Schedule::every(PERIOD).starting_now();
+        group.periodic("handoff-index", schedule, self, |handoffs, pass| Box::pin(handoffs.index_if_due(pass)));
+    }
+
+    async fn index_if_due(&self, pass: &mut Pass) -> Result<()> {
+        let newest = self.store.cluster().consensus().newest();
+        if newest.view.level() < level::HANDOFF_INDEX {
+            pass.stand_by();
+        } else if self.store.metadata().query_small(newest, |view| query::are_handoffs_indexed(view)).await? {
+            pass.finish_job();
+        } else if self.store.is_leader() {
+            self.complete_index().await?;
+        } else {
+            pass.stand_by();
         }
+        Ok(())
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use cluster::{Topic, Topology};
 use futures_util::FutureExt;
+use jobs::JobHandle;
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
 
@@ -147,7 +148,7 @@ impl Maintenance {
     }
 
     /// Compares the disks periodically, and reports the slow ones in the log, the metrics and the status.
-    pub async fn watch_latencies(self) {
+    pub async fn watch_latencies(self, job: JobHandle) {
         let store = &self.shared.store;
         let mut judges = [Judge::new("reads", READ_SLOW_MIN), Judge::new("writes", WRITE_SLOW_MIN)];
         let mut reported: BTreeMap<DiskId, String> = BTreeMap::new();
@@ -177,6 +178,7 @@ impl Maintenance {
             *self.shared.slow_disks.0.lock() = warnings;
             // A topology keeps its disks open.
             drop(topology);
+            job.succeed();
             store.env().clock.sleep(CHECK_PERIOD).await;
         }
     }

@@ -139,7 +139,7 @@ async fn writes_stop_waiting_for_a_slow_disk_until_it_recovers() {
 #[tokio::test(start_paused = true)]
 async fn a_persistently_slow_disk_is_named_until_it_recovers() {
     let (node, delays) = start().await;
-    let watcher = tokio::spawn(node.maintenance.clone().watch_latencies());
+    let watcher = tokio::spawn(node.maintenance.clone().watch_latencies(jobs::JobHandle::unlisted(node.store.env())));
     delays.set("disk-reader", [3], SLOW);
     read(&node, 2, Duration::from_secs(1)).await;
     assert!(node.maintenance.slow_disk_warnings().await.is_empty());

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cluster::ClusterDisk;
+use jobs::JobHandle;
 use placement::DiskId;
 use tokio::sync::watch;
 
 use crate::maintenance::Maintenance;
-use crate::maintenance::background::log_failure;
 
 /// Returns the state of the disks that this node audits; a change triggers a new audit.
 ///
@@ -30,7 +30,7 @@ fn disks_to_count(maintenance: &Maintenance) -> (BTreeMap<DiskId, Option<usize>>
 
 /// Runs all shard audits: at the start, periodically, on request, when the disks change, and when one of the `repairs`
 /// finds the last audit outdated. An audit can take hours, so no other task waits for one.
-pub(super) async fn run(maintenance: Maintenance, audited: watch::Sender<()>, mut repairs: watch::Receiver<()>) {
+pub(super) async fn run(maintenance: Maintenance, job: JobHandle, audited: watch::Sender<()>, mut repairs: watch::Receiver<()>) {
     let store = &maintenance.shared.store;
     let mut topologies = store.cluster().subscribe();
     let mut requests = maintenance.shared.heal_requests.subscribe();
@@ -39,7 +39,7 @@ pub(super) async fn run(maintenance: Maintenance, audited: watch::Sender<()>, mu
     loop {
         let counted = disks_to_count(&maintenance);
         requests.mark_unchanged();
-        log_failure("census", maintenance.shard_auditor().run().await);
+        job.report(maintenance.shard_auditor().run().await);
         // Only a round of repairs that has seen this audit's reports can show that it is outdated.
         repairs.mark_unchanged();
         if wakes_repair {

@@ -18,6 +18,7 @@ mod rate_limit;
 mod schedule;
 mod search;
 
+use jobs::Group;
 use tokio::sync::{mpsc, watch};
 
 use self::outlook::Outlook;
@@ -26,21 +27,24 @@ pub(super) use self::schedule::{STRIPES_AT_ONCE, Schedule};
 pub(super) use self::search::{Found, Rank, Source, StripeTask};
 use crate::error::Result;
 use crate::maintenance::Maintenance;
-use crate::maintenance::background::log_failure;
 use crate::shards::FaultyStripe;
 
-/// Returns the tasks of the scheduler and of the shard audits, which wake each other. Neither returns.
-pub(super) fn tasks(
-    maintenance: &Maintenance,
-    faults: mpsc::Receiver<FaultyStripe>,
-) -> (impl Future<Output = ()> + use<>, impl Future<Output = ()> + use<>) {
+/// Starts the jobs of the scheduler and of the shard audits, which wake each other.
+pub(super) fn start(group: &Group, maintenance: &Maintenance, faults: mpsc::Receiver<FaultyStripe>) {
     let (repaired, audited) = (watch::Sender::new(()), watch::Sender::new(()));
     let (repairs, audits) = (repaired.subscribe(), audited.subscribe());
-    let end_round = move |result: Result<()>| {
-        log_failure("repair", result);
-        repaired.send_replace(());
-    };
-    (serve(maintenance.clone(), faults, audits, end_round), audits::run(maintenance.clone(), audited, repairs))
+    group.service("repair", |job| {
+        let mut has_failed = false;
+        let end_round = move |result: Result<()>| {
+            // The end of a round with an error is no success.
+            if !std::mem::replace(&mut has_failed, result.is_err()) || result.is_err() {
+                job.report(result);
+            }
+            repaired.send_replace(());
+        };
+        serve(maintenance.clone(), faults, audits, end_round)
+    });
+    group.service("shard-audit", |job| audits::run(maintenance.clone(), job, audited, repairs));
 }
 
 /// Serves all sources of work: periodically, on request, when the topology changes, and after the `audits` that expect
