@@ -32,7 +32,7 @@ pub(crate) fn directories(count: usize) -> Vec<PathBuf> {
 }
 
 pub(crate) fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(future)
+    tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(future)
 }
 
 /// Returns the multiplier for the number of test cases, from `STONECROP_TEST_CASES`.

@@ -56,14 +56,23 @@ impl MetaEngine {
     /// retired mirror may be the last copy. [`Error::Io`] if the directory cannot be written, or if the disks of all
     /// complete mirrors are full.
     pub async fn replace_mirror(&self, directory: &Path) -> Result<()> {
-        let mut sources = self.core.mirrors.in_service();
-        sources.retain(|other| other.directory() != directory && other.has_packs() && self.core.log.is_alive());
-        let roomiest = sources.iter().max_by_key(|source| source.available()).ok_or(Error::Unavailable)?;
+        let roomiest = self.roomiest_source(directory)?;
         // The log would wait for the new segment, although deletions still fit into the present one.
         if roomiest.available() < JOINING_SPACE_MIN {
             let source = std::io::ErrorKind::StorageFull.into();
             return Err(Error::Io { operation: "write", path: roomiest.log_directory(), source });
         }
+        self.rescue_mirror(directory).await
+    }
+
+    /// Works like [`MetaEngine::replace_mirror`], even if the disks of all complete mirrors are full. The log may then
+    /// accept nothing until the new mirror is complete.
+    ///
+    /// # Errors
+    ///
+    /// As [`MetaEngine::replace_mirror`].
+    pub async fn rescue_mirror(&self, directory: &Path) -> Result<()> {
+        self.roomiest_source(directory)?;
         self.core.mirrors.retire_at(directory);
         // A start trusts a listed mirror, so it must not find one that is empty.
         if self.core.log.is_listed(directory) {
@@ -77,6 +86,13 @@ impl MetaEngine {
         let (sender, receiver) = oneshot::channel();
         self.jobs.send(Job::Fill(mirror, sender)).await.map_err(|_| Error::Unavailable)?;
         receiver.await.unwrap_or(Err(Error::Unavailable))
+    }
+
+    /// Returns the complete mirror outside `directory` that has the most free space.
+    fn roomiest_source(&self, directory: &Path) -> Result<Arc<Mirror>> {
+        let mut sources = self.core.mirrors.in_service();
+        sources.retain(|other| other.directory() != directory && other.has_packs() && self.core.log.is_alive());
+        sources.into_iter().max_by_key(|source| source.available()).ok_or(Error::Unavailable)
     }
 
     /// Stops using the mirror in `directory`, if any, and empties the directory. A mirror that was retired on a full

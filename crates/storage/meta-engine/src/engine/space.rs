@@ -67,6 +67,13 @@ impl MetaEngine {
         mirror.space().saturating_sub(needed)
     }
 
+    /// Returns the bytes that the file system of the mirror in `directory` may lose before commands that add data are
+    /// refused, as last measured. Returns `None` if no mirror is in service there.
+    pub fn spare_bytes_beside(&self, directory: &Path) -> Option<u64> {
+        let mirror = self.core.mirrors.in_service().into_iter().find(|mirror| mirror.directory() == directory)?;
+        Some(mirror.space().saturating_sub(self.core.unfolded_bytes() + self.core.config.log_segment_bytes))
+    }
+
     fn spare_bytes(&self) -> Option<u64> {
         // A flush of scattered changes can need much more space than their log entries.
         if self.core.flush_lacked_space.load(Ordering::Relaxed) {

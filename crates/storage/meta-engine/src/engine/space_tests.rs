@@ -10,7 +10,7 @@ use bytes::Bytes;
 use env::{Clock, Env, Failure, Files, RealClock, SimFiles, UnixMillis};
 use meta::{BucketId, Edit, TreeId};
 
-use super::tests::{config, id, run};
+use super::tests::{check_recovered, config, id, run};
 use super::{MetaConfig, MetaEngine, Opened};
 use crate::log::LogEntry;
 use crate::roots::read_records;
@@ -344,4 +344,32 @@ fn the_spare_space_is_that_of_the_fullest_mirror() {
         assert!(spare < free && (0 < spare) == has_space && engine.has_space() == has_space, "{spare} of {free}");
     }
     block_on(engine.close());
+}
+
+#[test]
+fn a_power_cut_while_a_mirror_joins_a_log_that_waits_for_space_loses_nothing() {
+    for crash_at in 0.. {
+        let (files, all) = (new_files(2, crash_at), directories(2));
+        let opened = open(&files, 1, config());
+        assert_eq!(run(&opened, 1..16), (15, 15));
+        block_on(opened.engine.flush()).unwrap();
+        leave_free(&files, 0);
+        // The entry needs a new segment.
+        let entry = LogEntry { id: id(16), kind: 1, payload: vec![0; 8192].into() };
+        block_on(opened.log.append(vec![entry], Box::new(|_| {}))).unwrap();
+        files.fail_call(files.calls() + 3 * crash_at, Failure::Crash);
+        let is_finished = block_on(opened.engine.rescue_mirror(&all[1])).is_ok() && !files.has_crashed();
+        let files = files.power_cut(crash_at);
+        block_on(opened.engine.close());
+        leave_free(&files, 1 << 20);
+        let opened =
+            block_on(MetaEngine::open(&env_of(&files, 2), &all[usize::from(is_finished)..], config())).unwrap();
+        check_recovered(&opened, 15, (15, 15), &format!("crash at call {}", 3 * crash_at));
+        assert!(!is_finished || opened.log.read(16..17).unwrap().len() == 1, "the new mirror has the waiting entry");
+        block_on(opened.engine.close());
+        if is_finished {
+            assert!(5 < crash_at, "a join makes more calls");
+            return;
+        }
+    }
 }

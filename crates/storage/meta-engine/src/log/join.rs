@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::MetaLog;
 use super::record::Sequence;
@@ -11,19 +12,31 @@ use super::stream::MemberId;
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
+/// The interval at which a join checks whether a mirror has left without finishing a batch.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A mirror that receives the log from the start of a segment.
+struct Joining {
+    id: MemberId,
+    /// The segments that must be copied.
+    older: Vec<SegmentName>,
+    /// The sequence number after the last record of `older`.
+    end: Sequence,
+    /// The newest record when the mirror was added. It follows every purge of a segment that `older` lacks.
+    newest: Sequence,
+}
+
 impl MetaLog {
-    /// Copies the whole log to a prepared, empty mirror, and then counts that mirror toward acknowledgements.
+    /// Copies the whole log to a prepared, empty mirror, and then counts that mirror toward acknowledgements. The
+    /// other mirrors need no free space.
     ///
     /// # Errors
     ///
     /// [`Error::Io`] when the mirror cannot be written, [`Error::Unavailable`] when no other mirror works.
     pub(crate) async fn join(&self, mirror: &Arc<Mirror>) -> Result<()> {
-        let (id, older, end) = self.begin_joining(mirror);
-        // Once the new log segment is acknowledged, the source mirrors hold the older segments completely, so those can
-        // be copied.
+        let Joining { id, older, end, newest } = self.begin_joining(mirror)?;
         let joining = async {
-            self.change_and_wait(|_| {}).await?;
-            let sources = self.shared.state.lock().stream.mirrors_that_have(end);
+            let sources = self.wait_for_sources(id, end, newest).await?;
             self.copy_segments(older, sources, mirror).await?;
             // Write the identity file before the mirror counts toward acknowledgements. From then on it may hold the
             // only copy of an entry, and startup empties directories that are not mirrors.
@@ -54,21 +67,47 @@ impl MetaLog {
         self.change_and_wait(State::begin_extra_segment).await
     }
 
-    /// Adds `mirror` to the log's stream of writes at the start of a new segment. Returns its member id, the older
-    /// segments, and the sequence number after their last record.
-    fn begin_joining(&self, mirror: &Arc<Mirror>) -> (MemberId, Vec<SegmentName>, Sequence) {
+    /// Adds `mirror` to the log's stream of writes at the start of a segment.
+    fn begin_joining(&self, mirror: &Arc<Mirror>) -> Result<Joining> {
         let mut state = self.shared.state.lock();
         let finished = state.stream.remove_retired(mirror.directory());
-        let older = state.tail.segments.clone();
-        let end = state.tail.next;
-        let id = state.stream.add_joining(mirror.clone());
+        if !state.stream.is_alive() {
+            drop(state);
+            finished.announce();
+            return Err(Error::Unavailable);
+        }
         // The segment is started under the same lock as adding the mirror, because the mirror's first operation must
         // start a segment.
         state.begin_extra_segment();
+        let (id, end) = state.stream.add_joining(mirror.clone());
+        let older = state.tail.segments.iter().copied().filter(|segment| segment.first < end).collect();
+        let newest = state.tail.next - 1;
         drop(state);
         finished.announce();
         self.start_writer(mirror.clone(), id);
-        (id, older, end)
+        self.shared.work.notify_waiters();
+        Ok(Joining { id, older, end, newest })
+    }
+
+    /// Waits until the joining mirror `id` has the record `newest`, and another mirror has all records before `end`.
+    /// Returns the mirrors that have those records.
+    async fn wait_for_sources(&self, id: MemberId, end: Sequence, newest: Sequence) -> Result<Vec<Arc<Mirror>>> {
+        loop {
+            let mut written = std::pin::pin!(self.shared.space.notified());
+            // Register for the notification before checking, so that a batch that ends in between is not missed.
+            written.as_mut().enable();
+            {
+                let stream = &self.shared.state.lock().stream;
+                if !stream.is_wanted(id) {
+                    return Err(Error::Unavailable);
+                }
+                let sources = stream.mirrors_that_have(end);
+                if newest <= stream.durable_on(id) && !sources.is_empty() {
+                    return Ok(sources);
+                }
+            }
+            env::timeout(self.shared.clock.as_ref(), CHECK_INTERVAL, written).await;
+        }
     }
 
     async fn copy_segments(

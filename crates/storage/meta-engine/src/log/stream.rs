@@ -121,16 +121,32 @@ impl Stream {
 
     /// Adds a mirror that has all log records so far, and that counts toward acknowledgements at once.
     pub(super) fn add_counted(&mut self, mirror: Arc<Mirror>) -> MemberId {
-        self.add(mirror, MemberState::Counted)
+        self.add(mirror, MemberState::Counted, self.base + self.operations.len() as u64)
     }
 
-    /// Adds a mirror that starts with the next operation. It counts toward acknowledgements after [`Stream::count`].
-    pub(super) fn add_joining(&mut self, mirror: Arc<Mirror>) -> MemberId {
-        self.add(mirror, MemberState::Joining)
+    /// Adds a mirror that starts with the first queued segment that no counted mirror has begun. The older segments can
+    /// then be copied even if the other mirrors have no space for that one. Returns the mirror's id and the segment's
+    /// first record. The mirror counts toward acknowledgements after [`Stream::count`].
+    ///
+    /// # Panics
+    ///
+    /// Panics unless the caller has just queued a segment.
+    pub(super) fn add_joining(&mut self, mirror: Arc<Mirror>) -> (MemberId, Sequence) {
+        let furthest = self.counted().map(|member| member.next).max().unwrap_or(self.base);
+        let start = (self.base..).zip(&self.operations).find_map(|(number, operation)| match operation {
+            Operation::Begin { name, .. } if furthest <= number => Some((number, name.first)),
+            _ => None,
+        });
+        let (next, first) = start.expect("the caller has queued a segment");
+        (self.add(mirror, MemberState::Joining, next), first)
     }
 
-    fn add(&mut self, mirror: Arc<Mirror>, state: MemberState) -> MemberId {
-        let next = self.base + self.operations.len() as u64;
+    /// Returns the newest log record that is durable on mirror `id`.
+    pub(super) fn durable_on(&self, id: MemberId) -> Sequence {
+        self.members[id.0].durable
+    }
+
+    fn add(&mut self, mirror: Arc<Mirror>, state: MemberState, next: u64) -> MemberId {
         self.members.push(Member {
             mirror,
             state,
@@ -231,6 +247,8 @@ impl Stream {
 
     /// Returns the next batch of operations for the writer of mirror `id`: at most `bytes` bytes, or one larger
     /// operation. Returns `None` if the writer should stop.
+    ///
+    /// A batch ends before a new segment, so that a mirror that waits for space has reported all earlier records.
     pub(super) fn take(&mut self, id: MemberId, bytes: usize, now: Duration) -> Option<Vec<Operation>> {
         let base = self.base;
         let member = &mut self.members[id.0];
@@ -245,7 +263,7 @@ impl Stream {
         let mut taken_bytes = 0;
         for operation in self.operations.range(start..) {
             taken_bytes += operation.size();
-            if !taken.is_empty() && bytes < taken_bytes {
+            if !taken.is_empty() && (bytes < taken_bytes || matches!(operation, Operation::Begin { .. })) {
                 break;
             }
             taken.push(operation.clone());

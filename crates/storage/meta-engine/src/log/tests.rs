@@ -438,7 +438,10 @@ fn a_joining_mirror_does_not_revive_a_log_whose_last_mirror_has_failed() {
     let env = env_of(&new_files(2, 1), 1);
     let [last, newcomer] = [0, 1].map(|disk| Mirror::vacant(&env, directories(2)[disk].clone()).unwrap());
     let mut stream = Stream::new(0);
-    let (last, newcomer) = (stream.add_counted(last), stream.add_joining(newcomer));
+    let last = stream.add_counted(last);
+    let name = scan::SegmentName { first: 1, generation: 1 };
+    stream.push(stream::Operation::Begin { name, size: 0, bytes: Bytes::new(), last: 1 });
+    let (newcomer, _) = stream.add_joining(newcomer);
     stream.list(&[]);
     stream.remove(last).announce();
     stream.count(newcomer);
