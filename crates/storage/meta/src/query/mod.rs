@@ -73,7 +73,9 @@ pub use reference::{Reference, candidates};
 pub use reference_scan::ReferenceScan;
 pub use shadow::{is_unmarked, shadow_mark, shadows};
 pub use snapshot::{Snapshot, exclusive_bytes, snapshot_by_name, snapshot_count, snapshots_by_age};
-pub use upload::{PartPage, completed_upload, list_parts, part, parts, upload};
+pub use upload::{
+    IncompleteUploads, PartPage, completed_upload, incomplete_uploads, list_parts, part, part_size_max, parts, upload,
+};
 pub(crate) use version::{decode_version, locate_null_version, locate_version, newest_versions, visit_versions};
 pub use version::{hiding_marker, version, version_without_body};
 pub use version_changes::{

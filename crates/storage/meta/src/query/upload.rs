@@ -1,10 +1,15 @@
-//! Queries for one multipart upload and its parts.
+//! Queries for multipart uploads and their parts.
 
-use super::scan;
+use std::ops::Bound;
+
+use super::{object_without_body, scan, version_without_body};
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::outcome::ObjectPut;
-use crate::record::{PART_NUMBER_MAX, PartRecord, RememberedReply, ResultRecord, UploadId, UploadRecord};
+use crate::record::{
+    BucketRecord, PART_NUMBER_MAX, PartRecord, RememberedReply, ResultRecord, UploadId, UploadRecord, UsageRecord,
+    VersionName, VersionRecord, Versioning,
+};
 use crate::view::{BucketId, TreeId, View, decode, read};
 
 /// One page of an upload's parts.
@@ -14,6 +19,69 @@ pub struct PartPage {
     pub parts: Vec<(u16, PartRecord)>,
     /// Whether more parts follow.
     pub truncated: bool,
+}
+
+/// The multipart uploads that were neither completed nor aborted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct IncompleteUploads {
+    /// The number of uploads.
+    pub count: u64,
+    /// The size of their parts, in bytes.
+    pub bytes: u64,
+}
+
+impl IncompleteUploads {
+    /// Returns the sum of both.
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
+        Self { count: self.count + other.count, bytes: self.bytes + other.bytes }
+    }
+}
+
+/// Returns the incomplete uploads of a bucket. The totals come from the summaries of the tree, without a scan.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn incomplete_uploads(view: &dyn View, bucket: BucketId) -> Result<IncompleteUploads> {
+    let tree = TreeId::Uploads(bucket);
+    let parts_start = keys::prefix_end(keys::uploads_start()).expect("the kind byte of uploads is below 0xff");
+    Ok(IncompleteUploads {
+        count: view.summary(tree, (Bound::Unbounded, Bound::Excluded(&parts_start)))?.records,
+        bytes: view.summary(tree, (Bound::Included(&parts_start), Bound::Unbounded))?.other_bytes,
+    })
+}
+
+/// Returns the largest size that the bucket's quota allows for the part `number` of an upload to `key`, in bytes.
+///
+/// The parts of all incomplete uploads count. The part that is replaced does not, and neither does the version that the
+/// completed upload would replace. A part that adds no bytes always fits.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read.
+pub fn part_size_max(view: &dyn View, bucket: BucketId, key: &str, id: UploadId, number: u16) -> Result<u64> {
+    let record: Option<BucketRecord> = read(view, TreeId::Catalog, &keys::bucket(bucket))?;
+    let Some(BucketRecord { quota: Some(quota), versioning, .. }) = record else { return Ok(u64::MAX) };
+    let usage: Option<UsageRecord> = read(view, TreeId::Internal, &keys::usage(bucket))?;
+    let usage = usage.ok_or(Error::Inconsistent("a bucket with a quota has no usage record"))?;
+    let previous = part(view, bucket, id, number)?.map_or(0, |part| part.size());
+    let current = object_without_body(view, bucket, key)?;
+    if current.is_none() && quota.objects.is_some_and(|limit| limit <= usage.objects) {
+        return Ok(previous);
+    }
+    let Some(limit) = quota.bytes else { return Ok(u64::MAX) };
+    let replaced = match versioning {
+        None => current.map_or(0, |object| object.size),
+        Some(Versioning::Enabled) => 0,
+        Some(Versioning::Suspended) => match version_without_body(view, bucket, key, VersionName::Null)? {
+            Some(VersionRecord::Object(object)) => object.size,
+            _ => 0,
+        },
+    };
+    // A bucket above its quota accepts a version that is no larger than the replaced one.
+    let room = limit.saturating_sub(usage.bytes).saturating_add(replaced);
+    Ok(room.saturating_sub(incomplete_uploads(view, bucket)?.bytes.saturating_sub(previous)).max(previous))
 }
 
 /// Returns an unfinished upload.
