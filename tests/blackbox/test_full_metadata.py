@@ -163,7 +163,7 @@ def test_a_full_leader_hands_over_its_vote_and_is_not_ready_once_it_stalls(mount
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         assert set(pool.map(lambda number: refusal(s3, number), range(1200))) == {None}
     wait_until(lambda: full.health("ready") == 503, what="the end of the readiness")
-    wait_for_status(others[0], "DEGRADED: node 1 is stalled (a metadata disk is full)")
+    wait_for_status(others[0], "DEGRADED: node 1 is stalled (a metadata disk is full; `stonecrop admin disk add`")
     assert [node.health("ready") for node in others] == [200] * 3
 
     ballast.unlink()

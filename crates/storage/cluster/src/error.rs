@@ -360,6 +360,29 @@ pub enum Error {
         /// The node.
         node: placement::NodeId,
     },
+    /// A directory cannot relieve a stalled node. The operator must choose a larger one.
+    #[error(
+        "{path:?} has {} free, but the metadata of this stalled node needs {}: add a larger disk",
+        env::size_text(*.free),
+        env::size_text(*.needed)
+    )]
+    TooSmallForMetadata {
+        /// The directory.
+        path: PathBuf,
+        /// The free space that a mirror needs, in bytes.
+        needed: u64,
+        /// The free space of the directory, in bytes.
+        free: u64,
+    },
+    /// A stalled node has moved its metadata to a new disk, and has not caught up yet. No action is needed.
+    #[error(
+        "{path:?} now holds the metadata, and enters service when the node has caught up: keep the disk, and watch \
+         `stonecrop admin info`"
+    )]
+    CatchingUp {
+        /// The directory.
+        path: PathBuf,
+    },
     /// The node failed to add the storage directory as a disk.
     #[error("cannot add the directory to node {node}: {reason}")]
     NotAdded {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use meta::Consensus;
+use meta::query::IncompleteUploads;
 use placement::{DiskId, Losses, NodeId, Slot};
 use serde::Serialize;
 
@@ -26,6 +27,8 @@ pub struct Overview {
     pub health_status: HealthStatus,
     /// Used and available capacity.
     pub capacity: Capacity,
+    /// The incomplete multipart uploads of all buckets.
+    pub uploads: IncompleteUploads,
     /// The cluster ID, in hexadecimal.
     pub cluster: String,
     /// The erasure coding profile of the class STANDARD.
@@ -116,7 +119,7 @@ impl Cluster {
         let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
         let fleet = Fleet::read(view.as_ref())?;
         let (capacities, disk_reports) = tokio::join!(biased; self.capacities(), Watcher::refresh(self, index));
-        let (capacity, spaces) = (capacities.of_objects(self).await, capacities.spaces());
+        let ((capacity, uploads), spaces) = (capacities.of_objects(self).await, capacities.spaces());
         let health_status = self.health_status();
         let topology = self.topology();
         let (leader, voters) = {
@@ -177,6 +180,7 @@ impl Cluster {
             survives: survival(health_status.tolerance.reads),
             health_status,
             capacity,
+            uploads,
             answered_by: self.node().0,
             leader,
             nodes: nodes.collect(),

@@ -1,22 +1,32 @@
 //! Adds storage directories to a running node. The node that owns the directory validates and performs the request.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use meta::{Consensus, level};
+use meta::{Consensus, View, level};
 use placement::{DiskId, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::cluster::Cluster;
 use crate::disks::monitor::{Monitor, with_timeout};
+use crate::disks::opening::close_disks;
+use crate::disks::relief::{Relief, is_outgrown};
 use crate::disks::{Found, Site, check_disk_kind, look, resolve};
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
+use crate::raft::RaftConsensus;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
+use crate::witness::Place;
 
 /// Timeout for a remote node to add a disk.
 const DEADLINE: Duration = Duration::from_secs(60);
+
+/// The time for which a request waits until a stalled node has caught up on its new disk.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(40);
+/// The interval between two flushes and reads of such a node.
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Maximum number of requests to add a directory that are queued for the disk monitor.
 const QUEUE_LENGTH: usize = 16;
@@ -88,13 +98,12 @@ impl Monitor {
         if !path.is_absolute() {
             return Err(Error::RelativePath { path });
         }
-        let view = self.consensus.read().await?.view;
+        let Some(view) = view_unless_outgrown(&self.consensus, self.disks.node()).await? else {
+            return self.add_while_stalled(&path, kind).await;
+        };
         // Run a round of disk monitoring first, which releases any disk that was just removed.
         self.look().await?;
-        let (env, named, start) = (self.env.clone(), path.clone(), self.witnesses.start());
-        let looked = self.env.blocking(move || look(&env, &resolve(&env, &named), start));
-        let silent = || disk::Error::Failed { path: path.clone(), reason: "the disk is not responding".to_owned() };
-        let site = with_timeout(&self.env, looked).await.ok_or_else(silent)??;
+        let site = self.inspect(&path).await?;
         let formatted = self.refuse(&Fleet::read(view.as_ref())?, &site)?;
         let replaces = self.disks.roster().at(&site.path).map(|(disk, _)| disk).filter(|disk| Some(*disk) != formatted);
         let (disk, cluster_disk) = self.disks.add(site.path.clone(), formatted, replaces, kind).await?;
@@ -103,6 +112,66 @@ impl Monitor {
         }
         self.take_in(disk, cluster_disk).await?;
         Ok(disk)
+    }
+
+    /// Adds a directory to a node whose metadata has outgrown its disks. The disk gets a mirror first. It then joins in
+    /// a round of the monitor, as soon as the node can change its roster.
+    async fn add_while_stalled(&mut self, path: &Path, kind: Option<String>) -> Result<DiskId> {
+        let site = self.inspect(path).await?;
+        let formatted = self.refuse(&Fleet::read(self.consensus.engine().view().as_ref())?, &site)?;
+        if formatted.is_some_and(|disk| self.disks.roster().disks.contains_key(&disk)) {
+            let reason = "the disk was used before, and a stalled node needs an empty directory".to_owned();
+            return Err(disk::Error::Failed { path: site.path, reason }.into());
+        }
+        let relief = Relief { env: &self.env, consensus: &self.consensus, witnesses: &self.witnesses };
+        relief.check_space(&site.path).await?;
+        let disk = self.disks.admit(site.path.clone(), formatted).await?;
+        let (id, hook, topology) =
+            (DiskId(disk.identity().disk_id), self.disk_hook.lock().clone(), self.publisher.current());
+        let others = topology.local_disks().map(|disk| disk.path().to_path_buf()).collect();
+        let mirrored = async {
+            // A start may rely on the keys of any witness.
+            if let Some(hook) = hook {
+                let path = site.path.clone();
+                let prepared = self.env.blocking(move || hook(&path)).await;
+                prepared.map_err(|source| Error::Io { operation: "prepare", path: site.path.clone(), source })?;
+            }
+            let place = Place { path: site.path.clone().into(), is_mount_point: site.is_mount_point, is_added: true };
+            relief.put_mirror_on(&disk, place, others).await
+        };
+        let mirrored = mirrored.await;
+        close_disks([disk]).await;
+        // Even after a failure, a witness belongs to the node.
+        if self.witnesses.is_witness(id) {
+            self.disks.expect_added(id, kind);
+            if !self.directories.contains(&site.path) {
+                self.directories.push(site.path.clone());
+            }
+        }
+        mirrored?;
+        let consensus = &self.consensus;
+        let catching_up = async {
+            loop {
+                // This call repeats a flush that has failed for lack of space.
+                consensus.engine().has_space();
+                let pause = self.env.clock.sleep(CATCH_UP_INTERVAL);
+                if consensus.catch_up().await.is_ok() {
+                    return;
+                }
+                pause.await;
+            }
+        };
+        if env::timeout(self.env.clock.as_ref(), CATCH_UP_TIMEOUT, catching_up).await.is_some() {
+            self.look().await?;
+        }
+        if self.publisher.current().disk(id).is_some() { Ok(id) } else { Err(Error::CatchingUp { path: site.path }) }
+    }
+
+    async fn inspect(&mut self, path: &Path) -> Result<Site> {
+        let (env, named, start) = (self.env.clone(), path.to_path_buf(), self.witnesses.start());
+        let looked = self.env.blocking(move || look(&env, &resolve(&env, &named), start));
+        let silent = || disk::Error::Failed { path: path.into(), reason: "the disk is not responding".to_owned() };
+        with_timeout(&self.env, looked).await.ok_or_else(silent)?
     }
 
     /// Checks that a directory can be added. Returns the ID of the disk in it, if it is already formatted.
@@ -144,6 +213,18 @@ impl Monitor {
     }
 }
 
+/// Returns the current metadata, or `None` if `node`, which is this node, cannot read it for lack of space.
+async fn view_unless_outgrown(consensus: &RaftConsensus, node: NodeId) -> Result<Option<Arc<dyn View>>> {
+    if is_outgrown(consensus, node) {
+        return Ok(None);
+    }
+    match consensus.read().await {
+        Ok(reading) => Ok(Some(reading.view)),
+        Err(_) if is_outgrown(consensus, node) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
 /// Returns whether one directory contains the other.
 fn nests(one: &Path, other: &Path) -> bool {
     one.starts_with(other) || other.starts_with(one)
@@ -160,7 +241,8 @@ impl Cluster {
     ///
     /// [`Error::NoSuchNode`]; [`Error::InvalidDiskKind`]; [`Error::NotAdded`] with the node's reason; [`Error::Meta`].
     pub async fn add_disk(&self, node: u64, path: &Path, kind: Option<&str>) -> Result<String> {
-        let view = self.consensus.read().await?.view;
+        let view = view_unless_outgrown(&self.consensus, self.node()).await?;
+        let view = view.unwrap_or_else(|| self.consensus.engine().view());
         if let Some(kind) = kind {
             level::require(view.as_ref(), level::CLASSES)?;
             check_disk_kind(kind)?;

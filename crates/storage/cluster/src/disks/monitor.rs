@@ -141,6 +141,11 @@ impl Monitor {
         self.forget_removed();
         self.welcome().await?;
         self.note_desired_states(&documents::read(view.as_ref(), NODES)?);
+        if super::relief::is_outgrown(&self.consensus, self.disks.node()) {
+            // The node cannot commit the states of its disks until a mirror has space.
+            self.mirror().await;
+            return Ok(());
+        }
         let cluster_disks = self.publisher.current().disks().clone();
         self.disks.note_states(&cluster_disks).await?;
         self.mirror().await;

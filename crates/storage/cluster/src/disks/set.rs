@@ -35,11 +35,20 @@ pub(crate) struct DiskSet {
     config: DiskConfig,
     node: NodeId,
     keeper: RosterKeeper,
+    /// The disks that an operator added while the roster could not be changed, with the requested kinds.
+    expected: BTreeMap<DiskId, Option<String>>,
 }
 
 impl DiskSet {
     pub(crate) fn new(env: Env, config: DiskConfig, node: NodeId, keeper: RosterKeeper) -> Self {
-        Self { env, config, node, keeper }
+        Self { env, config, node, keeper, expected: BTreeMap::new() }
+    }
+
+    /// Makes `disk` count as added by an operator when it joins, unless the roster lists it already.
+    pub(crate) fn expect_added(&mut self, disk: DiskId, kind: Option<String>) {
+        if !self.roster().disks.contains_key(&disk) {
+            self.expected.insert(disk, kind);
+        }
     }
 
     pub(crate) fn roster(&self) -> &Roster {
@@ -76,7 +85,9 @@ impl DiskSet {
                     None => self.admit(path.clone(), formatted).await?,
                 };
                 let disk = DiskId(handle.identity().disk_id);
-                self.joined(disk, &handle, replaces, Origin::Named).await?;
+                let origin = self.expected.get(&disk).cloned().map_or(Origin::Named, Origin::Added);
+                self.joined(disk, &handle, replaces, origin).await?;
+                self.expected.remove(&disk);
                 Ok((disk, ClusterDisk::open(self.node, handle)))
             }
             Step::Miss { disk, reason } => {
@@ -175,7 +186,8 @@ impl DiskSet {
         Ok(self.env.blocking(move || open_known(&env, &path, &config)).await?)
     }
 
-    async fn admit(&self, path: PathBuf, formatted: Option<DiskId>) -> Result<Arc<Disk>> {
+    /// Formats the directory `path` unless it holds the disk `formatted`, and opens it. The roster is unchanged.
+    pub(super) async fn admit(&self, path: PathBuf, formatted: Option<DiskId>) -> Result<Arc<Disk>> {
         let (env, config) = (self.env.clone(), self.config.clone());
         self.env.blocking(move || admit(&env, &path, formatted, &config)).await
     }

@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use env::Env;
 use futures_util::future::join_all;
+use meta::query::IncompleteUploads;
 use placement::{DiskId, NodeId, Profile};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
+use crate::disks::meta_directory;
+use crate::health::available::{Filling, Room, Taker};
 use crate::node_queries::report_deadline;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 use crate::topology::{Publisher, Topology};
@@ -29,7 +32,8 @@ pub(crate) struct DiskCapacity {
 pub struct Capacity {
     /// Bytes stored.
     pub used: u64,
-    /// The bytes of objects of the class STANDARD that still fit on the disks that respond.
+    /// The bytes of objects of the class STANDARD that the disks that respond can still store, under its code and
+    /// its placement table. It is 0 while writes are refused for lack of space.
     pub available: u64,
 }
 
@@ -85,21 +89,51 @@ impl DiskCapacities {
     }
 
     /// Returns the capacity for the class STANDARD. See [`Cluster::shard_capacity`].
-    fn of_shards(&self, topology: &Topology) -> Capacity {
+    async fn of_shards(&self, cluster: &Cluster) -> Capacity {
+        let topology = cluster.topology();
         let open = topology.disks().iter().filter(|(_, cluster_disk)| cluster_disk.state().is_open());
-        let mut disks: BTreeSet<DiskId> = open.map(|(disk, _)| *disk).collect();
-        let standard = topology.standard_table();
-        let used = self.capacity(&disks, standard.profile()).used;
-        disks.retain(|disk| topology.accepts(standard.pool(), *disk));
-        Capacity { used, ..self.capacity(&disks, standard.profile()) }
+        let disks: BTreeSet<DiskId> = open.map(|(disk, _)| *disk).collect();
+        let standard = topology.standard_table().clone();
+        let used = self.used(&disks, standard.profile());
+        if !cluster.mirrors().full_voters().is_empty() {
+            return Capacity { used, available: 0 };
+        }
+        let filling = self.filling(cluster, &topology);
+        Capacity { used, available: cluster.env.blocking(move || filling.available(&standard)).await }
     }
 
-    /// As [`DiskCapacities::of_shards`], but `used` is counted in the metadata of `cluster`.
-    pub(crate) async fn of_objects(&self, cluster: &Cluster) -> Capacity {
-        let shards = self.of_shards(&cluster.topology());
+    /// Returns the disks that accept shards of the class STANDARD, and their file systems.
+    fn filling(&self, cluster: &Cluster, topology: &Topology) -> Filling {
+        let (mut filling, mut positions) = (Filling::default(), BTreeMap::new());
+        for (id, (node, capacity)) in &self.0 {
+            let Some(disk) = topology.disks().get(id) else { continue };
+            let position = *positions.entry((*node, capacity.file_system)).or_insert(filling.rooms.len());
+            if position == filling.rooms.len() {
+                filling.rooms.push(Room { free: 0, spare: None });
+            }
+            let room = &mut filling.rooms[position];
+            // In a cluster, the reserve of a disk includes the space that its mirror needs.
+            if cluster.links.server().is_none() {
+                room.spare = room.spare.or(cluster.engine().spare_bytes_beside(&meta_directory(&disk.path)));
+            }
+            if 0 < capacity.free && topology.is_writable(*id) {
+                room.free = room.free.max(capacity.free);
+                let takes_handoffs = topology.accepts(topology.standard_table().pool(), *id)
+                    && topology.has_slot(*id)
+                    && !disk.state().is_draining();
+                filling.takers.insert(*id, Taker { room: position, takes_handoffs });
+            }
+        }
+        filling
+    }
+
+    /// As [`DiskCapacities::of_shards`], but `used` is counted in the metadata of `cluster`. Also returns the part of
+    /// `used` that incomplete uploads take.
+    pub(crate) async fn of_objects(&self, cluster: &Cluster) -> (Capacity, IncompleteUploads) {
+        let shards = self.of_shards(cluster).await;
         let stored = cluster.stored_bytes.count(&cluster.env, || cluster.consensus.engine().view()).await;
         let used = if stored.is_complete { stored.bytes } else { stored.bytes.max(shards.used) };
-        Capacity { used, ..shards }
+        (Capacity { used, ..shards }, stored.uploads)
     }
 
     /// Returns the file system of each disk.
@@ -118,14 +152,11 @@ impl DiskCapacities {
         (held, file_systems.values().sum())
     }
 
-    /// Returns the capacity of the disks `in_service`, converted to object bytes for `profile`.
-    fn capacity(&self, in_service: &BTreeSet<DiskId>, profile: Profile) -> Capacity {
-        let (used, available) = self.needed_and_free(in_service, in_service);
-        let of_objects = |bytes: u64| {
-            let bytes = u128::from(bytes) * u128::from(profile.data()) / profile.shards() as u128;
-            u64::try_from(bytes).expect("a fraction of a u64 fits in a u64")
-        };
-        Capacity { used: of_objects(used), available: of_objects(available) }
+    /// Returns the bytes of the shards on the disks `in_service`, converted to object bytes for `profile`.
+    fn used(&self, in_service: &BTreeSet<DiskId>, profile: Profile) -> u64 {
+        let (used, _) = self.needed_and_free(in_service, in_service);
+        let bytes = u128::from(used) * u128::from(profile.data()) / profile.shards() as u128;
+        u64::try_from(bytes).expect("a fraction of a u64 fits in a u64")
     }
 }
 
@@ -144,13 +175,13 @@ impl Handler for CapacityHandler {
 impl Cluster {
     /// Returns the used and available capacity of the cluster.
     pub async fn capacity(&self) -> Capacity {
-        self.capacities().await.of_objects(self).await
+        self.capacities().await.of_objects(self).await.0
     }
 
     /// As [`Cluster::capacity`], but `used` is computed from the shards on the disks that respond, including garbage.
     /// All shards are counted as if they had the profile of the class STANDARD.
     pub async fn shard_capacity(&self) -> Capacity {
-        self.capacities().await.of_shards(&self.topology())
+        self.capacities().await.of_shards(self).await
     }
 
     /// Returns the capacities of the disks of all nodes that respond.
@@ -193,6 +224,6 @@ mod tests {
             "who does not answer counts for nothing"
         );
         let profile = Profile::new(4, 2).unwrap();
-        assert_eq!(capacities.capacity(&ids(&[1, 2, 3]), profile), Capacity { used: 40, available: 100 });
+        assert_eq!(capacities.used(&ids(&[1, 2, 3]), profile), 40);
     }
 }

@@ -2,6 +2,7 @@
 //! of one node.
 
 pub(crate) mod availability;
+mod available;
 pub(crate) mod capacity;
 pub(crate) mod disk_reports;
 pub(crate) mod liveness;

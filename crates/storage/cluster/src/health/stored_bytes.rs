@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Env;
+use meta::query::IncompleteUploads;
 use meta::record::SnapshotKind;
 use meta::{BucketId, View, query};
 use tokio::sync::Mutex;
@@ -33,6 +34,8 @@ pub(crate) struct StoredBytes {
     pub(crate) bytes: u64,
     /// Whether all snapshots and forks were counted. Otherwise `bytes` is a lower bound.
     pub(crate) is_complete: bool,
+    /// The incomplete uploads, whose parts `bytes` includes.
+    pub(crate) uploads: IncompleteUploads,
 }
 
 /// Counts the cluster's stored bytes, one count at a time. The callers that wait meanwhile share the next count.
@@ -72,7 +75,8 @@ impl StoredBytesCounter {
 /// the bodies that neither that bucket nor the previous fork has. A snapshot adds the bodies that the bucket's next
 /// newer state lacks too.
 fn count(view: &dyn View) -> meta::Result<StoredBytes> {
-    let mut tally = Tally { view, budget: COMPARED_MAX, stored: StoredBytes { bytes: 0, is_complete: true } };
+    let mut tally =
+        Tally { view, budget: COMPARED_MAX, stored: StoredBytes { is_complete: true, ..StoredBytes::default() } };
     let (mut oldest_of, mut previous_of) = (BTreeMap::new(), BTreeMap::new());
     let mut first_state_of = BTreeMap::new();
     for (bucket, origin) in buckets_with_origins(view)? {
@@ -81,6 +85,7 @@ fn count(view: &dyn View) -> meta::Result<StoredBytes> {
         let relatives: Vec<BucketId> = oldest.into_iter().chain(previous).collect();
         let usage = query::bucket_usage(view, bucket)?;
         tally.stored.bytes += usage.other_bytes;
+        tally.stored.uploads = tally.stored.uploads.plus(query::incomplete_uploads(view, bucket)?);
         if relatives.is_empty() {
             tally.stored.bytes += usage.bytes;
         } else {

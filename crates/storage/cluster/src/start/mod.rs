@@ -1,5 +1,6 @@
 //! The startup sequence: determines the node's identity, opens its disks and the metadata, and reconciles the two.
 
+mod relief;
 mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -198,7 +199,7 @@ impl Parts {
             self.consensus.begin(self.address()).await?;
         }
         let consensus: Arc<dyn Consensus> = self.consensus.clone();
-        self.wait_for_majority().await?;
+        self.wait_for_majority(&mut sites, open).await?;
         let _quorum_wait = self.links.server().map(|_| self.consensus.suspend_timeouts());
         let clock = if self.inspects() { None } else { Some(self.read_clock(open, is_new).await?) };
         let mut keeper = RosterKeeper::load(consensus.clone(), self.node()).await?;
@@ -211,6 +212,7 @@ impl Parts {
         let renewal = if self.inspects() { None } else { self.become_member(&consensus, &sites).await? };
         refuse(keeper.roster(), &sites)?;
         let mut disks = DiskSet::new(self.env.clone(), self.disk_config.clone(), self.node(), keeper);
+        self.witnesses.added().into_keys().for_each(|disk| disks.expect_added(disk, None));
 
         let mut members: BTreeMap<DiskId, ClusterDisk> = BTreeMap::new();
         let steps = reconcile(disks.roster(), &sites);
@@ -373,7 +375,7 @@ impl Parts {
     }
 
     /// Waits until a quorum is available and the metadata can be read. Returns immediately on a standalone node.
-    async fn wait_for_majority(&self) -> Result<()> {
+    async fn wait_for_majority(&self, sites: &mut [Site], open: &mut OpenDisks) -> Result<()> {
         let mut attempts = 0_u32;
         loop {
             match self.consensus.read().await {
@@ -385,6 +387,7 @@ impl Parts {
                         }
                         tracing::warn!(%error, "waiting for a quorum of voters");
                     }
+                    self.relieve_full_mirrors(sites, open).await?;
                     attempts += 1;
                     self.env.clock.sleep(WAIT_BACKOFF).await;
                 }

@@ -121,7 +121,28 @@ impl Witnesses {
     /// Makes the open `disks` the witnesses, except those that are `leaving`. Each disk has passed
     /// [`Witnesses::receive`]. A disk can fail to become a witness, and the last mirror cannot leave.
     pub(crate) async fn update(&self, disks: BTreeMap<DiskId, Place>, leaving: BTreeSet<DiskId>) {
-        self.wish(|wish| (wish.disks, wish.leaving) = (disks, leaving)).await;
+        self.wish(|wish| {
+            wish.enlisted.retain(|disk, _| !disks.contains_key(disk));
+            (wish.disks, wish.leaving) = (disks, leaving);
+            wish.disks.extend(wish.enlisted.clone());
+        })
+        .await;
+    }
+
+    /// Makes `disk` a witness although the roster does not list it yet. It stays one until an update includes it.
+    pub(crate) async fn enlist(&self, disk: DiskId, place: Place) {
+        self.wish(|wish| {
+            wish.enlisted.insert(disk, place.clone());
+            wish.disks.insert(disk, place);
+        })
+        .await;
+    }
+
+    /// Returns the directories of the witnesses that were added at run time.
+    pub(crate) fn added(&self) -> BTreeMap<DiskId, Place> {
+        let mut places = self.standing.borrow().committed.places.clone();
+        places.retain(|_, place| place.is_added);
+        places
     }
 
     /// Returns the blocking work that prepares `disk` at `path` for service. It sets the disk's mirror aside, unless

@@ -33,6 +33,8 @@ pub(super) struct Wish {
     pub(super) version: u64,
     /// The open disks.
     pub(super) disks: BTreeMap<DiskId, Place>,
+    /// The disks that are witnesses before the roster lists them. They are part of `disks`.
+    pub(super) enlisted: BTreeMap<DiskId, Place>,
     /// The open disks that an operator has removed or taken offline.
     pub(super) leaving: BTreeSet<DiskId>,
     /// The highest epoch number that a returning disk has brought along.

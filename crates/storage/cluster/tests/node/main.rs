@@ -10,6 +10,7 @@ mod machines;
 mod mirror_space;
 mod pools;
 mod removal;
+mod stalled;
 mod start;
 mod time;
 mod witnesses;

@@ -39,7 +39,10 @@ impl MetadataEvidence {
             faults.push(format!("{} nodes are stalled", stalled.len()));
         } else {
             faults.extend(stalled.iter().map(|(node, report)| {
-                let cause = if report.is_full() { "a metadata disk is full" } else { "its metadata reads time out" };
+                let cause = match report.is_full() {
+                    true => "a metadata disk is full; `stonecrop admin disk add` gives the node a larger one",
+                    false => "its metadata reads time out",
+                };
                 format!("node {} is stalled ({cause})", node.0)
             }));
         }
