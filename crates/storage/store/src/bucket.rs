@@ -11,6 +11,7 @@ use meta::command::{
     SetBucketLock, SetBucketQuota, SetBucketVersioning, SetLifecycle,
 };
 pub use meta::command::{SNAPSHOT_COUNT_MAX, SNAPSHOT_SEPARATOR, SNAPSHOT_TOTAL_MAX};
+pub use meta::query::IncompleteUploads;
 use meta::record::BucketRecord;
 pub use meta::record::{BucketLock, ConfigurationKind, DefaultRetention, Hlc, Quota, RetentionPeriod, Versioning};
 pub use meta::{BucketId, deleted};
@@ -93,6 +94,8 @@ pub struct Usage {
     pub objects: u64,
     /// Total size of all versions of the objects, in bytes.
     pub bytes: u64,
+    /// The incomplete multipart uploads. `bytes` does not include their parts.
+    pub uploads: IncompleteUploads,
 }
 
 impl Bucket {
@@ -402,8 +405,10 @@ impl Buckets<'_> {
     /// `NoSuchBucket`.
     pub async fn usage(self, bucket: &Bucket) -> Result<Usage> {
         let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
-        let summary = self.metadata.query_on(reading, move |view| query::bucket_usage(view, id)).await?;
-        Ok(Usage { objects: summary.objects, bytes: summary.bytes })
+        let count =
+            move |view: &dyn meta::View| Ok((query::bucket_usage(view, id)?, query::incomplete_uploads(view, id)?));
+        let (summary, uploads) = self.metadata.query_on(reading, count).await?;
+        Ok(Usage { objects: summary.objects, bytes: summary.bytes, uploads })
     }
 
     /// Returns all buckets, ordered by name, each with its usage at the time it was read.

@@ -91,7 +91,7 @@ pub use maintenance::{
 pub use meta::record::PoolState;
 pub use object::{Attributes, Object, PartSummary};
 pub use read::get::{ByteRange, GetRequest, ObjectReader, Selection};
-pub use store::{Store, StoreConfig};
+pub use store::{Store, StoreConfig, UploadExpiry};
 pub use version::{DeleteMarker, Deleted, VersionName};
 pub use write::body::{Body, BodyError, StreamBody};
 pub use write::delete::Deletion;

@@ -33,6 +33,15 @@ use crate::write::hash_pool::HashPool;
 /// Capacity of the repair and discard queues. The shard audit and orphan collection find whatever overflows.
 const QUEUE_SIZE: usize = 4096;
 
+/// The schedule on which incomplete multipart uploads are aborted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UploadExpiry {
+    /// The time from the creation of an upload to its expiry.
+    pub age: Duration,
+    /// The interval between two searches for expired uploads.
+    pub interval: Duration,
+}
+
 /// Settings of a store.
 #[derive(Clone, Debug)]
 pub struct StoreConfig {
@@ -64,6 +73,8 @@ pub struct StoreConfig {
     pub audit_period: Duration,
     /// Length of a day in lifecycle rules. Their indexes are checked at least ten times per such day.
     pub lifecycle_day: Duration,
+    /// The expiry of incomplete multipart uploads. With `None`, only lifecycle rules abort them.
+    pub upload_expiry: Option<UploadExpiry>,
     /// How far a version id from another cluster or a backup may be ahead of this cluster's clock.
     pub version_id_lead_max: Duration,
     /// Rate limit of repair I/O, in bytes per second. It does not apply to stripes without a spare shard. `None`
@@ -109,6 +120,7 @@ impl Default for StoreConfig {
             scrub_period: 14 * DAY,
             audit_period: DAY,
             lifecycle_day: DAY,
+            upload_expiry: None,
             version_id_lead_max: Duration::from_secs(3600),
             repair_rate: None,
             rewrite_pause_min: Duration::from_secs(5),

@@ -11,7 +11,7 @@ use meta::record::{DiskPool, Medium, POOLS_MAX, StorageClass, TierPool};
 use placement::{FaultTolerance, PoolId, Profile, Table};
 
 use super::request::{ClassPlan, ClassRequest, DiskRequest, is_lower};
-use super::space::{FILL_PERCENT_MAX, Forecast, scale};
+use super::space::{FILL_PERCENT_MAX, Forecast, blocker, capacity_of, scale};
 use super::{of_cluster, spread};
 use crate::error::{Error, Result};
 use crate::maintenance::rewrite::{self, Holding};
@@ -211,8 +211,7 @@ impl Survey<'_> {
             Medium::Disks(settings) => settings,
         };
         let disks = self.cluster.disks_for(settings).map_err(of_cluster)?;
-        let usable = self.file_systems.iter().filter(|space| space.disks.iter().any(|disk| disks.contains_key(disk)));
-        let capacity_bytes = usable.map(|space| space.live + space.free).sum();
+        let capacity_bytes = home.table.as_ref().map_or(0, |table| capacity_of(table, &self.file_systems));
         let DiskPool { disk_kind, is_compressed, survives_rack } = settings.clone();
         Ok(ClassPlan { disks: disks.len(), capacity_bytes, disk_kind, is_compressed, survives_rack, ..plan })
     }
@@ -231,6 +230,7 @@ impl Survey<'_> {
         let mut forecast = self.forecast(&others);
         forecast.add(table, plan.needed_bytes);
         if 0 < plan.rewrite_bytes {
+            self.check_progress(table)?;
             self.check_space(&forecast, table.profile(), plan)?;
         }
         let mut sources = vec![self.classes().open_pool(self.class)];
@@ -272,14 +272,29 @@ impl Survey<'_> {
         forecast
     }
 
+    /// Refuses a rewrite into `table` that could not copy its first write.
+    fn check_progress(&self, table: &Table) -> Result<()> {
+        let Some(space) = blocker(table, &self.file_systems, self.topology.slots()) else { return Ok(()) };
+        Err(refusal(format!(
+            "the file system of {} on node {} is full, and a rewrite stores each new copy before it frees the old one: \
+             add disks, or delete data and run `stonecrop reclaim --all`, and then repeat the change",
+            self.path_of(space),
+            space.node.0
+        )))
+    }
+
+    fn path_of(&self, space: &FileSystemSpace) -> String {
+        let disk = space.disks.iter().find_map(|disk| self.topology.disks().get(disk));
+        disk.map(|disk| disk.path.display().to_string()).unwrap_or_default()
+    }
+
     fn check_space(&self, forecast: &Forecast, profile: Profile, plan: &ClassPlan) -> Result<()> {
         let (mirrors, mut file_systems) = (self.cluster.mirrors(), self.file_systems.clone());
         for space in &mut file_systems {
             space.free = space.free.saturating_sub(mirrors.growth(profile, space));
         }
         let Some((space, expected)) = forecast.overfilled(&file_systems) else { return Ok(()) };
-        let disk = space.disks.iter().find_map(|disk| self.topology.disks().get(disk));
-        let path = disk.map(|disk| disk.path.display().to_string()).unwrap_or_default();
+        let path = self.path_of(space);
         let [needed, capacity, expected, size] =
             [plan.needed_bytes, plan.capacity_bytes, expected, space.live + space.free].map(size_text);
         Err(refusal(format!(

@@ -75,7 +75,7 @@ pub struct ClassPlan {
     pub rewrite_bytes: u64,
     /// The estimated size of the class's shards after the rewrite. Data that is not compressed yet counts in full.
     pub needed_bytes: u64,
-    /// The used and the available bytes of the disks that the class can use.
+    /// The size of the shards that the class's disks can hold, until the first of them is full.
     pub capacity_bytes: u64,
     /// The failures that the data tolerates now. If the change lowers the tolerance of some data, the value is that of
     /// this data. `None` for a tier.

@@ -1,6 +1,6 @@
 //! Estimates how full each file system will be once all data is in its home pool.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::FileSystemSpace;
 use placement::{DiskId, Slot, Table};
@@ -11,6 +11,37 @@ pub const FILL_PERCENT_MAX: u64 = 90;
 /// Returns `bytes` times `numerator` divided by `denominator`, which must not be 0.
 pub(super) fn scale(bytes: u64, numerator: usize, denominator: usize) -> u64 {
     u64::try_from(u128::from(bytes) * numerator as u128 / denominator as u128).unwrap_or(u64::MAX)
+}
+
+/// Returns the bytes of shards that `table` can hold until the first of its `file_systems` is full.
+pub(super) fn capacity_of(table: &Table, file_systems: &[FileSystemSpace]) -> u64 {
+    let mut slots: BTreeMap<DiskId, usize> = BTreeMap::new();
+    table.slots().filter_map(Slot::write_target).for_each(|disk| *slots.entry(disk).or_default() += 1);
+    let total = slots.values().sum();
+    let limit = |space: &FileSystemSpace| {
+        let held: usize = space.disks.iter().filter_map(|disk| slots.get(disk)).sum();
+        (0 < held).then(|| scale(space.live + space.free, total, held))
+    };
+    file_systems.iter().filter_map(limit).min().unwrap_or(0)
+}
+
+/// Returns a full file system that keeps the rewriter from writing to `table`, if every group needs one.
+///
+/// The rewriter writes a complete copy before it frees the old one. A file system that is the source of a
+/// slot in `moving` does not count, because it is about to have space.
+pub(super) fn blocker<'a>(
+    table: &Table,
+    file_systems: &'a [FileSystemSpace],
+    moving: impl Iterator<Item = Slot>,
+) -> Option<&'a FileSystemSpace> {
+    let source = |slot| if let Slot::Moving { from, .. } = slot { Some(from) } else { None };
+    let relieved: BTreeSet<DiskId> = moving.filter_map(source).collect();
+    let full = file_systems.iter().filter(|space| space.free == 0 && space.disks.is_disjoint(&relieved));
+    let full: BTreeMap<DiskId, &FileSystemSpace> =
+        full.flat_map(|space| space.disks.iter().map(move |disk| (*disk, space))).collect();
+    let has_complete_group =
+        !table.writable_groups(table.profile().shards(), |disk| !full.contains_key(&disk)).is_empty();
+    table.slots().find_map(|slot| full.get(&slot.write_target()?).copied()).filter(|_| !has_complete_group)
 }
 
 /// The expected bytes of the shards on each disk.

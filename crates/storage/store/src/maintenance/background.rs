@@ -71,6 +71,7 @@ impl Background {
             spawn("lifecycle", Box::pin(lifecycle(maintenance.clone()))),
             spawn("collect", Box::pin(collect(maintenance.clone()))),
             spawn("orphans", Box::pin(orphan_passes::run(maintenance.garbage_collector().orphans.clone()))),
+            spawn("moved shards", Box::pin(super::moved_shards::run(maintenance.garbage_collector().orphans.clone()))),
             spawn("newest shards", Box::pin(maintenance.garbage_collector().hold.clone().run())),
             spawn("copy check", Box::pin(check_for_copy(maintenance.clone()))),
             spawn("advance-epoch", Box::pin(advance_epoch(maintenance.clone()))),

@@ -13,6 +13,7 @@ use meta::record::{Hlc, LifecycleIndex};
 use meta::{BucketId, Command, Refusal, Reply};
 
 use crate::error::{Error, ProposeError, Result};
+use crate::maintenance::upload_expiry::UploadExpirer;
 use crate::store::Store;
 
 /// Maximum interval between checks of the lifecycle indexes. With a shortened lifecycle day, they are checked ten times
@@ -35,20 +36,25 @@ const REST_FACTOR: u32 = 4;
 #[derive(Clone)]
 pub struct Expirer {
     pub(crate) store: Store,
+    pub(crate) uploads: UploadExpirer,
 }
 
 impl Expirer {
     /// Returns the interval between checks of the lifecycle indexes.
     pub(crate) fn period(&self) -> Duration {
-        (self.store.config().lifecycle_day / 10).min(PERIOD_MAX)
+        let config = self.store.config();
+        let period = (config.lifecycle_day / 10).min(PERIOD_MAX);
+        config.upload_expiry.map_or(period, |expiry| period.min(expiry.interval))
     }
 
-    /// Builds or removes the lifecycle indexes that need it, and applies all entries that are due.
+    /// Builds or removes the lifecycle indexes that need it, and applies all entries that are due. Also aborts the
+    /// uploads that are older than the server's setting.
     ///
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be read or changed.
     pub async fn run(&self) -> Result<()> {
+        let expired = self.uploads.run_if_due(&self.store).await;
         for LifecycleState { bucket, generation, index } in
             self.store.metadata().query(|view| query::lifecycles(view)).await?
         {
@@ -62,7 +68,7 @@ impl Expirer {
                 self.expire_due(bucket, generation).await?;
             }
         }
-        Ok(())
+        expired
     }
 
     /// Builds or removes the lifecycle index of a bucket.

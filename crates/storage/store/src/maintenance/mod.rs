@@ -11,6 +11,7 @@
 //!   [`orphan_passes`] schedules the full searches. [`intent_epochs`] determines which writes can still be committed.
 //!   [`reclaim`] retires the writes that [`unreferenced`] finds. [`hold`] stops all deletions while the metadata may be
 //!   outdated, and [`warnings`] reports that.
+//! * [`moved_shards`] deletes the old copies of moved slots at once. [`upload_expiry`] aborts old uploads.
 //! * [`expiration`] enforces lifecycle rules. [`snapshots`] takes and deletes snapshots on schedule.
 //! * [`rewrite`] copies writes to the pool of their storage class, and removes the pools that become empty.
 //! * [`bundles`] packs small bodies into bundles, and rewrites the bundles that have dead members.
@@ -36,12 +37,14 @@ mod expiration;
 mod garbage;
 pub(crate) mod hold;
 mod intent_epochs;
+mod moved_shards;
 mod orphan_passes;
 mod orphans;
 mod reclaim;
 mod reclaim_requests;
 mod snapshots;
 mod unreferenced;
+mod upload_expiry;
 
 mod bundles;
 pub(crate) mod rewrite;
@@ -171,7 +174,7 @@ impl Maintenance {
                 repairer: repairer.clone(),
                 requests: Arc::default(),
             },
-            expirer: Expirer { store: store.clone() },
+            expirer: Expirer { store: store.clone(), uploads: Default::default() },
             reclaimer: Reclaimer::new(store.clone(), hold),
             reclaim_requests: ReclaimRequests::default(),
             heal_requests: watch::Sender::default(),

@@ -22,7 +22,7 @@ use crate::shards::Stripe;
 use crate::store::Store;
 
 /// Inventory entries read in one step.
-const PAGE_SIZE: usize = 1024;
+pub(super) const PAGE_SIZE: usize = 1024;
 
 /// A write is recent for this many intent epochs, which is an hour by default. Its shards can be orphans after two.
 const RECENT_EPOCHS: u32 = 6;
@@ -94,7 +94,8 @@ impl OrphanSearch {
         Ok(deleted)
     }
 
-    async fn search_page(&self, disk: &Arc<Disk>, page: Vec<InventoryEntry>) -> Result<u64> {
+    /// Examines `page`, which lists shards of `disk`, and returns how many it has deleted.
+    pub(super) async fn search_page(&self, disk: &Arc<Disk>, page: Vec<InventoryEntry>) -> Result<u64> {
         // The search continues during a hold, so that one confirmation covers all shards from future intent epochs.
         self.hold.examine(disk, &page).await?;
         let (topology, id) = (self.store.cluster().topology(), DiskId(disk.identity().disk_id));

@@ -183,7 +183,7 @@ impl Uploads<'_> {
     /// # Errors
     ///
     /// `NoSuchUpload`, `InvalidRequest` (the checksum algorithm differs from the upload's), `Key` (also for a wrong
-    /// SSE-C key), and those of [`Store::put_object`].
+    /// SSE-C key), `QuotaExceeded` (see [`query::part_size_max`]), and those of [`Store::put_object`].
     pub async fn put_part(
         self,
         bucket: &Bucket,
@@ -198,18 +198,27 @@ impl Uploads<'_> {
         let declared = expected.checksum.algorithm().unwrap_or(algorithm);
         let encryptor =
             self.store.keys().part_encryptor(record.encryption.as_ref(), bucket.origin, customer_key.as_ref()).await?;
+        let size_max = OBJECT_SIZE_MAX.min(self.part_size_max(bucket, &upload.key, id, number).await?);
         let write = self.store.metadata().begin_write();
         let (class, write_id) = (record.class(), write.write_id());
         let plan = PartPlan {
             class,
             expected: &expected,
             algorithms: &[algorithm, declared],
-            size_max: OBJECT_SIZE_MAX,
+            size_max,
             encryptor: encryptor.as_ref(),
             name: SegmentName::Part { number, write_id: write_id.0 },
         };
-        let StoredPart { part, digests, targets } = store_part(self.store.bodies(), &write, plan, body).await?;
+        let StoredPart { part, digests, targets } = match store_part(self.store.bodies(), &write, plan, body).await {
+            Err(Error::EntityTooLarge { size, .. }) if size <= OBJECT_SIZE_MAX => return Err(Error::QuotaExceeded),
+            stored => stored?,
+        };
         let (etag, size) = (part.etag.clone(), part.size());
+        // Other requests may have used up the quota while the body arrived.
+        if let Err(error) = self.check_quota(bucket, &upload.key, id, number, size).await {
+            self.store.bodies().discard(write_id);
+            return Err(error);
+        }
         let intent_epoch = write.intent_epoch();
         let (bucket, key, cause) = (bucket.id, upload.key.clone(), bucket.cause());
         let command = PutPart { bucket, key, upload: id, number, part, intent_epoch };
@@ -305,6 +314,27 @@ impl Uploads<'_> {
         let command = AbortUpload { bucket: bucket.id, key: upload.key.clone(), upload: id };
         self.store.metadata().propose(Command::AbortUpload(command).caused_by(bucket.cause())).await?;
         Ok(())
+    }
+
+    /// Fails with `QuotaExceeded` unless the part `number` may have `size` bytes.
+    pub(crate) async fn check_quota(
+        self,
+        bucket: &Bucket,
+        key: &str,
+        id: meta::record::UploadId,
+        number: u16,
+        size: u64,
+    ) -> Result<()> {
+        if size <= self.part_size_max(bucket, key, id, number).await? { Ok(()) } else { Err(Error::QuotaExceeded) }
+    }
+
+    /// Returns the largest size that the quota allows for a part. Reads nothing if the bucket has no quota.
+    async fn part_size_max(self, bucket: &Bucket, key: &str, id: meta::record::UploadId, number: u16) -> Result<u64> {
+        if bucket.quota.is_none() {
+            return Ok(u64::MAX);
+        }
+        let (bucket, key) = (bucket.id, key.to_owned());
+        self.store.metadata().query(move |view| query::part_size_max(view, bucket, &key, id, number)).await
     }
 
     pub(crate) async fn find(

@@ -234,7 +234,11 @@ fn sizes(view: &dyn View, states: &[BucketId]) -> meta::Result<Vec<SnapshotSize>
         let frees = exclusive_bytes(view, pair[0], &neighbours, &mut left)?;
         let holds = held::bytes(view, pair[0], pair[1], &mut left_for_held)?;
         let summary = query::bucket_usage(view, pair[0])?;
-        sizes.push(SnapshotSize { usage: Usage { objects: summary.objects, bytes: summary.bytes }, frees, holds });
+        sizes.push(SnapshotSize {
+            usage: Usage { objects: summary.objects, bytes: summary.bytes, ..Usage::default() },
+            frees,
+            holds,
+        });
     }
     Ok(sizes)
 }

@@ -94,6 +94,7 @@ impl Uploads<'_> {
         {
             return Ok(None);
         }
+        self.check_quota(bucket, &upload.key, id, part.number, found.record.size).await?;
         let command = CopyPart {
             from: source.bucket.id,
             source_key: source.key.clone(),

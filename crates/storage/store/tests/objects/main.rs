@@ -10,6 +10,7 @@
 
 mod annotations;
 mod append;
+mod available;
 mod background;
 mod bundles;
 mod class_changes;
@@ -38,5 +39,6 @@ mod round_trip;
 mod tiers;
 mod tolerance;
 mod unreferenced;
+mod upload_usage;
 mod versions;
 mod workload;

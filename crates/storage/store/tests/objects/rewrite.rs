@@ -275,8 +275,8 @@ async fn rewrite_full_disks(disk_count: usize, old: &str, percent: u64) {
     }
     assert!(20 < count, "only {count} objects fit");
     let Node { store, maintenance, queues, cluster, .. } = open(node.stop().await, 6).await;
-    let background = Background::start(&maintenance, queues);
     set_profile(&store, "4+2").await;
+    let background = Background::start(&maintenance, queues);
     wait_until_finished(&maintenance).await;
     for number in 0..count {
         assert!(get(&store, &format!("key-{number}")).await.unwrap() == bytes(number, 1 << 20), "key-{number}");

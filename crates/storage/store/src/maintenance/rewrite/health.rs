@@ -10,7 +10,7 @@ use meta::query::Classes;
 use super::Rewriter;
 use super::node_report::NodeReports;
 use super::report::{RewriteReport, UnreadableWrite};
-use crate::error::Result;
+use crate::error::{Error, Result};
 
 impl Rewriter {
     /// Describes the findings of the last audit of each tier.
@@ -50,6 +50,10 @@ impl RewriteReport {
             let (count, names) = (self.unreadable_count, name_list(&self.unreadable));
             warnings.push(format!("unreadable data cannot be rewritten (objects and parts: {count}{names})"));
         }
+        if 0 < self.bytes_left && self.obstacle.as_deref().is_some_and(is_lack_of_space) {
+            let left = size_text(self.bytes_left);
+            warnings.push(format!("the rewrite of {left} has stopped for lack of space (add disks, or delete data)"));
+        }
         warnings.extend(self.tier_warnings.iter().cloned());
         let status = status.with_warnings(warnings).with_notes(&self.tier_notes);
         match self.progress_phrase() {
@@ -74,6 +78,11 @@ impl RewriteReport {
         (0 < bytes)
             .then(|| format!("{} is still stored as {profiles} ({percent}% rewritten{outlook})", size_text(bytes)))
     }
+}
+
+/// Returns whether `obstacle` reports full or crowded disks. Nodes send their obstacles as phrases.
+fn is_lack_of_space(obstacle: &str) -> bool {
+    obstacle.ends_with(" full") || obstacle == Error::DiskFull.to_string()
 }
 
 /// Formats the first names for a warning, as `, such as a/b, c/d`.
