@@ -60,6 +60,7 @@ def describe_bucket(server, s3, entry):
         return described
     if not name.endswith("-rules"):
         described["quota"] = json.loads(admin(server, "bucket", "quota", name, "--json").stdout)
+        described["quota"].pop("incomplete_uploads", None)  # The descriptions of earlier releases lack it.
     described["uploads"] = uploads
     described["parts"] = {upload["Key"]: told(s3.list_parts, Bucket=name, Key=upload["Key"], UploadId=upload["UploadId"]) for upload in uploads}
     pages = list(s3.get_paginator("list_object_versions").paginate(Bucket=name, PaginationConfig={"PageSize": 100}))

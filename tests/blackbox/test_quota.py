@@ -68,7 +68,8 @@ def put(client, bucket, key, size):
 def test_a_quota_is_set_shown_and_removed(admin, client, named):
     put(client, named, "key", 1000)
     usage = {"bytes": 1000, "objects": 1}
-    assert told(admin(named, "--json")) == {"bucket": named, "quota": {"bytes": None, "objects": None}, "usage": usage}
+    unlimited, uploads = {"bytes": None, "objects": None}, {"count": 0, "bytes": 0}
+    assert told(admin(named, "--json")) == {"bucket": named, "quota": unlimited, "usage": usage, "incomplete_uploads": uploads}
     shown = told(admin(named, "--bytes", "10GiB", "--json"))
     assert shown["quota"] == {"bytes": 10 << 30, "objects": None}
     assert told(admin(named, "--objects", "5", "--json"))["quota"] == {"bytes": None, "objects": 5}
@@ -155,16 +156,17 @@ def test_all_versions_count(admin, client, named):
     assert told(admin(named, "--json"))["usage"] == {"bytes": 2000, "objects": 1}
 
 
-def test_an_upload_counts_when_it_is_completed(admin, client, named):
+def test_parts_count_before_their_upload_is_completed(admin, client, named):
     told(admin(named, "--bytes", "6MiB", "--json"))
     upload = {"Bucket": named, "Key": "key"}
     upload["UploadId"] = client.create_multipart_upload(**upload)["UploadId"]
-    parts = []
-    for number in (1, 2):
-        part = client.upload_part(**upload, PartNumber=number, Body=body(5 * MIB))
-        parts.append({"ETag": part["ETag"], "PartNumber": number})
+    parts = [{"ETag": client.upload_part(**upload, PartNumber=1, Body=body(5 * MIB))["ETag"], "PartNumber": 1}]
+    assert refused(client.upload_part, **upload, PartNumber=2, Body=body(2 * MIB)) == EXCEEDED
+    assert told(admin(named, "--json"))["incomplete_uploads"] == {"count": 1, "bytes": 5 * MIB}
+    put(client, named, "other", 2 * MIB)
     assert refused(client.complete_multipart_upload, **upload, MultipartUpload={"Parts": parts}) == EXCEEDED
-    client.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts[:1]})
+    client.delete_object(Bucket=named, Key="other")
+    client.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
     assert told(admin(named, "--json"))["usage"] == {"bytes": 5 * MIB, "objects": 1}
 
 

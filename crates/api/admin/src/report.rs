@@ -28,7 +28,11 @@ pub(crate) fn overview(
     Overview {
         verdict: Some(verdict(seen.health_status.with_waiting_stripes(waiting).with_unreadable(&objects))),
         unreadable: unreadable(objects),
-        capacity: Some(Capacity { used: seen.capacity.used, available: seen.capacity.available }),
+        capacity: Some(Capacity {
+            used: seen.capacity.used,
+            available: seen.capacity.available,
+            incomplete_uploads: Some(crate::api::buckets::uploads(seen.uploads)),
+        }),
         cluster: seen.cluster,
         profile: seen.profile,
         survives: seen.survives.to_owned(),

@@ -85,7 +85,8 @@ pub(crate) async fn of_caller(call: &Call<'_>) -> Result<Reply> {
 /// Returns the combined usage of `buckets`.
 pub(crate) fn total(buckets: &[(Bucket, Usage)]) -> Usage {
     let sum = |part: fn(&Usage) -> u64| buckets.iter().map(|(_, usage)| part(usage)).sum();
-    Usage { objects: sum(|usage| usage.objects), bytes: sum(|usage| usage.bytes) }
+    let uploads = buckets.iter().fold(Usage::default().uploads, |sum, (_, usage)| sum.plus(usage.uploads));
+    Usage { objects: sum(|usage| usage.objects), bytes: sum(|usage| usage.bytes), uploads }
 }
 
 fn accessible(call: &Call<'_>, bucket: &Bucket, usage: &Usage) -> Option<Value> {

@@ -24,6 +24,9 @@ pub struct BucketQuota {
     pub quota: Quota,
     /// The usage of the bucket.
     pub usage: Usage,
+    /// The bucket's incomplete multipart uploads. Older servers do not report them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incomplete_uploads: Option<IncompleteUploads>,
 }
 
 /// A list of buckets.
@@ -49,6 +52,9 @@ pub struct ListedBucket {
     pub quota: Quota,
     /// The usage of the bucket.
     pub usage: Usage,
+    /// The bucket's incomplete multipart uploads. Older servers do not report them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incomplete_uploads: Option<IncompleteUploads>,
 }
 
 /// The quota of a bucket.
@@ -67,4 +73,13 @@ pub struct Usage {
     pub bytes: u64,
     /// The number of objects in the bucket, counting each key once.
     pub objects: u64,
+}
+
+/// The multipart uploads that were neither completed nor aborted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct IncompleteUploads {
+    /// The number of uploads.
+    pub count: u64,
+    /// The size of their parts, in bytes.
+    pub bytes: u64,
 }

@@ -149,8 +149,11 @@ impl fmt::Display for Losses {
 pub struct Capacity {
     /// The stored bytes: all versions, uploaded parts, and the data that only snapshots retain.
     pub used: u64,
-    /// The space still available for objects, in bytes.
+    /// The bytes of objects of the class `STANDARD` that can still be stored under its code and placement.
     pub available: u64,
+    /// The incomplete multipart uploads, whose parts `used` includes. Older servers do not report them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incomplete_uploads: Option<crate::buckets::IncompleteUploads>,
 }
 
 /// A node of the cluster.

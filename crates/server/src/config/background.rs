@@ -7,8 +7,8 @@ use cli::arguments::{read_size, read_span};
 use cluster::Provenance;
 use s3_client::ETags;
 use serde::Deserialize;
-use store::StoreConfig;
 use store::snapshot::Schedule;
+use store::{StoreConfig, UploadExpiry};
 
 use super::{Error, whole_number};
 
@@ -57,6 +57,17 @@ pub(super) struct BackgroundSettings {
     #[arg(long, value_name = "SECONDS", env = "STONECROP_LIFECYCLE_DAY", value_parser = whole_number)]
     lifecycle_day: Option<u32>,
 
+    /// Abort incomplete multipart uploads this long after their creation, such as 7d [default: off].
+    ///
+    /// The units are d, h, m and s. The setting applies to all buckets and to existing uploads, even if they still
+    /// receive parts. Use the same value on all nodes, because the leader's value applies.
+    #[arg(long, value_name = "TIME", env = "STONECROP_UPLOAD_EXPIRY")]
+    upload_expiry: Option<String>,
+
+    /// Search for expired uploads at this interval [default: a tenth of `--upload-expiry`, from 1s to 1h].
+    #[arg(long, value_name = "TIME", env = "STONECROP_UPLOAD_EXPIRY_INTERVAL")]
+    upload_expiry_interval: Option<String>,
+
     /// Deliver buffered server access logs to their target bucket after this many seconds, 1 to 86400 [default: 300].
     ///
     /// A large buffer is delivered sooner.
@@ -99,6 +110,8 @@ impl BackgroundSettings {
         let takes = "--lifecycle-day takes 1 to 86400 seconds";
         store.lifecycle_day = check_part_of_day(takes, self.lifecycle_day.unwrap_or(DAY_SECONDS))?;
         s3.lifecycle_day = store.lifecycle_day;
+        store.upload_expiry =
+            check_upload_expiry(self.upload_expiry.as_deref(), self.upload_expiry_interval.as_deref())?;
         let takes = "--access-log-delivery takes 1 to 86400 seconds";
         s3.bucket_log_delivery = check_part_of_day(takes, self.access_log_delivery.unwrap_or(300))?;
         store.version_id_lead_max = check_lead_hours(self.version_id_lead_hours.unwrap_or(1))?;
@@ -129,6 +142,22 @@ fn check_backup_age(text: &str) -> Result<Duration, Error> {
         return Ok(Duration::MAX);
     }
     read_span(text).ok().filter(is_valid).ok_or_else(|| Error::value(TAKES, text))
+}
+
+fn check_upload_expiry(age: Option<&str>, interval: Option<&str>) -> Result<Option<UploadExpiry>, Error> {
+    const AGE_TAKES: &str = "--upload-expiry takes off, or a duration of at least 1s such as 7d";
+    const INTERVAL_TAKES: &str = "--upload-expiry-interval needs --upload-expiry, and takes a duration of at least 1s";
+    let read = |takes, text: &str| {
+        read_span(text).ok().filter(|span| !span.is_zero()).ok_or_else(|| Error::value(takes, text))
+    };
+    let age = match (age, interval) {
+        (None, Some(interval)) => return Err(Error::value(INTERVAL_TAKES, interval)),
+        (None | Some("off"), _) => return Ok(None),
+        (Some(age), _) => read(AGE_TAKES, age)?,
+    };
+    let default = (age / 10).clamp(Duration::from_secs(1), Duration::from_secs(3600));
+    let interval = interval.map_or(Ok(default), |interval| read(INTERVAL_TAKES, interval))?;
+    Ok(Some(UploadExpiry { age, interval }))
 }
 
 fn check_scrub_days(days: u32) -> Result<Duration, Error> {

@@ -12,7 +12,7 @@ use super::{Error, MinioClasses, Settings, minio_flags, minio_targets};
 use crate::arguments::ServerArguments;
 
 /// The supported MinIO environment variables, and the settings that they map to.
-const KNOWN: [(&str, &str); 15] = [
+const KNOWN: [(&str, &str); 17] = [
     ("MINIO_ROOT_USER", "access_key"),
     ("MINIO_ROOT_USER_FILE", "access_key_file"),
     ("MINIO_ROOT_PASSWORD", "secret_key"),
@@ -28,7 +28,12 @@ const KNOWN: [(&str, &str); 15] = [
     ("MINIO_PROMETHEUS_AUTH_TYPE", "public_metrics"),
     ("MINIO_VOLUMES", "disks"),
     ("MINIO_DEFAULT_BUCKETS", "create_bucket"),
+    (UPLOAD_EXPIRY, "upload_expiry"),
+    ("MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL", "upload_expiry_interval"),
 ];
+
+/// The variable with the age at which MinIO removes incomplete uploads.
+const UPLOAD_EXPIRY: &str = "MINIO_API_STALE_UPLOADS_EXPIRY";
 
 /// MinIO's former variables for the root credentials. They apply only if both are set and the current ones are not.
 const FORMER: [(&str, &str); 2] = [("MINIO_ACCESS_KEY", "access_key"), ("MINIO_SECRET_KEY", "secret_key")];
@@ -107,6 +112,12 @@ pub(super) fn fill(
             Some((_, "public_metrics")) => {
                 line.splice(..0, value.eq_ignore_ascii_case("public").then(|| "--public-metrics".to_owned()));
             }
+            Some((_, "upload_expiry_interval")) if !has(UPLOAD_EXPIRY) && !is_set("upload_expiry") => {
+                found.unapplied.push((name.clone(), format!("uploads expire only if {UPLOAD_EXPIRY} is set")));
+                continue;
+            }
+            Some((_, setting @ "upload_expiry")) => line.insert(0, flag(setting, &span_of_go(value, "24h"))),
+            Some((_, setting @ "upload_expiry_interval")) => line.insert(0, flag(setting, &span_of_go(value, "6h"))),
             Some((_, setting)) => line.insert(0, flag(setting, value)),
             None if name == KEY => settings.encryption.key_of_minio = Some(Zeroizing::new(value.clone())),
             None if name == "MINIO_BROWSER" => found.disable_console = super::minio_protection::is_off(value),
@@ -133,6 +144,22 @@ pub(super) fn fill(
     found.give_credentials = CREDENTIALS.iter().any(|id| given.contains_id(id));
     settings.update_from_arg_matches(&given)?;
     Ok(found)
+}
+
+/// Converts a duration in the syntax of Go, such as `1.5h`, to whole seconds. MinIO reads zero as its `default`. Any
+/// other text is returned unchanged.
+fn span_of_go(text: &str, default: &str) -> String {
+    const UNITS: [(&str, f64); 7] =
+        [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
+    let (mut seconds, mut rest) = (0.0, if text == "0" { "" } else { text });
+    while !rest.is_empty() {
+        let (number, tail) = rest.split_at(rest.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(0));
+        let unit = UNITS.iter().find(|(unit, _)| tail.starts_with(unit));
+        let (Ok(number), Some((unit, scale))) = (number.parse::<f64>(), unit) else { return text.to_owned() };
+        seconds += number * scale;
+        rest = &tail[unit.len()..];
+    }
+    if 0.0 < seconds { format!("{}s", f64::ceil(seconds)) } else { default.to_owned() }
 }
 
 /// Returns the argument that gives `value` to the setting `id`.
@@ -200,6 +227,19 @@ mod tests {
         let mut settings = Settings::default();
         let found = fill(&mut settings, &variables, |id| ours.contains(&id)).unwrap();
         (settings, found)
+    }
+
+    #[test]
+    fn the_expiry_of_uploads_is_a_duration_of_go() {
+        let interval = ("MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL", "500ms");
+        for (value, expected) in [("1.5h", "5400s"), ("24h0m0s", "86400s"), ("0", "24h"), ("7d", "7d")] {
+            let text = format!("{:?}", filled(&[(UPLOAD_EXPIRY, value), interval], &[]).0);
+            assert!(
+                text.contains(&format!(r#"upload_expiry: Some("{expected}"), upload_expiry_interval: Some("1s")"#))
+            );
+        }
+        let (settings, found) = filled(&[interval], &[]);
+        assert!(format!("{settings:?}").contains("upload_expiry_interval: None") && found.unapplied.len() == 1);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use admin_wire::buckets::{BucketQuota, Buckets, ListedBucket, NewQuota, Quota, Usage};
+use admin_wire::buckets::{BucketQuota, Buckets, IncompleteUploads, ListedBucket, NewQuota, Quota, Usage};
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use futures_util::future::BoxFuture;
@@ -62,6 +62,7 @@ pub(crate) async fn list_buckets(
             owner: bucket.owner,
             quota: Quota { bytes: quota.bytes, objects: quota.objects },
             usage: Usage { bytes: usage.bytes, objects: usage.objects },
+            incomplete_uploads: Some(uploads(usage.uploads)),
         });
     }
     Ok(Json(Buckets { buckets }))
@@ -86,6 +87,7 @@ pub(crate) async fn bucket_quota(
         bucket: bucket.name,
         quota: Quota { bytes: quota.bytes, objects: quota.objects },
         usage: Usage { bytes: usage.bytes, objects: usage.objects },
+        incomplete_uploads: Some(uploads(usage.uploads)),
     }))
 }
 
@@ -107,4 +109,9 @@ pub(crate) async fn set_bucket_quota(
     let found = state.store.buckets().find(&name).await?;
     state.store.buckets().set_quota(&found, limits).await?;
     bucket_quota(State(state), Path(name)).await
+}
+
+/// Converts the incomplete uploads of a bucket or of the cluster for a response.
+pub(crate) fn uploads(bucket::IncompleteUploads { count, bytes }: bucket::IncompleteUploads) -> IncompleteUploads {
+    IncompleteUploads { count, bytes }
 }

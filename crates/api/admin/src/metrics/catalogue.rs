@@ -173,6 +173,9 @@ const CAPACITY: &[Metric] = &[
         &[],
         "Size of all object versions in the cluster. Cached for 15 seconds, or longer while it cannot be refreshed.",
     ),
+    (Gauge, "stonecrop_incomplete_uploads", &[], "Number of incomplete multipart uploads in the cluster."),
+    (Gauge, "stonecrop_incomplete_upload_bytes", &[], "Size of the parts of incomplete uploads in the cluster."),
+    (Counter, "stonecrop_uploads_expired_total", &[], "Incomplete uploads that `--upload-expiry` has aborted."),
     (Gauge, "stonecrop_metadata_bytes", &[], "Size of the metadata on each of this node's mirrors, without the log."),
     (Gauge, "stonecrop_metadata_free_bytes", &[], "Space for more metadata on the fullest of this node's mirrors."),
     (
@@ -250,6 +253,8 @@ const BUCKETS: &[Metric] = &[
         &["bucket"],
         "Size of all object versions in each bucket. Cached for 15 seconds, or longer while it cannot be refreshed.",
     ),
+    (Gauge, "stonecrop_bucket_incomplete_uploads", &["bucket"], "Number of incomplete uploads in each bucket."),
+    (Gauge, "stonecrop_bucket_incomplete_upload_bytes", &["bucket"], "Size of the parts of those uploads."),
     (Gauge, "stonecrop_bucket_quota_bytes", &["bucket"], "Size quota of each bucket that has one."),
     (Gauge, "stonecrop_bucket_quota_objects", &["bucket"], "Object count quota of each bucket that has one."),
     (

@@ -47,6 +47,8 @@ pub(super) fn set_all(seen: &Observation) {
         set("stonecrop_buckets", holdings.buckets.len() as u64);
         set("stonecrop_objects", usage.objects);
         set("stonecrop_object_bytes", usage.bytes);
+        set("stonecrop_incomplete_uploads", usage.uploads.count);
+        set("stonecrop_incomplete_upload_bytes", usage.uploads.bytes);
         holdings.rewrite.iter().for_each(classes::set_gauges);
     }
     set_disks(seen);
@@ -79,6 +81,8 @@ pub(super) fn set_buckets(holdings: &Holdings) {
         let labels = [("bucket", bucket.name.clone())];
         metrics::gauge!("stonecrop_bucket_objects", &labels).set(number(usage.objects));
         metrics::gauge!("stonecrop_bucket_bytes", &labels).set(number(usage.bytes));
+        metrics::gauge!("stonecrop_bucket_incomplete_uploads", &labels).set(number(usage.uploads.count));
+        metrics::gauge!("stonecrop_bucket_incomplete_upload_bytes", &labels).set(number(usage.uploads.bytes));
         let quota = bucket.quota.unwrap_or_default();
         if let Some(bytes) = quota.bytes {
             metrics::gauge!("stonecrop_bucket_quota_bytes", &labels).set(number(bytes));

@@ -73,6 +73,7 @@ impl Holdings {
         self.buckets.iter().fold(Usage::default(), |sum, (_, usage)| Usage {
             objects: sum.objects + usage.objects,
             bytes: sum.bytes + usage.bytes,
+            uploads: sum.uploads.plus(usage.uploads),
         })
     }
 }

@@ -58,12 +58,13 @@ fn connect() -> Markup {
 }
 
 fn space(request: &PageRequest, cluster: &Overview, capacity: Capacity, growth: Option<Growth>) -> Markup {
-    let Capacity { used, available } = capacity;
+    let Capacity { used, available, incomplete_uploads } = capacity;
     let all = used.saturating_add(available);
     let is_partial = cluster.disks.iter().any(|disk| 0 < disk.slots && disk.space.is_none());
     let share = html! {
         progress value=(used) max=(all.max(1)) aria-label="Used space" {}
         (hint("With snapshots, without parity"))
+        @if let Some(uploads) = list::uploads_text(incomplete_uploads) { (hint(&format!("Includes {uploads}"))) }
     };
     let free = html! {
         p.hint { "of " (size(all)) ", after parity" @if is_partial { ", on the disks that respond" } }

@@ -1,6 +1,6 @@
 //! Formats the output of `stonecrop admin bucket` as text.
 
-use admin_wire::buckets::{BucketQuota, Buckets};
+use admin_wire::buckets::{BucketQuota, Buckets, IncompleteUploads};
 
 use crate::terminal::quantity::{bytes, day};
 use crate::terminal::{Column, Table, Tone};
@@ -16,6 +16,7 @@ pub(super) fn list(Buckets { buckets }: &Buckets) -> String {
     let columns = [
         Column::Right("OBJECTS"),
         Column::Right("SIZE"),
+        Column::Right("INCOMPLETE UPLOADS"),
         Column::Right("QUOTA"),
         Column::Right("MAX OBJECTS"),
         Column::Left("CREATED"),
@@ -27,6 +28,12 @@ pub(super) fn list(Buckets { buckets }: &Buckets) -> String {
         table.row([
             (usage.objects.to_string(), tone(usage.objects, quota.objects)),
             (bytes(usage.bytes), tone(usage.bytes, quota.bytes)),
+            (
+                any(bucket.incomplete_uploads)
+                    .map(|it| format!("{} ({})", it.count, bytes(it.bytes)))
+                    .unwrap_or_default(),
+                Tone::Plain,
+            ),
             (quota.bytes.map(bytes).unwrap_or_default(), Tone::Plain),
             (quota.objects.map(|count| count.to_string()).unwrap_or_default(), Tone::Plain),
             (day(bucket.created), Tone::Plain),
@@ -34,6 +41,15 @@ pub(super) fn list(Buckets { buckets }: &Buckets) -> String {
         ]);
     }
     table.text()
+}
+
+fn any(uploads: Option<IncompleteUploads>) -> Option<IncompleteUploads> {
+    uploads.filter(|uploads| 0 < uploads.count)
+}
+
+/// Formats a line about incomplete uploads, if there are any.
+pub(super) fn uploads(uploads: Option<IncompleteUploads>) -> Option<String> {
+    any(uploads).map(|it| format!("incomplete multipart uploads: {}, with {} of parts\n", it.count, bytes(it.bytes)))
 }
 
 fn tone(used: u64, limit: Option<u64>) -> Tone {
@@ -45,13 +61,14 @@ fn tone(used: u64, limit: Option<u64>) -> Tone {
 }
 
 /// Formats the usage and quota of one bucket.
-pub(super) fn quota(BucketQuota { bucket, quota, usage }: &BucketQuota) -> String {
+pub(super) fn quota(BucketQuota { bucket, quota, usage, incomplete_uploads }: &BucketQuota) -> String {
     let of = |limit: Option<u64>, write: fn(u64) -> String| limit.map_or_else(|| "unlimited".to_owned(), write);
     format!(
-        "{bucket}: {} of {}, {} of {} objects\n",
+        "{bucket}: {} of {}, {} of {} objects\n{}",
         bytes(usage.bytes),
         of(quota.bytes, bytes),
         usage.objects,
         of(quota.objects, |count| count.to_string()),
+        uploads(*incomplete_uploads).unwrap_or_default(),
     )
 }

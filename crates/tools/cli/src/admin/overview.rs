@@ -36,8 +36,9 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     }
     let leader = seen.leader.map_or("no leader".to_owned(), |node| format!("leader: node {node}"));
     writeln!(out, "cluster {}, erasure code {}; {leader}", seen.cluster, seen.profile)?;
-    if let Some(Capacity { used, available }) = seen.capacity {
+    if let Some(Capacity { used, available, incomplete_uploads }) = seen.capacity {
         writeln!(out, "objects have {} of data; {} of capacity is available", bytes(used), bytes(available))?;
+        out.extend(super::buckets::uploads(incomplete_uploads));
     }
     out.extend(metadata(&seen.nodes));
     let seek_bound = seen.nodes.iter().filter(|node| node.metadata.is_some_and(|metadata| metadata.seek_bound));

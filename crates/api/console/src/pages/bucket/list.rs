@@ -1,6 +1,6 @@
 //! The bucket list, and the creation and deletion of buckets.
 
-use admin_wire::buckets::{Buckets, ListedBucket};
+use admin_wire::buckets::{Buckets, IncompleteUploads, ListedBucket};
 use axum::response::Response;
 use http::Method;
 use iam::Action;
@@ -50,7 +50,13 @@ async fn with_usage(request: &PageRequest, limit: usize) -> Result<Markup> {
     Ok(html! { (table(&columns, &rows, NONE)) (pager(request, last)) })
 }
 
-fn row(ListedBucket { bucket, usage, quota, public, .. }: &ListedBucket) -> Markup {
+/// Describes incomplete uploads, such as `40.0 MiB in 1 incomplete upload`. Returns `None` if there are none.
+pub(crate) fn uploads_text(uploads: Option<IncompleteUploads>) -> Option<String> {
+    let uploads = uploads.filter(|uploads| 0 < uploads.count)?;
+    Some(format!("{} in {}", size(uploads.bytes), count(uploads.count, "incomplete upload")))
+}
+
+fn row(ListedBucket { bucket, usage, quota, public, incomplete_uploads, .. }: &ListedBucket) -> Markup {
     let limit = |used: u64, most: u64, text: String| {
         html! {
             .quota { progress value=(used) max=(most.max(1)) aria-label="Quota used" {} (text) }
@@ -58,7 +64,11 @@ fn row(ListedBucket { bucket, usage, quota, public, .. }: &ListedBucket) -> Mark
     };
     html! {
         (link(bucket))
-        td.number { (size(usage.bytes)) @if 1024 <= usage.bytes { small.extra { (count(usage.bytes, "byte")) } } }
+        td.number {
+            (size(usage.bytes))
+            @if 1024 <= usage.bytes { small.extra { (count(usage.bytes, "byte")) } }
+            @if let Some(uploads) = uploads_text(*incomplete_uploads) { small.extra { "and " (uploads) } }
+        }
         td.number { (number(usage.objects)) }
         td { (super::openness(*public)) }
         td.extra {
