@@ -50,7 +50,7 @@ fn a_file_that_is_too_large_is_refused_and_not_truncated() {
 
 #[test]
 fn wrong_settings_are_refused_by_name() {
-    let cases: [(&[&str], &str, &str); 31] = [
+    let cases: [(&[&str], &str, &str); 34] = [
         (&[], "", "no storage directory"),
         (&["a", "./a"], "", "given twice"),
         (&["a", "--erasure", "4"], "", "--erasure"),
