@@ -50,7 +50,7 @@ fn a_file_that_is_too_large_is_refused_and_not_truncated() {
 
 #[test]
 fn wrong_settings_are_refused_by_name() {
-    let cases: [(&[&str], &str, &str); 31] = [
+    let cases: [(&[&str], &str, &str); 34] = [
         (&[], "", "no storage directory"),
         (&["a", "./a"], "", "given twice"),
         (&["a", "--erasure", "4"], "", "--erasure"),
@@ -68,6 +68,9 @@ fn wrong_settings_are_refused_by_name() {
         (&["a"], "repair_rate = 'fast'", "--repair-rate takes"),
         (&["a", "--snapshots", "often"], "", "--snapshots"),
         (&["a", "--lifecycle-day", "86401"], "", "--lifecycle-day"),
+        (&["a", "--upload-expiry", "0s"], "", "--upload-expiry takes"),
+        (&["a"], "upload_expiry = 'soon'", "--upload-expiry takes"),
+        (&["a", "--upload-expiry-interval", "1h"], "", "needs --upload-expiry"),
         (&["a", "--access-log-delivery", "86401"], "", "--access-log-delivery"),
         (&["a"], "regoin = 'x'", "unknown field"),
         (&["a", "--kms-vault-address", "http://v:1"], "key_file = 'k'", "choose one"),

@@ -15,7 +15,7 @@ use crate::maintenance::epoch_schedule::EpochSchedule;
 use crate::maintenance::queues::Queues;
 use crate::maintenance::scrub::{Pace, ScrubProgress};
 use crate::maintenance::snapshots::SnapshotScheduler;
-use crate::maintenance::{Maintenance, orphan_passes, scheduler};
+use crate::maintenance::{Maintenance, moved_shards, orphan_passes, scheduler};
 
 /// Interval between checks of whether a scrub is due.
 const SCRUB_CHECK_PERIOD: Duration = Duration::from_secs(10);
@@ -171,6 +171,7 @@ fn start_collection(group: &Group, maintenance: &Maintenance) {
         }
     });
     orphan_passes::start(group, collector.orphans.clone());
+    group.service("moved-shards", |job| moved_shards::run(collector.orphans.clone(), job));
     group.service("newest-shards", |job| collector.hold.clone().run(job));
     let checked = store.clone();
     group.service("copy-check", |job| async move { checked.bodies().tiers.copy_check.run(job).await });

@@ -10,6 +10,7 @@
 
 mod annotations;
 mod append;
+mod available;
 mod background;
 mod bundles;
 mod class_changes;
@@ -41,5 +42,6 @@ mod space;
 mod tiers;
 mod tolerance;
 mod unreferenced;
+mod upload_usage;
 mod versions;
 mod workload;
