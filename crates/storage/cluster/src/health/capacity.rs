@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use env::Env;
 use futures_util::future::join_all;
 use meta::query::IncompleteUploads;
 use placement::{DiskId, NodeId, Profile};
@@ -52,14 +51,14 @@ pub(crate) struct DiskCapacities(BTreeMap<DiskId, (NodeId, DiskCapacity)>);
 
 impl DiskCapacities {
     /// Queries all nodes for the space on their disks. `node` is this node.
-    pub(crate) async fn query(env: &Env, node: NodeId, publisher: &Publisher, peers: &Peers) -> Self {
+    pub(crate) async fn query(node: NodeId, publisher: &Publisher, peers: &Peers) -> Self {
         let others = peers.nodes().into_iter().filter(|other| *other != node);
         let pending = others.map(|other| async move {
             let deadline = report_deadline(&publisher.current(), other);
             let response = peers.call(other, Call::new(Method::DiskRooms, &(), deadline)).await;
             (other, response.and_then(|response| response.parse::<BTreeMap<DiskId, DiskCapacity>>(other)))
         });
-        let mut capacities = Self::of_node(env, node, publisher).await;
+        let mut capacities = Self::of_node(node, publisher).await;
         for (node, response) in join_all(pending).await {
             match response {
                 Ok(response) => {
@@ -72,8 +71,8 @@ impl DiskCapacities {
     }
 
     /// Returns the capacities of the local disks only. `node` is this node.
-    pub(crate) async fn of_node(env: &Env, node: NodeId, publisher: &Publisher) -> Self {
-        let own = own_capacities(env, publisher).await;
+    pub(crate) async fn of_node(node: NodeId, publisher: &Publisher) -> Self {
+        let own = own_capacities(publisher).await;
         Self(own.into_iter().map(|(disk, capacity)| (disk, (node, capacity))).collect())
     }
 
@@ -162,13 +161,12 @@ impl DiskCapacities {
 
 /// Reports the capacities of this node's disks.
 pub(crate) struct CapacityHandler {
-    pub(crate) env: Env,
     pub(crate) publisher: Arc<Publisher>,
 }
 
 impl Handler for CapacityHandler {
     fn handle(&self, _: NodeId, _: Call) -> HandlerFuture<'_> {
-        Box::pin(async { Some(Response::new(&own_capacities(&self.env, &self.publisher).await)) })
+        Box::pin(async { Some(Response::new(&own_capacities(&self.publisher).await)) })
     }
 }
 
@@ -186,13 +184,13 @@ impl Cluster {
 
     /// Returns the capacities of the disks of all nodes that respond.
     pub(crate) async fn capacities(&self) -> DiskCapacities {
-        let capacities = DiskCapacities::query(&self.env, self.node(), &self.publisher, &self.links.peers).await;
+        let capacities = DiskCapacities::query(self.node(), &self.publisher, &self.links.peers).await;
         self.availability_tracker.see_file_systems(&capacities);
         capacities
     }
 }
 
-async fn own_capacities(_env: &Env, publisher: &Publisher) -> BTreeMap<DiskId, DiskCapacity> {
+async fn own_capacities(publisher: &Publisher) -> BTreeMap<DiskId, DiskCapacity> {
     let mut capacities = BTreeMap::new();
     for disk in publisher.current().local_disks() {
         // A disk that cannot report its usage is treated as unresponsive.

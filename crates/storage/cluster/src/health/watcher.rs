@@ -47,7 +47,7 @@ impl Watcher {
     /// Creates the watcher, and makes the observations that need no other node.
     pub(crate) async fn begin(cluster: &Cluster) -> Self {
         let Cluster { env, publisher, availability_tracker: tracker, .. } = cluster;
-        if let Some(capacities) = with_timeout(env, DiskCapacities::of_node(env, cluster.node(), publisher)).await {
+        if let Some(capacities) = with_timeout(env, DiskCapacities::of_node(cluster.node(), publisher)).await {
             tracker.see_file_systems(&capacities);
         }
         let (probes, mut devices) = (DiskProbes::new(env.clone()), BTreeMap::new());
@@ -114,7 +114,7 @@ impl Watcher {
     async fn learn_file_systems(&self) {
         let mut topologies = self.publisher.subscribe();
         while topologies.wait_for(|topology| !self.tracker.has_file_systems(topology)).await.is_ok() {
-            let capacities = DiskCapacities::query(&self.env, self.node, &self.publisher, &self.peers).await;
+            let capacities = DiskCapacities::query(self.node, &self.publisher, &self.peers).await;
             self.tracker.see_file_systems(&capacities);
             self.env.clock.sleep(QUERY_INTERVAL).await;
         }

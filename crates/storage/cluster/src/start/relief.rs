@@ -64,11 +64,7 @@ impl Parts {
         let others = open.values().map(|disk| disk.path().to_path_buf()).collect();
         let disk = match site.disk().and_then(|disk| open.get(&disk)) {
             Some(disk) => disk.clone(),
-            None => {
-                let (env, path, config) = (self.env.clone(), site.path.clone(), self.disk_config.clone());
-                let formatted = site.disk();
-                self.env.blocking(move || admit(&env, &path, formatted, &config)).await?
-            }
+            None => admit(&self.env, &site.path, site.disk(), &self.disk_config).await?,
         };
         site.found = Found::Disk(disk.identity());
         open.insert(DiskId(disk.identity().disk_id), disk.clone());

@@ -98,7 +98,7 @@ impl Parts {
             server.register(&[Method::Gossip], Arc::new(gossip));
             server.register(&[Method::OldestReader], cluster.read_watermarks.clone());
             server.register(&[Method::ReadClock], Arc::new(ClockHandler::new(self.env.clock.clone())));
-            let capacities = CapacityHandler { env: self.env.clone(), publisher: cluster.publisher.clone() };
+            let capacities = CapacityHandler { publisher: cluster.publisher.clone() };
             cluster.node_queries.serve(&server);
             server.register(&[Method::Measure], cluster.speed_meter.clone());
             server.register(&[Method::AddDisk, Method::AddDiskOfKind], cluster.additions.clone());

@@ -325,14 +325,16 @@ impl Stream {
         (self.is_alive() && !self.closing).then(|| working.map(copy).collect())
     }
 
-    /// Lists those counted mirrors in `directories` that have every acknowledged record, and returns them.
+    /// Lists those mirrors in `directories` that are in service and have every acknowledged record. Returns them.
     pub(super) fn list(&mut self, directories: &[PathBuf]) -> Vec<PathBuf> {
         let was_kept = std::mem::replace(&mut self.is_kept, true);
         let mut listed = Vec::new();
         for member in self.members.iter_mut().filter(|member| member.state == MemberState::Counted) {
             member.is_listed |= !was_kept;
             let directory = member.mirror.directory();
-            if directories.iter().any(|wanted| wanted == directory) && self.acknowledged <= member.durable {
+            // The directory of a retired mirror may be emptied as soon as it is found unlisted.
+            let is_current = member.mirror.in_service() && self.acknowledged <= member.durable;
+            if is_current && directories.iter().any(|wanted| wanted == directory) {
                 if !std::mem::replace(&mut member.is_listed, true) {
                     member.latency = Duration::ZERO;
                 }

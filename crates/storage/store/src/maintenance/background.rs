@@ -60,7 +60,6 @@ impl Background {
     }
 }
 
-
 /// Scrubs all local disks concurrently, each at its own rate, when a pass is due or an operator requests one.
 async fn scrub(maintenance: Maintenance, job: JobHandle) {
     // Each disk is a part of the job, so that the other disks do not hide its failures.

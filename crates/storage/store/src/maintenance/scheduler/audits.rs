@@ -30,7 +30,12 @@ fn disks_to_count(maintenance: &Maintenance) -> (BTreeMap<DiskId, Option<usize>>
 
 /// Runs all shard audits: at the start, periodically, on request, when the disks change, and when one of the `repairs`
 /// finds the last audit outdated. An audit can take hours, so no other task waits for one.
-pub(super) async fn run(maintenance: Maintenance, job: JobHandle, audited: watch::Sender<()>, mut repairs: watch::Receiver<()>) {
+pub(super) async fn run(
+    maintenance: Maintenance,
+    job: JobHandle,
+    audited: watch::Sender<()>,
+    mut repairs: watch::Receiver<()>,
+) {
     let store = &maintenance.shared.store;
     let mut topologies = store.cluster().subscribe();
     let mut requests = maintenance.shared.heal_requests.subscribe();
