@@ -101,11 +101,11 @@ fn random_histories_on_a_full_disk_lose_nothing_and_keep_the_reserve() {
             let (disk, _) = open(&files);
             run(async {
                 for number in life * 100..(life + 1) * 100 {
-                    let size = 100 + below(20_000) as usize;
+                    let size = 100 + usize::try_from(below(20_000)).unwrap();
                     while let Err(error) = disk.append(shard(number, 1, size)).await {
                         assert!(matches!(error, Error::Full { .. }), "seed {seed}: {error}");
                         assert!(500_000 < stored.values().sum::<usize>(), "seed {seed}: the disk stays full");
-                        let victim = *stored.keys().nth(below(stored.len() as u64) as usize).unwrap();
+                        let victim = *stored.keys().nth(usize::try_from(below(stored.len() as u64)).unwrap()).unwrap();
                         disk.delete(vec![identity(victim)]).await.unwrap();
                         stored.remove(&victim);
                         disk.compact().await.unwrap();
