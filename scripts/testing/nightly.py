@@ -24,6 +24,7 @@ SWEEPS = [
     (200, "--seed 1 --careless"),
     (1000, "--seed 1 --seconds 4 --promise"),
     (100, "--seed 1 --sick-disks"),
+    (100, "--seed 1 --risk"),
 ]
 # The exit code by which a script reports that it could not do its check.
 SKIPPED = 77

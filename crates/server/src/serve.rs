@@ -93,7 +93,7 @@ pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<Ex
         while serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await? == End::Again {
             // A restart would choose other ports.
             anyhow::ensure!(!config.is_ephemeral, "writes to the temporary directory failed: check its free space");
-            tracing::warn!("disks are available again: restarting from the stored state");
+            tracing::warn!("restarting from the stored state");
             // The cluster exists now, and `--init` would be refused.
             if let Some(node) = config.cluster.node.as_mut().filter(|node| node.entry == Entry::Init) {
                 node.entry = Entry::Member { seeds: Vec::new() };
@@ -146,7 +146,16 @@ async fn serve(
     // The listeners start before the cluster, so the server supplies the node's registry.
     let jobs = config.cluster.jobs.get_or_insert_with(|| Jobs::new(&env)).clone();
     let mut started = Started { tasks: Tasks::new(jobs), stack: None };
-    let end = run_node(env, &mut started, signals, config, metrics, resources).await;
+    let files = env.files.clone();
+    let missed_deadlines = files.missed_deadlines();
+    let end = match run_node(env, &mut started, signals, config, metrics, resources).await {
+        // Hung disks often respond again, and a start waits for them.
+        Err(error) if started.stack.is_some() && missed_deadlines < files.missed_deadlines() => {
+            tracing::error!(error = format!("{error:#}"), "the node has failed after a disk stopped responding");
+            Ok(End::Again)
+        }
+        end => end,
+    };
     let stopped = started.tasks.stop().await;
     let closed = match started.stack {
         // An interrupted start may lack a quorum, for which closing would wait. It has acknowledged no request.
@@ -342,17 +351,9 @@ async fn wait_for_end(config: &Config, tasks: &mut Tasks, stack: &Stack, signals
     // Each commit wakes this future. On the main thread, that would cost two context switches.
     let (cluster, (report, failed)) = (stack.cluster.clone(), tokio::sync::oneshot::channel());
     tasks.service("node-failure", |_| async move { drop(report.send(cluster.failed().await)) });
-    let files = LocalMetadata::of(&stack.cluster).files();
-    let missed_deadlines = files.missed_deadlines();
     let end = tokio::select! {
         () = signals.wait_for_end(&stack.maintenance) => Ok(End::Asked),
-        // Hung disks often respond again, and a start waits for them.
-        Ok(failure) = failed => if missed_deadlines < files.missed_deadlines() {
-            tracing::error!(%failure, "the node has failed after a disk stopped responding");
-            Ok(End::Again)
-        } else {
-            Err(failure)
-        },
+        Ok(failure) = failed => Err(failure),
         () = stack.cluster.writable_again() => Ok(End::Again),
     };
     tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process immediately");

@@ -49,8 +49,8 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
     sick_disks: bool,
     /// Fail disks of one node while it rebuilds or rebalances, and check that repair proceeds in the order of risk.
-    #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
-    #[arg(conflicts_with = "sick_disks")]
+    #[arg(long, conflicts_with = "sick_disks")]
+    #[arg(conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
     risk: bool,
     /// Print every event of the simulation run. Ignored with --cuts, or if --runs is above 1.
     #[arg(long)]

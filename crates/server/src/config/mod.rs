@@ -141,9 +141,9 @@ impl Config {
         let checked =
             Settings::load(arguments, files).and_then(|(settings, minio)| Ok((settings.check(files)?, minio)));
         let (mut config, minio) = checked.inspect_err(|_| unknown_variables.iter().for_each(UnknownVariable::print))?;
-        if let Some(directory) =
-            config.cluster.disks.iter().find_map(|disk| crate::ephemeral::enclosing_directory(disk))
-        {
+        // This search bypasses `files`, so it would wait for a hung disk without a deadline.
+        let mut responsive = config.cluster.disks.iter().filter(|disk| !files.watch(disk).is_missed());
+        if let Some(directory) = responsive.find_map(|disk| crate::ephemeral::enclosing_directory(disk)) {
             return Err(Error::EphemeralDisk { directory });
         }
         if let Some(directory) = environment().get(packaged::STATE_DIRECTORY) {

@@ -19,6 +19,9 @@ pub(super) fn check(state_directory: &Path, disks: &[PathBuf], files: &dyn Files
     let path = state_directory.join("data");
     let has_secret = |name: &&str| files.exists(&path.join(name)).unwrap_or(false);
     let has_store = [ROOT.file_name, MASTER.file_name].iter().any(has_secret);
-    let is_empty = |disk: &PathBuf| files.list(disk).unwrap_or_default().is_empty();
+    let is_empty = |disk: &PathBuf| match files.list(disk) {
+        Ok(names) => names.is_empty(),
+        Err(error) => error.kind() != std::io::ErrorKind::TimedOut,
+    };
     if has_store && disks.iter().all(is_empty) { Err(Error::StoreLeftBehind { path }) } else { Ok(()) }
 }

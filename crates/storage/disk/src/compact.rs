@@ -72,6 +72,9 @@ impl Compactor {
         let paced_until = self.clock.monotonic() + PACED_TIME_MAX;
         let small_count = self.device.extent_uses().iter().filter(|it| self.is_small(it) && !it.is_damaged).count();
         loop {
+            if self.device.has_waiting_sweep() {
+                return Ok(removed);
+            }
             let available = self.measure_available();
             let mut candidates = self.device.extent_uses();
             candidates.retain(|it| !it.is_damaged && self.fits(it, available));

@@ -24,6 +24,8 @@ pub(crate) struct Demand {
     pub(crate) floor: AtomicU64,
     /// Whether space was short at the last measurement.
     pub(crate) is_short: AtomicBool,
+    /// The number of sweeps that wait for the maintenance worker.
+    pub(crate) waiting_sweeps: AtomicU64,
     pub(crate) turn: Mutex<CompactionTurn>,
     quiet: Mutex<Quiet>,
 }
@@ -69,6 +71,11 @@ impl Device {
     pub(crate) fn is_idle(&self) -> bool {
         let quiet = self.demand.quiet.lock();
         quiet.is_idle && quiet.start.is_some_and(|(before, _)| before == self.request_count())
+    }
+
+    /// Returns whether a sweep waits for the maintenance worker. Its caller has a deadline.
+    pub(crate) fn has_waiting_sweep(&self) -> bool {
+        0 < self.demand.waiting_sweeps.load(Ordering::Relaxed)
     }
 
     fn request_count(&self) -> u64 {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use env::{File, Files, OpenMode};
 
+use crate::commit::is_full;
 use crate::extent::Extent;
 use crate::frame::Frame;
 use crate::{Error, Result};
@@ -214,7 +215,13 @@ impl ExtentLog {
         if self.used <= 4 * needed + SPARE_ENTRIES {
             return Ok(());
         }
-        *self = Self::create(files, directory, self.disk_id, history)?;
+        match Self::create(files, directory, self.disk_id, history) {
+            // A full disk must open. The new file has not replaced the log, and a later attempt removes a leftover.
+            Err(Error::Io { path, source, .. }) if is_full(&source) && path.ends_with(NEW_NAME) => {
+                drop(files.remove(&path));
+            }
+            created => *self = created?,
+        }
         Ok(())
     }
 

@@ -84,7 +84,10 @@ impl Maintainer {
                     let _ = done.send(result);
                 }
                 MaintenanceTask::Sweep(last, done) => {
+                    self.device.demand.waiting_sweeps.fetch_sub(1, Ordering::Relaxed);
                     let _ = done.send(self.compactor.sweep(last).await);
+                    // The work that has given way to the sweep continues.
+                    self.wakeup.now();
                 }
                 MaintenanceTask::Close(done) => {
                     let _ = done.send(self.keep_index());
@@ -124,7 +127,7 @@ impl Maintainer {
         loop {
             let merged = self.device.index.merge_next(&self.device.extents);
             removed += self.compactor.run().await?;
-            if !self.device.indexed(merged)? {
+            if !self.device.indexed(merged)? || self.device.has_waiting_sweep() {
                 return Ok(removed);
             }
         }

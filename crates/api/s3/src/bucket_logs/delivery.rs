@@ -69,7 +69,7 @@ impl Frontend {
     }
 
     /// Delivers a batch of access log lines as one object. Returns the batch if the failure is retryable.
-    /// Any failure becomes the result of the `round`.
+    /// Only such a failure becomes the result of the `round`, because the bucket's owner causes the others.
     async fn deliver_part(&self, batch: Batch, round: &mut std::result::Result<(), String>) -> Option<Batch> {
         let Batch { bucket, lines } = &batch;
         let outcome = self.deliver(bucket, lines).await;
@@ -77,13 +77,16 @@ impl Frontend {
             let (name, target) = (bucket.name.as_str(), bucket.logging.target.as_str());
             tracing::warn!(bucket = name, target, lines = lines.len(), %error, "cannot deliver a bucket access log");
             metrics::counter!("stonecrop_bucket_log_failures_total").increment(1);
-            *round = Err(format!("bucket {name}: {error}"));
         }
-        match outcome.map_err(|error| error.code()) {
+        match outcome.map_err(|error| (error.code(), error)) {
             Ok(()) => count("delivered", lines.len()),
-            Err(
+            Err((
                 ErrorCode::ServiceUnavailable | ErrorCode::SlowDown | ErrorCode::StorageFull | ErrorCode::InternalError,
-            ) => return Some(batch),
+                error,
+            )) => {
+                *round = Err(format!("bucket {}: {error}", bucket.name));
+                return Some(batch);
+            }
             Err(_) => count("refused", lines.len()),
         }
         self.logs.settle(batch.size());

@@ -41,14 +41,18 @@ pub(crate) fn start(group: &Group, catalog: Arc<Catalog>, pass_size: usize) {
 /// Visits all buckets, and sets the time of the next scan.
 async fn scan(catalog: &Catalog, pass: &mut Pass, pass_size: usize) -> Result<()> {
     let (mut buckets, mut wait, mut failing_count) = (catalog.store.buckets().visit_configured(), SCAN_INTERVAL, 0_u32);
+    let started_millis = catalog.env.clock.now().0;
     while catalog.store.warehouses().confirmed_time().0 != 0
         && let Some(bucket) = buckets.next().await?
     {
         match visit(catalog, &bucket, pass_size).await {
             Ok(status) => {
                 wait = wait.min(due_in(catalog, &status));
-                if status.settings.enabled && status.last_run.is_some_and(|run| 0 < run.failed_tables) {
-                    pass.fail_bucket(&bucket.name, "the last run has failed for some tables");
+                if let Some(run) = status.last_run.filter(|run| status.settings.enabled && 0 < run.failed_tables) {
+                    // Later scans find the same result, which is no further failure.
+                    if started_millis <= run.finished_millis {
+                        pass.fail_bucket(&bucket.name, "the last run has failed for some tables");
+                    }
                     failing_count += 1;
                 }
             }

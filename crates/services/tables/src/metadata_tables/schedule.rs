@@ -159,7 +159,10 @@ impl Scan {
         }
         self.hourly.insert(update.source.id, hourly);
         if let TableStatus::Failed { message, .. } = &status {
-            pass.fail_bucket(&update.source.name, message);
+            // Until the next attempt is due, scans find the same status, which is no further failure.
+            if is_due {
+                pass.fail_bucket(&update.source.name, message);
+            }
             self.failing_count += 1;
         }
         update.store_status(status).await

@@ -142,7 +142,7 @@ impl Monitor {
         let mirrored = mirrored.await;
         close_disks([disk]).await;
         // Even after a failure, a witness belongs to the node.
-        if self.witnesses.is_witness(id) {
+        if mirrored.is_ok() || self.witnesses.is_witness(id) {
             self.disks.expect_added(id, kind);
             if !self.directories.contains(&site.path) {
                 self.directories.push(site.path.clone());

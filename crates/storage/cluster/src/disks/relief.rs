@@ -81,6 +81,7 @@ impl Relief<'_> {
             self.witnesses.enlist(id, place).await;
         }
         if !self.witnesses.is_witness(id) {
+            self.witnesses.delist(id).await;
             return Err(failed("the disk cannot record an epoch").into());
         }
         if !self.has_mirror_on(&path) {

@@ -138,6 +138,16 @@ impl Witnesses {
         .await;
     }
 
+    /// Gives up on `disk`, if it was enlisted and no update has included it.
+    pub(crate) async fn delist(&self, disk: DiskId) {
+        self.wish(|wish| {
+            if wish.enlisted.remove(&disk).is_some() {
+                wish.disks.remove(&disk);
+            }
+        })
+        .await;
+    }
+
     /// Returns the directories of the witnesses that were added at run time.
     pub(crate) fn added(&self) -> BTreeMap<DiskId, Place> {
         let mut places = self.standing.borrow().committed.places.clone();

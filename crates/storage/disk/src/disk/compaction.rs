@@ -44,6 +44,7 @@ impl Disk {
     pub async fn sweep(&self, last: u32) -> Result<SweepStep> {
         self.device.health.require_service()?;
         let (done, receiver) = oneshot::channel();
+        self.device.demand.waiting_sweeps.fetch_add(1, Ordering::Relaxed);
         self.maintenance.push(MaintenanceTask::Sweep(last, done)).map_err(|_| self.stopped())?;
         self.outcome(receiver).await
     }

@@ -69,6 +69,8 @@ fn a_sweep_includes_the_open_extent_and_deferred_ones_and_a_second_one_copies_no
 #[test]
 fn compaction_starts_at_the_floor_of_the_metadata_and_copies_nothing_without_room() {
     let files = formatted(1);
+    // The disk's own reserve is then 2 MiB.
+    files.set_capacity(path(), 128 << 20);
     run(async {
         let disk = with_a_fifth_deleted(&files).await;
         files.set_capacity(path(), files.used(path()) + (8 << 20));

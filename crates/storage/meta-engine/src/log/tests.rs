@@ -434,6 +434,16 @@ fn a_mirror_joins_while_the_log_is_written() {
 }
 
 #[test]
+fn a_join_fails_if_the_new_disk_has_no_space_for_a_segment() {
+    let files = new_files(2, 1);
+    let (log, _) = open(&files, &directories(1), 1).unwrap();
+    let newcomer = Mirror::vacant(&env_of(&files, 1), directories(2)[1].clone()).unwrap();
+    files.set_capacity(Path::new("/disk1"), 0);
+    assert!(block_on(log.join(&newcomer)).is_err());
+    assert_eq!(run(&log, Model::default(), 0..10).1, 10);
+}
+
+#[test]
 fn a_joining_mirror_does_not_revive_a_log_whose_last_mirror_has_failed() {
     let env = env_of(&new_files(2, 1), 1);
     let [last, newcomer] = [0, 1].map(|disk| Mirror::vacant(&env, directories(2)[disk].clone()).unwrap());

@@ -232,8 +232,10 @@ impl Writer {
     /// Waits for new work or `WATCH_INTERVAL` while the disk is full. Returns whether to retry creating the log
     /// segment. There is no retry once two other mirrors have its record `last`.
     async fn wait_for_space(&mut self, last: Sequence) -> bool {
-        let is_needed = |state: &State| {
-            self.mirror.in_service() && state.stream.is_wanted(self.id) && !state.stream.is_mirrored(last)
+        // A joining mirror gives up at once, because the join and the queue would wait for it.
+        let is_needed = |State { stream, .. }: &State| {
+            let is_member = stream.is_counted(self.id) && stream.is_wanted(self.id);
+            self.mirror.in_service() && is_member && !stream.is_mirrored(last)
         };
         let mut work = std::pin::pin!(self.shared.work.notified());
         // Register for the notification before checking, so that the progress of another mirror is not missed.

@@ -76,7 +76,8 @@ impl VersionCursor {
 
     /// Decodes a cursor. Returns `None` for bytes that [`VersionCursor::encode`] does not produce.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        postcard::from_bytes(bytes).ok()
+        // Release 0.7 omits the last field. Postcard ignores a byte that is left over.
+        postcard::from_bytes(&[bytes, &[0]].concat()).ok()
     }
 }
 

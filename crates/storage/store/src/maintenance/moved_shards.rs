@@ -42,7 +42,10 @@ pub(super) async fn run(search: OrphanSearch, job: JobHandle) {
         moved.note_changes();
         if !moved.pending.is_empty() {
             let started = clock.monotonic();
-            job.report(moved.sweep().await);
+            match moved.sweep().await {
+                Ok(false) => job.stand_by(),
+                swept => drop(job.report(swept)),
+            }
             clock.sleep((clock.monotonic().saturating_sub(started) * PAUSE_FACTOR).max(PAUSE_MIN)).await;
         } else if topologies.changed().await.is_err() {
             return;
@@ -68,10 +71,11 @@ impl MovedShards {
         has_changed
     }
 
-    /// Examines the shards of the pending slots. They stay pending during a hold and after an error.
-    async fn sweep(&mut self) -> Result<()> {
+    /// Examines the shards of the pending slots. They stay pending after an error, and during a hold, which returns
+    /// `false`.
+    async fn sweep(&mut self) -> Result<bool> {
         if self.search.hold.is_held().await? {
-            return Ok(());
+            return Ok(false);
         }
         for (id, slots) in &self.pending {
             let disk = local(&self.search.store.cluster().topology(), *id);
@@ -84,7 +88,7 @@ impl MovedShards {
             // The search skips a group that changes while it is examined.
             swept.into_iter().for_each(|(disk, slots)| self.pending.entry(disk).or_default().extend(slots));
         }
-        Ok(())
+        Ok(true)
     }
 
     async fn sweep_disk(&self, disk: &Arc<Disk>, slots: &Slots) -> Result<()> {

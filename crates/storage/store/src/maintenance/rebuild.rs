@@ -59,6 +59,8 @@ pub(super) struct SlotScan {
     /// The missing shards that were left to other scans.
     left: BTreeMap<Reason, Tally>,
     after: Option<WriteId>,
+    /// Whether the last page has been read. New writes keep following it, and the epoch fence covers them.
+    has_ended: bool,
     only_verifies: bool,
 }
 
@@ -66,7 +68,14 @@ impl SlotScan {
     /// Returns a scan for work, or `None` if no local slot is open.
     pub(super) fn filling(store: &Store) -> Option<Self> {
         let open = Some(open_slots(&store.cluster().topology())).filter(|open| !open.is_empty())?;
-        Some(Self { open, incomplete: BTreeSet::new(), left: BTreeMap::new(), after: None, only_verifies: false })
+        Some(Self {
+            open,
+            incomplete: BTreeSet::new(),
+            left: BTreeMap::new(),
+            after: None,
+            has_ended: false,
+            only_verifies: false,
+        })
     }
 
     /// Returns a scan that only settles the complete slots, or `None` if no local slot is open.
@@ -88,7 +97,7 @@ impl SlotScan {
             repairer.stray_deletion.outlast().await;
         }
         let mut segments = SegmentScan::after(store, self.after);
-        let page = segments.next_page().await?;
+        let page = if self.has_ended { Vec::new() } else { segments.next_page().await? };
         let Some(last) = page.last() else {
             // The scan for the first rank counts the remaining work, because it runs after every change.
             if rank == Rank::URGENT && !self.only_verifies {
@@ -97,6 +106,7 @@ impl SlotScan {
             return self.settle(store).await.map(|()| Found::default());
         };
         self.after = Some(last.write_id);
+        self.has_ended = segments.has_ended();
         // The remaining work is published only when the unreadable stripes have been reported.
         let mut found = Found { has_more: true, awaits_tasks: segments.has_ended(), ..Found::default() };
         for segment in page.into_iter().map(Arc::new) {

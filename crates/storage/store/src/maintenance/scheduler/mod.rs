@@ -7,7 +7,7 @@
 //!
 //! Invariants:
 //!
-//! * No stripe is started while an earlier lane has stripes to start or is searching for them.
+//! * No stripe is started while a more urgent lane has stripes to start or is searching for them.
 //! * The loop never waits for a search, a stripe or the rate limit alone, so it always notices more urgent work.
 //! * A lane rests in proportion to the time that it has spent in vain, so failing work leaves time for later lanes.
 
@@ -18,14 +18,13 @@ mod rate_limit;
 mod schedule;
 mod search;
 
-use jobs::Group;
+use jobs::{Group, JobHandle};
 use tokio::sync::{mpsc, watch};
 
 use self::outlook::Outlook;
 pub(super) use self::rate_limit::RateLimit;
 pub(super) use self::schedule::{STRIPES_AT_ONCE, Schedule};
 pub(super) use self::search::{Found, Rank, Source, StripeTask};
-use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::shards::FaultyStripe;
 
@@ -33,33 +32,25 @@ use crate::shards::FaultyStripe;
 pub(super) fn start(group: &Group, maintenance: &Maintenance, faults: mpsc::Receiver<FaultyStripe>) {
     let (repaired, audited) = (watch::Sender::new(()), watch::Sender::new(()));
     let (repairs, audits) = (repaired.subscribe(), audited.subscribe());
-    group.service("repair", |job| {
-        let mut has_failed = false;
-        let end_round = move |result: Result<()>| {
-            // The end of a round with an error is no success.
-            if !std::mem::replace(&mut has_failed, result.is_err()) || result.is_err() {
-                job.report(result);
-            }
-            repaired.send_replace(());
-        };
-        serve(maintenance.clone(), faults, audits, end_round)
-    });
+    group.service("repair", |job| serve(maintenance.clone(), job, faults, audits, repaired));
     group.service("shard-audit", |job| audits::run(maintenance.clone(), job, audited, repairs));
 }
 
 /// Serves all sources of work: periodically, on request, when the topology changes, and after the `audits` that expect
-/// missing shards. Calls `end_round` with each error, and whenever all work that can be done is finished.
+/// missing shards. Notifies `repaired` after each error, and whenever all work that can be done is finished.
 async fn serve(
     maintenance: Maintenance,
+    job: JobHandle,
     mut faults: mpsc::Receiver<FaultyStripe>,
     mut audits: watch::Receiver<()>,
-    mut end_round: impl FnMut(Result<()>),
+    repaired: watch::Sender<()>,
 ) {
     let cluster = maintenance.shared.store.cluster();
     let (mut topologies, mut paused) = (cluster.subscribe(), cluster.subscribe_paused_work());
     let mut requests = maintenance.shared.heal_requests.subscribe();
     let mut outlook = Outlook::of(cluster);
     let mut schedule = Schedule::continuous(maintenance.repairer().clone(), maintenance.packer().clone());
+    let mut has_failed = false;
     loop {
         let takes_fault = schedule.takes_fault();
         tokio::select! {
@@ -74,7 +65,18 @@ async fn serve(
                 }
             }
             Some(faulty) = faults.recv(), if takes_fault => schedule.add_fault(faulty),
-            ended = schedule.advance() => ended.into_iter().for_each(&mut end_round),
+            ended = schedule.advance() => match ended {
+                Some(result) => {
+                    // The end of a round with an error is no success.
+                    if !std::mem::replace(&mut has_failed, result.is_err()) || result.is_err() {
+                        job.report(result);
+                    }
+                    repaired.send_replace(());
+                }
+                // A round can last days, and its transient errors must not add up.
+                None if schedule.is_working() => job.succeed(),
+                None => {}
+            },
         }
     }
 }

@@ -143,6 +143,12 @@ impl Schedule {
         self.handle(event).err().map(Err)
     }
 
+    /// Returns whether a pass in progress has placed shards, and no search is failing.
+    pub(super) fn is_working(&self) -> bool {
+        let passes = || self.lanes.values().filter_map(|lane| lane.pass.as_ref());
+        passes().any(|pass| 0 < pass.progress.repaired_shards) && passes().all(|pass| pass.retry_delay.is_zero())
+    }
+
     fn now(&self) -> Duration {
         self.repairer.store.env().clock.monotonic()
     }
@@ -156,11 +162,14 @@ impl Schedule {
         let mut deadline;
         loop {
             deadline = self.wake_periodic(now);
-            let mut has_turn = true;
+            let mut busy_rank = None;
             for id in Vec::from_iter(self.lanes.keys().copied()) {
-                if has_turn {
+                // Writes that skip a slow disk keep refilling the repair index, so slots of equal risk do not wait.
+                if busy_rank.is_none_or(|rank| id == (rank, Source::Slots)) {
                     self.begin_if_due(id, now);
-                    has_turn = self.serve(id, now, &mut deadline);
+                    if !self.serve(id, now, &mut deadline) {
+                        busy_rank = Some(id.0);
+                    }
                 }
             }
             if !self.end_passes(now) {
@@ -219,7 +228,8 @@ impl Schedule {
     fn serve(&mut self, id @ (rank, source): LaneId, now: Duration, deadline: &mut Option<Duration>) -> bool {
         let mut wait_until = |time: Duration| *deadline = Some(deadline.map_or(time, |other| other.min(time)));
         // Less urgent stripes do not count, so that slow ones cannot delay this lane.
-        let earlier = self.lanes.iter().filter(|((other, _), _)| *other <= rank);
+        let counts = |other: LaneId| other.0 < rank || other == id || (other.0 == rank && source != Source::Slots);
+        let earlier = self.lanes.iter().filter(|(other, _)| counts(**other));
         let mut running_count: usize = earlier.filter_map(|(_, lane)| Some(lane.pass.as_ref()?.running_count)).sum();
         let Some(pass) = self.lanes.get_mut(&id).and_then(|lane| lane.pass.as_mut()) else { return true };
         let (paused, limit) = (self.repairer.store.cluster().paused_work(), &self.repairer.rate_limit);
