@@ -70,6 +70,9 @@ pub(crate) struct Monitor {
     pub(crate) scrub_at: Duration,
     /// When the metadata log is next scrubbed, on the monotonic clock.
     pub(crate) reread_at: Duration,
+    /// The errors of the last scrub of a pack and of the log. The monitor's rounds fail while there is one.
+    pub(crate) pack_scrub_error: Option<String>,
+    pub(crate) log_scrub_error: Option<String>,
     /// When a full disk may next cause a collection of the metadata, on the monotonic clock.
     pub(crate) reclaim_at: Duration,
     /// The turn to compact on each file system, by its device number.
@@ -99,9 +102,12 @@ impl Monitor {
     pub(crate) async fn run(mut self, job: jobs::JobHandle, mut stopping: watch::Receiver<bool>) {
         loop {
             let looked = self.look().await;
-            job.record(&looked);
-            if let Err(error) = looked {
+            if let Err(error) = &looked {
                 tracing::error!(%error, "disk monitoring failed: retrying later");
+            }
+            match self.pack_scrub_error.as_ref().or(self.log_scrub_error.as_ref()).filter(|_| looked.is_ok()) {
+                Some(error) => job.fail(error),
+                None => job.record(&looked),
             }
             let addition = tokio::select! {
                 biased;
@@ -166,17 +172,22 @@ impl Monitor {
         if now < self.scrub_at {
             return;
         }
+        self.pack_scrub_error = None;
         let engine = self.consensus.engine().clone();
         let pack_count = match self.probes.run(Path::new("metadata"), move || engine.scrub_next()).await {
             Some(Ok(Some(found))) => {
                 if 0 < found.damaged {
                     tracing::warn!(found.damaged, found.lost, "metadata scrub found corruption");
                 }
+                if 0 < found.lost {
+                    self.pack_scrub_error = Some("metadata pages are corrupt in every local copy".to_owned());
+                }
                 u32::try_from(found.pack_count).unwrap_or(u32::MAX)
             }
             Some(Ok(None)) | None => 1,
             Some(Err(error)) => {
                 tracing::error!(%error, "metadata scrub failed");
+                self.pack_scrub_error = Some(format!("metadata scrub failed: {error}"));
                 1
             }
         };
@@ -191,11 +202,15 @@ impl Monitor {
             return;
         }
         self.reread_at = now + self.config.log_reread_period;
+        self.log_scrub_error = None;
         self.witnesses.renew().await;
         match with_timeout(&self.env, self.consensus.engine().reread_log()).await {
             Some(Ok(0)) => {}
             Some(Ok(damaged)) => tracing::warn!(damaged, "metadata log scrub found and repaired corruption"),
-            Some(Err(error)) => tracing::error!(%error, "metadata log scrub failed: the log is not intact"),
+            Some(Err(error)) => {
+                tracing::error!(%error, "metadata log scrub failed: the log is not intact");
+                self.log_scrub_error = Some(format!("the metadata log is not intact: {error}"));
+            }
             None => tracing::warn!("metadata log scrub timed out"),
         }
     }

@@ -314,6 +314,8 @@ impl Parts {
             leftovers: BTreeSet::new(),
             scrub_at: self.env.clock.monotonic() + SCRUB_INTERVAL_MIN,
             reread_at: self.env.clock.monotonic() + self.config.log_reread_period,
+            pack_scrub_error: None,
+            log_scrub_error: None,
             reclaim_at: Duration::ZERO,
             turns: BTreeMap::new(),
             probes: DiskProbes::new(self.env.clone()),

@@ -238,13 +238,14 @@ impl MetaEngine {
         let worker = env.spawn.worker("meta-worker".to_owned(), Box::pin(worker.run()));
         let log = core.log.clone();
         let lookahead = Mutex::new(Lookahead::new(core.prefetcher.clone(), Priority::Apply));
+        let scrubbed = Mutex::new(scrub::random_start(env, &core.current()));
         Ok(Opened {
             engine: Arc::new(Self {
                 env: env.clone(),
                 core,
                 jobs,
                 worker: Mutex::new(Some(worker)),
-                scrubbed: Mutex::new(PackId(0)),
+                scrubbed,
                 lookahead,
             }),
             log,

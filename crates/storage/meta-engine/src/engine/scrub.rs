@@ -2,6 +2,7 @@
 
 use std::ops::Bound;
 
+use env::Env;
 use prolly::{PackId, SealedPack};
 
 use super::layers::Layers;
@@ -19,6 +20,14 @@ pub struct MetaScrub {
     pub damaged: u64,
     /// Number of pages and values in the pack of which no copy is intact.
     pub lost: u64,
+}
+
+/// Returns the pack after which a process begins to scrub. It is random, so that a node that restarts more often than a
+/// pass takes still reaches all packs.
+pub(super) fn random_start(env: &Env, layers: &Layers) -> PackId {
+    let packs = layers.base.packs();
+    let position = env.random_u128().checked_rem(packs.len() as u128).and_then(|it| usize::try_from(it).ok());
+    position.and_then(|position| packs.keys().nth(position).copied()).unwrap_or(PackId(0))
 }
 
 /// Verifies the pack after `last`, wrapping around to the first pack, and advances `last` even if that fails. Returns

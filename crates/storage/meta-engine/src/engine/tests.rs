@@ -460,6 +460,19 @@ fn scrubbing_finds_and_heals_rot_before_anything_reads_it() {
 }
 
 #[test]
+fn processes_that_each_scrub_one_pack_do_not_all_scrub_the_same() {
+    let (files, all) = (filled(1, 1), directories(1));
+    let scrub_one = |seed| {
+        let opened = open(&files, &all, seed).unwrap();
+        opened.engine.scrub_next().unwrap().unwrap();
+        block_on(opened.engine.close());
+        *opened.engine.scrubbed.lock()
+    };
+    let first = scrub_one(2);
+    assert!((3..30).any(|seed| scrub_one(seed) != first));
+}
+
+#[test]
 fn scrubbing_passes_an_unreadable_first_pack_after_it_wraps_around() {
     let (files, all) = (filled(1, 1), directories(1));
     let opened = open(&files, &all, 2).unwrap();

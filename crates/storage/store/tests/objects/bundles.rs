@@ -380,7 +380,7 @@ async fn a_backlog_is_packed_on_disks_that_refuse_new_shards_for_the_sake_of_the
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn sparse_bundles_are_rewritten_on_disks_that_refuse_new_shards() {
+async fn bundles_with_few_dead_members_are_rewritten_on_disks_that_refuse_new_shards() {
     let files = SimFiles::new(1);
     for path in (0..6).map(disk_path) {
         files.mount(&path);
@@ -401,7 +401,7 @@ async fn sparse_bundles_are_rewritten_on_disks_that_refuse_new_shards() {
     }
     let mut topologies = node.cluster.subscribe();
     topologies.wait_for(|topology| topology.disks().values().any(|disk| disk.state().is_full())).await.unwrap();
-    node.delete_numbered(0..WIDTH / 2).await;
+    node.delete_numbered(0..WIDTH / 8).await;
     assert_eq!(node.rewrite_bundles(BundleSelection::Due).await, 1);
-    node.assert_numbered(WIDTH / 2..WIDTH).await;
+    node.assert_numbered(WIDTH / 8..WIDTH).await;
 }

@@ -38,7 +38,7 @@ const DELETION_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BundleSelection {
     /// The bundles of which a third is dead, those with a member that has been dead for the maximum age, and those with
-    /// a dead member and an unreadable stripe.
+    /// a dead member and an unreadable stripe. While writes are refused for space, it selects the same as `All`.
     Due,
     /// The bundles that have any dead member.
     All,
@@ -71,7 +71,7 @@ impl Packer {
         if bundling.is_none_or(|totals| totals.dead_bytes == 0) {
             return Ok(Rewritten::default());
         }
-        self.search(selection, Caller::Operator, &mut Duration::default()).await
+        self.search(selection.max(self.demanded_selection().await), Caller::Operator, &mut Duration::default()).await
     }
 
     /// Starts the job that rewrites the due bundles on the leader: after members have died, and periodically.
@@ -85,34 +85,45 @@ impl Packer {
         );
     }
 
+    /// Returns the selection that the free space demands.
+    async fn demanded_selection(&self) -> BundleSelection {
+        let cluster = self.store().cluster();
+        let has_full_disk = cluster.topology().disks().values().any(|disk| disk.state().is_full());
+        match has_full_disk && cluster.shard_capacity().await.available == 0 {
+            true => BundleSelection::All,
+            false => BundleSelection::Due,
+        }
+    }
+
     fn watch_period(&self) -> Duration {
         WATCH_PERIOD.min(self.store().config().rewrite_pause_min)
     }
 
-    /// Searches if the dead bytes differ from those that the last complete search has `seen`, or a search is `due`.
-    async fn rewrite_if_due(&self, pass: &mut Pass, seen: &mut Option<u64>, due: &mut Duration) -> Result<()> {
+    /// Searches if the garbage differs from what the last complete search has `seen`, or a search is `due`.
+    async fn rewrite_if_due(&self, pass: &mut Pass, seen: &mut Option<Garbage>, due: &mut Duration) -> Result<()> {
         let (config, earlier) = (self.store().config(), seen.take());
         let totals = Some(self.report().await?).filter(|totals| totals.is_bundling && self.may_run());
         let Some(dead_bytes) = totals.map(|totals| totals.dead_bytes) else {
             pass.stand_by();
             return Ok(());
         };
+        let selection = if dead_bytes == 0 { BundleSelection::Due } else { self.demanded_selection().await };
         if *due <= self.monotonic() {
             self.rewind().await;
-        } else if earlier == Some(dead_bytes) {
+        } else if earlier == Some((dead_bytes, selection)) {
             *seen = earlier;
             return Ok(());
         }
         let (started, mut productive) = (self.monotonic(), Duration::ZERO);
         let result = match dead_bytes {
             0 => Ok(Rewritten::default()),
-            _ => self.search(BundleSelection::Due, Caller::Background, &mut productive).await,
+            _ => self.search(selection, Caller::Background, &mut productive).await,
         };
         let spent = self.monotonic().saturating_sub(started + productive);
         let age = config.bundles.dead_age_max;
         *due = self.monotonic() + (spent * PAUSE_FACTOR_IDLE).clamp(age / IDLE_SHARE_MIN, age / IDLE_SHARE_MAX);
         let is_finished = result.as_ref().is_ok_and(|rewritten| rewritten.unreadable == 0);
-        *seen = is_finished.then_some(dead_bytes);
+        *seen = is_finished.then_some((dead_bytes, selection));
         let pause_min = if is_finished { Duration::ZERO } else { config.rewrite_pause_min };
         let pause = (spent * PAUSE_FACTOR_MIN).clamp(pause_min, pause_min.max(age / IDLE_SHARE_MAX));
         pass.next_in(pause + self.watch_period());
@@ -196,5 +207,8 @@ impl Packer {
         self.store().metadata().query(select).await
     }
 }
+
+/// The dead bytes in bundles, and the selection that applies to them.
+type Garbage = (u64, BundleSelection);
 
 type Page = (Vec<(BundleId, u64)>, Option<BundleId>);
