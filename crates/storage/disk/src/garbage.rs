@@ -17,6 +17,8 @@ const DEAD_SHARE: u64 = 256;
 const OPEN_GAIN_MIN: u64 = 1 << 20;
 /// Otherwise, the least garbage that counts is `OPEN_GAIN_MIN` divided by this number.
 const GAIN_SHARE: u64 = 32;
+/// The most padding that a record causes, in bytes: before it, and at the end of its batch.
+const RECORD_PADDING_MAX: u64 = 8 << 10;
 
 /// The reason to compact extents below the configured garbage threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +31,7 @@ pub(crate) enum Occasion {
     Sweep,
 }
 
-/// The padding in each extent that was written since the disk was opened.
+/// The padding in each extent. It is an estimate for the extents from before the disk was opened.
 #[derive(Default)]
 pub(crate) struct Paddings(Mutex<BTreeMap<u32, Padding>>);
 
@@ -65,8 +67,8 @@ pub(crate) struct ExtentUse {
     size: u64,
     /// The bytes that compaction would free.
     garbage: u64,
-    /// The garbage without any padding. `None` if the extent was written before the disk was opened.
-    dead: Option<u64>,
+    /// The garbage without any padding.
+    dead: u64,
 }
 
 impl ExtentUse {
@@ -87,28 +89,36 @@ impl ExtentUse {
         let reaches = |percent| gain_min <= self.garbage && self.has_garbage_percent(percent);
         match occasion {
             Occasion::Idle => reaches(IDLE_PERCENT) && (self.extent.is_sealed || open_gain_min <= self.garbage),
-            Occasion::Shortage => reaches(IDLE_PERCENT) || counts(self.dead.unwrap_or(self.garbage)),
-            Occasion::Sweep => reaches(SWEEP_PERCENT) || self.dead.is_some_and(counts),
+            Occasion::Shortage => reaches(IDLE_PERCENT) || counts(self.dead),
+            Occasion::Sweep => reaches(SWEEP_PERCENT) || counts(self.dead),
         }
     }
 }
 
 impl Device {
+    /// Counts as much of the garbage of each recovered extent as padding as its records can have caused. A full disk
+    /// would otherwise copy all its data after each start. Later deletions count exactly.
+    pub(crate) fn estimate_paddings(&self) {
+        for ExtentUse { extent, garbage, .. } in self.extent_uses() {
+            self.paddings.add(extent.id, garbage.min(self.index.tally(extent.id).records * RECORD_PADDING_MAX), 0);
+        }
+    }
+
     /// Returns all extents with their garbage. Does no I/O.
     pub(crate) fn extent_uses(&self) -> Vec<ExtentUse> {
         let describe = |extent: Extent| {
             let tally = self.index.tally(extent.id);
-            let padding = self.paddings.0.lock().get(&extent.id).copied();
+            let padding = self.paddings.0.lock().get(&extent.id).copied().unwrap_or_default();
             let size = (extent.end - RECORDS_START).max(1);
             let unused = size.saturating_sub(tally.bytes);
-            let of_copies = padding.filter(|_| 0 < tally.records).map_or(0, |padding| padding.of_copies);
+            let of_copies = if 0 < tally.records { padding.of_copies } else { 0 };
             ExtentUse {
                 extent,
                 live: tally.bytes,
                 is_damaged: 0 < tally.damaged,
                 size,
                 garbage: unused.saturating_sub(of_copies),
-                dead: padding.map(|padding| unused.saturating_sub(padding.total)),
+                dead: unused.saturating_sub(padding.total),
             }
         };
         self.extents.all().into_iter().map(describe).collect()

@@ -117,10 +117,14 @@ pub(crate) async fn reclaim(
 }
 
 /// Reports the progress or the result of the latest garbage collection with `all` that this node has received.
+///
+/// The response has no `compaction` if there was none since the node started.
 #[utoipa::path(get, path = "/admin/v2/reclaim/progress", tag = "work", responses((status = 200, body = Reclaimed)))]
 pub(crate) async fn reclaim_progress(State(state): State<AdminState>) -> ApiResult<Reclaimed> {
-    let (done, CompactionReport { phase, freed_bytes, reclaimable_bytes, obstacles }) =
-        state.maintenance.reclaim_progress()?;
+    let Some((done, report)) = state.maintenance.reclaim_progress()? else {
+        return reclaimed(&state, None).await.map(Json);
+    };
+    let CompactionReport { phase, freed_bytes, reclaimable_bytes, obstacles } = report;
     let activity = match phase {
         _ if done.is_some() => "finished",
         CompactionPhase::Collecting => "collecting garbage",

@@ -150,6 +150,7 @@ impl Disk {
             paddings: Default::default(),
             lock: Mutex::new(Some(lock)),
         });
+        device.estimate_paddings();
         let report = recovered.report;
         tracing::info!(
             disk = %path.display(), shards = report.shards, scanned = report.records_scanned,

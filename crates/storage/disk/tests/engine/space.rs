@@ -89,6 +89,23 @@ fn compaction_starts_at_the_floor_of_the_metadata_and_copies_nothing_without_roo
 }
 
 #[test]
+fn a_full_disk_compacts_nothing_after_a_start_until_a_shard_is_deleted() {
+    let (files, config) = (formatted(1), DiskConfig { extent_size_max: 8 << 20, ..config() });
+    run(async {
+        let (disk, _) = open_as(&files, &config);
+        for number in 0..60 {
+            disk.append(shard(number, 1, 100_000)).await.unwrap();
+        }
+        disk.close().await.unwrap();
+        let (disk, _) = open_as(&files, &config);
+        disk.share_file_system(u64::MAX, CompactionTurn::default());
+        assert_eq!(disk.compact().await.unwrap(), 0);
+        disk.delete(vec![identity(7)]).await.unwrap();
+        assert_eq!(disk.compact().await.unwrap(), 1);
+    });
+}
+
+#[test]
 fn random_histories_on_a_full_disk_lose_nothing_and_keep_the_reserve() {
     for seed in 0..4 {
         let (mut files, entropy) = (formatted(seed), SeededEntropy::new(seed));

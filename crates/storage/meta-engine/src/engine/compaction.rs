@@ -151,6 +151,7 @@ impl MetaEngine {
         let current = self.core.current();
         let stored_bytes = current.base.stored_bytes();
         let size = stored_bytes + self.core.unfolded_bytes().max(current.active.size() as u64);
+        let size = size + self.core.log.closed_bytes();
         if now < quiet.not_before.max(since + idle_time) || size < IDLE_SIZE_MIN {
             return;
         }

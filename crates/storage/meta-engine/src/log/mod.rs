@@ -278,11 +278,11 @@ impl MetaLog {
         self.shared.state.lock().tail.segments.len()
     }
 
-    /// Returns the bytes of the segments before the open one. Those of an earlier start count with the usual size.
+    /// Returns the bytes of the segments before the open one.
     pub(crate) fn closed_bytes(&self) -> u64 {
         let tail = &self.shared.state.lock().tail;
         let closed = tail.segments.iter().rev().skip(1);
-        closed.map(|name| tail.sizes.get(&name.first).copied().unwrap_or(tail.segment_size)).sum()
+        closed.filter_map(|name| tail.sizes.get(&name.first)).sum()
     }
 
     /// Returns the payload bytes appended since the log was opened.
@@ -367,7 +367,7 @@ impl Drop for MetaLog {
 }
 
 fn new_state(recovered: Recovered, lineage_id: u128, nonce: u64, config: LogConfig) -> State {
-    let Recovered { hard_state, slots, segments, next, generation } = recovered;
+    let Recovered { hard_state, slots, segments, sizes, next, generation } = recovered;
     State {
         index: Index::new(hard_state.purged, slots),
         vote: hard_state.vote.map(Bytes::from),
@@ -383,7 +383,7 @@ fn new_state(recovered: Recovered, lineage_id: u128, nonce: u64, config: LogConf
             nonce,
             segment_size: config.segment_size,
             segments,
-            sizes: Default::default(),
+            sizes,
             floor: hard_state.floor.max(1),
             next,
             offset: 0,

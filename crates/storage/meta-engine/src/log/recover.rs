@@ -18,6 +18,8 @@ pub(super) struct Recovered {
     pub(super) slots: VecDeque<Slot>,
     /// The log segments that every mirror in service holds completely after recovery, in order.
     pub(super) segments: Vec<SegmentName>,
+    /// The size of each of those segments, by its first record.
+    pub(super) sizes: BTreeMap<Sequence, u64>,
     /// Sequence number of the next record.
     pub(super) next: Sequence,
     /// The highest log generation found on any mirror, or 0 if there is none. Every start begins a new generation.
@@ -74,7 +76,8 @@ pub(super) fn recover(mirrors: &[Arc<Mirror>], lineage_id: u128) -> Result<Recov
     }
     let (hard_state, slots) = replayed;
     let segments = chain.iter().map(|segment| segment.name).collect();
-    Ok(Recovered { hard_state, slots, segments, next, generation: generation.unwrap_or(0) })
+    let sizes = chain.iter().map(|segment| (segment.name.first, size_of(segment))).collect();
+    Ok(Recovered { hard_state, slots, segments, sizes, next, generation: generation.unwrap_or(0) })
 }
 
 fn scan_all(mirrors: &[Arc<Mirror>], lineage_id: u128) -> Result<Vec<Copy>> {

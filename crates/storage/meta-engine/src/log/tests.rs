@@ -434,6 +434,14 @@ fn a_mirror_joins_while_the_log_is_written() {
 }
 
 #[test]
+fn the_segments_of_an_earlier_start_count_with_their_real_size() {
+    let files = new_files(1, 1);
+    block_on(open(&files, &directories(1), 1).unwrap().0.close());
+    let (log, _) = open(&files, &directories(1), 2).unwrap();
+    assert_eq!(log.closed_bytes() + CONFIG.segment_size, files.used(&directories(1)[0].join("log")));
+}
+
+#[test]
 fn a_join_fails_if_the_new_disk_has_no_space_for_a_segment() {
     let files = new_files(2, 1);
     let (log, _) = open(&files, &directories(1), 1).unwrap();

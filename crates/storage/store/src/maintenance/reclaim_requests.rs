@@ -74,20 +74,20 @@ impl Maintenance {
     }
 
     /// Returns the result of the latest request for [`BundleSelection::All`] once it has ended, and its progress.
+    /// Returns `None` if there was no such request since this node started.
     ///
     /// # Errors
     ///
-    /// `Unavailable` if the request has failed, or if there was none since this node started.
-    pub fn reclaim_progress(&self) -> Result<(Option<Reclaimed>, CompactionReport)> {
+    /// `Unavailable` if the request has failed.
+    pub fn reclaim_progress(&self) -> Result<Option<(Option<Reclaimed>, CompactionReport)>> {
         let requests = &self.shared.reclaim_requests;
         let number = requests.latest.borrow().for_all;
         if number == 0 {
-            let reason = "no `reclaim --all` has run on this node since its start".to_owned();
-            return Err(Error::Unavailable { reason });
+            return Ok(None);
         }
         let done = requests.finished_all.lock().clone().filter(|(last, _)| number <= *last);
         let done = done.map(|(_, result)| result.map_err(|reason| Error::Unavailable { reason })).transpose()?;
-        Ok((done, requests.compaction.lock().clone()))
+        Ok(Some((done, requests.compaction.lock().clone())))
     }
 
     /// Carries out the requests. One run satisfies all that have arrived before it began.

@@ -82,7 +82,7 @@ async fn reclaim_all(maintenance: &Maintenance) -> CompactionReport {
     maintenance.request_reclaim(BundleSelection::All);
     let finished = async {
         loop {
-            if let (Some(_), report) = maintenance.reclaim_progress().unwrap() {
+            if let Some((Some(_), report)) = maintenance.reclaim_progress().unwrap() {
                 return report;
             }
             tokio::time::sleep(PAUSE).await;

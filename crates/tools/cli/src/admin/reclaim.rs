@@ -30,6 +30,8 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
         shown = line;
         session.env.clock.sleep(POLL_PERIOD).await;
         response = session.request(Request::get("reclaim/progress")).await?;
+        let is_known = read::<Reclaimed>(&response)?.compaction.is_some();
+        anyhow::ensure!(is_known, "the server has restarted, which ended the compaction: run the command again");
     }
     report(arguments, &response)?;
     let reclaimed: Reclaimed = read(&response)?;

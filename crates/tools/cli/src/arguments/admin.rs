@@ -358,7 +358,8 @@ pub(crate) enum BucketAction {
 
         /// Limit the size of the bucket, in bytes or with a unit, such as 10GiB.
         ///
-        /// All object versions count, but unfinished uploads do not. Without --objects, the object limit is removed.
+        /// All object versions count. A part is refused if it does not fit beside them and the incomplete uploads.
+        /// Without --objects, the object limit is removed.
         #[arg(long, value_name = "SIZE", value_parser = read_size)]
         bytes: Option<u64>,
 
