@@ -61,7 +61,8 @@ def test_a_store_without_its_parity_says_what_it_still_does(mounted):
     s3 = server.client()
     s3.create_bucket(Bucket="kept")
     s3.put_object(Bucket="kept", Key="large", Body=body(LARGE))
-    assert server.metrics()["stonecrop_disks_may_fail"] == 2
+    # A busy server acknowledges a write without its last shard, and repairs it.
+    wait_until(lambda: server.repair_queue_is_empty() and server.metrics()["stonecrop_disks_may_fail"] == 2, what="all shards")
 
     # The disks fail in turn. The loss of half of them at once would stop all changes.
     subprocess.run(server.inside("umount", "--lazy", str(server.disks[0])), check=True)

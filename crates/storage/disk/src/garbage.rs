@@ -89,7 +89,9 @@ impl ExtentUse {
         let reaches = |percent| gain_min <= self.garbage && self.has_garbage_percent(percent);
         match occasion {
             Occasion::Idle => reaches(IDLE_PERCENT) && (self.extent.is_sealed || open_gain_min <= self.garbage),
-            Occasion::Shortage => reaches(IDLE_PERCENT) || counts(self.dead),
+            Occasion::Shortage => {
+                reaches(if self.dead == 0 { IDLE_PERCENT } else { SWEEP_PERCENT }) || counts(self.dead)
+            }
             Occasion::Sweep => reaches(SWEEP_PERCENT) || counts(self.dead),
         }
     }

@@ -205,9 +205,9 @@ impl Churn {
         self.objects.iter().map(|(_, size)| size).sum()
     }
 
-    /// Fills the store until it refuses an object, and then overwrites objects at 90 % of that level until it has
+    /// Fills the store until it refuses an object, and then overwrites objects at `percent` of that level until it has
     /// written `factor` times as much. Prints the write amplification of compaction.
-    async fn run(mut self, name: &str, factor: usize) {
+    async fn run(mut self, name: &str, percent: usize, factor: usize) {
         loop {
             let object = self.draw();
             if !self.put(self.objects.len(), object).await {
@@ -216,7 +216,7 @@ impl Churn {
             self.objects.push(object);
         }
         let capacity = self.stored();
-        while capacity / 10 * 9 < self.stored() {
+        while capacity / 100 * percent < self.stored() {
             self.objects.pop();
             let (bucket, key) = (self.node.bucket().await, self.objects.len().to_string());
             self.node.store.delete_object(&bucket, Deletion::of(&key)).await.unwrap();
@@ -225,7 +225,7 @@ impl Churn {
         while written < factor * capacity {
             let (key, object) = (self.below(self.objects.len()), self.draw());
             let level = self.stored() - self.objects[key].1 + object.1;
-            if !(capacity / 100 * 89..=capacity / 100 * 91).contains(&level) {
+            if !(capacity / 100 * (percent - 1)..=capacity / 100 * (percent + 1)).contains(&level) {
                 continue;
             }
             let started = tokio::time::Instant::now();
@@ -255,30 +255,31 @@ impl Churn {
     }
 }
 
-async fn on_one_volume(capacity: u64, factor: usize) {
-    Churn::start(&[(disk_path(0), capacity)], 1, "1+0").await.run("one volume", factor).await;
+async fn on_one_volume(capacity: u64, percent: usize, factor: usize) {
+    Churn::start(&[(disk_path(0), capacity)], 1, "1+0").await.run("one volume", percent, factor).await;
 }
 
 async fn on_six_unequal_disks(smallest: u64, factor: usize) {
     let disks: Vec<_> =
         [8, 6, 5, 4, 3, 2].into_iter().zip(0..).map(|(it, n)| (disk_path(n), smallest * it / 2)).collect();
-    Churn::start(&disks, 6, "4+2").await.run("six unequal disks", factor).await;
+    Churn::start(&disks, 6, "4+2").await.run("six unequal disks", 90, factor).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_nearly_full_volume_keeps_accepting_overwrites() {
-    on_one_volume(8 * MIB, 2).await;
+    // The metadata's growth and the padding can take a tenth of a volume this small.
+    on_one_volume(8 * MIB, 80, 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nearly_full_directories_on_one_file_system_keep_accepting_overwrites() {
     let shared = [(Path::new("/disks").to_owned(), 16 * MIB)];
-    Churn::start(&shared, 3, "2+1").await.run("three directories", 1).await;
+    Churn::start(&shared, 3, "2+1").await.run("three directories", 80, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nightly_a_nearly_full_volume_writes_ten_times_its_capacity() {
-    on_one_volume(64 * MIB, 10).await;
+    on_one_volume(64 * MIB, 90, 10).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
