@@ -69,30 +69,26 @@ impl Renewal {
     }
 
     /// Renews the certificate after each third of its lifetime, until `stopping` is set.
-    pub(crate) fn run(self, job: JobHandle, mut stopping: watch::Receiver<bool>) -> impl Future<Output = ()> {
-        // The first period begins now, however late the task is first polled.
-        let mut due = self.env.clock.sleep(LIFETIME / 3);
-        async move {
-            loop {
-                tokio::select! {
-                    biased;
-                    _ = stopping.wait_for(|stopping| *stopping) => return,
-                    () = due => {}
-                }
-                let renewed = self.renew().await;
-                job.record(&renewed);
-                let delay = match renewed {
-                    Ok(()) => {
-                        tracing::info!("this node's certificate was renewed");
-                        LIFETIME / 3
-                    }
-                    Err(error) => {
-                        tracing::error!(%error, "cannot renew this node's certificate: retrying in an hour");
-                        RETRY_BACKOFF
-                    }
-                };
-                due = self.env.clock.sleep(delay);
+    pub(crate) async fn run(self, job: JobHandle, mut stopping: watch::Receiver<bool>) {
+        let mut delay = LIFETIME / 3;
+        loop {
+            tokio::select! {
+                biased;
+                _ = stopping.wait_for(|stopping| *stopping) => return,
+                () = self.env.clock.sleep(delay) => {}
             }
+            let renewed = self.renew().await;
+            job.record(&renewed);
+            delay = match renewed {
+                Ok(()) => {
+                    tracing::info!("this node's certificate was renewed");
+                    LIFETIME / 3
+                }
+                Err(error) => {
+                    tracing::error!(%error, "cannot renew this node's certificate: retrying in an hour");
+                    RETRY_BACKOFF
+                }
+            };
         }
     }
 }
