@@ -192,6 +192,17 @@ impl Writer {
 
     /// Seals the open extent, if there is one, and returns its unused space to the file system.
     fn seal(&mut self) -> Result<()> {
+        let file = self.active.as_ref().map(|active| active.file.clone());
+        self.end_extent()?;
+        // Without the sync, a power cut could take the space back, and with it the reserve of a full disk.
+        if let Some(Err(error)) = file.map(|file| file.sync_data()) {
+            tracing::debug!(%error, "cannot release unused space");
+        }
+        Ok(())
+    }
+
+    /// Works like [`Writer::seal`], but does not sync the extent's file.
+    fn end_extent(&mut self) -> Result<()> {
         let Some(active) = self.active.take() else { return Ok(()) };
         self.publish_preallocated();
         let Extent { id: extent, nonce, end, .. } = active.extent;
@@ -211,8 +222,8 @@ impl Writer {
     fn abandon_extent(&mut self, operation: &'static str, error: io::Error) -> Error {
         let path = self.active.as_ref().map(|active| self.device.extents.path(active.extent.id)).unwrap_or_default();
         // The extent ends with the last synced batch, so it is sealed as after a successful write. If even the extent
-        // log fails, `seal` takes the disk out of service.
-        let sealed = self.seal();
+        // log fails, the disk leaves service.
+        let sealed = self.end_extent();
         if is_full(&error) {
             return self.device.refuse();
         }

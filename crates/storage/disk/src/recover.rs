@@ -318,7 +318,7 @@ impl Recoverer<'_> {
     fn seal(&mut self, id: u32, nonce: u64, end: u64, file: &dyn File) -> Result<()> {
         file.sync_data().map_err(|error| Error::io("sync", self.extents.path(id), error))?;
         self.extent_log.append(Event::Sealed { extent: id, nonce, end })?;
-        if let Err(error) = file.set_size(end) {
+        if let Err(error) = file.set_size(end).and_then(|()| file.sync_data()) {
             tracing::debug!(%error, extent = id, "cannot release unused space");
         }
         self.extents.insert(Extent { id, nonce, end, is_sealed: true });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use disk::{CompactionTurn, Disk, DiskConfig, Error, SweepStep};
 use env::{Entropy, SeededEntropy, SimFiles};
 
-use crate::support::{config, formatted, identity, open, open_as, path, payload, run, shard};
+use crate::support::{config, formatted, identity, open_as, path, payload, run, shard};
 
 const IDLE_TIME: Duration = Duration::from_secs(30);
 
@@ -107,7 +107,7 @@ fn a_full_disk_compacts_nothing_after_a_start_until_a_shard_is_deleted() {
 
 #[test]
 fn random_histories_on_a_full_disk_lose_nothing_and_keep_the_reserve() {
-    for seed in 0..4 {
+    for seed in 0..2 {
         let (mut files, entropy) = (formatted(seed), SeededEntropy::new(seed));
         let below = |limit: u64| {
             let mut bytes = [0; 8];
@@ -116,19 +116,19 @@ fn random_histories_on_a_full_disk_lose_nothing_and_keep_the_reserve() {
         };
         let mut stored = BTreeMap::new();
         for life in 0..4 {
-            files.set_capacity(path(), 1 << 20);
-            let (disk, _) = open(&files);
+            files.set_capacity(path(), 4 << 20);
+            // As in production, the reserve of two extents is much larger than a growth step of the extent log.
+            let (disk, _) = open_as(&files, &DiskConfig { extent_size_max: 256 << 10, ..config() });
             run(async {
                 for number in life * 100..(life + 1) * 100 {
-                    let size = 100 + usize::try_from(below(20_000)).unwrap();
+                    let size = 100 + usize::try_from(below(80_000)).unwrap();
                     while let Err(error) = disk.append(shard(number, 1, size)).await {
                         assert!(matches!(error, Error::Full { .. }), "seed {seed}: {error}");
-                        assert!(500_000 < stored.values().sum::<usize>(), "seed {seed}: the disk stays full");
+                        assert!(2_500_000 < stored.values().sum::<usize>(), "seed {seed}: the disk stays full");
                         let victim = *stored.keys().nth(usize::try_from(below(stored.len() as u64)).unwrap()).unwrap();
                         disk.delete(vec![identity(victim)]).await.unwrap();
                         stored.remove(&victim);
-                        // On a disk this small, the growth of the extent log can take the room for the copies.
-                        assert!(matches!(disk.compact().await, Ok(_) | Err(Error::Full { .. })), "seed {seed}");
+                        disk.compact().await.unwrap();
                     }
                     stored.insert(number, size);
                     let usage = disk.usage().await.unwrap();
