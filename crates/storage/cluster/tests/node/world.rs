@@ -108,10 +108,11 @@ impl World {
         self.clock.ticks.add_permits(2);
     }
 
-    /// Advances the clock by `span`, and ends one long sleep.
+    /// Advances the clock by `span`, and ends two long sleeps. The count of stripes rests in proportion to its
+    /// duration, so it takes one of them if the clock jumps during a count.
     pub(crate) fn let_season_pass(&self, span: Duration) {
         self.clock.millis.fetch_add(u64::try_from(span.as_millis()).expect("tests are short"), Ordering::SeqCst);
-        self.clock.seasons.add_permits(1);
+        self.clock.seasons.add_permits(2);
     }
 
     /// Ticks until the topology satisfies `wish`.
