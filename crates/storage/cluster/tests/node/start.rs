@@ -440,11 +440,10 @@ async fn certificate_is_renewed_while_the_node_runs() {
     let before = kept(1);
     assert_eq!(kept(2), before);
     world.let_season_pass(Duration::from_secs(30 * 24 * 3600));
-    for number in [1, 2] {
-        world.wait_until(|| kept(number) != before).await;
-    }
-    assert_eq!(kept(1), kept(2));
+    world.wait_until(|| kept(1) != before && kept(2) != before).await;
+    // The stop waits for a second renewal that may be in progress.
     node.close().await.unwrap();
+    assert_eq!(kept(1), kept(2));
     world.later().try_open(&first_again(first)).await.unwrap().close().await.unwrap();
 }
 
