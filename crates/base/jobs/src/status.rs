@@ -12,7 +12,7 @@ const FAILING_SPAN_MIN: Duration = Duration::from_secs(300);
 /// otherwise keep failing forever. No backoff grows faster than this factor.
 const LAPSE_FACTOR: u32 = 4;
 
-/// What a job is doing.
+/// The state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobState {
     /// A pass is in progress, or the job is a service.
@@ -32,7 +32,7 @@ pub enum JobState {
 pub struct JobStatus {
     /// The name of the job.
     pub name: &'static str,
-    /// What the job is doing.
+    /// The state of the job.
     pub state: JobState,
     /// The start of the last pass, or of the service.
     pub last_start: Option<UnixMillis>,

@@ -22,7 +22,7 @@ pub struct Job {
     pub node: u64,
     /// The name of the job.
     pub name: String,
-    /// What the job is doing.
+    /// The state of the job.
     pub state: JobState,
     /// Whether the job is dead or keeps failing.
     pub failing: bool,

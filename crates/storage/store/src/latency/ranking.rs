@@ -94,7 +94,7 @@ mod tests {
         Some(Estimate { usual, tail: usual * 2, ..Estimate::default() })
     }
 
-    /// Returns the slow shards of a 4+2 stripe, and the patience in milliseconds.
+    /// Returns the slow shards of a 4+2 stripe, and the expected tail latency in milliseconds.
     fn rank(estimates: [Option<Estimate>; 6]) -> (Vec<u8>, u128) {
         let ranking = Ranking::new(estimates.to_vec(), 4, 4, Duration::from_millis(25));
         ((0..6).filter(|index| ranking.is_slow(*index)).collect(), ranking.patience().as_millis())

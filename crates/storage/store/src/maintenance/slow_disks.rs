@@ -52,7 +52,7 @@ struct Measured<'a> {
     sample_count: u64,
 }
 
-/// What earlier checks have found about one disk.
+/// The results of earlier checks of one disk.
 #[derive(Default)]
 struct History {
     sample_count: u64,
