@@ -383,3 +383,11 @@ def test_an_interactive_shell_without_a_person_at_the_keyboard_gets_no_question(
     lines = f"HISTFILE=; '{binary()}' rm --recursive s3://{bucket}/x/{end}\n"
     assert "[y/N]" not in Session(INTERACTIVE_SHELL, keys=lines, env=cli.environment).finish(0)
     assert keys(store.client(), bucket) == []
+
+
+@pytest.mark.parametrize(("bucket", "ahead"), [("second-enter", "\n"), ("early-answer", "no\n")])
+def test_keys_that_are_typed_ahead_answer_the_question(cli, store, bucket, ahead):
+    fill(store.client(), bucket, "x/1")
+    lines = f"HISTFILE=; '{binary()}' rm --recursive s3://{bucket}/x/; exit 7\n{ahead}"
+    assert "[y/N]" in Session(INTERACTIVE_SHELL, None, lines, env=cli.environment).finish(7)
+    assert keys(store.client(), bucket) == ["x/1"]

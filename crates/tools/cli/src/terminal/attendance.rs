@@ -9,10 +9,14 @@ use rustix::io::ioctl_fionread;
 use rustix::process::{getpgid, getpgrp, getppid};
 use rustix::termios::tcgetpgrp;
 
-const SHELLS: [&str; 15] =
-    ["ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "ksh93", "mksh", "nu", "pwsh", "sh", "tcsh", "yash", "zsh"];
+const SHELLS: [&str; 16] = [
+    "ash", "bash", "csh", "dash", "elvish", "fish", "ksh", "ksh93", "mksh", "nu", "pwsh", "rbash", "sh", "tcsh",
+    "yash", "zsh",
+];
 /// The options of an interactive shell whose value is the next argument. Editors use them to start their terminals.
-const OPTIONS_WITH_VALUE: [&str; 6] = ["--init-command", "--init-file", "--rcfile", "-C", "-O", "-o"];
+const OPTIONS_WITH_VALUE: [&str; 8] = ["+O", "+o", "--init-command", "--init-file", "--rcfile", "-C", "-O", "-o"];
+/// The shortest rest of a script that is sent to a shell on a terminal.
+const SCRIPT_END: &str = "exit\n";
 
 /// Returns whether an interactive shell has started this process directly, and its prompts would reach a terminal.
 pub(super) fn is_attended() -> bool {
@@ -20,7 +24,9 @@ pub(super) fn is_attended() -> bool {
     let is_job = getppid().is_some_and(|parent| getpgid(Some(parent)).is_ok_and(|group| group != getpgrp()));
     let is_in_foreground = tcgetpgrp(stdin()) == Ok(getpgrp());
     // A script can also arrive through the terminal, as with `ssh -tt`. A prompt would consume its next line.
-    let has_keyboard = ioctl_fionread(stdin()) == Ok(0) && stderr().is_terminal();
+    // Shorter input is a second Enter or an early answer, which must not count as consent.
+    let has_script = ioctl_fionread(stdin()).map_or(true, |waiting| SCRIPT_END.len() as u64 <= waiting);
+    let has_keyboard = !has_script && stderr().is_terminal();
     is_job && is_in_foreground && has_keyboard && is_interactive_shell(&env::parent_command_line())
 }
 
@@ -34,7 +40,7 @@ fn is_interactive_shell(command_line: &[String]) -> bool {
         let is_scripted = if word.starts_with("--") { word.starts_with("--command") } else { word.contains('s') };
         if OPTIONS_WITH_VALUE.contains(&word) {
             words.next();
-        } else if !word.starts_with('-') || is_scripted {
+        } else if !word.starts_with(['-', '+']) || is_scripted {
             return false;
         }
     }
@@ -51,7 +57,14 @@ mod tests {
 
     #[test]
     fn only_a_shell_without_a_script_or_a_command_is_interactive() {
-        for line in ["-bash", "busybox sh", "/usr/bin/zsh -il", "-/bin/fish", "/bin/bash --init-file /editor/init.sh"] {
+        for line in [
+            "-bash",
+            "rbash +o history",
+            "busybox sh",
+            "/usr/bin/zsh -il",
+            "-/bin/fish",
+            "/bin/bash --init-file /editor/init.sh",
+        ] {
             assert!(is_interactive(line), "{line}");
         }
         let scripts =
