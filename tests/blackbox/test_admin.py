@@ -95,6 +95,8 @@ WRONG = [
     (["disk", "add", "two", "/etc"], WRONG_USE, "invalid value"),
     (["disk", "drain", ""], REFUSED, "no disk, or more than one"),
     (["disk", "remove", "zz"], REFUSED, "no disk, or more than one"),
+    (["disk", "remove", "NODE3/disk1"], WRONG_USE, "name the disk by the first digits of its id"),
+    (["account", "remove", "a/b"], REFUSED, "404 Not Found"),
     (["disk", "remove", "DISK"], REFUSED, "still holds data: drain it, and wait"),
     (["node", "drain", "9"], REFUSED, "node 9 does not exist"),
     (["node", "remove", "0"], REFUSED, "node 0 does not exist"),

@@ -36,6 +36,7 @@ pub(crate) enum DiskAction {
     /// those disks are too few for the erasure code, or lack the space.
     Label {
         /// First digits of the disk id, as `stonecrop admin disk list` shows them.
+        #[arg(value_parser = read_disk_id)]
         disk: String,
         /// Kind of the disk: ssd, hdd or another word.
         kind: String,
@@ -45,6 +46,7 @@ pub(crate) enum DiskAction {
     /// The command fails if the other disks are too few for the erasure code, or lack the space.
     Drain {
         /// First digits of the disk id, as `stonecrop admin disk list` shows them.
+        #[arg(value_parser = read_disk_id)]
         disk: String,
 
         #[command(flatten)]
@@ -53,6 +55,7 @@ pub(crate) enum DiskAction {
     /// Cancel a drain, so that the disk receives its share of the data again.
     Undrain {
         /// First digits of the disk id, as `stonecrop admin disk list` shows them.
+        #[arg(value_parser = read_disk_id)]
         disk: String,
 
         #[command(flatten)]
@@ -64,11 +67,13 @@ pub(crate) enum DiskAction {
     /// code, or if it is the node's last working disk.
     Offline {
         /// First digits of the disk id, as `stonecrop admin disk list` shows them.
+        #[arg(value_parser = read_disk_id)]
         disk: String,
     },
     /// Return an offline disk to service.
     Online {
         /// First digits of the disk id, as `stonecrop admin disk list` shows them.
+        #[arg(value_parser = read_disk_id)]
         disk: String,
     },
     /// Remove a disk permanently. The disk must be drained (`empty`), or its data rebuilt on other disks (`out`).
@@ -77,6 +82,7 @@ pub(crate) enum DiskAction {
     #[command(name = "delete", alias = "remove")]
     Remove {
         /// First digits of the disk id, as `stonecrop admin disk list` shows them.
+        #[arg(value_parser = read_disk_id)]
         disk: String,
     },
 }
@@ -117,4 +123,10 @@ pub(crate) enum NodeAction {
         #[command(flatten)]
         wait: Wait,
     },
+}
+
+/// Refuses a directory in place of a disk id. Its slashes would select another route of the admin API.
+fn read_disk_id(text: &str) -> Result<String, &'static str> {
+    let advice = "name the disk by the first digits of its id, which `stonecrop admin disk list` shows";
+    if text.contains('/') { Err(advice) } else { Ok(text.to_owned()) }
 }
