@@ -12,7 +12,7 @@ use super::{Error, MinioClasses, Settings, minio_flags, minio_targets};
 use crate::arguments::ServerArguments;
 
 /// The supported MinIO environment variables, and the settings that they map to.
-const KNOWN: [(&str, &str); 17] = [
+const KNOWN: [(&str, &str); 19] = [
     ("MINIO_ROOT_USER", "access_key"),
     ("MINIO_ROOT_USER_FILE", "access_key_file"),
     ("MINIO_ROOT_PASSWORD", "secret_key"),
@@ -30,7 +30,12 @@ const KNOWN: [(&str, &str); 17] = [
     ("MINIO_DEFAULT_BUCKETS", "create_bucket"),
     (UPLOAD_EXPIRY, "upload_expiry"),
     ("MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL", "upload_expiry_interval"),
+    ("MINIO_API_ODIRECT", "no_direct_io"),
+    (DISABLE_DIRECT_IO, "no_direct_io"),
 ];
+
+/// MinIO's former variable for direct I/O. Its value has the opposite meaning.
+const DISABLE_DIRECT_IO: &str = "MINIO_API_DISABLE_ODIRECT";
 
 /// The variable with the age at which MinIO removes incomplete uploads.
 const UPLOAD_EXPIRY: &str = "MINIO_API_STALE_UPLOADS_EXPIRY";
@@ -102,6 +107,8 @@ pub(super) fn fill(
     let is_of_minio =
         |name: &str| name.strip_prefix("MINIO_").is_some_and(|rest| !super::variables::is_of_kubernetes(rest));
     let has = |name: &str| variables.get(name).is_some_and(|value| !value.is_empty());
+    let has_expiry =
+        is_set("upload_expiry") || variables.get(UPLOAD_EXPIRY).is_some_and(|value| span_of_go(value, "").is_some());
     let uses_former = FORMER.iter().all(|(name, _)| has(name))
         && !KNOWN.iter().any(|(name, setting)| CREDENTIALS.contains(setting) && has(name));
     for (name, value) in variables.iter().filter(|(name, value)| is_of_minio(name) && !value.is_empty()) {
@@ -112,12 +119,22 @@ pub(super) fn fill(
             Some((_, "public_metrics")) => {
                 line.splice(..0, value.eq_ignore_ascii_case("public").then(|| "--public-metrics".to_owned()));
             }
-            Some((_, "upload_expiry_interval")) if !has(UPLOAD_EXPIRY) && !is_set("upload_expiry") => {
+            Some((_, setting @ "no_direct_io")) => {
+                let is_disabled = super::minio_protection::is_off(value) != (name == DISABLE_DIRECT_IO);
+                line.splice(..0, is_disabled.then(|| flag(setting, "")));
+            }
+            Some((_, "upload_expiry_interval")) if !has_expiry => {
                 found.unapplied.push((name.clone(), format!("uploads expire only if {UPLOAD_EXPIRY} is set")));
                 continue;
             }
-            Some((_, setting @ "upload_expiry")) => line.insert(0, flag(setting, &span_of_go(value, "24h"))),
-            Some((_, setting @ "upload_expiry_interval")) => line.insert(0, flag(setting, &span_of_go(value, "6h"))),
+            Some((_, setting @ ("upload_expiry" | "upload_expiry_interval"))) => {
+                // MinIO also starts with a value that it cannot read.
+                let Some(span) = span_of_go(value, if name == UPLOAD_EXPIRY { "24h" } else { "6h" }) else {
+                    found.unapplied.push((name.clone(), format!("{value:?} is not a duration such as 24h")));
+                    continue;
+                };
+                line.insert(0, flag(setting, &span));
+            }
             Some((_, setting)) => line.insert(0, flag(setting, value)),
             None if name == KEY => settings.encryption.key_of_minio = Some(Zeroizing::new(value.clone())),
             None if name == "MINIO_BROWSER" => found.disable_console = super::minio_protection::is_off(value),
@@ -146,20 +163,29 @@ pub(super) fn fill(
     Ok(found)
 }
 
-/// Converts a duration in the syntax of Go, such as `1.5h`, to whole seconds. MinIO reads zero as its `default`. Any
-/// other text is returned unchanged.
-fn span_of_go(text: &str, default: &str) -> String {
-    const UNITS: [(&str, f64); 7] =
-        [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
+/// Converts a duration in the syntax of Go, such as `1.5h`, to whole seconds. MinIO reads zero as its `default`. Days
+/// are accepted too.
+fn span_of_go(text: &str, default: &str) -> Option<String> {
+    const UNITS: [(&str, f64); 9] = [
+        ("ns", 1e-9),
+        ("us", 1e-6),
+        ("\u{b5}s", 1e-6),
+        ("\u{3bc}s", 1e-6),
+        ("ms", 1e-3),
+        ("s", 1.0),
+        ("m", 60.0),
+        ("h", 3600.0),
+        ("d", 86_400.0),
+    ];
+    let text = Some(text.trim().trim_start_matches('+')).filter(|text| !text.is_empty())?;
     let (mut seconds, mut rest) = (0.0, if text == "0" { "" } else { text });
     while !rest.is_empty() {
-        let (number, tail) = rest.split_at(rest.find(|it: char| !it.is_ascii_digit() && it != '.').unwrap_or(0));
-        let unit = UNITS.iter().find(|(unit, _)| tail.starts_with(unit));
-        let (Ok(number), Some((unit, scale))) = (number.parse::<f64>(), unit) else { return text.to_owned() };
-        seconds += number * scale;
+        let (number, tail) = rest.split_at(rest.find(|it: char| !it.is_ascii_digit() && it != '.')?);
+        let (unit, scale) = UNITS.iter().find(|(unit, _)| tail.starts_with(unit))?;
+        seconds += number.parse::<f64>().ok()? * scale;
         rest = &tail[unit.len()..];
     }
-    if 0.0 < seconds { format!("{}s", f64::ceil(seconds)) } else { default.to_owned() }
+    Some(if 0.0 < seconds { format!("{}s", f64::ceil(seconds)) } else { default.to_owned() })
 }
 
 /// Returns the argument that gives `value` to the setting `id`.
@@ -232,7 +258,9 @@ mod tests {
     #[test]
     fn the_expiry_of_uploads_is_a_duration_of_go() {
         let interval = ("MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL", "500ms");
-        for (value, expected) in [("1.5h", "5400s"), ("24h0m0s", "86400s"), ("0", "24h"), ("7d", "7d")] {
+        for (value, expected) in
+            [("1.5h", "5400s"), ("24h0m0s", "86400s"), ("0", "24h"), ("7d", "604800s"), (" +2000000\u{3bc}s", "2s")]
+        {
             let text = format!("{:?}", filled(&[(UPLOAD_EXPIRY, value), interval], &[]).0);
             assert!(
                 text.contains(&format!(r#"upload_expiry: Some("{expected}"), upload_expiry_interval: Some("1s")"#))
@@ -240,6 +268,23 @@ mod tests {
         }
         let (settings, found) = filled(&[interval], &[]);
         assert!(format!("{settings:?}").contains("upload_expiry_interval: None") && found.unapplied.len() == 1);
+        for value in ["86400", "2S", "junk", " "] {
+            let (settings, found) = filled(&[(UPLOAD_EXPIRY, value), interval], &[]);
+            assert!(format!("{settings:?}").contains("upload_expiry: None") && found.unapplied.len() == 2, "{value}");
+        }
+    }
+
+    #[test]
+    fn either_variable_turns_direct_io_off() {
+        for (name, value, expected) in [
+            ("MINIO_API_ODIRECT", "off", true),
+            ("MINIO_API_ODIRECT", "on", false),
+            (DISABLE_DIRECT_IO, "on", true),
+            (DISABLE_DIRECT_IO, "off", false),
+        ] {
+            let text = format!("{:?}", filled(&[(name, value)], &[]).0);
+            assert!(text.contains(&format!("no_direct_io: {expected}")), "{name}={value}");
+        }
     }
 
     #[test]
