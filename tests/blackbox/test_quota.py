@@ -162,6 +162,8 @@ def test_parts_count_before_their_upload_is_completed(admin, client, named):
     upload["UploadId"] = client.create_multipart_upload(**upload)["UploadId"]
     parts = [{"ETag": client.upload_part(**upload, PartNumber=1, Body=body(5 * MIB))["ETag"], "PartNumber": 1}]
     assert refused(client.upload_part, **upload, PartNumber=2, Body=body(2 * MIB)) == EXCEEDED
+    with pytest.raises(ClientError, match="incomplete uploads count too"):
+        client.upload_part(**upload, PartNumber=2, Body=b"1" * (MIB + 1))
     assert told(admin(named, "--json"))["incomplete_uploads"] == {"count": 1, "bytes": 5 * MIB}
     put(client, named, "other", 2 * MIB)
     assert refused(client.complete_multipart_upload, **upload, MultipartUpload={"Parts": parts}) == EXCEEDED

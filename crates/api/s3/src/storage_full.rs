@@ -58,6 +58,9 @@ impl SnapshotVisibility {
                 named.join(", ")
             );
         }
+        if !matches!(self, Self::Nothing) {
+            message += " `stonecrop admin info` shows the space of incomplete multipart uploads, if there are any.";
+        }
         Error::with_message(ErrorCode::StorageFull, message)
     }
 }

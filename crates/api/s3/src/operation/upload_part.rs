@@ -21,8 +21,9 @@ pub(super) async fn upload_part(frontend: &Frontend, request: Request) -> Result
 
     let bucket = request.found().clone();
     let result = frontend.store.uploads().put_part(&bucket, &upload, part, expected, request.into_body()).await;
+    let result = result.map_err(|error| quota_error(&error).unwrap_or_else(|| part_error(error)))?;
 
-    Ok(encode(&result.map_err(part_error)?, customer_key.as_ref()))
+    Ok(encode(&result, customer_key.as_ref()))
 }
 
 /// UploadPartCopy.
@@ -35,10 +36,18 @@ pub(super) async fn upload_part_copy(frontend: &Frontend, mut request: Request) 
 
     let (store, bucket) = (frontend.store.clone(), request.found().clone());
     let copying = async move {
-        let copied = store.uploads().copy_part(&source, range, &bucket, &upload, part).await.map_err(source_error)?;
+        let copied = store.uploads().copy_part(&source, range, &bucket, &upload, part).await;
+        let copied = copied.map_err(|error| quota_error(&error).unwrap_or_else(|| source_error(error)))?;
         Ok::<_, Error>(copy_object::encode(&store, &source, "CopyPartResult", &copied, customer_key.as_ref()).await)
     };
     frontend.run_detached(request.may_list, copying).await
+}
+
+/// Explains a refusal by the quota. Its cause may be abandoned parts, which no listing of objects shows.
+fn quota_error(error: &store::Error) -> Option<Error> {
+    let message = "Bucket quota exceeded. The parts of incomplete uploads count too: \
+                   `stonecrop rm --incomplete` aborts such uploads.";
+    matches!(error, store::Error::QuotaExceeded).then(|| Error::with_message(ErrorCode::BucketQuotaExceeded, message))
 }
 
 /// Parses the part number and the SSE-C key of the request.

@@ -40,7 +40,10 @@ impl UploadExpirer {
             let page = store.metadata().query(move |view| query::list_buckets(view, "", &from, PAGE_SIZE)).await?;
             after = page.buckets.last().filter(|_| page.truncated).map(|last| last.record.name.clone());
             for bucket in page.buckets {
-                expire_in(store, bucket.id, created_max).await?;
+                let count = expire_in(store, bucket.id, created_max).await?;
+                if 0 < count {
+                    tracing::info!(bucket = bucket.record.name, count, "aborted uploads older than --upload-expiry");
+                }
             }
         }
         *self.due.lock() = started.saturating_add(interval);
@@ -48,8 +51,9 @@ impl UploadExpirer {
     }
 }
 
-/// Aborts the uploads of `bucket` that were created at or before `created_max`.
-async fn expire_in(store: &Store, bucket: BucketId, created_max: UnixMillis) -> Result<()> {
+/// Aborts the uploads of `bucket` that were created at or before `created_max`, and returns their number.
+async fn expire_in(store: &Store, bucket: BucketId, created_max: UnixMillis) -> Result<u64> {
+    let mut count = 0;
     let mut next = Some((String::new(), None));
     while let Some((key_marker, upload_marker)) = next {
         let list = move |view: &dyn View| {
@@ -65,12 +69,15 @@ async fn expire_in(store: &Store, bucket: BucketId, created_max: UnixMillis) -> 
                 continue;
             }
             match store.metadata().propose(Command::AbortUpload(AbortUpload { bucket, key, upload: id })).await {
-                Ok(_) => metrics::counter!("stonecrop_uploads_expired_total").increment(1),
+                Ok(_) => {
+                    metrics::counter!("stonecrop_uploads_expired_total").increment(1);
+                    count += 1;
+                }
                 // The upload has ended meanwhile, or its bucket accepts no changes.
                 Err(ProposeError::Refused(_)) => {}
                 Err(error) => return Err(error.into()),
             }
         }
     }
-    Ok(())
+    Ok(count)
 }
