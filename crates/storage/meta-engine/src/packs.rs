@@ -145,6 +145,12 @@ impl PackStorage for MirroredPacks {
         self.mirrors.all().len()
     }
 
+    fn first_copy(&self) -> usize {
+        // A read from a hung disk would wait for the deadline.
+        let is_usable = |mirror: &Arc<Mirror>| mirror.in_service() && mirror.has_packs() && !mirror.is_late();
+        self.mirrors.all().iter().position(is_usable).unwrap_or(0)
+    }
+
     fn read(&self, pack: PackId, copy: usize, offset: u64, length: usize) -> io::Result<Bytes> {
         let mirror = self.mirrors.all().get(copy).cloned().ok_or(io::ErrorKind::NotFound)?;
         let mut bytes = vec![0; length];

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use env::{Failure, Files, RealSpawn, SimFiles};
+use env::{Failure, Files, RealSpawn, SimFiles, Watchdog};
 use meta::command::RaiseLevel;
 use meta::testing::MemoryView;
 use meta::{BucketId, Edit, Summary, TreeId};
@@ -440,6 +440,27 @@ fn rotten_packs_are_read_from_the_other_mirror_and_healed() {
         check_recovered(&opened, found, (60, 60), "repaired");
         block_on(opened.engine.close());
     }
+}
+
+#[test]
+fn reads_avoid_a_mirror_whose_disk_is_late() {
+    let (files, watchdog) = (filled(2, 1), Watchdog::simulated(Watchdog::DEADLINE));
+    let env = Env { files: watchdog.files(Arc::new(files.clone())), ..env_of(&files, 2) };
+    let watch = env.files.watch(Path::new("/disk0"));
+    let opened = block_on(MetaEngine::open(&env, &directories(2), config())).unwrap();
+    let found = replay(&opened).unwrap();
+    let hung_call = watch.begin().unwrap();
+    (0..2).for_each(|_| watchdog.tick());
+    let reads = Arc::new(Mutex::new(Vec::new()));
+    let (noted, reader) = (reads.clone(), std::thread::current().id());
+    files.before_reads(move |path| {
+        noted.lock().extend((std::thread::current().id() == reader).then(|| path.to_path_buf()));
+    });
+    check_recovered(&opened, found, (60, 60), "beside a late disk");
+    let reads = reads.lock().clone();
+    assert!(!reads.is_empty() && reads.iter().all(|path| path.starts_with("/disk1")), "{reads:?}");
+    drop(hung_call);
+    block_on(opened.engine.close());
 }
 
 #[test]

@@ -161,6 +161,12 @@ impl Mirror {
         self.files.dedicate(&self.directory).map_or((self.files.clone(), None), |(files, watch)| (files, Some(watch)))
     }
 
+    /// Returns whether a call to the mirror's disk has been in progress for more than a second, or has missed its
+    /// deadline.
+    pub(crate) fn is_late(&self) -> bool {
+        self.deadline.is_late()
+    }
+
     pub(crate) fn has_missed_deadline(&self) -> bool {
         self.deadline.is_missed()
     }

@@ -245,7 +245,8 @@ impl Packs {
         let Piece { pack, offset, length } = piece;
         let mut failure: Option<Error> = None;
         let mut bad = Vec::new();
-        for copy in 0..self.storage.copies() {
+        let first = self.storage.first_copy();
+        for copy in (first..self.storage.copies()).chain(0..first) {
             let read = self.storage.read(pack, copy, offset, length);
             match read.map_err(|source| io_error("read", pack, source)).and_then(|bytes| Ok((check(&bytes)?, bytes))) {
                 Ok((value, bytes)) => {

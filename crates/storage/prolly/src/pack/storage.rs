@@ -11,6 +11,11 @@ pub trait PackStorage: Send + Sync {
     /// Returns the number of copies of each pack. Copies are numbered from 0.
     fn copies(&self) -> usize;
 
+    /// Returns the copy that a read tries first.
+    fn first_copy(&self) -> usize {
+        0
+    }
+
     /// Reads exactly `length` bytes at `offset` of one copy of a pack.
     ///
     /// # Errors
