@@ -129,7 +129,7 @@ impl JobHandle {
         let job = self.clone();
         let supervised = AssertUnwindSafe(work).catch_unwind().map(move |outcome| {
             if let Err(panic) = outcome {
-                job.note_panic(panic.as_ref());
+                job.note_panic(panic_message(panic.as_ref()));
                 resume_unwind(panic);
             }
         });
@@ -209,9 +209,8 @@ impl JobHandle {
         }
     }
 
-    fn note_panic(&self, panic: &(dyn Any + Send)) {
-        let message = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
-        let reason = format!("panicked: {}", message.unwrap_or("no message"));
+    pub(crate) fn note_panic(&self, message: &str) {
+        let reason = format!("panicked: {message}");
         tracing::error!(task = self.job.name, reason, "a background task has panicked: restart the server");
         self.node().first_panic.lock().get_or_insert((self.job.name, reason.clone()));
         self.abandon(&reason);
@@ -256,6 +255,11 @@ impl Drop for Running {
     fn drop(&mut self) {
         self.0.job.record.lock().enter(JobState::Finished);
     }
+}
+
+pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> &str {
+    let message = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str));
+    message.unwrap_or("no message")
 }
 
 fn shortened(error: &str) -> String {

@@ -2,7 +2,8 @@
 //!
 //! A node has one registry, [`Jobs`]. Each owner of background work takes a [`Group`] from it, starts its jobs there,
 //! and stops the group at its own step of the shutdown. A periodic job is a [`Schedule`] and a function that performs
-//! one [`Pass`]. A service keeps its own loop, and reports each round through its [`JobHandle`].
+//! one [`Pass`]. A service keeps its own loop, and reports each round through its [`JobHandle`]. A worker thread
+//! does so through a [`Reporter`].
 //!
 //! Invariants:
 //!
@@ -15,6 +16,7 @@ mod handle;
 mod pace;
 mod pass;
 mod registry;
+mod reporter;
 mod schedule;
 mod status;
 #[cfg(test)]
@@ -25,5 +27,6 @@ pub use handle::JobHandle;
 pub use pace::Pace;
 pub use pass::Pass;
 pub use registry::{Fault, Jobs, Role};
+pub use reporter::Reporter;
 pub use schedule::Schedule;
 pub use status::{JobState, JobStatus};

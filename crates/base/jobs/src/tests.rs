@@ -229,6 +229,23 @@ async fn a_group_drops_its_services_and_drains_concurrently() {
 }
 
 #[tokio::test]
+async fn the_panic_of_a_worker_is_reported_before_and_after_its_connection() {
+    for is_early in [true, false] {
+        let (world, reporter) = (World::new(), Reporter::default());
+        let job = world.jobs.register("compaction");
+        if !is_early {
+            reporter.connect(&job);
+        }
+        let worker = world.env.spawn.task("worker", reporter.supervise(async { panic!("a bug") }));
+        worker.join().await.unwrap_err();
+        reporter.connect(&job);
+        let status = world.jobs.statuses().remove(0);
+        assert_eq!((status.state, status.last_error.unwrap().1.as_str()), (JobState::Dead, "panicked: a bug"));
+        world.jobs.check().unwrap_err();
+    }
+}
+
+#[tokio::test]
 async fn a_pace_rests_in_proportion_to_the_work() {
     let World { env, clock, .. } = World::new();
     let millis = Duration::from_millis;

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use env::{Entropy, FileLock, Files};
 use erasure::ShardIdentity;
+use jobs::Reporter;
 use parking_lot::Mutex;
 
 use crate::config::Sizes;
@@ -49,6 +50,8 @@ pub(crate) struct Device {
     pub(crate) deletes_examined: AtomicU64,
     pub(crate) demand: Demand,
     pub(crate) paddings: Paddings,
+    /// The receiver of the results of background maintenance.
+    pub(crate) reporter: Reporter,
     /// The directory lock. Held until the disk is closed or its last worker has stopped.
     pub(crate) lock: Mutex<Option<Box<dyn FileLock>>>,
 }

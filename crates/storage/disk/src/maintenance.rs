@@ -55,6 +55,8 @@ pub(crate) struct Maintainer {
     checkpoint_records_min: u64,
     /// Number of records that had been written at the last checkpoint.
     checkpointed: u64,
+    /// Whether the last reported round has failed.
+    has_failed: bool,
 }
 
 impl Maintainer {
@@ -66,7 +68,7 @@ impl Maintainer {
         config: &DiskConfig,
     ) -> Self {
         let checkpoint_records_min = config.checkpoint_records_min;
-        Self { device, queue, compactor, wakeup, checkpoint_records_min, checkpointed: 0 }
+        Self { device, queue, compactor, wakeup, checkpoint_records_min, checkpointed: 0, has_failed: false }
     }
 
     /// Processes tasks until the queue is closed or a `Close` task arrives.
@@ -98,26 +100,40 @@ impl Maintainer {
     }
 
     async fn look(&mut self) {
-        let disk = self.device.path.display();
         if self.device.health.require_service().is_err() {
             return;
         }
-        match self.tidy().await {
-            Ok(_) => {}
+        let compacted = match self.tidy().await {
             // The disk is being closed. Compaction continues after the next open.
             Err(Error::Closed) => return,
-            Err(error) => tracing::warn!(%disk, %error, "compaction failed"),
+            compacted => compacted.map_err(|error| self.describe("compaction failed", &error)),
+        };
+        let written = self.checkpoint_if_due().map_err(|error| self.describe("cannot write a checkpoint", &error));
+        let result = written.and(compacted);
+        // A busy disk skips most extents, so a look without work says nothing about the extent that has failed.
+        let is_thorough = self.device.is_idle() || self.device.demand.is_short.load(Ordering::Relaxed);
+        if !self.has_failed || is_thorough || result != Ok(0) {
+            self.has_failed = result.is_err();
+            self.device.reporter.record(&result);
         }
+    }
+
+    fn checkpoint_if_due(&mut self) -> Result<()> {
         let written = self.device.counters.records.value();
         let entries = self.device.index.total().records;
         let is_due = self.checkpoint_records_min.max(entries / 4) <= written - self.checkpointed;
-        if !is_due || self.device.index.has_runs() {
-            return;
+        if is_due && !self.device.index.has_runs() {
+            self.keep_index()?;
+            self.checkpointed = written;
         }
-        match self.keep_index() {
-            Ok(()) => self.checkpointed = written,
-            Err(error) => tracing::warn!(%disk, %error, "cannot write a checkpoint"),
-        }
+        Ok(())
+    }
+
+    /// Logs a failure, and returns its text for the status of the job.
+    fn describe(&self, failure: &str, error: &Error) -> String {
+        let disk = self.device.path.display();
+        tracing::warn!(%disk, %error, "{failure}");
+        format!("disk {disk}: {failure}: {error}")
     }
 
     /// Alternates between extent compaction and index merge steps, so that a long merge does not delay compaction.

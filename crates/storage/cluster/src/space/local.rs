@@ -8,6 +8,7 @@ use disk::{Disk, SweepStep};
 use env::Env;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, join_all};
+use jobs::JobHandle;
 use meta::Consensus;
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
@@ -46,6 +47,18 @@ impl LocalSpace {
             publisher: cluster.publisher.clone(),
             consensus: cluster.consensus.clone(),
             metadata: cluster.metadata_compaction.clone(),
+        }
+    }
+
+    /// Makes the workers that compact the metadata and each disk parts of `job`.
+    pub(crate) async fn connect_workers(self, job: JobHandle) {
+        self.consensus.engine().report_to(&job);
+        let mut topologies = self.publisher.subscribe();
+        loop {
+            self.publisher.current().local_disks().for_each(|disk| disk.report_to(&job));
+            if topologies.changed().await.is_err() {
+                return;
+            }
         }
     }
 

@@ -22,6 +22,7 @@ use crate::membership::certificate_renewal::Renewal;
 use crate::membership::join::JoinHandler;
 use crate::rpc::Method;
 use crate::shards::{RemoteDisks, ShardService};
+use crate::space::LocalSpace;
 use crate::timekeeping::{ClockHandler, ClockReader};
 use crate::upgrade::Upgrader;
 use crate::witness::PositionHandler;
@@ -90,6 +91,7 @@ impl Parts {
         tasks.draining_service("clock-comparison", |_, _| clocks.run(stopping()));
         upgrader.start(tasks);
         tasks.draining_service("disk-monitor", |job, _| monitor.run(job, stopping()));
+        tasks.service("compaction", |job| LocalSpace::of(cluster).connect_workers(job));
         tasks.draining_service("controller", |job, _| controller.run(job, stopping()));
         tasks.draining_service("topology", |job, _| follower.run(job, stopping()));
         if let Some(server) = self.links.server() {
@@ -103,7 +105,7 @@ impl Parts {
             server.register(&[Method::Measure], cluster.speed_meter.clone());
             server.register(&[Method::AddDisk, Method::AddDiskOfKind], cluster.additions.clone());
             server.register(&[Method::DiskRooms], Arc::new(capacities));
-            server.register(&[Method::Space], Arc::new(crate::space::LocalSpace::of(cluster)));
+            server.register(&[Method::Space], Arc::new(LocalSpace::of(cluster)));
             server.register(&[Method::MetadataDisks], Arc::new(DiskReports::of(cluster)));
             // A node that got its first certificate during this start has had no server until then.
             let (env, opened, floor) = (self.env.clone(), self.opened.clone(), self.witnesses.floor());

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use jobs::JobHandle;
 use tokio::sync::oneshot;
 
 use super::Disk;
@@ -30,6 +31,11 @@ impl Disk {
         self.outcome(receiver).await
     }
 
+    /// Reports the background compactions and checkpoints as a part of `job`. Only the first call has an effect.
+    pub fn report_to(&self, job: &JobHandle) {
+        self.device.reporter.connect(job);
+    }
+
     /// Returns the number of the newest extent. A sweep up to that number ends although shards keep arriving.
     pub fn newest_extent(&self) -> u32 {
         self.device.extents.all().last().map_or(0, |extent| extent.id)
@@ -49,8 +55,8 @@ impl Disk {
         self.outcome(receiver).await
     }
 
-    /// Describes the other users of the file system. The metadata refuses writes below `floor` free bytes, and the
-    /// other disks have the same `turn`.
+    /// Describes the other users of the file system. The store refuses writes below `floor` free bytes, and the other
+    /// disks have the same `turn`.
     pub fn share_file_system(&self, floor: u64, turn: CompactionTurn) {
         self.device.demand.floor.store(floor, Ordering::Relaxed);
         *self.device.demand.turn.lock() = turn;

@@ -148,6 +148,7 @@ impl Disk {
             deletes_examined: 0.into(),
             demand: Default::default(),
             paddings: Default::default(),
+            reporter: Default::default(),
             lock: Mutex::new(Some(lock)),
         });
         device.estimate_paddings();
@@ -171,7 +172,7 @@ impl Disk {
         let name = |part: &str| format!("disk-{part} {}", device.path.display());
         let mut workers = vec![
             env.spawn.worker(name("writer"), Box::pin(writer.run())),
-            env.spawn.worker(name("maintenance"), Box::pin(maintainer.run())),
+            env.spawn.worker(name("maintenance"), device.reporter.supervise(maintainer.run())),
         ];
         for number in 0..config.reader_count.max(1) {
             let queue: Arc<Queue<Work>> = reads.clone();

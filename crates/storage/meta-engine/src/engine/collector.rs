@@ -166,7 +166,7 @@ impl Collector {
 
     /// Returns whether garbage collection is due: the packs have grown enough since the last collection, or space is
     /// wanted and a collection can find some. That is so after a flush, and after a collection that has gained space.
-    fn is_due(&self, core: &Core, base: &Base) -> bool {
+    pub(super) fn is_due(&self, core: &Core, base: &Base) -> bool {
         let tolerated = self.live_bytes + self.live_bytes * GROWTH_PERCENT / 100 + core.config.collect_bytes_min;
         let (before, now) = (self.pack_count as u64, base.packs().len() as u64);
         let is_new = self.forest != Some(*base.forest().root()) || base.stored_bytes() < self.start_bytes;

@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use jobs::JobHandle;
 use meta::{Edit, TreeId};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -110,6 +111,13 @@ impl Rounds {
 }
 
 impl MetaEngine {
+    /// Reports the flushes and the garbage collections as parts of `job`. Only the first call has an effect.
+    pub fn report_to(&self, job: &JobHandle) {
+        for reporter in [&self.core.flushes, &self.core.collections, &self.core.removals] {
+            reporter.connect(job);
+        }
+    }
+
     /// Frees the space of deleted records in the packs, and lets Raft purge the log. Dropping the future cancels the
     /// work. Files that readers still need after five seconds are removed later.
     ///

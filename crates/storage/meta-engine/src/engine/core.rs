@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use env::{Bug, CoveragePoint, Env};
+use jobs::Reporter;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, watch};
 
@@ -54,6 +55,10 @@ pub(super) struct Core {
     pub(super) fetching: Fetching,
     pub(super) prefetcher: Arc<Prefetcher>,
     pub(super) compaction: Compaction,
+    /// The receivers of the worker's results. They are separate, so that one kind of work does not hide another.
+    pub(super) flushes: Reporter,
+    pub(super) collections: Reporter,
+    pub(super) removals: Reporter,
 }
 
 /// The newest metadata state, to which log entries are applied. Only the holder of its lock may change it.
@@ -126,6 +131,9 @@ impl Core {
             durable: watch::Sender::new(durable),
             snapshots: SnapshotSource::new(env.clock.clone()),
             compaction: Compaction::default(),
+            flushes: Reporter::default(),
+            collections: Reporter::default(),
+            removals: Reporter::default(),
             fetching: Fetching::new(env.clock.clone()),
             prefetcher: Arc::new(Prefetcher::new(env.spawn.clone(), config.prefetch_threads, config.page_cache_bytes)),
         }

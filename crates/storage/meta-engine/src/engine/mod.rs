@@ -235,7 +235,7 @@ impl MetaEngine {
         let core = Arc::new(core);
         let (jobs, receiver) = mpsc::channel(JOBS_MAX);
         let worker = worker::Worker::new(core.clone(), receiver, start);
-        let worker = env.spawn.worker("meta-worker".to_owned(), Box::pin(worker.run()));
+        let worker = env.spawn.worker("meta-worker".to_owned(), core.flushes.supervise(worker.run()));
         let log = core.log.clone();
         let lookahead = Mutex::new(Lookahead::new(core.prefetcher.clone(), Priority::Apply));
         let scrubbed = Mutex::new(scrub::random_start(env, &core.current()));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
+use jobs::Reporter;
 use prolly::{PackId, SealedPack};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::mpsc::error::TryRecvError;
@@ -108,7 +109,7 @@ impl Worker {
                 }
                 Some(Job::Release) => {
                     if let Err(error) = self.release() {
-                        tracing::error!(%error, source = causes(&error), "cannot release old metadata packs");
+                        report_failure(&self.core.removals, "cannot release old metadata packs", &error);
                     }
                 }
                 Some(Job::Fill(mirror, done)) => {
@@ -130,9 +131,12 @@ impl Worker {
     async fn flush_and_notify(&mut self, done: Option<oneshot::Sender<Result<()>>>) {
         let result = self.flush().await;
         self.core.flush_lacked_space.store(result.as_ref().is_err_and(Error::is_full), Ordering::Relaxed);
-        if let Err(error) = &result {
-            tracing::error!(%error, source = causes(&error), "cannot flush the metadata");
-            self.core.note_failure();
+        match &result {
+            Ok(()) => self.core.flushes.record(&result),
+            Err(error) => {
+                report_failure(&self.core.flushes, "cannot flush the metadata", error);
+                self.core.note_failure();
+            }
         }
         // A failed flush leaves a partial pack, which would keep a full disk full. Readers may also have finished with
         // old packs since the last root record.
@@ -148,7 +152,7 @@ impl Worker {
         self.collector.request();
         self.flush_and_notify(None).await;
         if let Err(error) = self.let_go_of_previous() {
-            tracing::error!(%error, source = causes(&error), "cannot release old metadata packs");
+            report_failure(&self.core.removals, "cannot release old metadata packs", &error);
         }
     }
 
@@ -247,8 +251,9 @@ impl Worker {
         let unreleased = needed.iter().filter(|(id, _)| !current.base.packs().contains_key(id));
         self.core.compaction.unreleased_bytes.store(unreleased.map(|(_, length)| length).sum(), Ordering::Relaxed);
         let listed: Vec<SealedPack> = needed.into_iter().map(|(id, length)| SealedPack { id, length }).collect();
-        if let Err(error) = current.base.ground().packs.discard_unlisted(&listed) {
-            tracing::warn!(%error, source = causes(&error), "cannot remove metadata packs");
+        match current.base.ground().packs.discard_unlisted(&listed) {
+            Err(error) => report_failure(&self.core.removals, "cannot remove metadata packs", &error),
+            removed => self.core.removals.record(&removed),
         }
     }
 
@@ -278,6 +283,7 @@ impl Worker {
         if self.core.config.is_transient {
             return;
         }
+        let has_work = self.collector.is_under_way() || self.collector.is_due(&self.core, &self.core.current().base);
         let mut collected = self.collect().await;
         if collected.is_ok() && self.is_previous_costly() {
             collected = self.let_go_of_previous();
@@ -288,10 +294,12 @@ impl Worker {
             if let Some(rounds) = self.rounds.take() {
                 rounds.end(&Err(error.to_string()));
             }
-            tracing::error!(%error, source = causes(&error), "garbage collection of metadata packs failed");
+            report_failure(&self.core.collections, "garbage collection of metadata packs failed", &error);
             self.collector.abandon();
             // Remove any partly written pack, which could keep the disk full.
             self.discard_unneeded();
+        } else if has_work && !self.collector.is_under_way() {
+            self.core.collections.record(&collected);
         }
     }
 
@@ -360,6 +368,14 @@ impl Drop for Worker {
         // never happen.
         self.core.note_failure();
     }
+}
+
+/// Logs a failure of the worker, and reports it to its job.
+fn report_failure(reporter: &Reporter, failure: &str, error: &dyn std::error::Error) {
+    let source = causes(error);
+    tracing::error!(%error, source, "{failure}");
+    let source = source.map(|source| format!(": {source}")).unwrap_or_default();
+    reporter.record(&Err::<(), _>(format!("{failure}: {error}{source}")));
 }
 
 /// Yields between the steps of a flush. In production the worker has its own thread. In a simulation other tasks can

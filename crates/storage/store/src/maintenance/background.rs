@@ -162,11 +162,11 @@ fn start_collection(group: &Group, maintenance: &Maintenance) {
 
     let caught_up = watch::Sender::new(());
     let schedule = Schedule::every(epoch_period).starting_now().woken_by_changes(caught_up.subscribe());
-    group.periodic("collect-recent", schedule, (collector.clone(), true), |(collector, is_first), _| {
+    group.periodic("collect-recent", schedule, (collector.clone(), true), |(collector, is_first), pass| {
         // At the start, the first full pass covers the shards of recent writes.
         match std::mem::take(is_first) {
             true => collector.collect_records().boxed(),
-            false => collector.run_recent().map(|collected| Ok(collected?.retired_segments)).boxed(),
+            false => collector.run_recent_in(pass).map(|collected| Ok(collected?.retired_segments)).boxed(),
         }
     });
     orphan_passes::start(group, collector.orphans.clone());

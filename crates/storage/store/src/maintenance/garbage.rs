@@ -11,6 +11,7 @@
 
 use env::CoveragePoint;
 use futures_util::future::join_all;
+use jobs::Pass;
 use meta::command::{DrainUploads, FreeRetired, UnpinWrite};
 use meta::record::{RetiredId, WriteId};
 use meta::{Command, Reply, query};
@@ -18,7 +19,7 @@ use meta::{Command, Reply, query};
 use crate::error::Result;
 use crate::maintenance::hold::CollectionHold;
 use crate::maintenance::intent_epochs::IntentEpochs;
-use crate::maintenance::orphans::OrphanSearch;
+use crate::maintenance::orphans::{OrphanSearch, Searched};
 use crate::store::Store;
 
 /// Retired segments freed in one command, and deleted buckets drained in one run.
@@ -54,7 +55,7 @@ impl GarbageCollector {
     /// `Unavailable` when the metadata cannot be read or changed. Unreachable disks are skipped.
     pub async fn run(&self) -> Result<Collected> {
         let retired_segments = self.collect_records().await?;
-        Ok(Collected { retired_segments, orphaned_shards: self.orphans.search_all().await? })
+        Ok(Collected { retired_segments, orphaned_shards: self.orphans.search_all().await?.deleted })
     }
 
     /// Works like [`GarbageCollector::run`], but searches the disks only for the shards of recent writes. Its time does
@@ -64,8 +65,17 @@ impl GarbageCollector {
     ///
     /// As [`GarbageCollector::run`].
     pub async fn run_recent(&self) -> Result<Collected> {
+        self.run_recent_in(&mut Pass::unscheduled(self.store.env())).await
+    }
+
+    /// Works like [`GarbageCollector::run_recent`], and fails `pass` if a disk in service keeps orphans.
+    pub(super) async fn run_recent_in(&self, pass: &mut Pass) -> Result<Collected> {
         let retired_segments = self.collect_records().await?;
-        Ok(Collected { retired_segments, orphaned_shards: self.orphans.search_recent().await? })
+        let Searched { deleted, obstacle } = self.orphans.search_recent().await?;
+        if let Some(obstacle) = obstacle {
+            pass.fail(obstacle);
+        }
+        Ok(Collected { retired_segments, orphaned_shards: deleted })
     }
 
     /// Deletes the garbage that the metadata lists, and returns the number of retired segments that were freed.

@@ -14,7 +14,7 @@ use jobs::JobHandle;
 use placement::{DiskId, GroupId, PoolId, Slot, Table};
 
 use crate::error::Result;
-use crate::maintenance::orphans::{OrphanSearch, PAGE_SIZE};
+use crate::maintenance::orphans::{OrphanSearch, PAGE_SIZE, Searched};
 
 /// Ratio of the pause after a sweep to its duration, and the shortest pause.
 const PAUSE_FACTOR: u32 = 3;
@@ -100,7 +100,8 @@ impl MovedShards {
             page.retain(|shard| slots.contains(&(GroupId(shard.entry.group), shard.identity.index)));
             selected.append(&mut page);
             if PAGE_SIZE <= selected.len() || (after.is_none() && !selected.is_empty()) {
-                self.search.search_page(disk, std::mem::take(&mut selected)).await?;
+                // The full pass after the move reports an obstacle.
+                self.search.search_page(disk, std::mem::take(&mut selected), &mut Searched::default()).await?;
             }
             if after.is_none() {
                 return Ok(());

@@ -21,6 +21,8 @@ use crate::maintenance::orphans::OrphanSearch;
 /// Ratio of the interval between routine passes to the duration of a pass. They use 1% of the time, unless the interval
 /// reaches its maximum.
 const INTERVAL_FACTOR: u32 = 100;
+/// The same ratio after two passes in a row that could not examine or delete some shards.
+const RETRY_FACTOR: u32 = 10;
 
 /// Starts the jobs that run the full passes of `search`.
 pub(super) fn start(group: &Group, search: OrphanSearch) {
@@ -28,22 +30,42 @@ pub(super) fn start(group: &Group, search: OrphanSearch) {
     let (watched, requests) = (search.clone(), is_requested.clone());
     group.service("orphan-triggers", |_| async move { watch_topology(&watched, &requests).await });
     let schedule = Schedule::every(search.store.config().epoch_period).starting_now();
-    group.periodic("orphans", schedule, (search, is_requested, Duration::ZERO), |(search, is_requested, due), pass| {
-        Box::pin(run_if_due(search, is_requested, due, pass))
-    });
+    let passes = Passes { search, is_requested, due: Duration::ZERO, obstacle: None };
+    group.periodic("orphans", schedule, passes, |passes, pass| Box::pin(passes.run_if_due(pass)));
 }
 
-async fn run_if_due(search: &OrphanSearch, is_requested: &AtomicBool, due: &mut Duration, pass: &Pass) -> Result<()> {
-    let (started, config) = (search.store.env().clock.monotonic(), search.store.config());
-    let is_due = is_requested.swap(false, Ordering::Relaxed) || *due <= started;
-    if is_due && !Bug::NoFullOrphanPass.is_injected() {
-        *due = started;
-        search.search_all().await?;
-        // The deadline is checked once per epoch, so it is set one epoch before the maximum.
-        let interval_max = config.orphan_period_max.saturating_sub(config.epoch_period);
-        *due += (pass.elapsed() * INTERVAL_FACTOR).min(interval_max);
+/// The state of the job.
+struct Passes {
+    search: OrphanSearch,
+    is_requested: Arc<AtomicBool>,
+    /// The monotonic time of the next routine pass.
+    due: Duration,
+    /// The obstacle of the last full pass. The job fails until a later one has none.
+    obstacle: Option<String>,
+}
+
+impl Passes {
+    async fn run_if_due(&mut self, pass: &mut Pass) -> Result<()> {
+        let (started, config) = (self.search.store.env().clock.monotonic(), self.search.store.config());
+        let is_due = self.is_requested.swap(false, Ordering::Relaxed) || self.due <= started;
+        if is_due && !Bug::NoFullOrphanPass.is_injected() {
+            self.due = started;
+            let earlier = std::mem::replace(&mut self.obstacle, self.search.search_all().await?.obstacle);
+            let factor = match (earlier, &self.obstacle) {
+                (_, None) => INTERVAL_FACTOR,
+                // A transient failure must not count as a series.
+                (None, Some(_)) => 0,
+                (Some(_), Some(_)) => RETRY_FACTOR,
+            };
+            // The deadline is checked once per epoch, so it is set one epoch before the maximum.
+            let interval_max = config.orphan_period_max.saturating_sub(config.epoch_period);
+            self.due += (pass.elapsed() * factor).min(interval_max);
+        }
+        if let Some(obstacle) = &self.obstacle {
+            pass.fail(obstacle);
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 /// Requests a pass after each change that may have left garbage. It also runs during a pass, so that it sees a disk

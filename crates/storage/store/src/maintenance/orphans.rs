@@ -4,10 +4,11 @@
 //! epoch is over, its write is not pinned, and nothing references it (I8). The clock only selects the shards that a
 //! search of recent writes examines, so a wrong clock leaves orphans to the next full pass.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use cluster::Topology;
-use disk::{Disk, InventoryEntry};
+use disk::{Disk, DiskState, InventoryEntry};
 use env::{Bug, CoveragePoint, UnixMillis};
 use erasure::ShardIdentity;
 use meta::View;
@@ -64,58 +65,105 @@ struct Findings {
     undecodable: Option<meta::Error>,
 }
 
+/// The result of a search.
+#[derive(Default)]
+pub(crate) struct Searched {
+    /// The number of deleted shards.
+    pub(crate) deleted: u64,
+    /// The first failure on a disk in service. The search continues after it.
+    pub(crate) obstacle: Option<String>,
+}
+
+impl Searched {
+    fn note_obstacle(&mut self, disk: &Disk, failure: &str, error: &dyn Display) {
+        let path = disk.path().display();
+        tracing::warn!(disk = %path, %error, "{failure}");
+        // The health status reports a disk that has left service, and its return causes a full pass.
+        if matches!(disk.state(), DiskState::InService | DiskState::Suspect { .. }) {
+            self.obstacle.get_or_insert_with(|| format!("disk {path}: {failure}: {error}"));
+        }
+    }
+
+    /// Deletes `shards`. After a failure, a later search finds them again.
+    async fn delete(&mut self, disk: &Disk, shards: Vec<ShardIdentity>) {
+        let count = shards.len() as u64;
+        if count == 0 {
+            return;
+        }
+        match disk.delete(shards).await {
+            Ok(()) => {
+                metrics::counter!("stonecrop_orphaned_shards_deleted_total").increment(count);
+                self.deleted += count;
+            }
+            Err(error) => self.note_obstacle(disk, "cannot delete shards", &error),
+        }
+    }
+}
+
 impl OrphanSearch {
-    /// Examines all shards (a full pass), and returns how many it has deleted.
-    pub(crate) async fn search_all(&self) -> Result<u64> {
+    /// Examines all shards (a full pass).
+    pub(crate) async fn search_all(&self) -> Result<Searched> {
         self.search(None).await
     }
 
-    /// Examines the shards of recent writes, and returns how many it has deleted.
-    pub(crate) async fn search_recent(&self) -> Result<u64> {
+    /// Examines the shards of recent writes.
+    pub(crate) async fn search_recent(&self) -> Result<Searched> {
         let span = u64::try_from((self.store.config().epoch_period * RECENT_EPOCHS).as_millis()).unwrap_or(u64::MAX);
         self.search(last_shard_before(UnixMillis(self.store.env().clock.now().0.saturating_sub(span)))).await
     }
 
     /// Examines the shards above `start` on each local disk.
-    async fn search(&self, start: Option<ShardIdentity>) -> Result<u64> {
-        let mut deleted = 0;
+    async fn search(&self, start: Option<ShardIdentity>) -> Result<Searched> {
+        let mut searched = Searched::default();
         for disk in self.store.local_disks() {
             let mut after = start;
             loop {
                 let page = disk.inventory(after, PAGE_SIZE).await.unwrap_or_else(|error| {
-                    tracing::warn!(disk = %disk.path().display(), %error, "cannot read the shard inventory of a disk");
+                    searched.note_obstacle(&disk, "cannot read the shard inventory of a disk", &error);
                     Vec::new()
                 });
                 let Some(last) = page.last() else { break };
                 after = Some(last.identity);
-                deleted += self.search_page(&disk, page).await?;
+                self.search_page(&disk, page, &mut searched).await?;
             }
         }
-        Ok(deleted)
+        Ok(searched)
     }
 
-    /// Examines `page`, which lists shards of `disk`, and returns how many it has deleted.
-    pub(super) async fn search_page(&self, disk: &Arc<Disk>, page: Vec<InventoryEntry>) -> Result<u64> {
+    /// Examines `page`, which lists shards of `disk`, and adds the result to `searched`.
+    pub(super) async fn search_page(
+        &self,
+        disk: &Arc<Disk>,
+        page: Vec<InventoryEntry>,
+        searched: &mut Searched,
+    ) -> Result<()> {
         // The search continues during a hold, so that one confirmation covers all shards from future intent epochs.
         self.hold.examine(disk, &page).await?;
         let (topology, id) = (self.store.cluster().topology(), DiskId(disk.identity().disk_id));
         let tables = topology.clone();
         let findings = self.store.metadata().query(move |view| examine(view, &tables, id, &page)).await?;
         if let Some(error) = findings.undecodable {
-            tracing::warn!(disk = %disk.path().display(), %error, "cannot search a disk for stray shards");
+            searched.note_obstacle(disk, "cannot search a disk for stray shards", &error);
         }
         if (findings.orphans.is_empty() && findings.misplaced.is_empty()) || self.hold.is_held().await? {
-            return Ok(0);
+            return Ok(());
         }
         if !findings.orphans.is_empty() {
             CoveragePoint::OrphanDeleted.note();
         }
-        let strays = self.delete_strays(disk, &topology, &findings.misplaced).await;
-        Ok(strays + delete_shards(disk, findings.orphans).await)
+        self.delete_strays(disk, &topology, &findings.misplaced, searched).await;
+        searched.delete(disk, findings.orphans).await;
+        Ok(())
     }
 
-    /// Deletes the strays on `disk`: the `misplaced` shards that are present on their own disks. Returns their number.
-    async fn delete_strays(&self, disk: &Arc<Disk>, topology: &Topology, misplaced: &[(Stripe, u8)]) -> u64 {
+    /// Deletes the strays on `disk`: the `misplaced` shards that are present on their own disks.
+    async fn delete_strays(
+        &self,
+        disk: &Disk,
+        topology: &Topology,
+        misplaced: &[(Stripe, u8)],
+        searched: &mut Searched,
+    ) {
         let there = self.store.shards().are_at_slots(topology, misplaced).await;
         // A slot may have moved back to this disk in the meantime, and the other disk may then delete its copy. So the
         // table is checked again under the lock, and rebuild and repair wait for the lock before they rely on a local
@@ -131,7 +179,7 @@ impl OrphanSearch {
         if !strays.is_empty() {
             CoveragePoint::StrayDeleted.note();
         }
-        delete_shards(disk, strays).await
+        searched.delete(disk, strays).await;
     }
 }
 
@@ -170,22 +218,4 @@ fn misplaced(topology: &Topology, disk: DiskId, segment: &Segment, shards: &[Inv
     let shards = shards.iter().map(|shard| shard.identity).filter(|shard| shard.stripe < segment.stripe_count());
     let shards = shards.map(|shard| (Stripe::of(segment, shard.stripe), shard.index));
     shards.filter(|(stripe, index)| !stripe.locations(topology, *index).contains(&disk)).collect()
-}
-
-/// Deletes `shards` and returns how many were deleted. After a failure, a later run finds them again.
-async fn delete_shards(disk: &Arc<Disk>, shards: Vec<ShardIdentity>) -> u64 {
-    let count = shards.len() as u64;
-    if count == 0 {
-        return 0;
-    }
-    match disk.delete(shards).await {
-        Ok(()) => {
-            metrics::counter!("stonecrop_orphaned_shards_deleted_total").increment(count);
-            count
-        }
-        Err(error) => {
-            tracing::debug!(%error, "cannot delete shards");
-            0
-        }
-    }
 }

@@ -9,7 +9,7 @@ use disk::{Disk, Shard};
 use env::{Clock, Env, Failure, RealClock, SimFiles, UnixMillis};
 use erasure::{BlockHash, FramedShard, ShardIdentity};
 use futures_util::future::BoxFuture;
-use jobs::JobState;
+use jobs::{JobState, JobStatus};
 use meta::command::ReportMissing;
 use meta::record::WriteId;
 use meta::{Command, query};
@@ -45,6 +45,11 @@ pub async fn start_background(maintenance: &Maintenance) -> Background {
     Background::start(maintenance, queues)
 }
 
+/// Returns the status of the job `name`.
+pub fn job_status(cluster: &Cluster, name: &str) -> JobStatus {
+    cluster.jobs().statuses().into_iter().find(|job| job.name == name).unwrap()
+}
+
 /// Returns a disk that has a shard.
 fn holder(cluster: &Cluster) -> Arc<Disk> {
     cluster.topology().local_disks().find(|disk| !held_by(disk).is_empty()).unwrap().clone()
@@ -52,8 +57,11 @@ fn holder(cluster: &Cluster) -> Arc<Disk> {
 
 /// Stores a shard of an uncommitted write that started `minutes` ago, in the first intent epoch.
 async fn plant_orphan(disk: &Disk, minutes: u64) -> ShardIdentity {
-    let env = Env::real();
-    let write_id = u128::from(env.clock.now().0 - minutes * MINUTE_MILLIS) << 80 | env.random_u128() >> 48;
+    plant_orphan_at(disk, RealClock::new().now().0 - minutes * MINUTE_MILLIS).await
+}
+
+async fn plant_orphan_at(disk: &Disk, started_millis: u64) -> ShardIdentity {
+    let write_id = u128::from(started_millis) << 80 | Env::real().random_u128() >> 48;
     let identity = ShardIdentity { write_id, stripe: 0, index: 0 };
     let framed = FramedShard::new(BlockHash::Xxh3, identity, bytes(2, 1000).into());
     disk.append(Shard { framed, group: 0, epoch: u32::MAX, intent_epoch: 0 }).await.unwrap();
@@ -112,6 +120,27 @@ async fn an_epoch_covers_the_last_hour_and_a_full_run_covers_all() {
     assert_eq!(node.maintenance.garbage_collector().run().await.unwrap().orphaned_shards, 1);
     assert!(!is_stored(&node.cluster, old));
     assert!(node.maintenance.fsck().await.unwrap().is_clean());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_search_fails_while_a_disk_in_service_keeps_an_orphan() {
+    let node = start(short_epochs()).await;
+    let extents = holder(&node.cluster).path().join("extents");
+    // An orphan from the future counts as recent, however short the epochs are.
+    let orphan = plant_orphan_at(&holder(&node.cluster), RealClock::new().now().0 + 10 * MINUTE_MILLIS).await;
+    // After a restart, a deletion needs a new extent.
+    let node = Node::open_with(node.stop().await, 4, "2+1", short_epochs()).await;
+    node.files.set_capacity(&extents, node.files.used(&extents));
+    let background = start_background(&node.maintenance).await;
+    let statuses = || ["orphans", "collect-recent"].map(|name| job_status(&node.cluster, name));
+    wait_until("three failures", || statuses().iter().all(|status| 3 <= status.failures)).await;
+    for status in statuses() {
+        assert!(status.last_error.as_ref().unwrap().1.contains("cannot delete shards"), "{status:?}");
+    }
+    node.files.set_capacity(&extents, 1 << 40);
+    wait_until("a success", || statuses().iter().all(|status| status.failures == 0)).await;
+    assert!(!is_stored(&node.cluster, orphan));
+    background.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -256,9 +285,8 @@ impl Machine {
         let (_, maintenance, queues) = store::Store::open(env, node.cluster.clone(), Node::config()).await.unwrap();
         let background = Background::start(&maintenance, queues);
         node.maintenance = maintenance;
-        let has_run = |job: &jobs::JobStatus| job.state == JobState::Idle && job.last_success.is_some();
-        let status = || node.cluster.jobs().statuses().into_iter().find(|job| job.name == "advance-epoch").unwrap();
-        wait_until("the first pass", || has_run(&status())).await;
+        let has_run = |job: &JobStatus| job.state == JobState::Idle && job.last_success.is_some();
+        wait_until("the first pass", || has_run(&job_status(&node.cluster, "advance-epoch"))).await;
         (node, background)
     }
 }

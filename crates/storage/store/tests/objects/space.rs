@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cluster::{ClusterConfig, DiskUsage};
-use env::{Env, SimFiles};
+use env::{Env, Failure, Files, SimFiles};
 use store::bucket::NewBucket;
 use store::{Background, BundleSelection, CompactionReport, Deletion, Error, Maintenance};
 
+use crate::background::{job_status, wait_until};
 use crate::members::{Settings, World};
 use crate::node::{Node, bytes, disk_path};
 
@@ -123,6 +124,39 @@ async fn an_idle_store_gets_below_a_tenth_of_garbage() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failing_compaction_is_in_the_status_until_one_succeeds() {
+    let node = start(SimFiles::new(1), 1, "1+0", FILE_SIZE, Duration::from_millis(200)).await;
+    delete_a_third(&node).await;
+    let extents = disk_path(0).join("extents");
+    let first = extents.join(node.files.list(&extents).unwrap().into_iter().min().unwrap());
+    node.files.fail_path(&first, Failure::Io);
+    node.maintenance.garbage_collector().run().await.unwrap();
+    let status = || job_status(&node.cluster, "compaction");
+    wait_until("a failure", || 0 < status().failures).await;
+    let error = status().last_error.unwrap().1;
+    assert!(error.contains("compaction failed") && error.contains(first.to_str().unwrap()), "{error}");
+
+    node.files.heal_path(&first);
+    node.store.delete_object(&node.bucket().await, Deletion::of("4")).await.unwrap();
+    node.maintenance.garbage_collector().run().await.unwrap();
+    wait_until("a success", || status().failures == 0).await;
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failing_flush_of_the_metadata_is_in_the_status_until_one_succeeds() {
+    let node = start(SimFiles::new(1), 1, "1+0", FILE_SIZE, NEVER).await;
+    let (packs, status) = (disk_path(0).join("meta/packs"), || job_status(&node.cluster, "compaction"));
+    node.files.fail_path(&packs, Failure::NoSpace);
+    node.cluster.engine().flush().await.unwrap_err();
+    assert!(0 < status().failures && status().last_error.unwrap().1.starts_with("cannot flush the metadata"));
+    node.files.heal_path(&packs);
+    node.cluster.engine().flush().await.unwrap();
+    assert_eq!(status().failures, 0);
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_request_compacts_other_nodes_and_names_one_that_is_down() {
     let settings = Settings { absence_max: NEVER, ..Settings::new("2+1", Node::config()) };
     let mut world = World::start(settings, 3, 1).await;
@@ -229,7 +263,9 @@ impl Churn {
                 continue;
             }
             let started = tokio::time::Instant::now();
-            self.delete_shards().await;
+            if key.is_multiple_of(8) {
+                self.delete_shards().await;
+            }
             while !self.put(key, object).await {
                 assert!(started.elapsed() < TIMEOUT, "stuck: {:?}", self.node.cluster.overview().await.unwrap().disks);
                 refusals += 1;
