@@ -1,5 +1,7 @@
 //! The repair scheduler: pre-emption, stripes that keep failing, and the charges of the rate limit.
 
+use std::time::Duration;
+
 use cluster::DiskCommand;
 use env::SimFiles;
 use erasure::ShardIdentity;
@@ -70,6 +72,23 @@ async fn lost_stripes_do_not_keep_less_urgent_work_waiting() {
     let background = start_background(&node.maintenance).await;
     wait_until("the repair", || shards(&node).iter().any(|it| (it.write_id, it.index) == (writes[0], 0))).await;
     wait_until("the count of waiting stripes", || node.maintenance.status().waiting_stripes == 11).await;
+    background.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slots_settle_while_writes_keep_arriving() {
+    let node = draining(12, 1 << 30).await;
+    let background = start_background(&node.maintenance).await;
+    let write = async {
+        for number in 100.. {
+            node.put(&number.to_string(), bytes(number, 2 * SHARD_SIZE)).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+    };
+    tokio::select! {
+        () = write => unreachable!("the writes have no end"),
+        () = wait_until("the end of the drain", || node.maintenance.status().open_slots == 0) => {}
+    }
     background.stop().await;
 }
 
