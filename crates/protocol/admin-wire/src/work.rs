@@ -275,7 +275,7 @@ pub struct Compaction {
     pub finished: bool,
     /// The current activity, as a phrase.
     pub activity: String,
-    /// The bytes by which the files on the disks have shrunk since the request. Concurrent writes reduce the number.
+    /// The bytes by which the live and reclaimable data have shrunk since the request. Concurrent writes reduce them.
     pub freed_bytes: u64,
     /// The reclaimable bytes that remain.
     pub reclaimable_bytes: u64,

@@ -20,7 +20,7 @@ pub(crate) struct Demand {
     pub(crate) preallocated: AtomicU64,
     /// The space that the last refused shard needed, in bytes.
     pub(crate) refused: AtomicU64,
-    /// The free bytes below which the metadata on the same file system refuses writes.
+    /// The free bytes of the file system below which the store refuses writes.
     pub(crate) floor: AtomicU64,
     /// Whether space was short at the last measurement.
     pub(crate) is_short: AtomicBool,

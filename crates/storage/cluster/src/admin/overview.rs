@@ -123,7 +123,7 @@ impl Cluster {
         let fleet = Fleet::read(view.as_ref())?;
         let (capacities, disk_reports, usages) =
             tokio::join!(biased; self.capacities(), Watcher::refresh(self, index), self.disk_usages());
-        let ((capacity, uploads), spaces) = (capacities.of_objects(self).await, capacities.spaces());
+        let ((capacity, uploads), spaces) = (capacities.of_objects(self).await, capacities.spaces(self));
         let health_status = self.health_status();
         let topology = self.topology();
         let (leader, voters) = {

@@ -147,7 +147,8 @@ impl Monitor {
     ///
     /// While such a disk refuses shards, the metadata is collected periodically. Deletions alone start no collection.
     ///
-    /// Also starts the compaction of disks that are idle or short of space, and that of idle metadata.
+    /// Also starts the compaction of disks that are idle or short of space, and that of idle metadata. All disks
+    /// count as short while the store refuses writes for space.
     fn keep_space_free(&mut self, topology: &Topology) {
         let engine = self.consensus.engine();
         let (mirrors, stored_bytes) = (engine.mirrors(), engine.space().stored_bytes);
@@ -158,6 +159,7 @@ impl Monitor {
             mirrors.iter().any(|mirror| mirror.in_service && mirror.directory == directory)
         });
         let mirrored: Vec<_> = mirrored.map(|(id, _)| file_system(id)).collect();
+        let refuses_writes = !self.consensus.admission().full_voters().is_empty() || topology.is_out_of_space();
         let mut is_space_wanted = false;
         let now = self.env.clock.monotonic();
         for (id, disk) in disks() {
@@ -169,6 +171,7 @@ impl Monitor {
             disk.keep_free(log_bytes, count * collection_space(stored_bytes));
             is_space_wanted |= 0 < count && self.usages.get(id).is_some_and(|usage| usage.full);
             let floor = self.usages.get(id).filter(|_| 0 < count).map_or(0, |usage| engine.refusal_floor(usage.total));
+            let floor = if refuses_writes { u64::MAX } else { floor };
             let turn = file_system(id).map(|number| self.turns.entry(number).or_default().clone());
             disk.share_file_system(floor, turn.unwrap_or_default());
             disk.compact_if_due(now, self.config.idle_time);

@@ -9,6 +9,7 @@ use placement::{DiskId, NodeId, Profile};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
+use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::meta_directory;
 use crate::health::available::{Filling, Room, Taker};
 use crate::node_queries::report_deadline;
@@ -77,13 +78,20 @@ impl DiskCapacities {
     }
 
     /// Returns the used and free space of each disk.
-    pub(crate) fn spaces(&self) -> BTreeMap<DiskId, DiskSpace> {
+    pub(crate) fn spaces(&self, cluster: &Cluster) -> BTreeMap<DiskId, DiskSpace> {
+        let (topology, mut spares) = (cluster.topology(), BTreeMap::new());
+        for (id, (_, capacity)) in &self.0 {
+            let spare = topology.disks().get(id).and_then(|disk| spare_beside(cluster, disk));
+            spares.extend(spare.map(|spare| (capacity.file_system, spare)));
+        }
         let mut sharers: BTreeMap<(NodeId, u64), u64> = BTreeMap::new();
         for (node, capacity) in self.0.values() {
             *sharers.entry((*node, capacity.file_system)).or_default() += 1;
         }
-        let space =
-            |node, own: DiskCapacity| DiskSpace { used: own.live, free: own.free / sharers[&(node, own.file_system)] };
+        let space = |node, own: DiskCapacity| {
+            let free = own.free.min(spares.get(&own.file_system).copied().unwrap_or(u64::MAX));
+            DiskSpace { used: own.live, free: free / sharers[&(node, own.file_system)] }
+        };
         self.0.iter().map(|(&disk, &(node, capacity))| (disk, space(node, capacity))).collect()
     }
 
@@ -111,10 +119,7 @@ impl DiskCapacities {
                 filling.rooms.push(Room { free: 0, spare: None });
             }
             let room = &mut filling.rooms[position];
-            // In a cluster, the reserve of a disk includes the space that its mirror needs.
-            if cluster.links.server().is_none() {
-                room.spare = room.spare.or(cluster.engine().spare_bytes_beside(&meta_directory(&disk.path)));
-            }
+            room.spare = room.spare.or(spare_beside(cluster, disk));
             if 0 < capacity.free && topology.is_writable(*id) {
                 room.free = room.free.max(capacity.free);
                 let takes_handoffs = topology.accepts(topology.standard_table().pool(), *id)
@@ -188,6 +193,13 @@ impl Cluster {
         self.availability_tracker.see_file_systems(&capacities);
         capacities
     }
+}
+
+/// Returns the bytes that shards can take on `disk` before its mirror is full, if it is a disk of a standalone node. In
+/// a cluster, the reserve of a disk includes the space that its mirror needs.
+fn spare_beside(cluster: &Cluster, disk: &ClusterDisk) -> Option<u64> {
+    let is_standalone = cluster.links.server().is_none();
+    is_standalone.then(|| cluster.engine().spare_bytes_beside(&meta_directory(&disk.path))).flatten()
 }
 
 async fn own_capacities(publisher: &Publisher) -> BTreeMap<DiskId, DiskCapacity> {

@@ -52,7 +52,7 @@ impl<'a> CompactionRun<'a> {
         !self.pending.is_empty()
     }
 
-    /// Returns the bytes by which the files of the disks have shrunk.
+    /// Returns the bytes by which the live and the reclaimable bytes of the disks have shrunk.
     pub fn freed_bytes(&self) -> u64 {
         let before: u64 = self.before.values().map(|usage| usage.total()).sum();
         before.saturating_sub(self.before.keys().map(|id| self.latest[id].total()).sum())

@@ -135,6 +135,12 @@ impl Topology {
         })
     }
 
+    /// Returns whether full disks keep the class STANDARD from reaching a write quorum, even with handoff disks.
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        !self.cluster_disks.values().all(has_space)
+            && self.groups_with_quorum(self.standard_table(), has_space).is_empty()
+    }
+
     /// Chooses a group of `pool` in which the disk of every slot accepts shards, and returns it with its row.
     ///
     /// # Errors

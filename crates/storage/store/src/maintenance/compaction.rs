@@ -31,7 +31,7 @@ pub enum CompactionPhase {
 pub struct CompactionReport {
     /// The stage that was reached last.
     pub phase: CompactionPhase,
-    /// The bytes by which the files on the disks have shrunk.
+    /// The bytes by which the live and the reclaimable data have shrunk.
     pub freed_bytes: u64,
     /// The reclaimable bytes that remain.
     pub reclaimable_bytes: u64,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use env::{Env, SimFiles};
 use store::bucket::NewBucket;
 use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
-use store::{Background, Error};
+use store::{Background, Deletion, Error};
 
 use crate::node::{Node, bytes, disk_path, held_by, shard_count};
 
@@ -80,6 +80,44 @@ async fn a_narrow_code_continues_on_the_large_disks() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_disk_stores_what_is_available() {
     check_available("1+0", &[20]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_that_refuses_writes_compacts_its_large_disks_too() {
+    let node = start("2+2", &[200, 200, 8, 8]).await;
+    for number in 0..40 {
+        node.put(&format!("small-{number}"), bytes(number, 40_000)).await.unwrap();
+    }
+    for number in (0..40).step_by(8) {
+        node.store.delete_object(&node.bucket().await, Deletion::of(&format!("small-{number}"))).await.unwrap();
+    }
+    node.maintenance.garbage_collector().run().await.unwrap();
+    fill(&node).await;
+    // The reads keep the disks from becoming idle.
+    let are_compacted = async || {
+        let topology = node.cluster.topology();
+        for disk in topology.local_disks() {
+            disk.read_all(&held_by(disk)[0].identity).await.unwrap();
+        }
+        drop(node.put("further", bytes(1, SIZE)).await);
+        topology.local_disks().all(|disk| 0 < disk.stats().compacted_extents)
+    };
+    wait_until("all disks have compacted", are_compacted).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_free_space_of_a_disk_excludes_what_its_mirror_needs() {
+    let mut config = Node::cluster_config(1, "1+0");
+    config.meta.log_segment_bytes = 4 * MIB;
+    let files = SimFiles::new(1);
+    files.mount(&disk_path(0));
+    files.set_capacity(&disk_path(0), 20 * MIB);
+    let node = Node::open_configured(Env::real(), files, config, Node::config()).await;
+    let agrees = async || {
+        let seen = node.cluster.overview().await.unwrap();
+        0 < seen.capacity.available && seen.disks[0].space.unwrap().free == seen.capacity.available
+    };
+    wait_until("the free space is the available space", agrees).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

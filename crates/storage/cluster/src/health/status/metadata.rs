@@ -9,7 +9,7 @@ use super::words::NAMED_MAX;
 use crate::health::metadata::MetadataReport;
 
 /// The requests that fail while a voter is full. The phrase names no node, because health checks are anonymous.
-pub(super) const NO_SPACE: &str = "no objects can be written until the metadata has space";
+pub(super) const NO_SPACE: &str = "no objects can be written until data is deleted or a disk is added";
 
 /// This node's view of the metadata on all nodes.
 #[derive(Clone)]
