@@ -402,7 +402,7 @@ fn with_metadata_faults(stalled: &[u64], full: &[u64]) -> Evidence {
 fn full_and_stalled_nodes_are_named() {
     let cases: [(&[u64], &[u64], bool, &str); 7] = [
         (&[], &[4], true, "DEGRADED: a metadata disk of node 4 is full. "),
-        (&[], &[2], true, "WRITES FAIL: a metadata disk of node 2 is full; no objects can be written until the"),
+        (&[], &[2], true, "WRITES FAIL: a metadata disk of node 2 is full; no objects can be written until data"),
         (&[], &[1, 2, 3, 4], true, "WRITES FAIL: metadata disks of 4 nodes are full; "),
         (&[2], &[2], true, "DEGRADED: node 2 is stalled (a metadata disk is full; `stonecrop admin disk add` gives"),
         (&[1], &[], false, "DEGRADED: node 1 is stalled (its metadata reads time out). "),
