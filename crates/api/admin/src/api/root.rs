@@ -33,7 +33,8 @@ pub(crate) async fn rotate_root_secret(
 ) -> ApiResult<Rotation> {
     let secret = SecretKey::parse(&new.secret_key).map_err(|error| Refused::invalid(format!("the {error}")))?;
     let Some(verified) = state.directory.verified_root_secret(&new.proof, &secret) else {
-        let message = "the request has no valid proof of the current root secret: a session cannot rotate the secret";
+        let message = "the request has no valid proof of the current root secret: sign it with that secret, because \
+                       a session or another key of the root user cannot rotate it";
         return Err(Refused::denied(message));
     };
     // The sessions end first, so that none of them can obtain a token of the new secret.
