@@ -178,6 +178,24 @@ def test_a_key_that_expires_creates_no_key_that_outlives_it(make_server):
     call_iam(server, brief, "UpdateAccessKey", AccessKeyId=permanent.access_key, Status="Inactive").checked()
 
 
+def test_a_role_session_ends_when_its_caller_fails_a_condition_of_the_trust(make_server):
+    server, root = make_server().start(), Keys(ACCESS_KEY, SECRET_KEY)
+    tag = {"Tags.member.1.Key": "team", "Tags.member.1.Value": "web"}
+    arn, user_id = fields(call_iam(server, root, "CreateUser", UserName="ann", **tag), "Arn", "UserId")
+    ann = new_keys(call_iam(server, root, "CreateAccessKey", UserName="ann"))
+
+    def trusting(key, value):
+        return policy({"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": arn}, "Condition": {"StringEquals": {key: value}}})
+
+    [role] = fields(call_iam(server, root, "CreateRole", RoleName="web", AssumeRolePolicyDocument=trusting("aws:username", "ann")), "Arn")
+    assumed = call_iam(server, ann, "AssumeRole", RoleArn=role, RoleSessionName="work")
+    session = Keys(*fields(assumed, "AccessKeyId", "SecretAccessKey", "SessionToken"))
+    for key, own in {"aws:PrincipalArn": arn, "aws:username": "ann", "aws:userid": user_id, "aws:PrincipalTag/team": "web"}.items():
+        for value in (own, "another"):
+            call_iam(server, root, "UpdateAssumeRolePolicy", RoleName="web", PolicyDocument=trusting(key, value)).checked()
+            assert (call_iam(server, session, "GetCallerIdentity").status == 200) == (value == own), key
+
+
 def test_the_other_keys_of_root_are_listed_and_deleted(make_server, tmp_path):
     server, root, file = make_server().start(), Keys(ACCESS_KEY, SECRET_KEY), tmp_path / "secret"
     run = Commands(tmp_path, admin_address(server).endpoint)
@@ -191,6 +209,7 @@ def test_the_other_keys_of_root_are_listed_and_deleted(make_server, tmp_path):
     assert "no keys" in run("admin", "key", "list", "root")
 
     assert second.access_key in rotate(server, root, file) and call(server, second, "GET", "/").status == 200
+    assert "another key of the root user" in rotate(server, second, file, code=1)
     result = json.loads(rotate(server, (ACCESS_KEY, file.read_text().strip()), file, "--delete-other-keys", "--json"))
     assert ([key["access_key"] for key in result["deleted_keys"]], result["other_keys"]) == ([second.access_key], [])
     assert call(server, second, "GET", "/").status == 403

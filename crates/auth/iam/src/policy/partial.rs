@@ -9,7 +9,7 @@ use crate::condition::{Condition, ConditionKey};
 pub enum Scope {
     /// Only the named resource.
     Exact,
-    /// Like [`Scope::Exact`], but the condition keys of the caller and the connection may also have any value.
+    /// Like [`Scope::Exact`], but the condition keys of the session and the connection may also have any value.
     AnyContext,
     /// Every resource whose name starts with the given name.
     Prefix,
@@ -74,7 +74,10 @@ impl AccessQuery<'_> {
     pub(super) fn knows(&self, key: &ConditionKey) -> bool {
         use ConditionKey::{CurrentTime, EpochTime, RequestedRegion, SecureTransport, SourceIp, UserAgent};
         if self.set == Some(Scope::AnyContext) {
-            return false;
+            use ConditionKey::{PrincipalAccount, PrincipalArn, PrincipalTag, UserId, Username};
+            // A role session can have tags of its own, which replace those of its role.
+            let is_lasting_tag = matches!(key, PrincipalTag(_)) && !self.principal.is_assumed_role();
+            return is_lasting_tag || matches!(key, PrincipalAccount | PrincipalArn | UserId | Username);
         }
         matches!(key, CurrentTime | EpochTime | RequestedRegion | SecureTransport | SourceIp | UserAgent)
             || self.principal.values(key).is_some()
