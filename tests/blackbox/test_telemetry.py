@@ -9,6 +9,7 @@ import urllib.parse
 import pytest
 import urllib3
 
+from entrances import Keys, call, call_iam, fields
 from stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 from support.jobs import job
 from test_minio_admin import SECRET, admin_of
@@ -101,6 +102,22 @@ def test_events_name_what_was_changed(make_server, receiver):
     assert events["MinioSetBucketQuota"]["values"]["quota"] == 4096
     assert events["Admin"]["values"] == {"name": "tenant"} and events["Admin"]["requester"] == events["CreateBucket"]["requester"]
     assert SECRET not in json.dumps(events)
+
+
+def test_events_name_new_sessions_and_restored_keys(make_server, receiver):
+    own, root = make_server(flags=["--audit-webhook", receiver.url]).start(), Keys(ACCESS_KEY, SECRET_KEY)
+    session = Keys(*fields(call_iam(own, root, "GetSessionToken"), "AccessKeyId", "SecretAccessKey", "SessionToken"))
+    restore = "POST /photos?stonecrop-restore&to=monday&prefix=a%2F"
+    requests = ["PUT /photos", "PUT /photos/a/old", "POST /photos?stonecrop-snapshots&name=monday", "DELETE /photos/a/old"]
+    for request in [*requests, "PUT /photos/a/new", f"{restore}&dry-run", f"{restore}&undo=before-restore-000000000001"]:
+        call(own, session, *request.split()).checked()
+    wait_until(lambda: len(receiver.taken()) == 8)
+
+    started, *_, dry_run, restored = sorted(receiver.taken(), key=lambda event: event["time"])
+    assert started["values"] == {"accessKey": restored["accessKey"]} and started["accessKey"] == ACCESS_KEY
+    for action, key in [("s3:PutObject", "old"), ("s3:DeleteObject", "new")]:
+        effect = {"action": action, "resource": f"arn:aws:s3:::photos/a/{key}"}
+        assert effect in restored["effects"] and effect not in dry_run["effects"]
 
 
 def test_events_outlast_a_redirect_a_crash_and_a_size_limit(make_server, receiver):

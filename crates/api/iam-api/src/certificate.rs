@@ -41,6 +41,6 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         provider: None,
         token_size_min: token_size_min(call)?,
     };
-    write_credential(document, &call.directory().begin_session(request).await?);
+    write_credential(call, document, &call.directory().begin_session(request).await?);
     Ok(())
 }

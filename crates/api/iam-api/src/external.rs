@@ -145,7 +145,7 @@ async fn begin(call: &Call<'_>, user: ExternalUser, lacking: String, document: &
         token_size_min: token_size_min(call)?,
         ..user.into_request(seconds)
     };
-    write_credential(document, &start(call.directory(), request, lacking).await?);
+    write_credential(call, document, &start(call.directory(), request, lacking).await?);
     Ok(())
 }
 

@@ -53,7 +53,7 @@ pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) ->
     let request = SessionRequest::own(known, Duration::from_secs(seconds.into()));
     let request = SessionRequest { token_size_min: token_size_min(call)?, ..request };
     let credential = call.directory().begin_session(request).await?;
-    write_credential(document, &credential);
+    write_credential(call, document, &credential);
     document.value("SessionTokenSize", credential.token.len());
     Ok(())
 }
@@ -104,7 +104,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         ..SessionRequest::derived(known, subject, Duration::from_secs(seconds.into()))
     };
     let credential = call.directory().begin_session(request).await?;
-    write_credential(document, &credential);
+    write_credential(call, document, &credential);
     write_role_user(document, &role, &session_name);
     if let Some(identity) = &attributes.source_identity {
         document.text("SourceIdentity", identity);
@@ -141,7 +141,7 @@ async fn assume_own_identity(call: &Call<'_>, document: &mut Writer) -> Result<(
         ..SessionRequest::own(known, Duration::from_secs(seconds.into()))
     };
     let credential = call.directory().begin_session(request).await?;
-    write_credential(document, &credential);
+    write_credential(call, document, &credential);
     document.value("SessionTokenSize", credential.token.len());
     Ok(())
 }
@@ -220,7 +220,9 @@ pub(crate) fn check_duration(seconds: u32, longest: u32) -> Result<u32> {
     )))
 }
 
-pub(crate) fn write_credential(document: &mut Writer, credential: &TemporaryCredential) {
+/// Writes new credentials. The audit event gets their key ID, which links the session's requests to this call.
+pub(crate) fn write_credential(call: &Call<'_>, document: &mut Writer, credential: &TemporaryCredential) {
+    call.trail.value("accessKey", &credential.access_key);
     document.open("Credentials");
     document.text("AccessKeyId", &credential.access_key);
     document.text("SecretAccessKey", &credential.secret_key);

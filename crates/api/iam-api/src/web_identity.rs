@@ -62,7 +62,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         token_size_min: token_size_min(call)?,
     };
     let credential = call.directory().begin_session(request).await?;
-    write_credential(document, &credential);
+    write_credential(call, document, &credential);
     document.text("SubjectFromWebIdentityToken", subject);
     write_role_user(document, &role, &session_name);
     document.text("Provider", &provider.arn);

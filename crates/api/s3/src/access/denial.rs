@@ -80,11 +80,13 @@ pub(super) fn decide_listing(
 }
 
 /// Refuses the changes that a restore or a merge would make if a policy explicitly denies any of them.
+/// Otherwise returns their permits.
 ///
 /// # Errors
 ///
 /// `AccessDenied`.
-pub(crate) fn check_effects(frontend: &Frontend, request: &Request, effects: &[Effect]) -> Result<()> {
+pub(crate) fn check_effects(frontend: &Frontend, request: &Request, effects: &[Effect]) -> Result<Vec<Permit>> {
+    let mut permits = Vec::new();
     let access = request.access();
     let of_request = bucket_context(frontend, request, access);
     for Effect { key, kind, .. } in effects {
@@ -96,18 +98,18 @@ pub(crate) fn check_effects(frontend: &Frontend, request: &Request, effects: &[E
         };
         let check = |attributes: &HeaderMap| {
             let context = EffectContext { request: &ConditionContext { attributes, ..of_request }, effect: kind };
-            actions.iter().try_for_each(|action| refuse_denied(request, *action, Some(key), &context))
+            actions.iter().map(|action| permit(request, *action, Some(key), &context)).collect::<Result<Vec<_>>>()
         };
-        match kind {
+        permits.extend(match kind {
             EffectKind::Put(NewObject { tags, storage_class, encryption, .. }) => {
                 let (tags, storage_class, encryption) = (tags.clone(), storage_class.clone(), encryption.clone());
                 ResultingObject { encryption, storage_class, tags, ..ResultingObject::default() }
-                    .any_put(access, check)?;
+                    .any_put(access, check)?
             }
             EffectKind::Delete | EffectKind::DeleteVersion(_) => check(&HeaderMap::new())?,
-        }
+        });
     }
-    Ok(())
+    Ok(permits)
 }
 
 /// Refuses to move `object` to the request's key if a policy explicitly denies setting its tags or its ACL there.
@@ -216,10 +218,15 @@ pub(super) fn unless_denied(
 }
 
 fn refuse_denied(request: &Request, action: Action, key: Option<&str>, context: &dyn Context) -> Result<()> {
-    let Err(reason) = unless_denied(request, request.access(), action, key, context) else { return Ok(()) };
-    let resource = Resource::S3(&resource_name(request.bucket(), key)).arn();
-    let message = format!("This request requires {} on \"{resource}\", which is denied {reason}", action.name());
-    Err(Error::with_message(ErrorCode::AccessDenied, message))
+    permit(request, action, key, context).map(drop)
+}
+
+fn permit(request: &Request, action: Action, key: Option<&str>, context: &dyn Context) -> Result<Permit> {
+    unless_denied(request, request.access(), action, key, context).map_err(|reason| {
+        let resource = Resource::S3(&resource_name(request.bucket(), key)).arn();
+        let message = format!("This request requires {} on \"{resource}\", which is denied {reason}", action.name());
+        Error::with_message(ErrorCode::AccessDenied, message)
+    })
 }
 
 /// Returns whether the value of the condition key `key` depends on the written object. The caller's headers must not

@@ -70,7 +70,10 @@ pub(crate) async fn check_page(
     plan: &Plan,
     earlier: Growth,
 ) -> Result<Growth> {
-    check_effects(frontend, request, plan.effects())?;
+    let permits = check_effects(frontend, request, plan.effects())?;
+    if !request.flag("dry-run")? {
+        permits.iter().for_each(|permit| request.context.permit(permit));
+    }
     refuse_blocked_encryption(request, plan.effects())?;
     refuse_unencrypted(frontend, request, plan.effects())?;
     let growth = check_quota(plan, earlier)?;
