@@ -144,6 +144,42 @@ async fn parts_are_judged_by_their_upload() {
 }
 
 #[tokio::test]
+async fn a_condition_does_not_hide_that_an_upload_is_gone() {
+    let door = open().await;
+    deny_in_vault(&door, TAGGED).await;
+    let upload = start(door.post("/bucket/vault/key?uploads").header("x-amz-tagging", "class=open")).await;
+    assert_eq!(status(door.delete(&upload)).await, 204);
+    let part = format!("{upload}&partNumber=1");
+    assert_eq!(door.put(&part).send().await.error(), (404, "NoSuchUpload"));
+    assert_eq!(status(door.put(&part).anonymously()).await, 403);
+}
+
+#[tokio::test]
+async fn a_default_retention_does_not_deny_a_repeated_completion() {
+    use base64::Engine;
+    use md5::Digest;
+
+    let door = open().await;
+    let put = |uri: &str, body: &'static str| {
+        let digest = base64::engine::general_purpose::STANDARD.encode(md5::Md5::digest(body));
+        door.put(uri).header("content-md5", &digest).body(body)
+    };
+    assert_eq!(status(door.delete("/bucket")).await, 204);
+    assert_eq!(status(door.put("/bucket").header("x-amz-bucket-object-lock-enabled", "true")).await, 200);
+    let default = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
+                   <Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+    assert_eq!(status(put("/bucket?object-lock", default)).await, 200);
+    deny_in_vault(&door, r#"{"Null": {"s3:object-lock-mode": "false"}}"#).await;
+    let upload = start(door.post("/bucket/vault/key?uploads")).await;
+    let part = put(&format!("{upload}&partNumber=1"), "part").send().await;
+    let part = format!("<Part><PartNumber>1</PartNumber><ETag>{}</ETag></Part>", part.header("etag").unwrap());
+    for _repetition in 0..2 {
+        let parts = format!("<CompleteMultipartUpload>{part}</CompleteMultipartUpload>");
+        assert_eq!(door.post(&upload).body(parts).send().await.error(), (200, ""));
+    }
+}
+
+#[tokio::test]
 async fn extension_headers_must_be_signed() {
     let door = open().await;
     for proof in [Proof::Header, Proof::Presigned] {
@@ -185,6 +221,8 @@ async fn an_object_under_a_kms_key_needs_an_authenticated_reader() {
     for (method, expected) in [("AES256", 200), ("aws:kms", 400), ("aws:kms:dsse", 400)] {
         assert_eq!(status(door.put("/bucket/key").header(SSE, method).body("text")).await, 200);
         assert_eq!(status(door.get("/bucket/key").proof(Proof::Presigned)).await, 200);
+        let revalidation = door.get("/bucket/key").header("if-none-match", "*").anonymously();
+        assert_eq!(status(revalidation).await, if expected == 200 { 304 } else { expected }, "{method}");
         for call in [
             door.get("/bucket/key"),
             door.head("/bucket/key"),

@@ -204,6 +204,9 @@ impl Frontend {
             match self.check_all(request, ResourceContext { resulting: uploaded.as_ref(), ..resource_context }, action)
             {
                 Ok(permit) => permit,
+                Err(denied) if needs_upload && uploaded.is_none() => {
+                    return Err(self.denied_or_no_upload(request, denied));
+                }
                 Err(denied) => {
                     // A denied request must not cause a request to the migration source of a shadow bucket.
                     let hidden = is_minio || !may_list || !operation.reads_object() || request.found().shadow.is_some();

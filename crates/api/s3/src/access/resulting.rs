@@ -44,6 +44,8 @@ pub(super) struct ResultingObject {
     pub(super) acl: Option<Acl>,
     pub(super) redirect: Option<String>,
     pub(super) lock: VersionLock,
+    /// Whether the retention in `lock` can have come from the bucket's default, without a header.
+    pub(super) may_have_default_retention: bool,
 }
 
 impl ResultingObject {
@@ -54,7 +56,7 @@ impl ResultingObject {
             tags: object.tags.clone(),
             acl: object.acl.as_deref().map(bucket_config::acl::of_object).transpose()?,
             redirect: object.headers.get(metadata::REDIRECT_LOCATION).cloned(),
-            lock: VersionLock::default(),
+            ..Self::default()
         })
     }
 
@@ -66,12 +68,12 @@ impl ResultingObject {
     ) -> Result<T, E> {
         let mut fixed = self.redirect.as_deref().map(|to| one(metadata::REDIRECT_LOCATION, to)).unwrap_or_default();
         tagging::show(&mut fixed, &self.tags);
-        header::lock::write_retention(&self.lock, &mut fixed);
         header::lock::write_hold(&self.lock, &mut fixed);
+        let (encryptions, retentions) = (self.encryption_headers(access), self.retention_headers());
         let (classes, acls, mut first_error) = (self.class_headers(access), self.acl_headers(access), None);
-        for encryption in &self.encryption_headers(access) {
-            for (class, acl) in classes.iter().flat_map(|class| acls.iter().map(move |acl| (class, acl))) {
-                let all = [&fixed, encryption, class, acl].into_iter().flatten();
+        for (encryption, retention) in pairs(&encryptions, &retentions) {
+            for (class, acl) in pairs(&classes, &acls) {
+                let all = [&fixed, encryption, retention, class, acl].into_iter().flatten();
                 match check(&all.map(|(name, value)| (name.clone(), value.clone())).collect()) {
                     Ok(passed) => return Ok(passed),
                     Err(error) => first_error = first_error.or(Some(error)),
@@ -96,6 +98,12 @@ impl ResultingObject {
         };
         forms.extend(is_default.then(HeaderMap::new));
         forms
+    }
+
+    fn retention_headers(&self) -> Vec<HeaderMap> {
+        let mut explicit = HeaderMap::new();
+        header::lock::write_retention(&self.lock, &mut explicit);
+        std::iter::once(explicit).chain(self.may_have_default_retention.then(HeaderMap::new)).collect()
     }
 
     fn class_headers(&self, access: &BucketAccess) -> Vec<HeaderMap> {
@@ -167,6 +175,15 @@ impl Frontend {
         }
     }
 
+    /// Replaces the denial of a request whose upload is missing, and so cannot meet any condition. The client must
+    /// learn that it has to start again. AbortMultipartUpload reveals the same fact, so its permission applies.
+    pub(super) fn denied_or_no_upload(&self, request: &Request, denied: Error) -> Error {
+        let resource = resource_name(request.bucket(), request.target.key());
+        let resource_context = ResourceContext::new(request.access(), None);
+        let may_know = self.decide(request, resource_context, Action::AbortMultipartUpload, &resource).is_ok();
+        if may_know { store::Error::NoSuchUpload.into() } else { denied }
+    }
+
     /// Returns the object of the upload that `request` continues, if the upload exists.
     pub(super) async fn uploaded_object(&self, request: &mut Request) -> Result<Option<ResultingObject>> {
         let (bucket, id, uploads) = (request.found().clone(), upload_id(request), self.backend.store.uploads());
@@ -178,7 +195,10 @@ impl Frontend {
         if source.status == UploadStatus::Completed {
             // A client repeats a completion whose response it has missed.
             let object = self.object_if_present(&bucket.without_shadow(), &id.key, None).await?;
-            return object.map(|it| Ok(ResultingObject { lock: it.lock, ..ResultingObject::of(&it)? })).transpose();
+            let Some(object) = object else { return Ok(None) };
+            let may_have_default_retention = request.found().lock.is_some_and(|lock| lock.default.is_some());
+            let stored = ResultingObject::of(&object)?;
+            return Ok(Some(ResultingObject { lock: object.lock, may_have_default_retention, ..stored }));
         }
         let upload = uploads.list_parts(&bucket, &id, 0, 1).await?.upload;
         Ok(Some(ResultingObject {
@@ -188,8 +208,13 @@ impl Frontend {
             acl: upload.acl.as_deref().map(bucket_config::acl::of_object).transpose()?,
             redirect: None,
             lock: upload.lock,
+            may_have_default_retention: false,
         }))
     }
+}
+
+fn pairs<'a, T>(firsts: &'a [T], seconds: &'a [T]) -> impl Iterator<Item = (&'a T, &'a T)> {
+    firsts.iter().flat_map(move |first| seconds.iter().map(move |second| (first, second)))
 }
 
 fn one(name: &'static str, value: &str) -> HeaderMap {

@@ -41,7 +41,7 @@ pub(super) async fn get_object(frontend: &Permitted<'_>, request: Request) -> Re
         reader => reader,
     };
     let ObjectReader { object, range, part, body } = match reader {
-        Err(store::Error::NotModified(object)) => return Ok(not_modified(&object)),
+        Err(store::Error::NotModified(object)) => return not_modified(&request, &object),
         reader => reader?,
     };
     let selection = Selection { object, range, part };
@@ -68,7 +68,7 @@ pub(super) async fn head_object(frontend: &Permitted<'_>, request: Request) -> R
         found => found,
     };
     let selection = match found {
-        Err(store::Error::NotModified(object)) => return Ok(not_modified(&object)),
+        Err(store::Error::NotModified(object)) => return not_modified(&request, &object),
         found => found?,
     };
     let mut found = encode(frontend, &request, &wanted, &selection)?;
@@ -132,7 +132,9 @@ pub(super) fn part_number(request: &Request) -> Result<Option<u16>> {
     number.map(Some).ok_or_else(|| Error::invalid_argument(message, "partNumber", text))
 }
 
-fn not_modified(object: &Object) -> Response {
+fn not_modified(request: &Request, object: &Object) -> Result<Response> {
+    // This response lets a cache continue to serve the object.
+    kms::check_reader_of(&request.caller, object)?;
     let mut found = response::empty(StatusCode::NOT_MODIFIED);
     response::set_validators(found.headers_mut(), object);
     response::set_version(found.headers_mut(), object.version);
@@ -140,7 +142,7 @@ fn not_modified(object: &Object) -> Response {
         let value = object.headers.get(name).and_then(|value| HeaderValue::try_from(value).ok());
         value.map(|value| found.headers_mut().insert(name, value));
     }
-    found
+    Ok(found)
 }
 
 /// Builds the status and headers of a GetObject or HeadObject response.
