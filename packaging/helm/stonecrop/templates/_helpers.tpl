@@ -37,6 +37,10 @@ resources:
 {{- range .Values.policies }}
   {{- $statements := list }}
   {{- range .statements }}
+    {{- /* Without a misspelled effect or condition, the statement would allow more than intended. */}}
+    {{- range omit . "effect" "actions" "resources" "conditions" | keys }}
+      {{- fail (printf "policies: a statement has the unknown field %s: use effect, actions, resources and conditions" .) }}
+    {{- end }}
     {{- $statement := dict "Effect" (.effect | default "Allow") "Action" .actions }}
     {{- with .resources }}{{ $_ := set $statement "Resource" . }}{{ end }}
     {{- $conditions := dict }}

@@ -19,3 +19,6 @@
 {{- range list "networkPolicy" "oidc" "consoleIngress" }}
   {{- if (get $.Values . | default dict).enabled }}{{ fail (printf "%s is not supported by this chart" .) }}{{ end }}
 {{- end }}
+{{- range list "svcaccts" "customCommands" }}
+  {{- if get $.Values . }}{{ fail (printf "%s is not supported by this chart: use mc after the installation" .) }}{{ end }}
+{{- end }}
