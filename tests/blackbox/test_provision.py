@@ -215,6 +215,12 @@ def test_all_faults_are_named_with_their_lines_before_anything_is_done(tmp_path)
     assert "short" not in said.stderr and not (tmp_path / "data").exists()
 
 
+def test_a_misspelled_policy_lists_the_policies_of_both_dialects(tmp_path):
+    write(tmp_path / "plan.yaml", "users: [{name: ann, policies: [readwrit]}]")
+    said = subprocess.run([binary(), "server", "--provision", "plan.yaml", "data"], capture_output=True, text=True, cwd=tmp_path, timeout=60)
+    assert said.returncode == WRONG_USE and "`readwrite`" in said.stderr and "`AmazonS3FullAccess`" in said.stderr
+
+
 def test_buckets_of_flags_variables_and_bitnami(make_server):
     server = make_server(flags=["--create-bucket", "photos:download,versioned", "--create-bucket", "logs"]).start()
     root = server.client()

@@ -101,6 +101,11 @@ impl NewIdentity {
         managed::named(name).filter(|builtin| builtin.is_extended()).map(managed::arn)
     }
 
+    /// Returns the names of all built-in policies, in both dialects.
+    pub fn attachable_policies() -> impl Iterator<Item = &'static str> {
+        managed::all().map(|builtin| builtin.name)
+    }
+
     /// Returns the names of the built-in policies that a plan cannot redefine.
     pub fn builtin_policies() -> impl Iterator<Item = &'static str> {
         managed::AMAZON.iter().filter(|builtin| !builtin.is_extended()).map(|builtin| builtin.name)

@@ -269,7 +269,7 @@ impl Reader<'_> {
             let name = NewIdentity::redefinable_policy_arn(&name).filter(|_| !policies.contains(&name)).unwrap_or(name);
             let is_known = name.starts_with("arn:aws:iam::") || policies.contains(&name);
             if !is_known && !NewIdentity::builtin_policies().any(|own| own == name) {
-                let own = NewIdentity::builtin_policies().collect::<Vec<_>>().join("`, `");
+                let own = NewIdentity::attachable_policies().collect::<Vec<_>>().join("`, `");
                 self.faults.add(
                     item.line,
                     format!("there is no policy `{name}` in the file; the built-in policies are `{own}`"),
