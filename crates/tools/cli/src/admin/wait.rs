@@ -155,6 +155,11 @@ impl Goal {
             ));
         }
         let is_away = |state: &DiskState| matches!(state, DiskState::Absent | DiskState::Offline);
+        if let Some(Disk { id, state, .. }) = self.drained(seen).find(|disk| is_away(&disk.state) && disk.slots == 0) {
+            return Some(format!(
+                "waiting for the {state} disk (if it will not return, run `stonecrop admin disk delete {id}` now)"
+            ));
+        }
         let is_incomplete = 0 < seen.slots_vacant
             || seen.disks.iter().any(|disk| 0 < disk.slots && is_away(&disk.state))
             || seen.nodes.iter().any(|node| node.state == NodeState::Down);
