@@ -10,8 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from migration import run
-from stonecrop import body, free_port, wait_until
+from migration import environment, run, start
+from stonecrop import binary, body, free_port, wait_until
+from support.terminal import Session
 from test_admin_api import ask
 
 ROUTE = "/admin/v2/ca-rotation"
@@ -83,6 +84,30 @@ def test_a_rotation_under_writes_locks_out_earlier_disks_and_the_secret(make_ser
     late = make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", *nodes[0].flags[2:]]).spawn()
     assert late.process.wait(60) != 0 and "has revoked this cluster secret" in late.log()
     late.kill()
+
+
+def test_the_rotations_say_who_can_get_the_new_keys(make_server, tmp_path):
+    server = make_server(disks=4, flags=["--node-address", f"127.0.0.1:{free_port()}", "--init", "--erasure", "1+1"]).start()
+    screen = Session.interactive([binary(), "admin", "rotate-ca"], "n", env=environment(server, server.root)).finish(1)
+    assert "can read the new one" in screen
+    [disk] = [disk["id"] for disk in ask(server, "GET", "/admin/v2/cluster")[1]["disks"] if disk["path"] == str(server.disks[0])]
+    # The node file cannot be replaced on this disk, so the rotation waits.
+    (server.disks[0] / "node.new").mkdir()
+    assert ask(server, "POST", ROUTE, {})[1]["finished"] == 0
+    assert "could fetch the new key" in run(server, "admin", "rotate-master-key", tmp_path / "key", code=1)
+    run(server, "admin", "disk", "offline", disk)
+    printed = run(server, "admin", "rotate-ca")
+    assert "may have the new one" in printed and disk in printed and printed.count("but not deleted") == 1
+    _, of_nodes, of_disk = json.loads(run(server, "admin", "rotate-master-key", tmp_path / "key", "--json"))["warnings"]
+    assert "rotate-ca" in of_nodes and disk in of_disk
+
+    run(server, "admin", "disk", "drain", disk)
+    wait_until(lambda: not any(it["slots"] for it in ask(server, "GET", "/admin/v2/cluster")[1]["disks"] if it["id"] == disk))
+    with start(server, "admin", "disk", "drain", disk, "--wait") as waiting:
+        progress = waiting.stderr.readline()
+        waiting.kill()
+    assert f"disk delete {disk}" in progress
+    run(server, "admin", "disk", "delete", disk)
 
 
 @pytest.mark.nightly

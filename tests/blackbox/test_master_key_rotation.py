@@ -91,8 +91,12 @@ def test_the_newest_key_opens_everything_and_a_former_key_only_older_data(make_s
     assert f"{newest}  missing" in run(server, "admin", "master-key")
 
     write_secret(s3, "last")
+    rotate(server, tmp_path / "incomplete")
     (server.disks[0] / f"{MASTER}.found").write_text(two.read_text())
-    rotate(server, tmp_path / "three")
+    assert "keep its file" in rotate(server, tmp_path / "incomplete", code=1)
+    wait_until(lambda: f"does not open the former key {newest}" in run(server, "admin", "info"))
+    printed = rotate(server, tmp_path / "three")
+    assert "later parts and appends" in printed and "keep its file" not in printed and "rotate-ca" not in printed
     assert is_readable(s3, "late")
     server.kill()
     s3 = keep_only(server, tmp_path / "three").start().client()

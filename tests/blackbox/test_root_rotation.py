@@ -61,7 +61,8 @@ def test_a_rotation_ends_the_sessions_of_other_users_only_on_request(make_server
     assert of_user.s3.list_buckets()["Buckets"] == []
     assert session_of(Identity(server, ACCESS_KEY, file.read_text().strip())).s3.list_buckets()["Buckets"] == []
 
-    assert "have ended" in rotate(server, (ACCESS_KEY, file.read_text().strip()), file, "--end-sessions")
+    printed = rotate(server, (ACCESS_KEY, file.read_text().strip()), file, "--end-sessions")
+    assert "have ended" in printed and "sealing key of identities does not rotate" in printed
     with pytest.raises(ClientError, match="InvalidToken"):
         of_user.s3.list_buckets()
     assert session_of(ann).s3.list_buckets()["Buckets"] == []

@@ -31,6 +31,9 @@ pub struct ListedMasterKey {
     pub added: Option<u64>,
     /// Whether the responding node lacks the key.
     pub is_missing: bool,
+    /// Whether this is a former key that no later key opens, because it was lost at the last rotation and has returned.
+    #[serde(default)]
+    pub needs_own_backup: bool,
 }
 
 /// The master keys that one node uses.

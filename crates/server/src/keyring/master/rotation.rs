@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use admin::{MasterKeyAdmin, MasterKeyError};
 use admin_wire::master_key::{ListedMasterKey, MasterKeyStatus, NewMasterKey, NodeMasterKey};
-use anyhow::bail;
-use encryption::MasterKey;
+use anyhow::{bail, ensure};
+use encryption::{KeyHistory, MasterKey};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use jobs::{Group, Schedule};
@@ -65,10 +65,24 @@ impl MasterKeys {
         });
     }
 
-    /// Returns a warning while a rotation is unfinished.
+    /// Returns a warning while a rotation is unfinished, or the newest key is not a complete backup.
     pub(crate) async fn warning(&self) -> anyhow::Result<Option<String>> {
         let warning = "a rotation of the master key is unfinished (`stonecrop admin master-key` shows the nodes)";
-        Ok(self.is_unfinished().await?.then(|| warning.to_owned()))
+        if self.is_unfinished().await? {
+            return Ok(Some(warning.to_owned()));
+        }
+        let advice = "run `stonecrop admin rotate-master-key` with a new file, and back that file up";
+        let returned = self.returned(&self.loaded()?.history);
+        Ok(returned.first().map(|key| format!("the newest master key does not open the former key {key} ({advice})")))
+    }
+
+    /// Returns the fingerprints of the lost keys that have returned, and that no later key opens.
+    fn returned(&self, history: &KeyHistory) -> Vec<String> {
+        let opened = self.opened(history);
+        if !opened.contains_key(history.newest()) {
+            return Vec::new();
+        }
+        history.essential(&opened).into_keys().filter(|key| key != history.newest()).collect()
     }
 
     /// Returns whether this node encrypts with another key than the newest. Needs no other node.
@@ -102,6 +116,11 @@ impl MasterKeys {
     }
 
     async fn stage_everywhere(&self, key: &MasterKey) -> anyhow::Result<()> {
+        ensure!(
+            self.keyring.cluster.ca_rotation()?.step.is_none(),
+            "the master key is unchanged, because the rotation of the certificate authority is unfinished and the old \
+             authority could fetch the new key: wait until `stonecrop admin info` no longer warns of it"
+        );
         // The disks of a leaving node are draining too.
         let disks = self.keyring.cluster.overview().await?.disks;
         if let Some(disk) = disks.iter().find(|disk| matches!(disk.state, "draining" | "empty")) {
@@ -143,10 +162,12 @@ impl MasterKeys {
     async fn status_of(&self, nodes: Vec<NodeMasterKey>) -> anyhow::Result<MasterKeyStatus> {
         let history = self.keyring.history().await?.map_or_else(|| self.loaded(), Ok)?.history;
         let opened = self.opened(&history);
+        let returned = self.returned(&history);
         let keys = history.entries().map(|(fingerprint, added)| ListedMasterKey {
             fingerprint: fingerprint.to_owned(),
             added: added.map(|time| time.0),
             is_missing: !opened.contains_key(fingerprint),
+            needs_own_backup: returned.iter().any(|key| key == fingerprint),
         });
         Ok(MasterKeyStatus { keys: keys.collect(), active: history.active().to_owned(), nodes })
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use admin_wire::authority::{CaRotation, NewCaRotation};
 use anyhow::{Context, ensure};
 
+use super::exposure;
 use super::request::Request;
 use super::session::Session;
 use super::text;
@@ -21,6 +22,7 @@ pub(super) async fn rotate(
     wanted: NewCaRotation,
     timeout: Duration,
 ) -> anyhow::Result<ExitCode> {
+    let warnings = exposure::of_authority(session).await?;
     let mut response = session.request(Request::post("ca-rotation").with(&wanted)).await?;
     let mut rotation: CaRotation = text::read(&terminal::plain_response(&response))?;
     let (before, clock) = (rotation.finished, &session.env.clock);
@@ -35,6 +37,7 @@ pub(super) async fn rotate(
     }
     drop(status);
     if arguments.json {
+        response["warnings"] = warnings.clone().into();
         terminal::print_json(&response)?;
     }
     ensure!(
@@ -48,9 +51,10 @@ pub(super) async fn rotate(
         );
         terminal::print(match rotation.cluster_secret_revoked {
             Some(true) => "The cluster secret is revoked. To admit new nodes, restart each node with a new secret.\n",
-            Some(false) => "The cluster secret still admits new nodes.\n",
+            Some(false) => "The cluster secret with which the nodes were started still admits new nodes.\n",
             None => "",
         });
+        exposure::print(&warnings);
     }
     Ok(ExitCode::SUCCESS)
 }

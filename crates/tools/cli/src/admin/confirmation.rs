@@ -37,6 +37,11 @@ async fn question(session: &Session, command: &AdminCommand) -> Option<String> {
         AdminCommand::Node(NodeAction::Remove { node, .. }) => {
             format!("Move all data off node {node}, and permanently remove it and its disks from the cluster")
         }
+        AdminCommand::RotateCa { keep_cluster_secret, .. } => format!(
+            "Until the rotation ends, a holder of the old authority who reaches a node address can read the new one. \
+             Permanently revoke the certificate authority{} and all join tokens",
+            if *keep_cluster_secret { "" } else { ", the cluster secret" }
+        ),
         AdminCommand::Notify(NotifyAction::Discard { name, count: events }) => {
             format!("Permanently discard up to {} of {name}", count(*events as u64, "undelivered event"))
         }

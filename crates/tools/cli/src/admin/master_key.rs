@@ -9,6 +9,7 @@ use anyhow::{Context, ensure};
 use env::UnixMillis;
 use http::Method;
 
+use super::exposure;
 use super::request::Request;
 use super::session::Session;
 use super::text;
@@ -18,6 +19,7 @@ use crate::terminal;
 /// Makes the key in `file` the master key. Fails unless every node encrypts with it.
 pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: &Path) -> anyhow::Result<ExitCode> {
     let Session { env, hooks, .. } = session;
+    let warnings = exposure::of_master_key(session).await?;
     // The operator's copy of the key is durable before any data depends on it.
     let is_generated = match env.create_secret_file(file, (hooks.generate_master_key)(env).trim_end()) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => false,
@@ -40,6 +42,7 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
     if arguments.json {
         response["generated"] = is_generated.into();
         response["fingerprint"] = fingerprint.as_str().into();
+        response["warnings"] = warnings.clone().into();
         terminal::print_json(&response)?;
     } else {
         terminal::print(&if is_generated {
@@ -61,18 +64,23 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
         "the rotation is unfinished, and continues when all nodes are running: back up {file:?} now, and repeat the \
          command with it to confirm the result"
     );
+    ensure!(
+        !status.keys.iter().any(|key| key.needs_own_backup),
+        "{file:?} does not open a lost key that has returned: repeat the command with a new file"
+    );
     if !arguments.json {
         terminal::print(&format!(
-            "Back up {file:?}: earlier copies of encryption-key.toml can no longer start this store.\n\
-             Former keys still decrypt the data that was written before the rotation.\n"
+            "Back up {file:?}: earlier copies of encryption-key.toml can no longer start this store.\n"
         ));
+        exposure::print(&warnings);
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Formats one line for each key and each node.
 pub(super) fn describe(MasterKeyStatus { keys, active, nodes }: &MasterKeyStatus) -> String {
-    let describe_key = |(position, ListedMasterKey { fingerprint, added, is_missing }): (usize, &ListedMasterKey)| {
+    let describe_key = |(position, key): (usize, &ListedMasterKey)| {
+        let ListedMasterKey { fingerprint, added, is_missing, needs_own_backup } = key;
         let state = if *is_missing {
             "missing"
         } else if fingerprint == active {
@@ -83,7 +91,8 @@ pub(super) fn describe(MasterKeyStatus { keys, active, nodes }: &MasterKeyStatus
             "former"
         };
         let added = added.map(|time| format!("added {}", terminal::text::format_time(UnixMillis(time))));
-        format!("{fingerprint}  {state:7}  {}\n", added.as_deref().unwrap_or("first key"))
+        let note = if *needs_own_backup { "; no later key opens it, so keep its file" } else { "" };
+        format!("{fingerprint}  {state:7}  {}{note}\n", added.as_deref().unwrap_or("first key"))
     };
     keys.iter().enumerate().map(describe_key).chain(nodes.iter().map(describe_node)).collect()
 }

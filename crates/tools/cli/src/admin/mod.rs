@@ -12,6 +12,7 @@ mod class_text;
 mod classes;
 mod confirmation;
 mod connection;
+mod exposure;
 mod iam;
 mod identities;
 mod inventory;

@@ -11,6 +11,7 @@ use iam::SecretKey;
 use serde_json::json;
 
 use super::access_keys;
+use super::exposure::SEALING_KEY;
 use super::iam::Iam;
 use super::identities::Reply;
 use super::request::Request;
@@ -56,6 +57,7 @@ pub(super) async fn rotate(
         }
         response["generated"] = is_generated.into();
         response["sessions_ended"] = end_sessions.into();
+        response["warnings"] = json!([SEALING_KEY]);
         terminal::print_json(&response)?;
     } else {
         terminal::print(&if is_generated {
@@ -73,6 +75,7 @@ pub(super) async fn rotate(
             "Other users' sessions stay valid, and a discarded disk may still issue sessions of the root user. To \
              revoke both, repeat the command with --end-sessions, signed with the new secret.\n"
         });
+        terminal::print(&format!("{SEALING_KEY}\n"));
         terminal::print(keys.as_ref().map_or("", |keys| &keys.text));
     }
     let advice = "the rotation is incomplete: repeat the command with this file, signed with the new secret";

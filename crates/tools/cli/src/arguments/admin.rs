@@ -158,6 +158,9 @@ pub(crate) enum AdminCommand {
     ///
     /// Remove discarded disks and nodes first. All other nodes must be running. Join tokens and the cluster secret
     /// become invalid. If the command is interrupted, the rotation continues. The command can be repeated.
+    ///
+    /// Block other machines from the node addresses: until the rotation ends, a holder of the old authority can read
+    /// the new one.
     RotateCa {
         /// Keep admitting new nodes with the current cluster secret. Use this only if no discarded machine or disk has
         /// that secret.
