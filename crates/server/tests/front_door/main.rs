@@ -15,6 +15,7 @@ mod listing;
 mod multipart;
 mod network;
 mod objects;
+mod races;
 mod reconciler;
 mod refusals;
 mod rounds;

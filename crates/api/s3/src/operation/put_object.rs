@@ -12,7 +12,7 @@ use store::write::append::Append;
 use store::write::put::ExpectedBody;
 use store::{ChecksumRequest, PutRequest, PutResult};
 
-use crate::access::Permitted;
+use crate::access::{Permitted, resulting};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::content_length;
 use crate::header::{checksum, condition, encryption, lock, metadata, single, tagging};
@@ -24,7 +24,7 @@ use crate::settings::{protection, storage_class};
 
 /// PutObject. Stores the request body as an object under the key.
 pub(super) async fn put_object(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
-    let append = append(&request.headers)?;
+    let mut append = append(&request.headers)?;
     let customer_key = encryption::customer_key(&request.headers)?;
     let lock = lock::requested(&request.headers, frontend.env.clock.now())?;
     let expected = expected_body(&request)?;
@@ -44,11 +44,12 @@ pub(super) async fn put_object(frontend: &Permitted<'_>, mut request: Request) -
         replica: if append.is_none() { replica::requested(frontend, &request, Action::ReplicateObject)? } else { None },
     };
     let (bucket, key) = (request.found().clone(), request.key().to_owned());
-    if append.is_some()
-        && bucket.versioning.is_none()
-        && let Some(object) = frontend.object_if_present(&bucket, &key, None).await?
-    {
-        frontend.check_kept(&request, &object)?;
+    if let Some(append) = append.as_mut().filter(|_| bucket.versioning.is_none()) {
+        let object = frontend.object_if_present(&bucket, &key, None).await?;
+        if let Some(object) = &object {
+            frontend.check_kept(&request, object)?;
+        }
+        append.expected = resulting::has_conditions(&request).then(|| object.map(Box::new));
     }
     // The response to an append announces no expiry. An append does not set the object's tags, so the applicable
     // lifecycle rules are unknown here.
@@ -78,7 +79,7 @@ fn append(headers: &HeaderMap) -> Result<Option<Append>> {
     let Some(text) = single(headers, NAME)? else { return Ok(None) };
     let message = "The write offset must be the size of the object";
     let offset = text.parse().map_err(|_| Error::invalid_argument(message, NAME, text))?;
-    Ok(Some(Append { offset, names_encryption: encryption::is_requested(headers) }))
+    Ok(Some(Append { offset, names_encryption: encryption::is_requested(headers), expected: None }))
 }
 
 /// Requires a digest of the body if the object will be locked, as S3 does.

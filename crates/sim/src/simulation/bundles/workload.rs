@@ -76,7 +76,11 @@ async fn take(node: &Node, step: Step, rng: &Rng) -> Result<Result<(), Violation
             store.rename_object(bucket, key, request).await?;
         }
         Step::Append => {
-            let append = Append { offset: read(store, BUCKET, key).await?.1.len() as u64, names_encryption: false };
+            let append = Append {
+                offset: read(store, BUCKET, key).await?.1.len() as u64,
+                names_encryption: false,
+                expected: None,
+            };
             store.append_object(bucket, key, &append, PutRequest::default(), Box::new(Bytes::from("more"))).await?;
         }
         Step::Snapshot if SNAPSHOTS_MAX <= snapshots.len() => store.buckets().delete(&snapshots[0]).await?,

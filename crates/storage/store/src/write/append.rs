@@ -19,6 +19,7 @@ use crate::etag::Etag;
 use crate::keys::ObjectEncryption;
 use crate::multipart::complete_upload::MULTIPART_SIZE_MAX;
 use crate::multipart::part::{PartPlan, StoredPart, store_part};
+use crate::object::Object;
 use crate::read::decrypt::decrypt_small;
 use crate::store::Store;
 use crate::write::body::Body;
@@ -33,6 +34,8 @@ pub struct Append {
     pub offset: u64,
     /// Whether the client specified the encryption, as opposed to the request carrying the bucket's default.
     pub names_encryption: bool,
+    /// The state of the key against which the append was authorized, if it matters. `Some(None)` is a missing object.
+    pub expected: Option<Option<Box<Object>>>,
 }
 
 /// The error message for an append to an object with SSE-C.
@@ -62,15 +65,22 @@ impl Store {
         if matches!(request.protection, Some(Protection::Customer(_))) {
             return Err(Error::InvalidRequest(NO_APPENDING_WITH_CUSTOMER_KEYS));
         }
-        let record = match self.object_with_body(bucket, key, None).await {
-            Ok(found) => found.record,
+        let found = match self.object_with_body(bucket, key, None).await {
+            Ok(found) => found,
             Err(Error::NoSuchKey) if append.offset == 0 => return self.create_first(bucket, key, request, body).await,
             Err(Error::NoSuchKey) => return Err(Error::InvalidWriteOffset),
             Err(error) => return Err(error),
         };
-        if record.size != append.offset {
+        if found.record.size != append.offset {
             return Err(Error::InvalidWriteOffset);
         }
+        // The commit is a compare-and-swap on this record, so it detects a later replacement.
+        if let Some(expected) = &append.expected
+            && expected.as_deref() != Some(&Object::of(&found)?)
+        {
+            return Err(Error::ConcurrentChange);
+        }
+        let record = found.record;
         if !request.lock.is_empty() {
             return Err(Error::NoObjectLock);
         }

@@ -49,10 +49,13 @@ impl Store {
         if let Some(Object { etag, size, modified, .. }) = expected {
             let tags = &mut source_condition.tags;
             (tags.if_size, tags.if_modified_at_seconds) = (Some(size), Some(modified.0 / 1000));
-            // A condition on the ETag would disable the client's condition on the time.
-            if source_condition.unmodified_since_seconds.is_none() {
-                tags.if_match.get_or_insert(EtagCondition::OneOf(vec![etag]));
-            }
+            // The condition on the ETag overrides these conditions of the client, so they are evaluated here.
+            let holds = match &tags.if_match {
+                Some(EtagCondition::Any) => true,
+                Some(EtagCondition::OneOf(etags)) => etags.contains(&etag),
+                None => source_condition.unmodified_since_seconds.is_none_or(|since| modified.0 / 1000 <= since),
+            };
+            tags.if_match = Some(EtagCondition::OneOf(Vec::from_iter(holds.then_some(etag))));
         }
         let write_id = token.map_or_else(|| self.metadata().new_write_id(), |token| token_id(bucket, &token));
         let command = RenameObject {

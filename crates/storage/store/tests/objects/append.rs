@@ -22,7 +22,7 @@ const INLINE: usize = 16 << 10;
 const STRIPE: usize = 4 * (64 << 10);
 
 async fn append_as(node: &Node, key: &str, offset: usize, body: &[u8], request: PutRequest) -> Result<PutResult> {
-    let append = Append { offset: offset as u64, names_encryption: request.protection.is_some() };
+    let append = Append { offset: offset as u64, names_encryption: request.protection.is_some(), expected: None };
     let body = Box::new(Bytes::copy_from_slice(body));
     node.store.append_object(&node.bucket().await, key, &append, request, body).await
 }

@@ -115,7 +115,8 @@ async fn encrypted_members_can_be_read_copied_and_appended_to() {
             CopySource { bucket: bucket.clone(), key: key.to_owned(), version: None, conditions, customer_key: None };
         node.store.copy_object(&source, &bucket, "copy", CopyRequest::default()).await.unwrap();
         assert!(node.get("copy").await.unwrap() == body, "{key}");
-        let (append, more) = (Append { offset: body.len() as u64, names_encryption: false }, Bytes::from("more"));
+        let (append, more) =
+            (Append { offset: body.len() as u64, names_encryption: false, expected: None }, Bytes::from("more"));
         node.store.append_object(&bucket, key, &append, PutRequest::default(), Box::new(more)).await.unwrap();
         assert!(node.get(key).await.unwrap() == [&body[..], b"more"].concat(), "{key}");
     }

@@ -69,7 +69,8 @@ async fn objects_parts_and_appends_use_the_pool_of_their_class() {
 
     // The first append also moves the inline body into a stripe. Both take the class of the object, not of the request.
     put_in(&node, CLASS, "log", b"first").await;
-    let (append, added) = (Append { offset: 5, names_encryption: false }, Box::new(Bytes::from(", second")));
+    let (append, added) =
+        (Append { offset: 5, names_encryption: false, expected: None }, Box::new(Bytes::from(", second")));
     node.store.append_object(&bucket, "log", &append, PutRequest::default(), added).await.unwrap();
     assert_eq!(shards_by_pool(&node), [(PoolId::FIRST, 6), (pool, 12)].into());
     assert_eq!(node.get("log").await.unwrap(), b"first, second");

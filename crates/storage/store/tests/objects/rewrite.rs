@@ -183,7 +183,8 @@ async fn each_unreadable_object_is_named_once_whatever_the_number_of_its_parts()
     let bucket = node.bucket().await;
     node.put("log", bytes(0, 20_000)).await.unwrap();
     for number in 1..60 {
-        let (append, body) = (Append { offset: number * 20_000, names_encryption: false }, bytes(number, 20_000));
+        let (append, body) =
+            (Append { offset: number * 20_000, names_encryption: false, expected: None }, bytes(number, 20_000));
         let body = Box::new(Bytes::from(body));
         node.store.append_object(&bucket, "log", &append, PutRequest::default(), body).await.unwrap();
     }
