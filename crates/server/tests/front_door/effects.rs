@@ -212,6 +212,11 @@ async fn only_a_declared_replica_is_exempt_from_the_default_retention() {
         assert_eq!(door.head("/locked/key").send().await.header("x-amz-object-lock-mode"), mode);
     }
     assert_eq!(status(declared().proof(Proof::Presigned)).await, 403);
+    let policy = r#"{"Version": "2012-10-17", "Statement": {"Principal": "*", "Effect": "Allow", "Action": "s3:*",
+                     "Resource": ["arn:aws:s3:::locked", "arn:aws:s3:::locked/*"]}}"#;
+    assert_eq!(status(put("/locked?policy", policy)).await, 204);
+    assert_eq!(status(dated().by_other()).await, 200);
+    assert_eq!(status(declared().by_other()).await, 403);
 }
 
 #[tokio::test]

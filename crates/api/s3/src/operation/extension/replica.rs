@@ -50,6 +50,8 @@ fn check(frontend: &Permitted<'_>, request: &Request, action: Action) -> Result<
             .caller
             .refuse_presigned("A presigned URL cannot write a replica into a bucket with a default retention")?;
         frontend.check_object(request, Action::PutObjectRetention, request.key())?;
+        // `s3:*` does not include this action, so an ordinary client cannot declare itself exempt.
+        frontend.check_bucket(request, request.access(), Action::ReceiveReplica)?;
     }
     Ok(frontend.store.require_replicas()?)
 }
