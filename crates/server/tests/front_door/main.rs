@@ -12,6 +12,7 @@ mod details;
 mod door;
 mod effects;
 mod listing;
+mod locked_classes;
 mod multipart;
 mod network;
 mod objects;

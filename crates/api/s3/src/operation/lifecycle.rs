@@ -38,6 +38,17 @@ pub(super) async fn put_bucket_lifecycle_configuration(
     let mut document = bucket_configuration::read::<Lifecycle>(frontend, &mut request).await?;
     frontend.store.require_level(document.level())?;
     frontend.store.buckets().check_transitions(request.found(), document.transition_classes()).await?;
+    // The operator can also weaken the class itself.
+    let (classes, targets) = (frontend.store.classes(), document.transition_classes());
+    if !request.caller.is_operator()
+        && let Some((from, to)) = classes.weakening_transition(request.found(), targets).await?
+    {
+        let message = format!(
+            "{to} tolerates fewer failures than {from}, and the bucket or a fork of it has object lock or a locked \
+             snapshot. Only the root user of the cluster may set this transition."
+        );
+        return Err(Error::with_message(ErrorCode::AccessDenied, message));
+    }
     document.small_objects = small_objects;
     document.name_rules(|| {
         let mut id = [0; 36];
