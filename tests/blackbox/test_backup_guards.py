@@ -238,5 +238,5 @@ def test_a_restore_names_the_missing_key_of_the_default_encryption(make_server, 
     assert contents(new.client(), "sealed") == {"key": b"saved"}
     assert new.client().head_object(Bucket="sealed", Key="key")["ServerSideEncryption"] == "aws:kms"
     run("rb", "--with-objects", "--yes", "s3://sealed")
-    run("backup", "restore", "vault", said="now have its default encryption")
+    run("backup", "restore", "vault")
     assert s3.head_object(Bucket="sealed", Key="key")["SSEKMSKeyId"].endswith("payroll")

@@ -202,7 +202,7 @@ def test_a_replica_without_its_key_is_failing_until_its_versions_can_be_replaced
     there.s3.delete_bucket_encryption(Bucket=bucket)
     here.wait(bucket)
     found = there.s3.get_object(Bucket=bucket, Key="~last")
-    assert (found["Body"].read(), found["ServerSideEncryption"]) == (b"secret", "AES256")
+    assert (found["Body"].read(), found["ServerSideEncryption"]) == (b"secret", "aws:kms")
 
 
 @pytest.mark.nightly
@@ -361,3 +361,14 @@ def test_an_older_site_is_compared_and_never_proven(make_server, tmp_path):
         assert contents(there.s3, "copy") == {"key": b"1"}
     finally:
         older.kill()
+
+
+def test_replicas_keep_sse_kms_also_at_a_plain_site(make_server):
+    here, there = linked(make_server)
+    add_site(here.run, "other", there.server.endpoint, "--plain")
+    for site, state in (("tokyo", "proven"), ("other", "compared")):
+        bucket = there.bucket(name=here.bucket())
+        write(here.s3, bucket, {"key": b"secret"}, ServerSideEncryption="aws:kms")
+        here.run("replicate", bucket, site)
+        here.wait(bucket, state)
+        assert there.s3.head_object(Bucket=bucket, Key="key")["ServerSideEncryption"] == "aws:kms"

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::Method;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{
-    Cluster, Description, Excerpt, Export, Lookup, Outcomes, Pairing, Receive, Settings, SnapshotPin,
+    Cluster, Description, Excerpt, Export, Lookup, Outcomes, Pairing, READS_KMS_KEYS, Receive, Settings, SnapshotPin,
 };
 use replication_wire::readability::{Depth, Inspection, Position, Readability};
 use replication_wire::settings::Comparison;
@@ -78,6 +78,11 @@ impl Peer {
     /// Returns the kinds of bucket settings that this access key may replace; `None` if the peer runs an older release.
     pub async fn settable_kinds(&self) -> Result<Option<Vec<u8>>> {
         self.export_if_known(&Export::SettableKinds).await
+    }
+
+    /// Returns those of the KMS key `ids` that the peer cannot use; `None` if it accepts no records with KMS keys.
+    pub async fn missing_keys(&self, ids: &[String]) -> Result<Option<Vec<String>>> {
+        self.export_if_known(&Export::MissingKeys(ids.to_vec())).await
     }
 
     /// Promotes the replica to an ordinary bucket, and applies the settings of its source.
@@ -155,7 +160,8 @@ impl Peer {
     }
 
     async fn export<T: DeserializeOwned>(&self, request: &Export) -> Result<T> {
-        Ok(message::decode(&self.post("export", message::encode(request)).await?)?)
+        let request = message::encode_with(request, &[Bytes::from_static(READS_KMS_KEYS)]);
+        Ok(message::decode(&self.post("export", request).await?)?)
     }
 
     async fn export_if_known<T: DeserializeOwned>(&self, request: &Export) -> Result<Option<T>> {

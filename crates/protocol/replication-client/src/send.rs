@@ -5,7 +5,7 @@ use std::io;
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use replication_wire::protocol::{Excerpt, FencingToken, Outcomes, Receive, Write, batches};
-use replication_wire::{Name, message};
+use replication_wire::{Name, Record, message};
 
 use crate::error::{Error, Result};
 use crate::peer::Peer;
@@ -42,7 +42,16 @@ impl Sender<'_> {
     /// # Errors
     ///
     /// Fails on errors that affect more than one version.
-    pub async fn send(&self, writes: Vec<Write>) -> Result<Failed> {
+    pub async fn send(&self, mut writes: Vec<Write>) -> Result<Failed> {
+        let versions = writes.iter().filter_map(|write| write.record()?.kms_key()).count();
+        if 0 < versions && self.target.missing_keys(&[]).await?.is_none() {
+            tracing::warn!(
+                bucket = self.target.bucket,
+                versions,
+                "the target needs an upgrade to keep SSE-KMS: it applies its default encryption, or else SSE-S3"
+            );
+            writes.iter_mut().filter_map(Write::record_mut).for_each(Record::omit_kms_key);
+        }
         let send = |batch: Vec<Write>| match &batch[..] {
             [large] if BATCH_SIZE_MAX < large.size() => self.send_large(large.clone()).boxed(),
             _ => self.send_batch(batch).boxed(),

@@ -21,5 +21,7 @@ pub mod settings;
 
 pub use change::{Change, Page, Span};
 pub use merge::{Loser, Merged, merge};
-pub use record::{Annotation, Checksum, Content, Encryption, Local, Name, Object, Part, Piece, Record, Retention};
+pub use record::{
+    Annotation, Checksum, Content, Encryption, KmsKey, Local, Name, Object, Part, Piece, Record, Retention,
+};
 pub use set_digest::{Digest, SetDigest};

@@ -18,6 +18,8 @@ pub const BATCH_COUNT_MAX: usize = 128;
 /// How long the cluster keeps the snapshot of a backup for the next run. It is long enough for monthly runs. The
 /// cluster recognizes backups by this lifetime: `stonecrop digest` and, by default, replication use different ones.
 pub const BACKUP_PIN_MILLIS: u64 = 35 * 24 * 3_600_000;
+/// The payload of an [`Export`] whose sender can decode KMS keys in records. Release 0.7 ignores it.
+pub const READS_KMS_KEYS: &[u8] = &[1];
 
 /// A replication or backup request that reads a bucket: `POST /BUCKET?stonecrop-export`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -56,6 +58,9 @@ pub enum Export {
     /// Returns the [kinds](crate::settings::KINDS) of bucket settings that would be replaced if the caller took the
     /// bucket over as a replica.
     SettableKinds,
+    /// Returns those of the given KMS key ids that the cluster cannot use. A cluster that knows this request accepts
+    /// records with KMS keys.
+    MissingKeys(Vec<String>),
 }
 
 /// A request that changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.
@@ -326,6 +331,15 @@ impl Write {
             Self::Remove(_) => None,
             Self::Put(record, _) | Self::Repair(record, _) => Some(record),
             Self::Swap(swap) => swap.record.as_ref(),
+        }
+    }
+
+    /// Like [`Write::record`], for a change of the record.
+    pub fn record_mut(&mut self) -> Option<&mut Record> {
+        match self {
+            Self::Remove(_) => None,
+            Self::Put(record, _) | Self::Repair(record, _) => Some(record),
+            Self::Swap(swap) => swap.record.as_mut(),
         }
     }
 

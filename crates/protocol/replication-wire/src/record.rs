@@ -152,15 +152,28 @@ impl From<EncodedLocal> for Local {
 }
 
 /// The kind of server-side encryption of an object.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Encryption {
     /// The object is not encrypted.
     #[default]
     None,
-    /// The server or its key service holds the key (SSE-S3 or SSE-KMS).
+    /// SSE-S3. Below feature level 8, it also stands for SSE-KMS and DSSE-KMS.
     Server,
     /// Only the customer holds the key (SSE-C), so the object cannot be replicated or backed up.
     Customer,
+    /// SSE-KMS or DSSE-KMS. Release 0.7 cannot decode this variant.
+    Kms(Box<KmsKey>),
+}
+
+/// The key of an object with SSE-KMS or DSSE-KMS.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KmsKey {
+    /// The key id, as the client specified it.
+    pub id: String,
+    /// Whether the method is DSSE-KMS.
+    pub is_dual: bool,
+    /// Whether an S3 Bucket Key is used.
+    pub has_bucket_key: bool,
 }
 
 /// A unit of data that belongs to an object version: its body or one annotation.
@@ -204,6 +217,18 @@ impl Record {
     /// considered.
     pub fn is_readable(&self) -> bool {
         self.local.encryption != Encryption::Customer
+    }
+
+    /// Returns the key of a version with SSE-KMS or DSSE-KMS.
+    pub fn kms_key(&self) -> Option<&KmsKey> {
+        if let Encryption::Kms(key) = &self.local.encryption { Some(key) } else { None }
+    }
+
+    /// Converts the record to the form of release 0.7, which has no KMS key. Its hash stays the same.
+    pub fn omit_kms_key(&mut self) {
+        if self.kms_key().is_some() {
+            self.local.encryption = Encryption::Server;
+        }
     }
 
     /// Returns the version's body and annotations in order, with their sizes, except those that the record `had`

@@ -14,6 +14,7 @@ use replication_wire::protocol::{LifecycleRules, Secrets};
 use tempfile::TempDir;
 
 use crate::door::Door;
+use crate::kms;
 use crate::network::Network;
 use crate::versions::Version;
 
@@ -313,4 +314,15 @@ async fn pruning_keeps_every_remaining_point_restorable_over_random_histories() 
         assert_eq!(restored, expected, "seed {seed}");
     }
     assert!(0 < freed, "no history deletes a pack");
+}
+
+#[tokio::test]
+async fn a_restore_keeps_kms_encryption_and_reports_replaced_keys() {
+    let (backups, new) = (Backups::open(1).await, Door::open().await);
+    kms::write_originals(&backups.door).await;
+    kms::unlock(&new, &["shared"]);
+    let (point, peer) = (backups.run().await, Network::to(&new).peer("bucket"));
+    let restore = backups.repository.restore(&point.buckets["bucket"], &peer, Target::Copy, async || true);
+    assert_eq!(Box::pin(restore).await.unwrap().replaced_keys, ["local"]);
+    kms::check_copies(&new).await;
 }

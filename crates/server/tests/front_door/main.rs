@@ -11,6 +11,7 @@ mod configurations;
 mod details;
 mod door;
 mod effects;
+mod kms;
 mod listing;
 mod locked_classes;
 mod multipart;

@@ -16,6 +16,7 @@ use store::bucket::Bucket;
 use tokio::sync::Notify;
 
 use crate::door::{ACCESS_KEY, Door, HOST, SECRET_KEY};
+use crate::kms;
 use crate::network::{Network, REGION};
 use crate::reconciler::{MemorySource, start_round};
 use crate::versions::Version;
@@ -323,4 +324,17 @@ async fn a_deposed_leader_whose_pass_was_replaced_revives_no_deleted_object() {
     clusters.run_round().await;
     assert_eq!(clusters.round().await, TargetState::Proven);
     assert_eq!(clusters.here.keys().await, ["new"]);
+}
+
+#[tokio::test]
+async fn sent_and_fetched_versions_keep_their_kms_encryption() {
+    for is_sent in [true, false] {
+        let clusters = Clusters::open().await;
+        let (from, to) = if is_sent { (&clusters.here, &clusters.there) } else { (&clusters.there, &clusters.here) };
+        kms::write_originals(from).await;
+        kms::unlock(to, &["shared"]);
+        clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+        assert_eq!(clusters.round().await, TargetState::Proven);
+        kms::check_copies(to).await;
+    }
 }

@@ -246,7 +246,13 @@ fn upload_headers(object: &Object, mark: String) -> Result<HeaderMap> {
     // The target would extract the object instead of storing it.
     attributes.remove(s3_wire::replica::SNOWBALL_EXTRACT);
     let (tags, is_encrypted) = (object.tags.clone(), object.encryption.is_some());
-    Ok(Details { attributes, tags, retention: None, is_held: false, is_encrypted, storage_class: None }.headers()?)
+    let mut headers =
+        Details { attributes, tags, retention: None, is_held: false, is_encrypted, storage_class: None }.headers()?;
+    if object.kms_key().is_some() {
+        // SSE-S3 would admit anonymous readers. Key ids have no meaning at another service, so it chooses the key.
+        headers.insert("x-amz-server-side-encryption", HeaderValue::from_static("aws:kms"));
+    }
+    Ok(headers)
 }
 
 async fn put(target: &Peer, key: &str, body: Bytes, headers: HeaderMap) -> Result<()> {

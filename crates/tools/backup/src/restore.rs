@@ -14,7 +14,7 @@ use replication_client::{
     Bytestream, Failures, Peer, ReadabilityStatus, Reconciler, Repaired, Source, request_cluster,
 };
 use replication_wire::protocol::{
-    Acquire, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Versioning,
+    Acquire, BATCH_COUNT_MAX, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Versioning,
 };
 use replication_wire::readability::Depth;
 use replication_wire::settings::{ACL, ENCRYPTION, KINDS, Offer, POLICY};
@@ -51,8 +51,10 @@ pub struct RestoreReport {
     pub was_filled: bool,
     /// The encryption key that the bucket's restored default encryption names, if the cluster cannot use it.
     pub missing_key: Option<String>,
-    /// Whether encrypted versions were restored. A backup records neither their method nor their key.
+    /// Whether versions may have lost SSE-KMS, because the backup or the cluster is older than feature level 8.
     pub was_reencrypted: bool,
+    /// The KMS keys of restored versions that the cluster cannot use. These versions have another KMS key.
+    pub replaced_keys: Vec<String>,
 }
 
 /// The outcome of a restore.
@@ -92,8 +94,10 @@ struct Saved<'a> {
     bucket: &'a Peer,
     /// The index of saved bodies, loaded when a repair first fails to find a version by name.
     bodies: OnceLock<Bodies>,
-    /// Whether the reconciler has requested a version that had SSE-S3 or SSE-KMS.
+    /// Whether the reconciler has requested an encrypted version whose record has no KMS key.
     has_encrypted: AtomicBool,
+    /// The KMS key ids of the versions that the reconciler has requested.
+    key_ids: Mutex<BTreeSet<String>>,
 }
 
 impl Repository {
@@ -130,14 +134,20 @@ impl Repository {
             Some(found) => found.source == source,
             None => bucket.changes(&Span::default()).await?.is_empty(),
         };
-        let (entries, lost, bodies, has_encrypted) = Default::default();
-        let copy = Saved { repository: self, index, target, entries, lost, bucket, bodies, has_encrypted };
+        let (entries, lost, bodies, has_encrypted, key_ids) = Default::default();
+        let copy = Saved { repository: self, index, target, entries, lost, bucket, bodies, has_encrypted, key_ids };
         if !is_free {
             let is_same = is_whole().await?;
             // Reading all data is worthwhile only if the bucket matches the backup and can be reported as verified.
             let depth = if is_same { Depth::Bytes } else { Depth::Index };
             let restored = outcome(copy.repair(depth).await?, is_same)?;
-            return Ok(RestoreReport { restored, was_filled: false, missing_key: None, was_reencrypted: false });
+            return Ok(RestoreReport {
+                restored,
+                was_filled: false,
+                missing_key: None,
+                was_reencrypted: false,
+                replaced_keys: Vec::new(),
+            });
         }
         if keeps_own_grants(bucket, index, target).await? && !is_private().await {
             return Err(Error::Public);
@@ -150,7 +160,14 @@ impl Repository {
         }
         let reconciler = Reconciler { env: &self.env, source: &copy, target: bucket, binding, base: None };
         let mut failures = reconciler.send().await?;
-        let was_reencrypted = copy.has_encrypted.load(Ordering::Relaxed);
+        let (mut was_reencrypted, mut replaced_keys) = (copy.has_encrypted.load(Ordering::Relaxed), Vec::new());
+        let key_ids: Vec<_> = copy.key_ids.lock().iter().cloned().collect();
+        for ids in key_ids.chunks(BATCH_COUNT_MAX) {
+            match bucket.missing_keys(ids).await? {
+                Some(missing) => replaced_keys.extend(missing),
+                None => was_reencrypted = true,
+            }
+        }
         // Reread all data only when resuming a restore. The versions of this attempt were verified on arrival, but
         // those of an earlier one may be damaged by now.
         let readability =
@@ -161,7 +178,7 @@ impl Repository {
             failures.merge(unreadable);
             copy.lost.lock().iter().for_each(|(key, reason)| failures.add(key, reason));
             let restored = Restored::Incomplete(failures, missing_settings(bucket, index, target).await?);
-            return Ok(RestoreReport { restored, was_filled: true, missing_key: None, was_reencrypted });
+            return Ok(RestoreReport { restored, was_filled: true, missing_key: None, was_reencrypted, replaced_keys });
         }
         let missing_key = if target == Target::Copy { None } else { missing_key(bucket, index).await? };
         let last = if let Target::Original(rules) = target {
@@ -170,7 +187,7 @@ impl Repository {
             Receive::Promote
         };
         bucket.order(&last).await?;
-        Ok(RestoreReport { restored, was_filled: true, missing_key, was_reencrypted })
+        Ok(RestoreReport { restored, was_filled: true, missing_key, was_reencrypted, replaced_keys })
     }
 }
 
@@ -330,6 +347,7 @@ impl Source for Saved<'_> {
         }
         let has_encrypted = entries.values().any(|entry| entry.record.local.encryption == Encryption::Server);
         self.has_encrypted.fetch_or(has_encrypted, Ordering::Relaxed);
+        self.key_ids.lock().extend(entries.values().filter_map(|entry| Some(entry.record.kms_key()?.id.clone())));
         let changes =
             entries.values().map(|entry| Change { before: None, after: Some(entry.record.clone()) }).collect();
         *self.entries.lock() = entries;

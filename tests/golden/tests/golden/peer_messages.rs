@@ -69,10 +69,12 @@ fn messages_between_clusters_are_as_they_were() {
         CompareSettings: [Export::CompareSettings],
         Current: [Export::Current(pin, vec!["key".to_owned()])],
         SettableKinds: [Export::SettableKinds],
+        MissingKeys: [Export::MissingKeys(vec!["key".to_owned()])],
     });
     let since = |name: &str| match name.split([':', '.']).nth(2).unwrap() {
         "Pairing" | "Find" | "Pair" | "Keep" => 6,
         "Inspect" | "Readability" | "CompareSettings" | "Current" | "SettableKinds" => 7,
+        "MissingKeys" => 8,
         "Offer" | "PromoteWithSettings" | "ClaimForRestore" => 7,
         _ => 5,
     };
@@ -116,6 +118,8 @@ fn messages_between_clusters_are_as_they_were() {
     samples.add_postcard(6, "Lookup", &Lookup { record: None, has_receipt: true });
     let local = Local { imported_id: Some("other-id".to_owned()), ..record().local };
     samples.add_postcard(7, "imported-Record", &Record { local, ..record() });
+    let key = KmsKey { id: "key".to_owned(), is_dual: true, has_bucket_key: false };
+    samples.add_postcard(8, "kms-Encryption", &Encryption::Kms(Box::new(key)));
     let marker = Record { name: name(), place: None, modified: 5, object: None, local: Local::default() };
     samples.add_postcard(7, "Repair", &Write::Repair(Box::new(marker), vec![(Piece::Body, 6)]));
     let unreadable = Vec::from([Cause::ShardsLost, Cause::KeyMissing, Cause::Unavailable].map(|cause| (name(), cause)));

@@ -13,6 +13,7 @@ mod lead;
 mod members;
 mod pair;
 mod payload;
+mod protection;
 mod proven;
 mod receive;
 mod repair;

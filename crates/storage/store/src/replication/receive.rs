@@ -10,7 +10,7 @@ use meta::command::{
 };
 use meta::record::{Body, Hlc, ImportedId, ObjectRecord, StorageClass, WriteId};
 use replication_wire::protocol::{Acquire, FencingToken, Versioning, Write};
-use replication_wire::{Annotation, Encryption, Object, Piece, Record};
+use replication_wire::{Annotation, Object, Piece, Record};
 
 use super::convert::{self, INVALID};
 use super::{Payload, Records};
@@ -83,8 +83,8 @@ impl Records<'_> {
         Ok(())
     }
 
-    /// Changes one version atomically. `protection` is the bucket's default encryption. Without a default, a version
-    /// that was encrypted at the source gets SSE-S3 with this cluster's keys.
+    /// Changes one version atomically. `protection` is the bucket's default encryption. A version that was encrypted
+    /// at the source stays encrypted, and keeps SSE-KMS.
     ///
     /// # Errors
     ///
@@ -147,8 +147,8 @@ impl<'a> PieceWriter<'a> {
         if COUNT_MAX < object.annotations.len() as u64 || !pieces.is_sorted_by(|first, second| first.0 < second.0) {
             return Err(INVALID);
         }
-        if record.local.encryption != Encryption::None {
-            self.protection.get_or_insert(Protection::S3);
+        if !pieces.is_empty() {
+            self.protection = self.store.records().protection(self.bucket, record, self.protection.take()).await?;
         }
         let (mut record, mut intent_epochs) = (convert::stored(record, object)?, Vec::new());
         let mut annotations: BTreeMap<_, _> = object.annotations.keys().map(|name| (name.clone(), None)).collect();

@@ -252,7 +252,7 @@ impl Backups<'_> {
         bucket: &Peer,
         (number, saved): (u64, &SavedBucket),
         target: Target,
-        RestoreReport { restored, was_filled, missing_key, was_reencrypted }: RestoreReport,
+        RestoreReport { restored, was_filled, missing_key, was_reencrypted, replaced_keys }: RestoreReport,
     ) -> Result<()> {
         let name = &bucket.bucket;
         self.report_restored(name, (number, saved), restored)?;
@@ -263,8 +263,15 @@ impl Backups<'_> {
         }
         if was_reencrypted {
             self.shell.output.notice(&format!(
-                "the encrypted objects of {name} now have its default encryption, or else SSE-S3. Encrypt those again \
-                 that had their own SSE-KMS key: SSE-S3 does not stop anonymous readers of public objects"
+                "some encrypted objects of {name} now have its default encryption, or else SSE-S3. If release 0.7 or \
+                 older saved or received SSE-KMS objects, encrypt them again: SSE-S3 does not stop anonymous readers"
+            ));
+        }
+        for key in replaced_keys {
+            self.shell.output.notice(&format!(
+                "this cluster cannot use the key {}. Its objects in {name} have SSE-KMS with the bucket's default key, \
+                 or else the managed key",
+                printable(&key)
             ));
         }
         if let Some(key) = missing_key {

@@ -4,10 +4,11 @@ use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use iam::Action;
 use identity::Identities;
-use replication_wire::message;
+use replication_wire::Record;
+use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{
-    BATCH_COUNT_MAX, Cluster, Excerpt, Export, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, Secrets, Settings,
-    SnapshotPin,
+    BATCH_COUNT_MAX, Cluster, Excerpt, Export, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, READS_KMS_KEYS, Secrets,
+    Settings, SnapshotPin,
 };
 use serde::Serialize;
 use store::Store;
@@ -31,7 +32,10 @@ pub(crate) async fn greet_peer(_: &Permitted<'_>, _: Request) -> Result<Response
 
 /// `POST ?stonecrop-export`.
 pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
-    let export = message::decode(&request.body.read_whole(&frontend.buffered_bodies, EXPORT_SIZE_MAX).await?)?;
+    let body = request.body.read_whole(&frontend.buffered_bodies, EXPORT_SIZE_MAX).await?;
+    let (export, payload) = message::decode_with(&body)?;
+    let omits_keys = !payload.starts_with(READS_KMS_KEYS);
+    drop(body);
     if matches!(export, Export::Read(..)) && !request.caller.is_operator() {
         frontend.check_reads_all(&request, request.access())?;
     }
@@ -49,7 +53,14 @@ pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request
         Export::Settings => encode_response(&records.offer(bucket).await?.settings),
         Export::Hold(pin, millis) => encode_response(&records.pin(bucket, pin, millis).await?),
         Export::Release(holder, kept) => encode_response(&records.release(bucket, holder, kept).await?),
-        Export::Changes(span) => encode_response(&records.changes(bucket, span).await?),
+        Export::Changes(span) => {
+            let mut page = records.changes(bucket, span).await?;
+            if omits_keys {
+                let sides = page.changes.iter_mut().flat_map(|change| [&mut change.before, &mut change.after]);
+                sides.flatten().for_each(Record::omit_kms_key);
+            }
+            encode_response(&page)
+        }
         Export::Sum(span) => encode_response(&records.compute_digest(bucket, span).await?),
         Export::Read(pin, excerpts) => read_all(frontend.store, bucket, pin, excerpts).await?,
         Export::Pairing => {
@@ -59,13 +70,30 @@ pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request
         Export::Find(_, names) if BATCH_COUNT_MAX < names.len() => {
             return Err(ErrorCode::MaxMessageLengthExceeded.into());
         }
-        Export::Find(snapshot, names) => encode_response(&records.look_up(bucket, snapshot, names).await?),
+        Export::Find(snapshot, names) => {
+            let mut found = records.look_up(bucket, snapshot, names).await?;
+            if omits_keys {
+                found.iter_mut().filter_map(|found| found.record.as_mut()).for_each(Record::omit_kms_key);
+            }
+            encode_response(&found)
+        }
         Export::Inspect(position, depth) => encode_response(&records.inspect(bucket, &position, depth).await?),
         Export::Readability => encode_response(&records.readability(bucket).await?),
-        Export::Current(_, keys) if BATCH_COUNT_MAX < keys.len() => {
+        Export::Current(_, keys) | Export::MissingKeys(keys) if BATCH_COUNT_MAX < keys.len() => {
             return Err(ErrorCode::MaxMessageLengthExceeded.into());
         }
         Export::Current(snapshot, keys) => encode_response(&records.current(bucket, snapshot, keys).await?),
+        // Respond as the older nodes do, because the sender's next request may reach one of them.
+        Export::MissingKeys(_) if !records.accepts_kms_keys() => return Err(Malformed.into()),
+        Export::MissingKeys(ids) => {
+            let mut missing = Vec::new();
+            for id in ids {
+                if !records.has_key(bucket, &id).await? {
+                    missing.push(id);
+                }
+            }
+            encode_response(&missing)
+        }
         Export::SettableKinds => encode_response(&rights::replaceable_kinds(frontend, &request)),
         Export::CompareSettings => encode_response(&Heir::load(frontend, bucket).await?.compare().boxed().await),
     })

@@ -21,6 +21,8 @@ use crate::settings::rights::{check_replaces_all, is_fenced_by, settable_kinds};
 
 /// The maximum size of the record of a replicated version. It fits 10,000 parts and 1,000 annotations.
 const HEAD_SIZE_MAX: u64 = 2 << 20;
+/// The maximum length of a KMS key id, as at Amazon.
+const KEY_ID_SIZE_MAX: usize = 2048;
 const WRITES_AT_ONCE: usize = 64;
 /// The maximum time that a received version ID may be in the future, unless the operator sends it. The clock of the
 /// metadata log, which all accounts share, advances to the ID's timestamp.
@@ -166,6 +168,9 @@ impl<'a> Receiver<'a> {
 /// Rejects the record of a replicated version that no PutObject could have stored.
 pub(crate) fn check_record(record: &Record) -> Result<()> {
     record.local.acl.as_deref().map(acl::of_object).transpose()?;
+    if record.kms_key().is_some_and(|key| KEY_ID_SIZE_MAX < key.id.len() || key.id.contains(char::is_control)) {
+        return Err(Error::with_message(ErrorCode::InvalidArgument, "The KMS key id of the version is invalid."));
+    }
     let Some(object) = &record.object else { return Ok(()) };
     if tags::OBJECT_SIZE_MAX < object.tags.iter().map(|(name, value)| 1 + name.len() + value.len()).sum() {
         return Err(ErrorCode::MetadataTooLarge.into());
