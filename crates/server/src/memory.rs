@@ -1,12 +1,16 @@
 //! Divides memory among the components of the server.
 //!
 //! Each component has its own budget: bodies, metadata caches, disk queues and connections. The default budgets are the
-//! sizes that measurements showed to be useful. `--memory` scales all budgets by the same factor, so that their sum
-//! fits. Without it, the read cache may grow until the server uses a quarter of the machine's memory. Other stores use
-//! at least as much through the kernel's page cache.
+//! sizes that measurements showed to be useful. `--memory` scales all budgets by the same factor. It then shrinks the
+//! buffers and caches until they fit beside the memory for requests, so that the limits of requests do not change.
+//!
+//! Without `--memory`, the read cache may grow until the server uses a quarter of the machine's memory. Other stores
+//! use at least as much through the kernel's page cache.
 
 use cluster::ClusterConfig;
+use identity::Directory;
 use s3::Limits;
+use store::StoreConfig;
 
 const MIB: u64 = 1 << 20;
 
@@ -42,11 +46,24 @@ const QUERIES_MIN: usize = 16 << 20;
 /// disk.
 const INDEX_MIN: usize = 1 << 20;
 
+/// The working memory of one account is `--memory` divided by this number. With 1 GiB, it holds the largest table.
+const WORKING_SHARE: u64 = 4;
+
+/// The maximum working memory beside that of S3 Select. It holds a request and a background job on the largest table.
+const WORKING_EXTRA_MAX: usize = 512 << 20;
+
+/// The percentage of `--memory` that the budgets may take. The rest is for the program and the allocator.
+const BUDGETED_PERCENT: u64 = 93;
+
 /// The memory budget of the process, and its division among components.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Memory {
     /// The total memory budget without the read cache's additional memory (`spare`), in bytes.
     size: u64,
+    /// The size from which buffers and caches take their shares. It is at most `size`.
+    scale: u64,
+    /// Whether `--memory` is set.
+    is_fixed: bool,
     /// The default memory budget for the node's number of disks.
     usual: u64,
     /// Additional memory for the read cache.
@@ -79,7 +96,38 @@ impl Memory {
         let size = wanted.unwrap_or(usual).min(system.allowed.unwrap_or(u64::MAX)).max(MINIMUM);
         let there = [system.allowed, system.installed].into_iter().flatten().min();
         let share = there.filter(|_| wanted.is_none()).unwrap_or_default() / MACHINE_SHARE;
-        Self { size, usual, spare: share.saturating_sub(size), available: there }
+        let spare = share.saturating_sub(size);
+        let mut memory = Self { size, scale: size, is_fixed: wanted.is_some(), usual, spare, available: there };
+        let percent = size / 100;
+        while memory.is_fixed
+            && percent < memory.scale
+            && u128::from(BUDGETED_PERCENT * percent) < memory.peak(disk_count)
+        {
+            memory.scale -= percent;
+        }
+        memory
+    }
+
+    /// Returns the memory that is used if all budgets under `--memory` are full at once, in bytes.
+    fn peak(self, disk_count: usize) -> u128 {
+        let mut config = ClusterConfig::new(Vec::new());
+        self.limit_cluster(&mut config);
+        let meta = &config.meta;
+        let limits = self.limit_clients(Limits::default());
+        let bodies = self.share(StoreConfig::default().memory_size_max);
+        let working = limits.working_bytes_max.unwrap_or_default();
+        let parts = [
+            bodies + bodies / 8,
+            self.shard_cache(),
+            2 * meta.overlay_bytes_max + meta.page_cache_bytes,
+            meta.log_cache_bytes + meta.log_queue_bytes_max,
+            disk_count * config.disk_index_bytes,
+            limits.connections_max * CONNECTION,
+            limits.buffered_bytes_max() + limits.bucket_log_bytes_max,
+            working + working.div_ceil(3),
+            limits.settings_bytes_max + limits.web_session_bytes_max + self.share(Directory::CACHE_SIZE_DEFAULT),
+        ];
+        parts.into_iter().map(|part| part as u128).sum()
     }
 
     /// Returns the total memory budget, in bytes.
@@ -93,7 +141,7 @@ impl Memory {
     }
 
     fn share_above(self, minimum: usize, usual: usize) -> usize {
-        let share = u128::from(self.size) * usual as u128 / u128::from(self.usual);
+        let share = u128::from(self.scale) * usual as u128 / u128::from(self.usual);
         usize::try_from(share).unwrap_or(usize::MAX).max(minimum)
     }
 
@@ -101,7 +149,7 @@ impl Memory {
     pub(crate) fn shard_cache(self) -> usize {
         let disks = (self.usual - USUAL) / DISK;
         let usual = usize::try_from(SHARD_CACHE * (1 + disks)).unwrap_or(usize::MAX);
-        let share = Self { size: self.size - MINIMUM, ..self }.share_above(0, usual);
+        let share = Self { scale: self.scale.saturating_sub(MINIMUM), ..self }.share_above(0, usual);
         share.saturating_add(usize::try_from(self.spare).unwrap_or(usize::MAX))
     }
 
@@ -126,14 +174,19 @@ impl Memory {
 
     /// Scales the limits of one client listener to the memory budget.
     pub(crate) fn limit_clients(self, limits: Limits) -> Limits {
-        let connections = self.share(limits.connections_max * CONNECTION) / CONNECTION;
+        let whole = Self { scale: self.size, ..self };
+        let query_bytes_max = whole.share_above(QUERIES_MIN, limits.query_bytes_max);
+        let working = usize::try_from(self.size / WORKING_SHARE).unwrap_or(usize::MAX);
+        let connections = whole.share(limits.connections_max * CONNECTION) / CONNECTION;
         let connections_max = connections.min(limits.connections_max);
         Limits {
             connections_max,
             pauses_max: limits.pauses_max.min(connections_max / 2),
-            xml_bytes_max: self.share(limits.xml_bytes_max).min(limits.xml_bytes_max),
-            archive_bytes_max: self.share(limits.archive_bytes_max).min(limits.archive_bytes_max),
-            query_bytes_max: self.share_above(QUERIES_MIN, limits.query_bytes_max),
+            xml_bytes_max: whole.share(limits.xml_bytes_max).min(limits.xml_bytes_max),
+            archive_bytes_max: whole.share(limits.archive_bytes_max).min(limits.archive_bytes_max),
+            query_bytes_max,
+            working_bytes_max: self.is_fixed.then(|| working.min(query_bytes_max + WORKING_EXTRA_MAX)),
+            web_session_bytes_max: self.share_above(limits.web_session_bytes_max / 4, limits.web_session_bytes_max),
             settings_bytes_max: self.share(limits.settings_bytes_max),
             bucket_log_bytes_max: self.share(limits.bucket_log_bytes_max).min(limits.bucket_log_bytes_max),
             ..limits
@@ -148,31 +201,30 @@ mod tests {
     #[test]
     fn everything_together_fits() {
         for disks in [1, 4, 24] {
-            for size in [MINIMUM, 512 * MIB, USUAL, 4 << 30, 64 << 30] {
+            for size in [MINIMUM, 512 * MIB, USUAL, 1 << 30, 4 << 30, 64 << 30] {
                 let memory = Memory::new(Some(size), System { allowed: None, installed: Some(64 << 30) }, disks);
                 assert_eq!(memory.total(), size);
                 let mut config = ClusterConfig::new(Vec::new());
                 memory.limit_cluster(&mut config);
                 assert_eq!(config.cached_metadata_bytes_max, 32 << 30);
                 let limits = memory.limit_clients(Limits::default());
-                let bodies = memory.share(128 << 20);
-                let meta = &config.meta;
-                let parts = [
-                    bodies + bodies / 8,
-                    memory.shard_cache(),
-                    2 * meta.overlay_bytes_max + meta.page_cache_bytes,
-                    meta.log_cache_bytes + meta.log_queue_bytes_max,
-                    disks * config.disk_index_bytes,
-                    limits.connections_max * CONNECTION,
-                    limits.xml_bytes_max + limits.bucket_log_bytes_max,
-                ];
-                let all = parts.iter().sum::<usize>() as u64;
-                assert!(all < size * 8 / 10, "{disks} disks: {} of {} MiB", all / MIB, size / MIB);
-                assert!(all + (limits.query_bytes_max as u64) < size * 93 / 100, "with the queries of S3 Select");
-                let identities = memory.share(identity::Directory::CACHE_SIZE_DEFAULT);
-                assert!(all + ((limits.query_bytes_max + identities) as u64) < size * 97 / 100, "with identities");
-                assert!(64 <= limits.connections_max && (8 << 20) <= meta.overlay_bytes_min);
+                let peak = memory.peak(disks);
+                assert!(peak <= u128::from(size * 93 / 100), "{disks} disks: {} of {} MiB", peak >> 20, size / MIB);
+                assert!(size / 3 < memory.scale, "{memory:?}");
+                let working = limits.working_bytes_max.unwrap();
+                assert!(limits.query_bytes_max + 2 * limits.archive_bytes_max <= working);
+                assert!(64 <= limits.connections_max && (8 << 20) <= config.meta.overlay_bytes_min);
             }
+        }
+    }
+
+    #[test]
+    fn a_limit_of_the_default_size_admits_the_same_requests() {
+        let limits = |wanted| Memory::new(wanted, System::default(), 1).limit_clients(Limits::default());
+        let sizes = |it: Limits| [it.connections_max, it.xml_bytes_max, it.archive_bytes_max, it.query_bytes_max];
+        for (wanted, working) in [(None, None), (Some(1 << 30), Some(256 << 20))] {
+            assert_eq!(sizes(limits(wanted)), sizes(Limits::default()));
+            assert_eq!(limits(wanted).working_bytes_max, working);
         }
     }
 

@@ -109,10 +109,34 @@ pub struct Limits {
     pub archive_bytes_max: usize,
     /// The memory budget for the S3 Select queries of one account, in bytes. All accounts together get a third more.
     pub query_bytes_max: usize,
+    /// The working memory of one account under a fixed memory limit, in bytes. All accounts together get a third more.
+    ///
+    /// It replaces the budgets of S3 Select and the catalog, so `query_bytes_max` then limits a single query. It also
+    /// holds decompressed archives, and the buffered bodies that exceed their budgets.
+    pub working_bytes_max: Option<usize>,
+    /// The memory budget for the catalog's cache of OpenID Connect sessions, in bytes.
+    pub web_session_bytes_max: usize,
     /// The memory budget for the cache of bucket settings, in bytes.
     pub settings_bytes_max: usize,
     /// The memory budget for undelivered access log lines, in bytes. Beyond it, the oldest lines are dropped.
     pub bucket_log_bytes_max: usize,
+}
+
+impl Limits {
+    /// Returns the sum of the budgets for buffered bodies, in bytes.
+    pub fn buffered_bytes_max(&self) -> usize {
+        self.xml_bytes_max + self.unverified_bytes_max() + self.received_archive_bytes_max()
+    }
+
+    /// Returns the budget for catalog bodies that are read before their signature is verified.
+    pub(crate) fn unverified_bytes_max(&self) -> usize {
+        self.xml_bytes_max / 4
+    }
+
+    /// Returns the budget for archives before their decompression.
+    pub(crate) fn received_archive_bytes_max(&self) -> usize {
+        self.archive_bytes_max / 2
+    }
 }
 
 impl Default for Limits {
@@ -127,6 +151,8 @@ impl Default for Limits {
             xml_bytes_max: 64 * 1024 * 1024,
             archive_bytes_max: 64 * 1024 * 1024,
             query_bytes_max: 128 * 1024 * 1024,
+            working_bytes_max: None,
+            web_session_bytes_max: 4 * 1024 * 1024,
             settings_bytes_max: 32 * 1024 * 1024,
             bucket_log_bytes_max: 32 * 1024 * 1024,
         }

@@ -98,9 +98,11 @@ impl Frontend {
         let authenticator = Authenticator::new(&config, env.clock.clone());
         let trace = Arc::new(RequestTrace::new(env.clock.clone()));
         let limits = &config.limits;
-        let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_timeout, env.clock.clone());
-        let queries = Queries::new(limits);
-        let archives = Archives::new(limits, env.clock.clone());
+        let working_memory = limits.working_bytes_max.map(admission::Shares::with_reserve);
+        let buffered_bodies = BufferedBodies::new(limits.xml_bytes_max, limits.body_timeout, env.clock.clone())
+            .within(working_memory.clone());
+        let queries = Queries::new(limits, working_memory.clone());
+        let archives = Archives::new(limits, working_memory.clone(), env.clock.clone());
         let listeners = admission::Shares::new(limits.connections_max.div_ceil(2));
         let settings = SettingsCache::new(limits.settings_bytes_max);
         let issuers = Issuers::new(env.clone(), config.private_issuers, config.authorities.clone());
@@ -109,7 +111,7 @@ impl Frontend {
         Self {
             gate: Gate::new(env.clock.clone()),
             #[cfg(feature = "tables")]
-            iceberg: Iceberg::new(&env, &store, &config.limits),
+            iceberg: Iceberg::new(&env, &store, &config.limits, working_memory),
             backend: Backend::new(store, directory, sites),
             config,
             env,

@@ -19,7 +19,7 @@ use crate::caller::{Caller, Grant, Resource};
 use crate::claim;
 use crate::error::{Error, Result};
 use crate::maintenance::{schedule, state};
-use crate::memory::{BUDGET, Memory};
+use crate::memory::{Budget, Memory};
 use crate::operation::{self, Request};
 use crate::purge::{self, PurgeQueue};
 use crate::reply::Reply;
@@ -42,7 +42,7 @@ pub struct Catalog {
     pub(crate) maintenance_requests: Notify,
     /// Wakes the schedule of inventory tables after this node has enabled one.
     pub(crate) inventory_requests: Notify,
-    memory: Shares,
+    memory: Budget,
     pub(crate) locks: TableLocks,
 }
 
@@ -65,8 +65,14 @@ impl Catalog {
     /// [`Catalog::start_metadata_tables`].
     pub fn new(env: Env, store: Store) -> Self {
         let (purges, maintenance_requests, inventory_requests, locks) = Default::default();
-        let memory = Shares::with_reserve(BUDGET);
+        let memory = Budget::new();
         Self { env, store, purges, maintenance_requests, inventory_requests, memory, locks }
+    }
+
+    /// Replaces the catalog's own budget with `working_memory`, if the server has any. None of it may be in use yet.
+    #[must_use]
+    pub fn within(self, working_memory: Option<Shares>) -> Self {
+        Self { memory: working_memory.map_or(self.memory, Budget::within), ..self }
     }
 
     /// Authorizes and runs a request. If the future is dropped, the change takes effect completely or not at all.
@@ -98,7 +104,7 @@ impl Catalog {
     /// `Forbidden` if the location no longer belongs to that table.
     pub async fn resolve(&self, bucket: &Bucket, grant: &Grant) -> Result<Resource> {
         // File access reads one small record at a time, and must not fail while large commits use the node's budget.
-        let memory = Memory::new(self.env.clone(), Shares::with_reserve(BUDGET), "");
+        let memory = Memory::new(self.env.clone(), Budget::new(), "");
         let mut attempt = Attempt::new(self, &memory, bucket.clone());
         let resolved = async {
             attempt.read_warehouse().await?;

@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{Error, Result};
 
-/// The memory for the catalog requests of one account on a node, in bytes.
+/// The maximum memory of one request, in bytes. By default, it is also that of all requests of an account on a node.
 pub(crate) const BUDGET: usize = 256 << 20;
 
 /// Work that needs more memory than this leaves the reactor.
@@ -18,11 +18,35 @@ const INLINE_SIZE_MAX: usize = 256 << 10;
 /// The first estimate of the memory for decoding a compressed file.
 const DECODING_SIZE_MIN: usize = 1 << 20;
 
+/// The advice for a request that may fit into [`BUDGET`].
+const RAISE_LIMIT: &str = "Raise the server's --memory to 1GiB";
+
+/// The memory from which the catalog requests of a node draw.
+#[derive(Clone)]
+pub(crate) struct Budget {
+    shares: Shares,
+    request_size_max: usize,
+    /// Whether the server has a fixed memory limit, which background jobs must not exceed either.
+    is_fixed: bool,
+}
+
+impl Budget {
+    /// Creates a budget that only the catalog uses.
+    pub(crate) fn new() -> Self {
+        Self { shares: Shares::with_reserve(BUDGET), request_size_max: BUDGET, is_fixed: false }
+    }
+
+    /// Draws on the working memory of a server with a fixed limit. None of it may be in use yet.
+    pub(crate) fn within(shares: Shares) -> Self {
+        Self { request_size_max: shares.available("").min(BUDGET), shares, is_fixed: true }
+    }
+}
+
 /// Reservations never wait, so requests that hold some memory cannot deadlock.
 #[derive(Clone)]
 pub(crate) struct Memory {
     env: Env,
-    node: Shares,
+    node: Budget,
     account: Arc<str>,
     /// The budget that would remain if the request were alone. Beyond it, a retry cannot help.
     request: Arc<Semaphore>,
@@ -54,25 +78,49 @@ impl AsRef<[u8]> for Reserved<Vec<u8>> {
 }
 
 impl Memory {
-    pub(crate) fn new(env: Env, node: Shares, account: &str) -> Self {
-        Self { env, node, account: account.into(), request: Arc::new(Semaphore::new(BUDGET)), is_background: false }
+    pub(crate) fn new(env: Env, node: Budget, account: &str) -> Self {
+        let request = Arc::new(Semaphore::new(node.request_size_max));
+        Self { env, node, account: account.into(), request, is_background: false }
     }
 
     /// Returns memory for a background job. The job grows only while it fits into the budget together with
-    /// all requests. Requests do not see its use, so it cannot make them fail.
+    /// all requests. Requests do not see its use, so it cannot make them fail. Under a fixed limit, it instead
+    /// competes with them like another account.
     pub(crate) fn in_background(self) -> Self {
         Self { is_background: true, ..self }
     }
 
+    /// Returns the maximum memory of this request, in bytes.
+    pub(crate) fn size_max(&self) -> usize {
+        self.node.request_size_max
+    }
+
+    /// Returns the error for input that is too large, with advice if a higher memory limit may help.
+    pub(crate) fn refuse(&self, reason: String) -> Error {
+        Error::Invalid(if self.size_max() < BUDGET { format!("{reason}. {RAISE_LIMIT}") } else { reason })
+    }
+
+    fn too_large(&self) -> Error {
+        let reason = format!("The request needs more than {} MiB of memory", self.size_max() >> 20);
+        if self.size_max() < BUDGET && !self.is_background {
+            // A node with more memory may have applied this commit. A refusal would make the client delete its files.
+            return Error::Unavailable(format!("{reason}. {RAISE_LIMIT}"));
+        }
+        self.refuse(reason)
+    }
+
+    fn yields(&self) -> bool {
+        self.is_background && !self.node.is_fixed
+    }
+
     pub(crate) fn reserve(&self, size: usize) -> Result<Reservation> {
-        let too_large = || Error::Invalid(format!("The request needs more than {} MiB of memory", BUDGET >> 20));
         let busy = || Error::Unavailable("Other requests are using the catalog's memory. Please retry".to_owned());
-        let permits = u32::try_from(size).map_err(|_| too_large())?;
-        let own = self.request.clone().try_acquire_many_owned(permits).map_err(|_| too_large())?;
-        let shared = if self.is_background {
-            (self.node.used() <= self.request.available_permits()).then(|| self.node.empty(&self.account))
+        let permits = u32::try_from(size).map_err(|_| self.too_large())?;
+        let own = self.request.clone().try_acquire_many_owned(permits).map_err(|_| self.too_large())?;
+        let shared = if self.yields() {
+            (self.node.shares.used() <= self.request.available_permits()).then(|| self.node.shares.empty(&self.account))
         } else {
-            self.node.try_take(&self.account, size)
+            self.node.shares.try_take(&self.account, size)
         };
         Ok(Reservation { _of_request: own, _of_node: shared.ok_or_else(busy)? })
     }
@@ -111,6 +159,7 @@ impl Memory {
             let reservation = memory.reserve(size)?;
             match decode(&file, size) {
                 Err(iceberg::Error::MemoryExceeded) if size < size_max => size = size_max.min(memory.grown(size)),
+                Err(error @ iceberg::Error::MemoryExceeded) => return Err(memory.refuse(error.to_string())),
                 decoded => return Ok(reservation.hold(decoded?)),
             }
         };
@@ -119,10 +168,10 @@ impl Memory {
 
     /// Returns the estimate that follows `size`: four times as much, or less if that would exhaust the free memory.
     fn grown(&self, size: usize) -> usize {
-        let free = if self.is_background {
-            BUDGET.saturating_sub(self.node.used())
+        let free = if self.yields() {
+            BUDGET.saturating_sub(self.node.shares.used())
         } else {
-            self.node.available(&self.account)
+            self.node.shares.available(&self.account)
         };
         (free / 8 * 7).clamp(size + size / 8, 4 * size)
     }
@@ -134,7 +183,7 @@ mod tests {
 
     #[test]
     fn only_a_request_that_could_fit_is_told_to_retry() {
-        let node = Shares::with_reserve(BUDGET);
+        let node = Budget::new();
         let [first, second] = [(); 2].map(|()| Memory::new(Env::real(), node.clone(), "a"));
         let kept = first.keep(vec![0; 10]).unwrap();
         assert!(matches!(first.reserve(BUDGET), Err(Error::Invalid(_))));
@@ -145,15 +194,28 @@ mod tests {
 
     #[test]
     fn one_account_leaves_memory_to_another() {
-        let node = Shares::with_reserve(BUDGET);
+        let node = Budget::new();
         let [first, second] = ["a", "b"].map(|account| Memory::new(Env::real(), node.clone(), account));
         let _all = first.reserve(BUDGET).unwrap();
         assert!(second.reserve(BUDGET / 4).is_ok());
     }
 
     #[test]
+    fn a_fixed_limit_binds_requests_and_jobs() {
+        let working = Shares::with_reserve(900);
+        let node = Budget::within(working.clone());
+        let [request, job] = ["a", ""].map(|account| Memory::new(Env::real(), node.clone(), account));
+        assert!(request.reserve(900).is_ok());
+        assert!(matches!(request.reserve(901), Err(Error::Unavailable(message)) if message.contains("--memory")));
+        let _held = job.in_background().reserve(900).unwrap();
+        assert_eq!(working.used(), 900);
+        assert!(request.reserve(301).is_err());
+        assert_eq!(Budget::within(Shares::with_reserve(2 * BUDGET)).request_size_max, BUDGET);
+    }
+
+    #[test]
     fn background_work_yields_to_requests() {
-        let node = Shares::with_reserve(BUDGET);
+        let node = Budget::new();
         let (request, job) =
             (Memory::new(Env::real(), node.clone(), "a"), Memory::new(Env::real(), node, "").in_background());
         let _held = job.reserve(10).unwrap();

@@ -11,15 +11,12 @@ use iceberg::Metadata;
 use crate::attempt::Attempt;
 use crate::caller::Caller;
 use crate::error::{Error, Result};
-use crate::memory::BUDGET;
+use crate::memory::Memory;
 use crate::record::{ClientCommit, Entry};
 
 const SIZE_MAX: usize = 64 << 20;
 pub(crate) const EXTENSION: &str = ".metadata.json";
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
-
-/// The maximum memory for reading and updating a file. The rest of the budget remains for a request that shrinks it.
-const UPDATE_MEMORY_MAX: usize = BUDGET / 8 * 7;
 
 /// The maximum number of old files that one command deletes. The other keys remain for the largest transaction.
 const DELETIONS_MAX: usize = 700;
@@ -53,12 +50,12 @@ pub(crate) fn digest(file: &[u8]) -> String {
 }
 
 /// Refuses metadata that would be too large for the next commit.
-pub(crate) fn check_size(json: &[u8]) -> Result<()> {
-    if SIZE_MAX < json.len() || UPDATE_MEMORY_MAX < json.len() + iceberg::memory_to_parse(json) {
+pub(crate) fn check_size(memory: &Memory, json: &[u8]) -> Result<()> {
+    // The rest of the memory remains for a request that shrinks the file.
+    let update_memory_max = memory.size_max() / 8 * 7;
+    if SIZE_MAX < json.len() || update_memory_max < json.len() + iceberg::memory_to_parse(json) {
         let size = json.len();
-        return Err(Error::Invalid(format!(
-            "The metadata is too large ({size} bytes). Expire snapshots or old schemas"
-        )));
+        return Err(memory.refuse(format!("The metadata is too large ({size} bytes). Expire snapshots or old schemas")));
     }
     Ok(())
 }
@@ -73,9 +70,9 @@ pub(crate) struct NewFile {
 
 impl NewFile {
     /// Encodes `metadata`. This is CPU-bound.
-    pub(crate) fn new(metadata: Metadata) -> Result<Self> {
+    pub(crate) fn new(memory: &Memory, metadata: Metadata) -> Result<Self> {
         let json = metadata.to_json();
-        check_size(&json)?;
+        check_size(memory, &json)?;
         let compressed = match metadata.property("write.metadata.compression-codec").map(str::to_lowercase).as_deref() {
             None | Some("none") => None,
             Some("gzip") => {

@@ -28,6 +28,8 @@ pub(crate) struct BufferedBodies {
     memory: Shares,
     /// The permits to exceed the memory budget. An account gets at most one.
     beyond: Shares,
+    /// Under a fixed memory limit, the source of the bytes that exceed the budget.
+    working_memory: Option<Shares>,
     /// The number of waiting bodies that no bandwidth limit has delayed.
     waiting_unpaced: AtomicUsize,
     timeout: Duration,
@@ -51,7 +53,19 @@ impl BufferedBodies {
     /// Creates a memory budget of `size_max` bytes for buffered bodies. `timeout` applies to each reservation.
     pub(crate) fn new(size_max: usize, timeout: Duration, clock: Arc<dyn Clock>) -> Self {
         let waiting_unpaced = AtomicUsize::new(0);
-        Self { memory: Shares::new(size_max), beyond: Shares::with_reserve(1), waiting_unpaced, timeout, clock }
+        Self {
+            memory: Shares::new(size_max),
+            beyond: Shares::with_reserve(1),
+            working_memory: None,
+            waiting_unpaced,
+            timeout,
+            clock,
+        }
+    }
+
+    /// Charges the bytes that exceed the budget to `working_memory`, if the server has any.
+    pub(crate) fn within(self, working_memory: Option<Shares>) -> Self {
+        Self { working_memory, ..self }
     }
 
     /// Creates an empty buffer for a body of at most `size_max` bytes, which is charged to `account`.
@@ -96,7 +110,7 @@ impl BufferedBody<'_> {
         if self.bytes.capacity() < needed {
             let capacity = (2 * self.bytes.capacity()).max(FREE_SIZE.min(2 * needed)).min(self.size_max).max(needed);
             let reserved = FREE_SIZE + self.memory.iter().map(Share::size).sum::<usize>();
-            if reserved < capacity && self.beyond.is_none() {
+            if reserved < capacity {
                 self.grow(capacity - reserved).await?;
             }
             self.bytes.reserve_exact(capacity - self.bytes.len());
@@ -128,11 +142,18 @@ impl BufferedBody<'_> {
     /// Waits for `size` bytes of the memory budget, or for a permit to exceed it.
     async fn grow(&mut self, size: usize) -> Result<()> {
         let _waiting = (!self.is_paced).then(|| Waiting::new(&self.home.waiting_unpaced));
-        let BufferedBodies { memory, beyond, clock, timeout, .. } = self.home;
+        let BufferedBodies { memory, beyond, working_memory, clock, timeout, .. } = self.home;
+        let is_within = self.beyond.is_none();
+        let exceed = async {
+            if self.beyond.is_none() {
+                self.beyond = Some(beyond.take(&self.account, 1).await);
+            }
+            Some(working_memory.as_ref()?.take(&self.account, size).await)
+        };
         tokio::select! {
             biased;
-            more = memory.take(&self.account, size) => self.memory.push(more),
-            permit = beyond.take(&self.account, 1) => self.beyond = Some(permit),
+            more = memory.take(&self.account, size), if is_within => self.memory.push(more),
+            more = exceed => self.memory.extend(more),
             () = async { clock.sleep(*timeout).await } => return Err(ErrorCode::SlowDown.into()),
         }
         Ok(())
@@ -182,6 +203,21 @@ mod tests {
             drop(large);
             assert_eq!(home.memory.used(), 0);
         });
+    }
+
+    #[test]
+    fn a_body_beyond_the_budget_takes_working_memory() {
+        let working = Shares::with_reserve(300_000);
+        let clock = Arc::new(ManualClock::new(UnixMillis(0)));
+        let home = BufferedBodies::new(1000, Duration::from_secs(60), clock).within(Some(working.clone()));
+        let mut body = home.begin("a", usize::MAX);
+        for size in [100_000, 200_000] {
+            body.push(&[b'x'; 100_000]).now_or_never().unwrap().unwrap();
+            assert_eq!(working.used(), size - FREE_SIZE);
+        }
+        assert!(body.push(b"x").now_or_never().unwrap().is_err(), "the wait times out");
+        drop(body);
+        assert_eq!((working.used(), home.beyond.used()), (0, 0));
     }
 
     #[test]

@@ -1,16 +1,13 @@
 //! Authenticates catalog requests by their signature or their bearer token.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
 use http::StatusCode;
 use http::request::Parts;
+use identity::LookUpError;
 use identity::delegation::Delegator;
-use identity::{LookUpError, TemporaryCredential};
-use parking_lot::Mutex;
 use s3_wire::uri::Query;
 use sha2::{Digest, Sha256};
 use tables::{Error, Result};
@@ -25,15 +22,6 @@ use crate::frontend::Frontend;
 use crate::header::single;
 
 const SERVICES: [Service; 3] = [Service::S3Tables, Service::S3, Service::ExecuteApi];
-
-/// The number of cached sessions of OpenID Connect tokens, and the time after which a token is verified again.
-const WEB_SESSIONS_MAX: usize = 1024;
-const WEB_SESSION_AGE_MAX: Duration = Duration::from_secs(300);
-
-/// The sessions of OpenID Connect tokens and their start times, by the SHA-256 of the token. Verifying a token may
-/// take a request to its provider.
-#[derive(Default)]
-pub(super) struct WebSessions(Mutex<BTreeMap<[u8; 32], (Duration, TemporaryCredential)>>);
 
 /// The body of an authenticated request.
 pub(super) enum Content {
@@ -107,23 +95,19 @@ pub(super) async fn find_bearer(frontend: &Frontend, token: &str) -> Result<Dele
 }
 
 async fn find_web_user(frontend: &Frontend, token: &str) -> Result<Delegator> {
-    let (sessions, now) = (&frontend.iceberg.web_sessions.0, frontend.env.clock.monotonic());
+    let (sessions, now) = (&frontend.iceberg.web_sessions, frontend.env.clock.monotonic());
     let hash: [u8; 32] = Sha256::digest(token).into();
-    let cached = sessions.lock().get(&hash).filter(|(started, _)| now < *started + WEB_SESSION_AGE_MAX).cloned();
+    let cached = sessions.lock().find(&hash, now);
     let session = match cached {
-        Some((_, session)) => session,
+        Some(session) => session,
         None => {
             let session = frontend.iam_api.session_of_bearer(token).await.map_err(bad_web_token)?;
-            let mut sessions = sessions.lock();
-            if WEB_SESSIONS_MAX <= sessions.len() {
-                sessions.clear();
-            }
-            sessions.insert(hash, (now, session.clone()));
+            sessions.lock().insert(hash, now, session.clone());
             session
         }
     };
     let found = frontend.backend.find(&session.access_key, Some(&session.token)).await;
-    let found = found.inspect_err(|_| drop(sessions.lock().remove(&hash))).map_err(bad_bearer)?;
+    let found = found.inspect_err(|_| sessions.lock().remove(&hash)).map_err(bad_bearer)?;
     Ok(Delegator { found, session_token: Some(session.token) })
 }
 

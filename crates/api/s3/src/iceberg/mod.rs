@@ -13,15 +13,17 @@ mod oauth;
 mod rights;
 mod signer;
 mod transfer;
+mod web_sessions;
 
 use std::sync::Arc;
 
-use admission::{Arrival, Direction};
+use admission::{Arrival, Direction, Shares};
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderMap, Method, StatusCode};
+use parking_lot::Mutex;
 use s3_wire::uri::Query;
 use store::Store;
 use store::events::{Cause, Transfer};
@@ -43,8 +45,9 @@ use crate::response::{self, Response};
 use crate::settings::protection;
 use crate::target::{Target, bucket_of_host, is_addressable};
 use client::Client;
-use login::{Content, WebSessions};
+use login::Content;
 use rights::Rights;
+use web_sessions::WebSessions;
 
 /// The maximum size of a request body, in bytes.
 const BODY_SIZE_MAX: usize = 16 * 1024 * 1024;
@@ -55,7 +58,7 @@ pub(crate) struct Iceberg {
     /// The memory for bodies that must be read before their signature can be verified. It is separate, so that they
     /// cannot delay verified requests.
     unverified_bodies: BufferedBodies,
-    web_sessions: WebSessions,
+    web_sessions: Mutex<WebSessions>,
 }
 
 /// The operation that a request addresses.
@@ -74,11 +77,16 @@ enum Endpoint<'a> {
 }
 
 impl Iceberg {
-    pub(crate) fn new(env: &env::Env, store: &Store, limits: &Limits) -> Self {
+    pub(crate) fn new(env: &env::Env, store: &Store, limits: &Limits, working_memory: Option<Shares>) -> Self {
         Self {
-            catalog: Arc::new(Catalog::new(env.clone(), store.clone())),
-            unverified_bodies: BufferedBodies::new(limits.xml_bytes_max / 4, limits.body_timeout, env.clock.clone()),
-            web_sessions: WebSessions::default(),
+            catalog: Arc::new(Catalog::new(env.clone(), store.clone()).within(working_memory.clone())),
+            unverified_bodies: BufferedBodies::new(
+                limits.unverified_bytes_max(),
+                limits.body_timeout,
+                env.clock.clone(),
+            )
+            .within(working_memory),
+            web_sessions: Mutex::new(WebSessions::new(limits.web_session_bytes_max)),
         }
     }
 }

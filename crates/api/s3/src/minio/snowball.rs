@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use admission::Shares;
+use admission::{Share, Shares};
 use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -57,15 +57,28 @@ pub(crate) struct Archives {
     bodies: BufferedBodies,
     /// One permit, which a request holds for as long as it keeps a decompressed archive. Accounts take turns.
     expansion: Shares,
+    working_memory: Option<Shares>,
     size_max: usize,
     timeout: Duration,
 }
 
 impl Archives {
-    pub(crate) fn new(limits: &Limits, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(limits: &Limits, working_memory: Option<Shares>, clock: Arc<dyn Clock>) -> Self {
         let (size_max, timeout) = (limits.archive_bytes_max, limits.body_timeout);
-        let bodies = BufferedBodies::new(size_max / 2, timeout, clock);
-        Self { bodies, expansion: Shares::new(1), size_max, timeout }
+        let bodies =
+            BufferedBodies::new(limits.received_archive_bytes_max(), timeout, clock).within(working_memory.clone());
+        Self { bodies, expansion: Shares::new(1), working_memory, size_max, timeout }
+    }
+
+    /// Waits until `account` may decompress `count` archives.
+    async fn reserve_expansions(&self, account: &str, count: usize) -> (Share, Option<Share>) {
+        // The permit comes first, so that queued archives hold no working memory.
+        let permit = self.expansion.take(account, count).await;
+        let memory = match &self.working_memory {
+            Some(memory) => Some(memory.take(account, count * self.size_max).await),
+            None => None,
+        };
+        (permit, memory)
     }
 }
 
@@ -94,9 +107,10 @@ pub(crate) async fn put_object_extract(frontend: &Frontend, mut request: Request
     extraction.has_digest = checksum::content_md5(&request.headers)?.is_some()
         || checksum::header_value(&request.headers)?.is_some()
         || checksum::announced_trailer(&request.headers)?.is_some();
-    let Archives { expansion, size_max, timeout, .. } = &frontend.archives;
+    let Archives { size_max, timeout, .. } = &frontend.archives;
     let compression = Compression::of(&body)?;
-    let permit = expansion.take(request.caller.account.canonical_id(), usize::from(compression.is_some()));
+    let account = request.caller.account.canonical_id();
+    let permit = frontend.archives.reserve_expansions(account, usize::from(compression.is_some()));
     let permit = env::timeout(&*frontend.env.clock, *timeout, permit).await.ok_or(ErrorCode::SlowDown)?;
     let size_max = *size_max;
     let unpack = move || {

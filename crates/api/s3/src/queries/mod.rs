@@ -65,10 +65,10 @@ struct Bridge {
 }
 
 impl Queries {
-    pub(crate) fn new(limits: &Limits) -> Self {
+    pub(crate) fn new(limits: &Limits, working_memory: Option<Shares>) -> Self {
         let count = (limits.query_bytes_max / QUERY_SIZE).clamp(1, RUNNING_MAX);
         Self {
-            memory: Shares::with_reserve(limits.query_bytes_max),
+            memory: working_memory.unwrap_or_else(|| Shares::with_reserve(limits.query_bytes_max)),
             memory_size: limits.query_bytes_max,
             // A second query would run out of the memory for one, so accounts then take turns.
             running: if count == 1 { Shares::new(1) } else { Shares::with_reserve(count) },
@@ -182,7 +182,7 @@ mod tests {
     fn one_account_leaves_a_turn_to_another() {
         let clock = ManualClock::new(UnixMillis(0));
         for count in [1, 2, 8] {
-            let queries = Queries::new(&Limits { query_bytes_max: count * QUERY_SIZE, ..Limits::default() });
+            let queries = Queries::new(&Limits { query_bytes_max: count * QUERY_SIZE, ..Limits::default() }, None);
             let turn = |account| queries.turn(&clock, account).now_or_never()?.ok();
             let running = Vec::from_iter(std::iter::from_fn(|| turn("a")));
             assert_eq!(running.len(), count);

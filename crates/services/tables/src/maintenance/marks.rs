@@ -93,6 +93,8 @@ impl Marks {
         size: usize,
         pace: &mut Pace<'_>,
     ) -> Result<(Self, Scope)> {
+        // The hashes take at most a quarter of the memory.
+        let size = size.min(attempt.memory.size_max() / 4 / (2 * size_of::<u64>()));
         let hash_key = blake3::hash(&attempt.env.random_u128().to_le_bytes()).into();
         let (mut rest, mut hashes, mut last) = (scope.clone(), Vec::new(), String::new());
         let mut reservations = Vec::new();

@@ -199,7 +199,8 @@ impl<'a> Worker<'a> {
     async fn expire(&mut self, subject: &Subject, mut attempt: Attempt<'_>, entry: Entry) -> Result<bool, Stop> {
         let (_base, expiry) = subject.expiry(&attempt, &entry).await?;
         let Some(Expiry { metadata, snapshots, references }) = expiry else { return Ok(true) };
-        let file = attempt.env.blocking(move || NewFile::new(metadata)).await?;
+        let memory = attempt.memory.clone();
+        let file = attempt.env.blocking(move || NewFile::new(&memory, metadata)).await?;
         // A merge must not take the expiry for a change by a client.
         let commit = entry.commit.clone();
         let (entry, _) = file.write(&mut attempt, Some(entry))?;

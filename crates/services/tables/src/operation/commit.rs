@@ -113,8 +113,9 @@ async fn update(request: &Request<'_>, attempt: &mut Attempt<'_>, change: &Entry
     let json = metadata_file::read_current(attempt, &entry).await?;
     let base = attempt.memory.parse(json.clone(), move |json| Ok(Metadata::parse(kind, json)?)).await?;
     let (path, now) = (entry.metadata.clone(), attempt.env.clock.now().0);
+    let memory = attempt.memory.clone();
     let apply = move || {
-        let file = commit.apply(&base.value, &path, now)?.map(NewFile::new).transpose()?;
+        let file = commit.apply(&base.value, &path, now)?.map(|new| NewFile::new(&memory, new)).transpose()?;
         Ok::<_, Error>((file.is_none() && commit.repeats(&base.value), file, base))
     };
     let (is_repetition, file, base) = attempt.memory.run(8 * (json.len() + request.call.body.len()), apply).await?;
@@ -147,7 +148,9 @@ async fn create_staged(request: &Request<'_>, attempt: &mut Attempt<'_>, change:
     }
     let uuid = commit.uuid().map_or_else(|| attempt.new_uuid(), str::to_owned);
     let fresh = create::place(request, attempt, identifier, uuid, commit.location()).await?;
-    let file = attempt.memory.run(8 * request.call.body.len(), move || NewFile::new(commit.create(&fresh)?)).await?;
+    let memory = attempt.memory.clone();
+    let file =
+        attempt.memory.run(8 * request.call.body.len(), move || NewFile::new(&memory, commit.create(&fresh)?)).await?;
     let (entry, json) = create::add(attempt, (kind, identifier), file, change.creation.clone()).await?;
     Ok(Planned { entry, json, is_repetition: false })
 }

@@ -39,7 +39,8 @@ pub(super) async fn create(request: &Request<'_>, attempt: &mut Attempt<'_>, kin
     let fresh = place(request, attempt, identifier, attempt.new_uuid(), creation.value.location()).await?;
     let (is_staged, parsed) = (creation.value.is_staged(), creation.value);
     let define = move || parsed.metadata(&fresh).map_err(|error| Error::InvalidDefinition(error.to_string()));
-    let file = attempt.memory.run(8 * body.len(), move || NewFile::new(define()?)).await?;
+    let memory = attempt.memory.clone();
+    let file = attempt.memory.run(8 * body.len(), move || NewFile::new(&memory, define()?)).await?;
     let (entry, json) = add(attempt, (kind, identifier), file, None).await?;
     let mut subject = Subject::new(kind, identifier, &entry);
     if is_staged {
@@ -103,7 +104,9 @@ pub(super) async fn register(request: &Request<'_>, attempt: &mut Attempt<'_>, k
     // An error message may quote the file.
     request.call.caller.authorize_folder(key.trim_end_matches(|letter| letter != '/'))?;
     let (json, digest) = metadata_file::read(attempt, key).await?;
-    let parse = move |json: &[u8]| metadata_file::check_size(json).and_then(|()| Ok(Metadata::parse(kind, json)?));
+    let memory = attempt.memory.clone();
+    let parse =
+        move |json: &[u8]| metadata_file::check_size(&memory, json).and_then(|()| Ok(Metadata::parse(kind, json)?));
     let metadata = attempt.memory.parse(json.clone(), parse).await.map_err(|error| error.in_file(key))?;
     let (uuid, location) = (metadata.value.uuid().to_owned(), metadata.value.location().to_owned());
     let folder = attempt.names.folder(&location)?;
