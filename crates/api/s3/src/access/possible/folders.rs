@@ -33,8 +33,9 @@ pub(super) async fn list(frontend: &Frontend, mut head: Parts) -> Result<Value> 
     };
     let is_searched = names.is_empty() && !viewer.known.principal.is_root();
     if is_searched {
-        // Only bucket policies can give this caller access.
-        let first = frontend.backend.store.buckets().list("", None, BUCKETS_MAX).await?;
+        // Only bucket policies can give this caller access, and only those of its own account suffice.
+        let owner = viewer.known.principal.canonical_id().unwrap_or_default();
+        let first = frontend.backend.store.buckets().list_owned(owner, |_| true, "", None, BUCKETS_MAX).await?;
         names.extend(first.into_iter().map(|bucket| bucket.name));
     }
     names.retain(|name| s3_wire::is_valid_bucket_name(name));
