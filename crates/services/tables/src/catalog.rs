@@ -219,6 +219,7 @@ impl Catalog {
         if attempt.bucket.snapshot_of.is_some() {
             return Err(Error::Invalid("The warehouse is read-only, because it is a snapshot or a replica".to_owned()));
         }
+        let stored_size = attempt.change.puts.iter().map(|put| put.body.len()).sum();
         let purged = purge::started_by(&attempt.change);
         if !attempt.commit().await? {
             return Ok(None);
@@ -228,7 +229,7 @@ impl Catalog {
         } else if request.route.operation == Operation::DropNamespace {
             purge::remove_empty_catalog(self, bucket).await;
         }
-        Ok(Some(reply))
+        Ok(Some(Reply { stored_size, ..reply }))
     }
 }
 

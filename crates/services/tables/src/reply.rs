@@ -10,12 +10,14 @@ pub struct Reply {
     pub status: StatusCode,
     /// JSON, or nothing. A large body counts against the catalog's memory until it is dropped.
     pub body: Bytes,
+    /// The size of the files and records that the request has stored, in bytes.
+    pub stored_size: usize,
 }
 
 impl Reply {
-    pub(crate) const EMPTY: Self = Self { status: StatusCode::NO_CONTENT, body: Bytes::new() };
+    pub(crate) const EMPTY: Self = Self { status: StatusCode::NO_CONTENT, body: Bytes::new(), stored_size: 0 };
 
     pub(crate) fn new(body: Bytes) -> Self {
-        Self { status: StatusCode::OK, body }
+        Self { status: StatusCode::OK, body, stored_size: 0 }
     }
 }

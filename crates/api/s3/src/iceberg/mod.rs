@@ -235,9 +235,12 @@ async fn call_catalog(client: &Client<'_>, route: &Route, body: Bytes, log: &Acc
         bucket.cause = Some(Arc::new(Cause { transfer: Transfer::Body, ..log.cause(Operation::PutObject) }));
     }
     let protection = protection(&HeaderMap::new(), &settings)?;
+    let paid_size = body.len();
     let call = Call { bucket, protection, caller: client, headers: &client.head.headers, body };
     let reply =
         client.ticket.priority().scope(std::pin::pin!(client.frontend.iceberg.catalog.handle(route, call))).await?;
+    // The smallest commit rewrites the whole metadata file of its table.
+    client.ticket.owe(reply.stored_size.saturating_sub(paid_size) as u64);
     Ok(json(reply.status, reply.body.into()))
 }
 
