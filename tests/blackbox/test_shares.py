@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import time
 
 import pytest
 from botocore.auth import SigV4Auth
@@ -9,8 +10,11 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
+from operators import Signer, allow, policy
+from test_console_guards import Visitor
 from test_identities import account
 from test_minio_snowball import HEADER, archive, extract
+from warehouse import SCHEMA, Warehouse
 
 MIB = 1024**2
 
@@ -38,3 +42,49 @@ def test_the_refusal_of_a_long_list_names_the_limit(s3, bucket):
     rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
     with pytest.raises(ClientError, match=r"MalformedXML.* 1001 lifecycle rules, but the limit is 1000"):
         s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule] * 1001})
+
+
+def warehouse(server):
+    server.client().create_bucket(Bucket="lake")
+    lake = Warehouse(server, "lake")
+    lake.create_namespace("db")
+    lake.request("POST", "namespaces/db/tables", {"name": "t", "schema": SCHEMA}).checked()
+    return lake
+
+
+def set_properties(lake, **properties):
+    updates = [{"action": "set-properties", "updates": properties}]
+    return lake.request("POST", "namespaces/db/tables/t", {"requirements": [], "updates": updates})
+
+
+def test_the_memory_limit_applies_to_the_catalog(make_server):
+    lake = warehouse(make_server(flags=["--memory", "256MiB"]).start())
+    refused = set_properties(lake, **{f"{number:x}": "" for number in range(400_000)})
+    assert refused.status == 503
+    assert b"--memory" in refused.body
+    set_properties(lake, small="1").checked()
+
+
+def test_a_small_commit_pays_for_the_metadata_that_it_rewrites(make_server):
+    server = make_server().start()
+    set_properties(warehouse(server), large="x" * 40_000).checked()
+    Signer(server).admin("limit set --bucket lake --write-bytes 16KiB")
+    lake = Warehouse(server.restart(), "lake")
+    started = time.monotonic()
+    set_properties(lake, small="1").checked()
+    assert time.monotonic() - started > 1
+
+
+def test_the_buckets_of_another_account_hide_no_folder_in_the_console(make_server):
+    server = make_server().start()
+    _, lab = account(server, "lab")
+    for number in range(100):
+        lab.s3.create_bucket(Bucket=f"lab-{number}")
+    user, s3, visitor = Signer(server).new_user(), server.client(), Visitor(server)
+    principal = {"AWS": user.client("sts").get_caller_identity()["Arn"]}
+    s3.create_bucket(Bucket="team")
+    s3.put_bucket_policy(Bucket="team", Policy=policy(allow("s3:ListBucket", Resource="arn:aws:s3:::team", Principal=principal)))
+    visitor.ask("GET", "login")
+    visitor.ask("POST", "login", name=user.keys[0], secret=user.keys[1])
+    page = visitor.ask("GET", "buckets")
+    assert "bucket=team" in page.headers.get("Location", page.data.decode())
