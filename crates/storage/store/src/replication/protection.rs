@@ -23,12 +23,12 @@ impl Records<'_> {
     ///
     /// # Errors
     ///
-    /// `Key` if the key service is unavailable.
+    /// `Key` if the key service is unavailable or refuses the request, as it does for an expired token.
     pub async fn has_key(self, bucket: &Bucket, id: &str) -> Result<bool> {
         // The bucket key is cached, so a remote key service is not asked for each version.
         let protection = Protection::Kms(KeyUse { key_id: id.to_owned(), context: None, bucket_key: true });
         match self.check_protection(bucket, Some(&protection)).await {
-            Err(Error::Key(encryption::Error::NoSuchKey { .. } | encryption::Error::KeyRefused { .. })) => Ok(false),
+            Err(Error::Key(encryption::Error::NoSuchKey { .. })) => Ok(false),
             checked => checked.map(|()| true),
         }
     }
