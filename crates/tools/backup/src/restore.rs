@@ -140,13 +140,16 @@ impl Repository {
             let is_same = is_whole().await?;
             // Reading all data is worthwhile only if the bucket matches the backup and can be reported as verified.
             let depth = if is_same { Depth::Bytes } else { Depth::Index };
-            let restored = outcome(copy.repair(depth).await?, is_same)?;
+            let repaired = copy.repair(depth).await?;
+            let (was_reencrypted, replaced_keys) =
+                if repaired.count == 0 { (false, Vec::new()) } else { copy.changed_encryption().await? };
+            let restored = outcome(repaired, is_same)?;
             return Ok(RestoreReport {
                 restored,
                 was_filled: false,
                 missing_key: None,
-                was_reencrypted: false,
-                replaced_keys: Vec::new(),
+                was_reencrypted,
+                replaced_keys,
             });
         }
         if keeps_own_grants(bucket, index, target).await? && !is_private().await {
@@ -160,14 +163,7 @@ impl Repository {
         }
         let reconciler = Reconciler { env: &self.env, source: &copy, target: bucket, binding, base: None };
         let mut failures = reconciler.send().await?;
-        let (mut was_reencrypted, mut replaced_keys) = (copy.has_encrypted.load(Ordering::Relaxed), Vec::new());
-        let key_ids: Vec<_> = copy.key_ids.lock().iter().cloned().collect();
-        for ids in key_ids.chunks(BATCH_COUNT_MAX) {
-            match bucket.missing_keys(ids).await? {
-                Some(missing) => replaced_keys.extend(missing),
-                None => was_reencrypted = true,
-            }
-        }
+        let changed_encryption = copy.changed_encryption().await;
         // Reread all data only when resuming a restore. The versions of this attempt were verified on arrival, but
         // those of an earlier one may be damaged by now.
         let readability =
@@ -176,10 +172,13 @@ impl Repository {
         let unreadable = readability.into_failures();
         if 0 < unreadable.count || !is_whole().await? {
             failures.merge(unreadable);
+            // An unavailable key service also fails its versions, and their list must reach the user.
+            let (was_reencrypted, replaced_keys) = changed_encryption.unwrap_or_default();
             copy.lost.lock().iter().for_each(|(key, reason)| failures.add(key, reason));
             let restored = Restored::Incomplete(failures, missing_settings(bucket, index, target).await?);
             return Ok(RestoreReport { restored, was_filled: true, missing_key: None, was_reencrypted, replaced_keys });
         }
+        let (was_reencrypted, replaced_keys) = changed_encryption?;
         let missing_key = if target == Target::Copy { None } else { missing_key(bucket, index).await? };
         let last = if let Target::Original(rules) = target {
             Receive::Finish(index.settings.clone(), rules)
@@ -192,6 +191,25 @@ impl Repository {
 }
 
 impl Saved<'_> {
+    /// Records the encryption of a version that the reconciler has requested.
+    fn note_encryption(&self, record: &Record) {
+        self.has_encrypted.fetch_or(record.local.encryption == Encryption::Server, Ordering::Relaxed);
+        self.key_ids.lock().extend(record.kms_key().map(|key| key.id.clone()));
+    }
+
+    /// Returns [`RestoreReport::was_reencrypted`] and [`RestoreReport::replaced_keys`].
+    async fn changed_encryption(&self) -> Result<(bool, Vec<String>)> {
+        let (mut was_reencrypted, mut replaced_keys) = (self.has_encrypted.load(Ordering::Relaxed), Vec::new());
+        let key_ids: Vec<_> = self.key_ids.lock().iter().cloned().collect();
+        for ids in key_ids.chunks(BATCH_COUNT_MAX) {
+            match self.bucket.missing_keys(ids).await? {
+                Some(missing) => replaced_keys.extend(missing),
+                None => was_reencrypted = true,
+            }
+        }
+        Ok((was_reencrypted, replaced_keys))
+    }
+
     /// Repairs the unreadable versions of a bucket that is not being restored.
     async fn repair(&self, depth: Depth) -> Result<Repaired> {
         let bucket = self.bucket;
@@ -345,9 +363,7 @@ impl Source for Saved<'_> {
                 Err(error) => return Err(replication_client::Error::of_source(error)),
             }
         }
-        let has_encrypted = entries.values().any(|entry| entry.record.local.encryption == Encryption::Server);
-        self.has_encrypted.fetch_or(has_encrypted, Ordering::Relaxed);
-        self.key_ids.lock().extend(entries.values().filter_map(|entry| Some(entry.record.kms_key()?.id.clone())));
+        entries.values().for_each(|entry| self.note_encryption(&entry.record));
         let changes =
             entries.values().map(|entry| Change { before: None, after: Some(entry.record.clone()) }).collect();
         *self.entries.lock() = entries;
@@ -373,7 +389,12 @@ impl Source for Saved<'_> {
     }
 
     async fn find(&self, name: &Name) -> replication_client::Result<Option<Record>> {
-        Ok(self.entries.lock().get(name).map(|entry| entry.record.clone()))
+        Ok(self
+            .entries
+            .lock()
+            .get(name)
+            .map(|entry| entry.record.clone())
+            .inspect(|record| self.note_encryption(record)))
     }
 
     fn read(&self, Excerpt { name, piece, .. }: Excerpt) -> Bytestream {
