@@ -111,8 +111,8 @@ impl Frontend {
         Self {
             gate: Gate::new(env.clock.clone()),
             #[cfg(feature = "tables")]
-            iceberg: Iceberg::new(&env, &store, &config.limits, working_memory),
-            backend: Backend::new(store, directory, sites),
+            iceberg: Iceberg::new(&env, &config.limits, working_memory.clone()),
+            backend: Backend::new(&env, store, directory, sites, working_memory),
             config,
             env,
             settings,

@@ -2,71 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use iam::{Action, Permit, Principal, authorize_exempt};
 use iceberg::Identifier;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
-
-/// An action of Amazon S3 Tables. Views use the actions of tables.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// Read the configuration of a warehouse.
-    GetTableBucket,
-    /// List namespaces.
-    ListNamespaces,
-    /// Read a namespace.
-    GetNamespace,
-    /// Create a namespace, or change its properties.
-    CreateNamespace,
-    /// Drop a namespace.
-    DeleteNamespace,
-    /// List the tables of a namespace.
-    ListTables,
-    /// Check that a table exists.
-    GetTable,
-    /// Create or register a table.
-    CreateTable,
-    /// Drop or purge a table.
-    DeleteTable,
-    /// Rename a table. Both names need it.
-    RenameTable,
-    /// Load a table.
-    GetTableMetadataLocation,
-    /// Commit to a table.
-    UpdateTableMetadataLocation,
-    /// Read a table's files.
-    GetTableData,
-    /// Write and delete a table's files.
-    PutTableData,
-    /// Read the maintenance settings and results of a warehouse.
-    GetMaintenance,
-    /// Change those settings, request a run, or list a dry run.
-    PutMaintenance,
-}
-
-impl Action {
-    /// Returns the action's name in policies.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::GetTableBucket => "s3tables:GetTableBucket",
-            Self::ListNamespaces => "s3tables:ListNamespaces",
-            Self::GetNamespace => "s3tables:GetNamespace",
-            Self::CreateNamespace => "s3tables:CreateNamespace",
-            Self::DeleteNamespace => "s3tables:DeleteNamespace",
-            Self::ListTables => "s3tables:ListTables",
-            Self::GetTable => "s3tables:GetTable",
-            Self::CreateTable => "s3tables:CreateTable",
-            Self::DeleteTable => "s3tables:DeleteTable",
-            Self::RenameTable => "s3tables:RenameTable",
-            Self::GetTableMetadataLocation => "s3tables:GetTableMetadataLocation",
-            Self::UpdateTableMetadataLocation => "s3tables:UpdateTableMetadataLocation",
-            Self::GetTableData => "s3tables:GetTableData",
-            Self::PutTableData => "s3tables:PutTableData",
-            Self::GetMaintenance => "s3tables:GetTableBucketMaintenanceConfiguration",
-            Self::PutMaintenance => "s3tables:PutTableBucketMaintenanceConfiguration",
-        }
-    }
-}
 
 /// The part of a warehouse that an action applies to. The default is the whole warehouse.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -111,12 +51,12 @@ pub struct Grant {
 
 /// The authenticated sender of a request. `table_path` is a route such as `v1/lake/namespaces/db/tables/t`.
 pub trait Caller: Sync {
-    /// Checks that the caller may perform `action` on `resource`.
+    /// Authorizes an `s3tables:` action on `resource`. Views use the actions of tables.
     ///
     /// # Errors
     ///
     /// `Forbidden`.
-    fn authorize(&self, action: Action, resource: &Resource) -> Result<()>;
+    fn authorize(&self, action: Action, resource: &Resource) -> Result<Permit>;
 
     /// Checks that the caller may read, write and delete every key below `folder` through S3.
     ///
@@ -170,8 +110,8 @@ pub trait Caller: Sync {
 pub struct Server;
 
 impl Caller for Server {
-    fn authorize(&self, _: Action, _: &Resource) -> Result<()> {
-        Ok(())
+    fn authorize(&self, action: Action, _: &Resource) -> Result<Permit> {
+        Ok(authorize_exempt(&Principal::service("metadata.s3.amazonaws.com"), action))
     }
 
     fn authorize_folder(&self, _: &str) -> Result<()> {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use encryption::Protection;
 use env::Env;
 use http::HeaderMap;
+use iam::Guarded;
 use jobs::Group;
 use store::Store;
 use store::bucket::{Bucket, ConfigurationKind};
@@ -20,7 +21,7 @@ use crate::claim;
 use crate::error::{Error, Result};
 use crate::maintenance::{schedule, state};
 use crate::memory::{Budget, Memory};
-use crate::operation::{self, Request};
+use crate::operation::{self, GuardedAttempt, Request};
 use crate::purge::{self, PurgeQueue};
 use crate::reply::Reply;
 use crate::route::{Operation, Route};
@@ -89,7 +90,8 @@ impl Catalog {
             let memory = Memory::new(self.env.clone(), self.memory.clone(), call.caller.account());
             let request = Request::new(&memory, route, &call).await?;
             if let Operation::Maintenance(operation) = route.operation {
-                return Box::pin(operation::maintenance::handle(self, &memory, &request, operation)).await;
+                return Box::pin(operation::maintenance::handle(Guarded::new(self), &memory, &request, operation))
+                    .await;
             }
             let locking = self.locks.lock(call.bucket.id, request.changed_entries());
             let _guards = env::timeout(self.env.clock.as_ref(), LOCK_TIMEOUT, locking).await.ok_or_else(contended)?;
@@ -199,7 +201,7 @@ impl Catalog {
         attempt.protection.clone_from(&request.call.protection);
         let planned = async {
             attempt.read_warehouse().await?;
-            request.plan(&mut attempt).await
+            request.plan(&mut GuardedAttempt::new(&mut attempt)).await
         };
         // The reply is complete before the proposal, so that nothing can fail after it (decision 0067, rule 9).
         let reply = match planned.await {

@@ -9,7 +9,8 @@
 //! `maintenance` expires snapshots, and deletes the files that no metadata references.
 //! `metadata_tables` publishes the objects of a bucket and their changes as tables (decision 0070).
 //!
-//! This crate knows nothing of signatures or policies. It asks the [`Caller`].
+//! This crate knows nothing of signatures or policies. An operation reaches its attempt only with an
+//! [`iam::Permit`] of the [`Caller`].
 //!
 //! Invariants:
 //!
@@ -39,7 +40,7 @@ mod error;
 mod memory;
 mod table_locks;
 
-pub use caller::{Action, Caller, Grant, Resource, Server};
+pub use caller::{Caller, Grant, Resource, Server};
 pub use catalog::{Call, Catalog};
 pub use error::{Error, Result};
 pub use maintenance::SWEEP_PASS_SIZE;

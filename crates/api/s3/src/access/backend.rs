@@ -1,4 +1,4 @@
-//! [`Backend`]: the objects, identities and sites, which code outside `access` reaches only as [`Permitted`].
+//! [`Backend`]: the objects, tables, identities and sites, which code outside `access` reaches only as [`Permitted`].
 //!
 //! The other methods are the lookups that must precede authorization (decision 0083).
 
@@ -11,6 +11,7 @@ use identity::{Directory, Found, Known, LookUpError};
 use replication::Sites;
 use store::Store;
 use store::bucket::Bucket;
+use tables::{Call, Catalog, Grant, Pacing, Reply, Route};
 
 use crate::auth::Service;
 use crate::error::Result;
@@ -21,6 +22,7 @@ pub(crate) struct Backend {
     pub(super) store: Store,
     directory: Arc<Directory>,
     sites: Arc<Sites>,
+    catalog: Arc<Catalog>,
 }
 
 /// The frontend with its backend, as an authorized request sees it.
@@ -29,6 +31,7 @@ pub(crate) struct Permitted<'a> {
     pub(crate) store: &'a Store,
     pub(crate) directory: &'a Directory,
     pub(crate) sites: &'a Arc<Sites>,
+    pub(crate) catalog: &'a Catalog,
 }
 
 impl Frontend {
@@ -43,8 +46,8 @@ impl Frontend {
     }
 
     fn opened(&self) -> Permitted<'_> {
-        let Backend { store, directory, sites } = &self.backend;
-        Permitted { frontend: self, store, directory, sites }
+        let Backend { store, directory, sites, catalog } = &self.backend;
+        Permitted { frontend: self, store, directory, sites, catalog }
     }
 }
 
@@ -83,8 +86,15 @@ impl Deref for Permitted<'_> {
 }
 
 impl Backend {
-    pub(crate) fn new(store: Store, directory: Arc<Directory>, sites: Arc<Sites>) -> Self {
-        Self { store, directory, sites }
+    pub(crate) fn new(
+        env: &env::Env,
+        store: Store,
+        directory: Arc<Directory>,
+        sites: Arc<Sites>,
+        working_memory: Option<admission::Shares>,
+    ) -> Self {
+        let catalog = Arc::new(Catalog::new(env.clone(), store.clone()).within(working_memory));
+        Self { store, directory, sites, catalog }
     }
 
     /// Looks up the identity that a request claims.
@@ -126,6 +136,23 @@ impl Backend {
     /// Returns the bucket or snapshot in which the tables of `warehouse` are consistent.
     pub(crate) async fn readable_warehouse(&self, warehouse: &Bucket) -> Result<Bucket> {
         Ok(self.store.warehouses().readable(warehouse).await?)
+    }
+
+    /// Looks up the table that table credentials refer to.
+    pub(crate) async fn resolve_table(&self, bucket: &Bucket, grant: &Grant) -> tables::Result<tables::Resource> {
+        self.catalog.resolve(bucket, grant).await
+    }
+
+    /// Runs a request of the catalog, which obtains its permits from the caller in `call`.
+    pub(crate) async fn call_catalog(&self, route: &Route, call: Call<'_>) -> tables::Result<Reply> {
+        self.catalog.handle(route, call).await
+    }
+
+    /// Starts the background jobs of the catalog.
+    pub(crate) fn start_table_jobs(&self, group: &jobs::Group, pacing: Pacing) {
+        self.catalog.start_purges(group);
+        self.catalog.start_maintenance(group, tables::SWEEP_PASS_SIZE);
+        self.catalog.start_metadata_tables(group, pacing);
     }
 
     /// Fails if a catalog in `bucket` would stop a replication rule.

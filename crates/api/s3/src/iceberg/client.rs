@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use admission::Ticket;
 use http::request::Parts;
-use iam::Action;
+use iam::{Action, Permit};
 use identity::delegation::{Delegator, TableScope, Tokens};
 use meta::warehouse::MANAGED_PREFIX;
 use serde_json::json;
@@ -68,7 +68,7 @@ impl Client<'_> {
             self.authorize_folder(&scope.folder)?;
         }
         let (namespace, name) = (Some(scope.namespace.join(".")), Some(scope.name.clone()));
-        self.authorize(tables::Action::CreateTable, &Resource { namespace, name, ..Resource::default() })?;
+        self.authorize(Action::CreateTable, &Resource { namespace, name, ..Resource::default() })?;
         Ok(scope)
     }
 
@@ -128,12 +128,12 @@ impl Client<'_> {
 }
 
 impl Caller for Client<'_> {
-    fn authorize(&self, action: tables::Action, resource: &Resource) -> Result<()> {
-        let action = policy_action(action);
-        self.rights.check(action, resource).map_err(|reason| self.deny(reason))?;
+    fn authorize(&self, action: Action, resource: &Resource) -> Result<Permit> {
+        let permit = self.rights.check(action, resource).map_err(|reason| self.deny(reason))?;
         self.rights.check_denials(action, resource).map_err(|reason| self.deny(reason))?;
         // The request has read its body or a record since its last check.
-        Ok(self.ticket.try_charge_shared().map_err(crate::error::Error::from)?)
+        self.ticket.try_charge_shared().map_err(crate::error::Error::from)?;
+        Ok(permit)
     }
 
     fn authorize_folder(&self, folder: &str) -> Result<()> {
@@ -192,26 +192,4 @@ impl Caller for Client<'_> {
 
 fn settings(pairs: &[(&str, &str)]) -> Settings {
     pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
-}
-
-pub(super) fn policy_action(action: tables::Action) -> Action {
-    use tables::Action as A;
-    match action {
-        A::CreateNamespace => Action::CreateNamespace,
-        A::CreateTable => Action::CreateTable,
-        A::DeleteNamespace => Action::DeleteNamespace,
-        A::DeleteTable => Action::DeleteTable,
-        A::GetMaintenance => Action::GetTableBucketMaintenanceConfiguration,
-        A::GetNamespace => Action::GetNamespace,
-        A::GetTable => Action::GetTable,
-        A::GetTableBucket => Action::GetTableBucket,
-        A::GetTableData => Action::GetTableData,
-        A::GetTableMetadataLocation => Action::GetTableMetadataLocation,
-        A::ListNamespaces => Action::ListNamespaces,
-        A::ListTables => Action::ListTables,
-        A::PutMaintenance => Action::PutTableBucketMaintenanceConfiguration,
-        A::PutTableData => Action::PutTableData,
-        A::RenameTable => Action::RenameTable,
-        A::UpdateTableMetadataLocation => Action::UpdateTableMetadataLocation,
-    }
 }

@@ -68,7 +68,7 @@ pub(crate) async fn perform_on_files(
     request.context.bucket(&warehouse);
     let readable = frontend.backend.readable_warehouse(&warehouse.bucket).await?;
     let grant = Grant { home, folder, namespace, name, uuid, is_staged };
-    let table = frontend.iceberg.catalog.resolve(&readable, &grant).await.map_err(|error| {
+    let table = frontend.backend.resolve_table(&readable, &grant).await.map_err(|error| {
         let code =
             if error.status().is_server_error() { ErrorCode::ServiceUnavailable } else { ErrorCode::AccessDenied };
         Error::with_message(code, error.to_string())
@@ -80,7 +80,10 @@ pub(crate) async fn perform_on_files(
         rights.check_folder(&grant.folder).map_err(denied)?;
     }
     let [reading, writing] = [Action::GetTableData, Action::PutTableData].map(|action| {
-        rights.check(action, &table).map_err(|_| format!("because {} is not allowed on the table", action.name()))
+        rights
+            .check(action, &table)
+            .map(drop)
+            .map_err(|_| format!("because {} is not allowed on the table", action.name()))
     });
     // A location has no final slash. As a prefix it would also match the folders of other tables.
     if request.query.get("prefix") == grant.folder.strip_suffix('/')

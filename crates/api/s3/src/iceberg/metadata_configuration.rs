@@ -44,7 +44,7 @@ pub(crate) async fn create(frontend: &Permitted<'_>, mut request: Request) -> Re
     check_children(journal, &["RecordExpiration", "EncryptionConfiguration"])?;
     let (days, encryption) = (expiration_days(journal)?, encryption(journal)?);
     let inventory = root.child("InventoryTableConfiguration")?.map(wanted_inventory).transpose()?.flatten();
-    let (catalog, source) = (&frontend.iceberg.catalog, &request.found().clone());
+    let (catalog, source) = (frontend.catalog, &request.found().clone());
     if catalog.metadata_configuration(source).await.map_err(convert)?.is_some() {
         return Err(ErrorCode::MetadataConfigurationAlreadyExists.into());
     }
@@ -61,13 +61,13 @@ pub(crate) async fn update_journal(frontend: &Permitted<'_>, mut request: Reques
     let journal = read_body(frontend, &mut request, "JournalTableConfiguration").await?;
     check_children(&journal, &["RecordExpiration"])?;
     let days = expiration_days(&journal)?;
-    updated(frontend.iceberg.catalog.set_journal_expiration(request.found(), days).await.map_err(convert)?)
+    updated(frontend.catalog.set_journal_expiration(request.found(), days).await.map_err(convert)?)
 }
 
 /// UpdateBucketMetadataInventoryTableConfiguration.
 pub(crate) async fn update_inventory(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
     let wanted = wanted_inventory(&read_body(frontend, &mut request, "InventoryTableConfiguration").await?)?;
-    let (catalog, source) = (&frontend.iceberg.catalog, &request.found().clone());
+    let (catalog, source) = (frontend.catalog, &request.found().clone());
     catalog.metadata_configuration(source).await.map_err(convert)?.ok_or(ErrorCode::MetadataConfigurationNotFound)?;
     let state = match wanted {
         Some(encryption) => {
@@ -80,14 +80,14 @@ pub(crate) async fn update_inventory(frontend: &Permitted<'_>, mut request: Requ
 
 /// DeleteBucketMetadataConfiguration.
 pub(crate) async fn delete(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    frontend.iceberg.catalog.delete_metadata_configuration(request.found()).await.map_err(convert)?;
+    frontend.catalog.delete_metadata_configuration(request.found()).await.map_err(convert)?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
 /// GetBucketMetadataConfiguration.
 pub(crate) async fn get(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
     let source = request.found();
-    let configuration = frontend.iceberg.catalog.metadata_configuration(source).await.map_err(convert)?;
+    let configuration = frontend.catalog.metadata_configuration(source).await.map_err(convert)?;
     let configuration = configuration.ok_or(ErrorCode::MetadataConfigurationNotFound)?;
     let (account, warehouse) = (account_id(source), &configuration.journal.warehouse);
     let arn = format!("arn:aws:s3tables:{}:{account}:bucket/{warehouse}", frontend.config.region);
@@ -135,7 +135,7 @@ async fn create_tables(
     frontend.sites.check_allows_catalog(&warehouse).await?;
     let mut states = Vec::new();
     for (table, encryption) in wanted {
-        let state = frontend.iceberg.catalog.prepare_metadata_table([source, &warehouse], table, encryption).await;
+        let state = frontend.catalog.prepare_metadata_table([source, &warehouse], table, encryption).await;
         states.push(state.map_err(convert)?);
     }
     Ok(states)

@@ -25,9 +25,8 @@ use http::request::Parts;
 use http::{HeaderMap, Method, StatusCode};
 use parking_lot::Mutex;
 use s3_wire::uri::Query;
-use store::Store;
 use store::events::{Cause, Transfer};
-use tables::{Call, Catalog, Error, Result, Route};
+use tables::{Call, Error, Result, Route};
 
 pub(crate) use files::perform_on_files;
 pub(crate) use transfer::{may_deny_tables, table_undo_target, transfer_tables};
@@ -52,9 +51,8 @@ use web_sessions::WebSessions;
 /// The maximum size of a request body, in bytes.
 const BODY_SIZE_MAX: usize = 16 * 1024 * 1024;
 
-/// The catalog, and the state of its entry point.
+/// The state of the catalog's entry point.
 pub(crate) struct Iceberg {
-    catalog: Arc<Catalog>,
     /// The memory for bodies that must be read before their signature can be verified. It is separate, so that they
     /// cannot delay verified requests.
     unverified_bodies: BufferedBodies,
@@ -77,9 +75,8 @@ enum Endpoint<'a> {
 }
 
 impl Iceberg {
-    pub(crate) fn new(env: &env::Env, store: &Store, limits: &Limits, working_memory: Option<Shares>) -> Self {
+    pub(crate) fn new(env: &env::Env, limits: &Limits, working_memory: Option<Shares>) -> Self {
         Self {
-            catalog: Arc::new(Catalog::new(env.clone(), store.clone()).within(working_memory.clone())),
             unverified_bodies: BufferedBodies::new(
                 limits.unverified_bytes_max(),
                 limits.body_timeout,
@@ -130,10 +127,7 @@ impl<'a> Endpoint<'a> {
 
 /// Starts the background jobs of the catalog.
 pub fn start_table_jobs(group: &jobs::Group, frontend: &Frontend) {
-    let catalog = &frontend.iceberg.catalog;
-    catalog.start_purges(group);
-    catalog.start_maintenance(group, tables::SWEEP_PASS_SIZE);
-    catalog.start_metadata_tables(group, tables::Pacing::new(frontend.config.lifecycle_day));
+    frontend.backend.start_table_jobs(group, tables::Pacing::new(frontend.config.lifecycle_day));
 }
 
 /// Returns whether a request addresses the catalog. On the host of a bucket, the same path is a key.
@@ -238,7 +232,7 @@ async fn call_catalog(client: &Client<'_>, route: &Route, body: Bytes, log: &Acc
     let paid_size = body.len();
     let call = Call { bucket, protection, caller: client, headers: &client.head.headers, body };
     let reply =
-        client.ticket.priority().scope(std::pin::pin!(client.frontend.iceberg.catalog.handle(route, call))).await?;
+        client.ticket.priority().scope(std::pin::pin!(client.frontend.backend.call_catalog(route, call))).await?;
     // The smallest commit rewrites the whole metadata file of its table.
     client.ticket.owe(reply.stored_size.saturating_sub(paid_size) as u64);
     Ok(json(reply.status, reply.body.into()))

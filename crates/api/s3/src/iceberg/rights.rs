@@ -5,7 +5,7 @@ use encryption::Protection;
 use http::HeaderMap;
 use iam::condition::{ConditionKey, Context, Values};
 use iam::partial::{Scope, may_allow, may_deny};
-use iam::{AccessRequest, Action, Effect, Grant, Resource, ResourcePolicies, allows_prefix, authorize};
+use iam::{AccessRequest, Action, Effect, Grant, Permit, Resource, ResourcePolicies, allows_prefix, authorize};
 use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
 use tables::MetadataTable;
 
@@ -57,20 +57,20 @@ impl<'a> Rights<'a> {
     }
 
     /// Requires an `s3tables:` action. Only the server may create, change or rename a metadata table.
-    pub(super) fn check(&self, action: Action, table: &tables::Resource) -> Result<(), String> {
+    pub(super) fn check(&self, action: Action, table: &tables::Resource) -> Result<Permit, String> {
         use Action as A;
-        self.check_policies(action, table)?;
+        let permit = self.check_policies(action, table)?;
         if matches!(action, A::CreateTable | A::PutTableData | A::UpdateTableMetadataLocation | A::RenameTable)
             && MetadataTable::is_reserved(table)
             && self.access.bucket.name == MetadataTable::warehouse(self.caller.account.account_id())
         {
             return Err("This name is reserved for a metadata table, which only the server changes".to_owned());
         }
-        Ok(())
+        Ok(permit)
     }
 
     /// Requires that the caller's policies allow an `s3tables:` action.
-    pub(super) fn check_policies(&self, action: Action, table: &tables::Resource) -> Result<(), String> {
+    pub(super) fn check_policies(&self, action: Action, table: &tables::Resource) -> Result<Permit, String> {
         self.decide(action, Resource::Arn(&self.arn(action, table)), Some(table), Grant::Explicit)
     }
 
@@ -96,7 +96,7 @@ impl<'a> Rights<'a> {
         if may_allow(&request, Scope::Prefix, &self.caller.policies(), None) {
             return Ok(());
         }
-        self.decide(action, resource, Some(&tables::Resource::default()), Grant::Explicit)
+        self.decide(action, resource, Some(&tables::Resource::default()), Grant::Explicit).map(drop)
     }
 
     /// Refuses a catalog operation if a policy explicitly denies the S3 actions that the server would perform for it.
@@ -105,9 +105,9 @@ impl<'a> Rights<'a> {
         use Action as A;
         let bucket = &self.access.bucket;
         let equivalents: &[Action] = match action {
-            A::CreateBucket => return self.decide(action, Resource::S3(&bucket.name), None, Grant::Implicit),
+            A::CreateBucket => return self.decide(action, Resource::S3(&bucket.name), None, Grant::Implicit).map(drop),
             A::ListNamespaces | A::ListTables => {
-                return self.decide(A::ListBucket, Resource::S3(bucket.plain_name()), None, Grant::Implicit);
+                return self.decide(A::ListBucket, Resource::S3(bucket.plain_name()), None, Grant::Implicit).map(drop);
             }
             A::CreateNamespace | A::CreateTable | A::RenameTable | A::UpdateTableMetadataLocation | A::PutTableData => {
                 &[A::PutObject]
@@ -125,6 +125,7 @@ impl<'a> Rights<'a> {
     /// Fails if a policy explicitly denies the S3 `action` on `key`.
     pub(super) fn check_denial(&self, action: Action, key: &str) -> Result<(), String> {
         self.decide(action, Resource::S3(&format!("{}/{key}", self.access.bucket.plain_name())), None, Grant::Implicit)
+            .map(drop)
     }
 
     /// Returns whether a policy may explicitly deny the S3 `action` on a key below `folder`.
@@ -186,12 +187,12 @@ impl<'a> Rights<'a> {
         resource: Resource<'_>,
         table: Option<&tables::Resource>,
         grant: Grant,
-    ) -> Result<(), String> {
+    ) -> Result<Permit, String> {
         let (principal, context) = (&self.caller.principal, &self.conditions(action, table));
         // A bucket policy cannot name tables, so its wildcards must not match them.
         let of_bucket = table.is_none().then(|| self.access.policies());
         let effect = Effect { grant, ..AccessRequest { principal, action, resource, context }.into() };
-        authorize(&effect, &self.caller.policies(), of_bucket.as_ref()).map(drop).map_err(|refusal| {
+        authorize(&effect, &self.caller.policies(), of_bucket.as_ref()).map_err(|refusal| {
             let (user, name) = (principal.caller_arn().unwrap_or_default(), action.name());
             // The ARN of a table would reveal whether it exists.
             let place = if table.is_some() { self.access.bucket.plain_name().to_owned() } else { resource.arn() };

@@ -14,7 +14,6 @@ use store::snapshot::{
 };
 use tables::{Scope, Transfer, TransferPlan};
 
-use super::client::policy_action;
 use super::rights::Rights;
 use crate::access::Permitted;
 use crate::error::{Error, ErrorCode, Result};
@@ -63,7 +62,7 @@ pub(crate) async fn transfer_tables(
         files_max: request.limit("max-keys", PAGE_SIZE)?.max(1).into(),
     };
     let mut run = Run { frontend, transfer, page: ChangePage::default(), growth, is_stopped: false };
-    let (catalog, mut pause) = (&frontend.iceberg.catalog, None);
+    let (catalog, mut pause) = (frontend.catalog, None);
     for _ in 0..ATTEMPTS_MAX {
         let Some(plan) = catalog.plan_transfer(transfer).await.map_err(|error| convert(error, step.source))? else {
             continue;
@@ -86,7 +85,7 @@ pub(crate) async fn table_undo_target(
     bucket: &Bucket,
     table: &str,
 ) -> Result<Option<String>> {
-    let (snapshots, catalog) = (frontend.store.snapshots(), &frontend.iceberg.catalog);
+    let (snapshots, catalog) = (frontend.store.snapshots(), frontend.catalog);
     let mut undos = snapshots.list(bucket).await?;
     undos.retain(|snapshot| snapshot.kind == SnapshotKind::Undo);
     let mut names = Vec::from_iter(snapshots.undo_target(bucket, &KeySelection::Key(journal_key(table))).await?);
@@ -112,14 +111,14 @@ pub(crate) async fn may_deny_tables(frontend: &Permitted<'_>, request: &mut Requ
     let transfer =
         Transfer { target, source, merge: None, scope: Scope::Prefix(""), protection: None, after: None, files_max: 1 };
     for _ in 0..ATTEMPTS_MAX {
-        let plan = match frontend.iceberg.catalog.plan_transfer(&transfer).await {
+        let plan = match frontend.catalog.plan_transfer(&transfer).await {
             Ok(Some(plan)) => plan,
             Ok(None) => continue,
             // The changes are unknown. The key-by-key restore plans them again, and reports the reason.
             Err(tables::Error::Invalid(_)) => return Ok(true),
             Err(error) => return Err(convert(error, source)),
         };
-        return Ok(plan.actions.iter().any(|(action, table)| rights.denies(policy_action(*action), table)));
+        return Ok(plan.actions.iter().any(|(action, table)| rights.denies(*action, table)));
     }
     Err(contended())
 }
@@ -207,7 +206,7 @@ impl Run<'_> {
     /// Copies the files. In the last request, also sets the records and moves their merge bases.
     async fn execute(&mut self, plan: &mut TransferPlan, mut files: Plan, attempt: &Attempt) -> Result<bool> {
         let &Transfer { target, source, merge, scope, .. } = self.transfer;
-        let (store, catalog) = (self.frontend.store, &self.frontend.iceberg.catalog);
+        let (store, catalog) = (self.frontend.store, self.frontend.catalog);
         let (mut is_skipped, mut is_partial) = (plan.has(KeyOutcome::Conflict), false);
         let is_empty = plan.entries.is_empty() && files.keys.is_empty();
         if !is_skipped && !is_empty {
@@ -257,7 +256,7 @@ impl Run<'_> {
         if !replaces && !self.is_last(plan) {
             return Ok(false);
         }
-        let (store, catalog) = (self.frontend.store, &self.frontend.iceberg.catalog);
+        let (store, catalog) = (self.frontend.store, self.frontend.catalog);
         store.snapshots().skip_unsaved(files, undo, &BTreeSet::new()).await?;
         let is_unsaved = files.has(KeyOutcome::Skipped)
             || !catalog.can_undo(plan, undo).await.map_err(|error| convert(error, self.transfer.source))?;
@@ -273,7 +272,7 @@ impl Run<'_> {
     async fn warn_of_replaced_files(&mut self, plan: &TransferPlan, undos: &[Bucket]) -> Result<bool> {
         self.page.warning = None;
         for undo in undos {
-            let replaced = self.frontend.iceberg.catalog.find_replaced_file(self.transfer, plan, undo).await;
+            let replaced = self.frontend.catalog.find_replaced_file(self.transfer, plan, undo).await;
             if let Some(key) = replaced.map_err(|error| convert(error, self.transfer.source))? {
                 self.page.warning = Some(format!(
                     "files such as {key} already have their old content, so their table may show rows of both states. \
@@ -289,7 +288,7 @@ impl Run<'_> {
     /// A repeated operation reports the undo snapshot of its first attempt. Warns if that lacks a replaced commit.
     async fn warn_of_older_undo(&mut self, plan: &TransferPlan, UndoSnapshots { own, earlier }: &UndoSnapshots) {
         let first = earlier.first().unwrap_or(own);
-        if first.id != own.id && self.frontend.iceberg.catalog.can_undo(plan, first).await != Ok(true) {
+        if first.id != own.id && self.frontend.catalog.can_undo(plan, first).await != Ok(true) {
             let warning = format!(
                 "clients have changed tables since the first attempt, so an undo does not bring back their commits. \
                  They are in the snapshot {}",
@@ -328,8 +327,8 @@ fn authorize(
     for (action, resource) in &plan.actions {
         // A restore may change a metadata table, because it returns to a state that the server has written.
         let check = if step.merge.is_some() { Rights::check } else { Rights::check_policies };
-        check(&rights, policy_action(*action), resource)?;
-        rights.check_denials(policy_action(*action), resource)?;
+        check(&rights, *action, resource)?;
+        rights.check_denials(*action, resource)?;
     }
     if let Some(folder) = plan.purged.iter().find(|folder| rights.may_deny_below(Action::DeleteObject, folder)) {
         return Err(format!(

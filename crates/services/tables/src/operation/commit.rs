@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use iam::{Action, Permit};
 use iceberg::{Commit, Identifier, Kind, Metadata};
 
 use super::load::Subject;
-use super::{Request, create, entry};
+use super::{GuardedAttempt, Request, create, entry};
 use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::error::{Error, Result};
 use crate::metadata_file::{self, NewFile};
 use crate::name::{dotted, entry_key};
@@ -56,9 +57,10 @@ pub(super) fn parse(operation: Operation, target: Identifier, json: &[u8]) -> Re
     commits.into_iter().map(identify).collect()
 }
 
-pub(super) async fn commit(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+pub(super) async fn commit(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
     let change = &request.commits()[0];
-    let Planned { entry, json, is_repetition } = plan(request, attempt, change).await?;
+    let Planned { entry, json, is_repetition, permit } = plan(request, guarded, change).await?;
+    let attempt = guarded.open(&permit);
     if is_repetition {
         accept_repetition(attempt);
     }
@@ -66,19 +68,22 @@ pub(super) async fn commit(request: &Request<'_>, attempt: &mut Attempt<'_>) -> 
 }
 
 /// Examines all tables even after a refusal, because any of them may show that the transaction was applied before.
-pub(super) async fn transaction(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
-    let (mut refusal, mut has_repetition) = (None, false);
+pub(super) async fn transaction(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
+    let (mut refusal, mut repetition) = (None, None);
     for change in request.commits() {
-        match plan(request, attempt, change).await {
-            Ok(planned) => has_repetition |= planned.is_repetition,
+        match plan(request, guarded, change).await {
+            Ok(planned) => repetition = repetition.or(planned.is_repetition.then_some(planned.permit)),
             Err(error) if error.status().is_client_error() => refusal = refusal.or(Some(error)),
             Err(error) => return Err(error),
         }
     }
-    if has_repetition && (refusal.is_some() || !attempt.change.puts.is_empty()) {
-        return Err(Error::OutcomeUnknown("only some of the tables show the changes of the transaction".to_owned()));
-    }
-    if has_repetition {
+    if let Some(permit) = repetition {
+        let attempt = guarded.open(&permit);
+        if refusal.is_some() || !attempt.change.puts.is_empty() {
+            return Err(Error::OutcomeUnknown(
+                "only some of the tables show the changes of the transaction".to_owned(),
+            ));
+        }
         accept_repetition(attempt);
     }
     refusal.map_or(Ok(Reply::EMPTY), Err)
@@ -97,19 +102,21 @@ struct Planned {
     json: Bytes,
     /// Whether an earlier request has applied the same commit.
     is_repetition: bool,
+    permit: Permit,
 }
 
-async fn plan(request: &Request<'_>, attempt: &mut Attempt<'_>, change: &EntryCommit) -> Result<Planned> {
+async fn plan(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, change: &EntryCommit) -> Result<Planned> {
     if change.commit.creates() {
-        create_staged(request, attempt, change).await
+        create_staged(request, guarded, change).await
     } else {
-        update(request, attempt, change).await
+        update(request, guarded, change).await
     }
 }
 
-async fn update(request: &Request<'_>, attempt: &mut Attempt<'_>, change: &EntryCommit) -> Result<Planned> {
+async fn update(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, change: &EntryCommit) -> Result<Planned> {
     let (kind, identifier, commit) = (change.kind, &change.identifier, change.commit.clone());
-    let entry = entry::require(request, attempt, (kind, identifier), &ACTIONS).await?;
+    let (entry, permit) = guarded.authorize_entry(request, (kind, identifier), &ACTIONS).await?;
+    let attempt = guarded.open(&permit);
     let json = metadata_file::read_current(attempt, &entry).await?;
     let base = attempt.memory.parse(json.clone(), move |json| Ok(Metadata::parse(kind, json)?)).await?;
     let (path, now) = (entry.metadata.clone(), attempt.env.clock.now().0);
@@ -119,19 +126,24 @@ async fn update(request: &Request<'_>, attempt: &mut Attempt<'_>, change: &Entry
         Ok::<_, Error>((file.is_none() && commit.repeats(&base.value), file, base))
     };
     let (is_repetition, file, base) = attempt.memory.run(8 * (json.len() + request.call.body.len()), apply).await?;
-    let Some(file) = file else { return Ok(Planned { entry, json, is_repetition }) };
+    let Some(file) = file else { return Ok(Planned { entry, json, is_repetition, permit }) };
     drop(json);
     attempt.change.ignores_quota = request.call.caller.ignores_quota();
     references::verify(attempt, &file.metadata, Some(&base.value)).await?;
     metadata_file::delete_superseded(attempt, request.call.caller, &base.value, &file.metadata)?;
     let (entry, json) = file.write(attempt, Some(entry))?;
     attempt.write(entry_key(kind, identifier)?, &entry)?;
-    Ok(Planned { entry, json, is_repetition })
+    Ok(Planned { entry, json, is_repetition, permit })
 }
 
-async fn create_staged(request: &Request<'_>, attempt: &mut Attempt<'_>, change: &EntryCommit) -> Result<Planned> {
+async fn create_staged(
+    request: &Request<'_>,
+    guarded: &mut GuardedAttempt<'_, '_>,
+    change: &EntryCommit,
+) -> Result<Planned> {
     let (kind, identifier, commit) = (change.kind, &change.identifier, change.commit.clone());
-    request.authorize(&create::ACTIONS, &Resource::of_entry(identifier, None))?;
+    let permit = request.authorize(&create::ACTIONS, &Resource::of_entry(identifier, None))?;
+    let attempt = guarded.open(&permit);
     match entry::occupant(attempt, identifier).await? {
         Some((other, _)) if other != kind => return Err(create::name_taken(kind, other, identifier)),
         // The response to this request was lost. A conflict would make the client delete the table's files.
@@ -141,6 +153,7 @@ async fn create_staged(request: &Request<'_>, attempt: &mut Attempt<'_>, change:
                 json: metadata_file::read_current(attempt, &entry).await?,
                 entry,
                 is_repetition: true,
+                permit,
             });
         }
         Some(_) => return Err(Error::CommitFailed("Requirement failed: table already exists".to_owned())),
@@ -152,5 +165,5 @@ async fn create_staged(request: &Request<'_>, attempt: &mut Attempt<'_>, change:
     let file =
         attempt.memory.run(8 * request.call.body.len(), move || NewFile::new(&memory, commit.create(&fresh)?)).await?;
     let (entry, json) = create::add(attempt, (kind, identifier), file, change.creation.clone()).await?;
-    Ok(Planned { entry, json, is_repetition: false })
+    Ok(Planned { entry, json, is_repetition: false, permit })
 }

@@ -1,15 +1,16 @@
 //! Creates, stages and registers tables and views.
 
 use bytes::Bytes;
+use iam::Action;
 use iceberg::{Creation, Fresh, Identifier, Kind, Metadata};
 use meta::warehouse::MANAGED_PREFIX;
 use serde::Deserialize;
 use store::change::Condition;
 
 use super::load::Subject;
-use super::{Request, commit, entry};
+use super::{GuardedAttempt, Request, commit, entry};
 use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::error::{Error, Result};
 use crate::metadata_file::{self, NewFile};
 use crate::name::{dotted, entry_key, title};
@@ -27,12 +28,12 @@ struct Registration {
     overwrite: Option<bool>,
 }
 
-pub(super) async fn create(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+pub(super) async fn create(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, kind: Kind) -> Result<Reply> {
     let body = &request.call.body;
-    let creation = attempt.memory.parse(body.clone(), move |json| Ok(Creation::parse(kind, json)?)).await?;
+    let creation = guarded.memory().parse(body.clone(), move |json| Ok(Creation::parse(kind, json)?)).await?;
     let identifier = &Identifier { name: creation.value.name().to_owned(), ..request.route.target.clone() };
     entry_key(kind, identifier)?;
-    request.authorize(&ACTIONS, &Resource::of_entry(identifier, None))?;
+    let attempt = guarded.open(&request.authorize(&ACTIONS, &Resource::of_entry(identifier, None))?);
     if let Some((other, _)) = entry::occupant(attempt, identifier).await? {
         return Err(name_taken(kind, other, identifier));
     }
@@ -87,10 +88,10 @@ pub(super) async fn add(
     Ok((entry, json))
 }
 
-pub(super) async fn register(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
-    let Registration { name, metadata_location: path, overwrite } = request.small_body(attempt)?.value;
+pub(super) async fn register(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, kind: Kind) -> Result<Reply> {
+    let Registration { name, metadata_location: path, overwrite } = request.small_body(guarded.memory())?.value;
     let identifier = &Identifier { name, ..request.route.target.clone() };
-    request.authorize(&ACTIONS, &Resource::of_entry(identifier, None))?;
+    let attempt = guarded.open(&request.authorize(&ACTIONS, &Resource::of_entry(identifier, None))?);
     let replaced = match entry::occupant(attempt, identifier).await? {
         Some((other, entry)) if other == kind && overwrite == Some(true) => {
             request.authorize(&commit::ACTIONS, &Resource::of_entry(identifier, Some(&entry.uuid)))?;

@@ -1,11 +1,12 @@
 //! Looks up, renames and drops tables and views.
 
+use iam::Action;
 use iceberg::{Identifier, Kind, Metadata};
 use serde::Deserialize;
 
-use super::{Request, namespace};
+use super::{GuardedAttempt, Request, namespace};
 use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::error::{Error, Result};
 use crate::name::{dotted, entry_key, title};
 use crate::record::Entry;
@@ -16,24 +17,6 @@ use crate::{claim, location, metadata_file, purge};
 struct Renaming {
     source: Identifier,
     destination: Identifier,
-}
-
-/// Reads an entry and authorizes `actions` on it. A caller without them does not learn whether it exists.
-pub(super) async fn require(
-    request: &Request<'_>,
-    attempt: &mut Attempt<'_>,
-    (kind, identifier): (Kind, &Identifier),
-    actions: &[Action],
-) -> Result<Entry> {
-    let found = match attempt.read::<Entry>(&entry_key(kind, identifier)?).await {
-        found @ (Ok(_) | Err(Error::Invalid(_))) => found,
-        Err(error) => return Err(error),
-    };
-    let entry = found.iter().flatten().next();
-    let resource = Resource::of_entry(identifier, entry.map(|entry| entry.uuid.as_str()));
-    let folder = entry.and_then(|entry| attempt.names.folder(&entry.location).ok());
-    request.authorize(actions, &Resource { folder, ..resource })?;
-    found?.ok_or_else(|| Error::NoSuchEntry(kind, identifier.clone()))
 }
 
 /// Checks that the namespace of `identifier` exists, and returns the table or view that has the name.
@@ -47,14 +30,15 @@ pub(super) async fn occupant(attempt: &mut Attempt<'_>, identifier: &Identifier)
     Ok(None)
 }
 
-pub(super) async fn exists(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
-    require(request, attempt, (kind, &request.route.target), &[Action::GetTable]).await.map(|_| Reply::EMPTY)
+pub(super) async fn exists(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, kind: Kind) -> Result<Reply> {
+    guarded.authorize_entry(request, (kind, &request.route.target), &[Action::GetTable]).await.map(|_| Reply::EMPTY)
 }
 
-pub(super) async fn rename(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
-    let body = request.small_body(attempt)?;
+pub(super) async fn rename(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, kind: Kind) -> Result<Reply> {
+    let body = request.small_body(guarded.memory())?;
     let Renaming { source, destination } = &body.value;
-    let mut entry = require(request, attempt, (kind, source), &[Action::RenameTable]).await?;
+    let (mut entry, permit) = guarded.authorize_entry(request, (kind, source), &[Action::RenameTable]).await?;
+    let attempt = guarded.open(&permit);
     entry.commit.time = attempt.env.clock.now().0;
     request.authorize(&[Action::RenameTable], &Resource::of_entry(destination, Some(&entry.uuid)))?;
     if let Some((other, _)) = occupant(attempt, destination).await? {
@@ -70,10 +54,11 @@ pub(super) async fn rename(request: &Request<'_>, attempt: &mut Attempt<'_>, kin
     Ok(Reply::EMPTY)
 }
 
-pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+pub(super) async fn drop(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, kind: Kind) -> Result<Reply> {
     let identifier = &request.route.target;
     let is_purge_requested = request.route.chooses("purgeRequested", ["false", "true"])?;
-    let entry = require(request, attempt, (kind, identifier), &[Action::DeleteTable]).await?;
+    let (entry, permit) = guarded.authorize_entry(request, (kind, identifier), &[Action::DeleteTable]).await?;
+    let attempt = guarded.open(&permit);
     let folder = attempt.names.folder(&entry.location)?;
     let is_owner = claim::is_owner(attempt, &folder, identifier).await?;
     // Clients cannot request the purge of a view. A registered view may share its folder with other objects.

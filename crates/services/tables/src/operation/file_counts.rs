@@ -1,12 +1,12 @@
 //! Counts the files of a table's current snapshot, which shows whether the table needs compaction.
 
+use iam::Action;
 use iceberg::{Kind, Metadata};
 use s3_wire::table_maintenance::FileCounts;
 use serde_json::json;
 
-use super::{Request, entry, reply};
+use super::{GuardedAttempt, Request, reply};
 use crate::attempt::Attempt;
-use crate::caller::Action;
 use crate::error::Result;
 use crate::memory::BUDGET;
 use crate::metadata_file;
@@ -15,8 +15,10 @@ use crate::reply::Reply;
 
 const TARGET_SIZE_DEFAULT: u64 = 512 << 20;
 
-pub(super) async fn count(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
-    let entry = entry::require(request, attempt, (Kind::Table, &request.route.target), &[Action::GetTableData]).await?;
+pub(super) async fn count(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
+    let (entry, permit) =
+        guarded.authorize_entry(request, (Kind::Table, &request.route.target), &[Action::GetTableData]).await?;
+    let attempt = guarded.open(&permit);
     let (folder, json) = (attempt.names.folder(&entry.location)?, metadata_file::read_current(attempt, &entry).await?);
     let metadata = attempt.memory.parse(json, |json| Ok(Metadata::parse(Kind::Table, json)?)).await?;
     let target_size = metadata.value.property("write.target-file-size-bytes").and_then(|size| size.parse().ok());

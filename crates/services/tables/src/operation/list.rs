@@ -1,12 +1,13 @@
 //! Lists namespaces, tables and views. A listing reads only keys.
 
+use iam::Action;
 use iceberg::Kind;
 use serde_json::json;
 use store::list::ListRequest;
 
-use super::{Request, namespace};
+use super::{GuardedAttempt, Request, namespace};
 use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::error::{Error, Result};
 use crate::name::{self, Collection};
 use crate::reply::Reply;
@@ -14,22 +15,22 @@ use crate::route::split_namespace;
 
 const PAGE_SIZE_MAX: usize = 1000;
 
-pub(super) async fn namespaces(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+pub(super) async fn namespaces(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
     let joined = request.route.query.get_non_empty("parent");
     let mut parent = joined.map(split_namespace).unwrap_or_default();
     // PyIceberg encodes this parameter twice.
     if let Some(Ok(decoded)) = joined.filter(|joined| joined.contains('%')).map(s3_wire::uri::decode)
-        && let Err(Error::NoSuchNamespace(_) | Error::Invalid(_)) = namespace::require(attempt, &parent).await
+        && guarded.lacks_namespace(&parent).await
     {
         parent = split_namespace(&decoded);
     }
-    request.authorize(&[Action::ListNamespaces], &Resource::of_namespace(&parent))?;
+    let attempt = guarded.open(&request.authorize(&[Action::ListNamespaces], &Resource::of_namespace(&parent))?);
     list(request, attempt, Collection::Namespaces, &parent).await
 }
 
-pub(super) async fn entries(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+pub(super) async fn entries(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, kind: Kind) -> Result<Reply> {
     let parent = &request.route.target.namespace;
-    request.authorize(&[Action::ListTables], &Resource::of_namespace(parent))?;
+    let attempt = guarded.open(&request.authorize(&[Action::ListTables], &Resource::of_namespace(parent))?);
     list(request, attempt, Collection::Entries(kind), parent).await
 }
 

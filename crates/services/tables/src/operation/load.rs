@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use iam::Action;
 use iceberg::{Identifier, Kind, Metadata};
 use serde_json::{Value, json};
 
-use super::{Request, entry, reply};
+use super::{GuardedAttempt, Request, reply};
 use crate::attempt::Attempt;
-use crate::caller::{Action, Grant};
+use crate::caller::Grant;
 use crate::error::{Error, Result};
 use crate::metadata_file;
 use crate::record::Entry;
@@ -27,17 +28,19 @@ pub(super) struct Subject<'a> {
     pub(super) metadata_path: Option<&'a str>,
 }
 
-pub(super) async fn load(request: &Request<'_>, attempt: &mut Attempt<'_>, kind: Kind) -> Result<Reply> {
+pub(super) async fn load(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>, kind: Kind) -> Result<Reply> {
     let (identifier, actions) = (&request.route.target, [Action::GetTableMetadataLocation, Action::GetTableData]);
-    let entry = entry::require(request, attempt, (kind, identifier), &actions).await?;
+    let (entry, permit) = guarded.authorize_entry(request, (kind, identifier), &actions).await?;
+    let attempt = guarded.open(&permit);
     let json = metadata_file::read_current(attempt, &entry).await?;
     Subject::new(kind, identifier, &entry).reply(request, attempt, json).await
 }
 
 /// Renews table credentials, or signs a request with them.
-pub(super) async fn delegate(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+pub(super) async fn delegate(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
     let (identifier, caller) = (&request.route.target, request.call.caller);
-    let entry = entry::require(request, attempt, (Kind::Table, identifier), &[Action::GetTableData]).await?;
+    let (entry, permit) = guarded.authorize_entry(request, (Kind::Table, identifier), &[Action::GetTableData]).await?;
+    let attempt = guarded.open(&permit);
     let subject = Subject::new(Kind::Table, identifier, &entry);
     let grant = subject.grant(attempt)?;
     if request.route.operation == Operation::Sign {

@@ -1,13 +1,13 @@
 //! Reads and changes the maintenance settings of a bucket, requests runs, and lists dry runs.
 
+use iam::{Action, Guarded};
 use meta::warehouse::{CLAIM_NAME, CLAIMS_PREFIX, MANAGED_PREFIX};
 use s3_wire::table_maintenance::{Job, RunRequest, Settings, SettingsChange, Status};
 use serde::Serialize;
 use store::list::ListRequest;
 
 use super::Request;
-use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
 use crate::maintenance::plan::Planner;
@@ -20,20 +20,21 @@ const CLAIMS_PER_PAGE: usize = 1000;
 
 /// These operations change no record, so they run once and commit no attempt.
 pub(crate) async fn handle(
-    catalog: &Catalog,
+    catalog: Guarded<&Catalog>,
     memory: &Memory,
     request: &Request<'_>,
     operation: Maintenance,
 ) -> Result<Reply> {
-    let action = if operation == Maintenance::Status { Action::GetMaintenance } else { Action::PutMaintenance };
-    request.authorize(&[action], &Resource::default())?;
-    let attempt = &Attempt::new(catalog, memory, request.call.bucket.clone());
+    let action = if operation == Maintenance::Status {
+        Action::GetTableBucketMaintenanceConfiguration
+    } else {
+        Action::PutTableBucketMaintenanceConfiguration
+    };
+    let catalog = *catalog.open(&request.authorize(&[action], &Resource::default())?);
     match operation {
-        Maintenance::Status => reply(memory, &State::read(catalog, &attempt.bucket).await?.status),
-        Maintenance::Configure => {
-            reply(memory, &configure(catalog, request, request.small_body(attempt)?.value).await?)
-        }
-        Maintenance::Run => reply(memory, &enqueue(catalog, request, request.small_body(attempt)?.value).await?),
+        Maintenance::Status => reply(memory, &State::read(catalog, &request.call.bucket).await?.status),
+        Maintenance::Configure => reply(memory, &configure(catalog, request, request.small_body(memory)?.value).await?),
+        Maintenance::Run => reply(memory, &enqueue(catalog, request, request.small_body(memory)?.value).await?),
         Maintenance::Plan => plan(catalog, memory, request).await,
     }
 }

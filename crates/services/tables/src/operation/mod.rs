@@ -4,6 +4,7 @@ mod commit;
 mod create;
 mod entry;
 mod file_counts;
+mod guarded;
 mod list;
 mod load;
 pub(crate) mod maintenance;
@@ -12,15 +13,17 @@ mod namespace;
 use std::collections::BTreeSet;
 
 use futures_util::future::BoxFuture;
+use iam::{Action, Permit};
 use iceberg::Identifier;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use self::commit::EntryCommit;
 pub(crate) use self::entry::allows_deletion;
+pub(crate) use self::guarded::GuardedAttempt;
 pub(crate) use self::namespace::create_catalog;
 use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::catalog::Call;
 use crate::error::{Error, Result};
 use crate::memory::{Memory, Reserved};
@@ -59,7 +62,7 @@ impl<'a> Request<'a> {
         self.commits().iter().any(|commit| !commit.commit.creates())
     }
 
-    pub(crate) fn plan<'b>(&'b self, attempt: &'b mut Attempt<'_>) -> BoxFuture<'b, Result<Reply>> {
+    pub(crate) fn plan<'b>(&'b self, attempt: &'b mut GuardedAttempt<'_, '_>) -> BoxFuture<'b, Result<Reply>> {
         match self.route.operation {
             Operation::Config => Box::pin(std::future::ready(self.config(attempt))),
             Operation::ListNamespaces => Box::pin(list::namespaces(self, attempt)),
@@ -82,8 +85,8 @@ impl<'a> Request<'a> {
         }
     }
 
-    fn config(&self, attempt: &Attempt<'_>) -> Result<Reply> {
-        self.authorize(&[Action::GetTableBucket], &Resource::default())?;
+    fn config(&self, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
+        let attempt = guarded.open(&self.authorize(&[Action::GetTableBucket], &Resource::default())?);
         let (defaults, overrides) = (self.call.caller.client_settings(), json!({"prefix": self.route.warehouse()}));
         reply(attempt, &json!({"defaults": defaults, "overrides": overrides, "endpoints": route::endpoints()}))
     }
@@ -92,19 +95,24 @@ impl<'a> Request<'a> {
         self.commits.as_ref().map_or(&[], |commits| &commits.value)
     }
 
-    fn authorize(&self, actions: &[Action], resource: &Resource) -> Result<()> {
-        actions.iter().try_for_each(|action| self.call.caller.authorize(*action, resource))
+    /// Authorizes all `actions`, and returns the permit of the last.
+    fn authorize(&self, actions: &[Action], resource: &Resource) -> Result<Permit> {
+        let (last, others) = actions.split_last().expect("each operation has an action");
+        for action in others {
+            self.call.caller.authorize(*action, resource)?;
+        }
+        self.call.caller.authorize(*last, resource)
     }
 
     /// Parses a body that contains no table metadata.
-    fn small_body<T: DeserializeOwned>(&self, attempt: &Attempt<'_>) -> Result<Reserved<T>> {
+    fn small_body<T: DeserializeOwned>(&self, memory: &Memory) -> Result<Reserved<T>> {
         let json = &self.call.body;
         if SMALL_BODY_SIZE_MAX < json.len() || !json.trim_ascii_start().starts_with(b"{") {
             return Err(Error::Invalid(format!(
                 "The request must be a JSON object of up to {SMALL_BODY_SIZE_MAX} bytes"
             )));
         }
-        let reservation = attempt.memory.reserve(iceberg::memory_to_parse(json))?;
+        let reservation = memory.reserve(iceberg::memory_to_parse(json))?;
         let parsed =
             serde_json::from_slice(json).map_err(|error| Error::Invalid(format!("Invalid request: {error}")))?;
         Ok(reservation.hold(parsed))

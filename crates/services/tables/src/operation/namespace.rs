@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use iam::Action;
 use iceberg::Kind;
 use meta::command::FORK_BASE;
 use meta::warehouse::{PREFIX, RECORD_TYPE, WAREHOUSE_KEY};
@@ -9,9 +10,9 @@ use serde::Deserialize;
 use serde_json::json;
 use store::snapshot::SnapshotKind;
 
-use super::{Request, reply};
+use super::{GuardedAttempt, Request, reply};
 use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::error::{Error, Result};
 use crate::name::{Collection, namespace_key};
 use crate::record::{Namespace, Warehouse};
@@ -34,11 +35,11 @@ pub(super) async fn require(attempt: &mut Attempt<'_>, namespace: &[String]) -> 
     attempt.read(&namespace_key(namespace)?).await?.ok_or_else(|| Error::NoSuchNamespace(namespace.to_vec()))
 }
 
-pub(super) async fn create(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
-    let body = request.small_body(attempt)?;
+pub(super) async fn create(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
+    let body = request.small_body(guarded.memory())?;
     let Creation { namespace, properties } = body.value;
     let key = namespace_key(&namespace)?;
-    request.authorize(&[Action::CreateNamespace], &Resource::of_namespace(&namespace))?;
+    let attempt = guarded.open(&request.authorize(&[Action::CreateNamespace], &Resource::of_namespace(&namespace))?);
     if 1 < namespace.len() {
         require(attempt, &namespace[..namespace.len() - 1]).await?;
     }
@@ -80,9 +81,9 @@ pub(crate) async fn create_catalog(attempt: &mut Attempt<'_>) -> Result<()> {
     attempt.write(WAREHOUSE_KEY.to_owned(), &Warehouse { home: attempt.names.home.clone() })
 }
 
-pub(super) async fn load(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+pub(super) async fn load(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
     let namespace = &request.route.target.namespace;
-    request.authorize(&[Action::GetNamespace], &Resource::of_namespace(namespace))?;
+    let attempt = guarded.open(&request.authorize(&[Action::GetNamespace], &Resource::of_namespace(namespace))?);
     let record = require(attempt, namespace).await?;
     if request.route.operation == Operation::NamespaceExists {
         return Ok(Reply::EMPTY);
@@ -90,10 +91,10 @@ pub(super) async fn load(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Re
     reply(attempt, &json!({"namespace": namespace, "properties": record.properties}))
 }
 
-pub(super) async fn update(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+pub(super) async fn update(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
     let namespace = &request.route.target.namespace;
-    request.authorize(&[Action::CreateNamespace], &Resource::of_namespace(namespace))?;
-    let body = request.small_body::<Update>(attempt)?;
+    let attempt = guarded.open(&request.authorize(&[Action::CreateNamespace], &Resource::of_namespace(namespace))?);
+    let body = request.small_body::<Update>(attempt.memory)?;
     let removals = BTreeSet::from_iter(body.value.removals.unwrap_or_default());
     let updates = body.value.updates.unwrap_or_default();
     if let Some(property) = removals.iter().find(|property| updates.contains_key(*property)) {
@@ -107,9 +108,9 @@ pub(super) async fn update(request: &Request<'_>, attempt: &mut Attempt<'_>) -> 
     reply(attempt, &summary)
 }
 
-pub(super) async fn drop(request: &Request<'_>, attempt: &mut Attempt<'_>) -> Result<Reply> {
+pub(super) async fn drop(request: &Request<'_>, guarded: &mut GuardedAttempt<'_, '_>) -> Result<Reply> {
     let namespace = &request.route.target.namespace;
-    request.authorize(&[Action::DeleteNamespace], &Resource::of_namespace(namespace))?;
+    let attempt = guarded.open(&request.authorize(&[Action::DeleteNamespace], &Resource::of_namespace(namespace))?);
     require(attempt, namespace).await?;
     for collection in [Collection::Namespaces, Collection::Entries(Kind::Table), Collection::Entries(Kind::View)] {
         if !attempt.is_empty(&collection.prefix(namespace)?).await? {

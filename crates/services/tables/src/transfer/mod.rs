@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use encryption::Protection;
 use futures_util::future::BoxFuture;
+use iam::Action;
 use iceberg::Identifier;
 use s3_wire::snapshots::CatalogEntry;
 use store::bucket::Bucket;
@@ -21,7 +22,7 @@ use store::snapshot::{ChangedKey, Conflicts, KeyOutcome, RecordBases};
 use self::decision::Decision;
 use self::state::{Sides, Version};
 use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::catalog::{Catalog, LOCK_TIMEOUT};
 use crate::error::{Error, Result};
 use crate::purge;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use iam::Action;
 use iceberg::Kind;
 use store::change::{CONDITIONS_MAX, KEYS_MAX};
 use store::snapshot::KeyOutcome;
@@ -10,7 +11,7 @@ use super::decision::{Decision, States, namespace_entry, too_many};
 use super::state::{Sides, State, Table};
 use super::{Scope, Transfer, TransferPlan};
 use crate::attempt::Attempt;
-use crate::caller::{Action, Resource};
+use crate::caller::Resource;
 use crate::error::{Error, Result};
 use crate::name::{Collection, dotted, namespace_key};
 use crate::operation::{allows_deletion, create_catalog};
