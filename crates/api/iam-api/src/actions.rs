@@ -11,6 +11,16 @@ use crate::{
     session, user, web_identity,
 };
 
+/// Returns the argument of a handler. A handler that assumes a role gets no permit, because the trust policy issues it.
+macro_rules! argument {
+    ($attempt:ident, $action:ident, RoleToTake) => {
+        $attempt
+    };
+    ($attempt:ident, $action:ident, $subject:ident) => {
+        &$attempt.permit(Action::$action, Subject::$subject).await?
+    };
+}
+
 /// Declares the name, handler, required permission and target resource of each IAM and STS action.
 macro_rules! calls {
     ($($namespace:ident { $($name:literal => $module:ident :: $function:ident, $action:ident on $subject:ident;)* })*) => {
@@ -18,7 +28,7 @@ macro_rules! calls {
         pub(crate) async fn run(attempt: &Attempt<'_>, name: &str) -> Result<String> {
             match name {
                 $($($name => {
-                    let call = &attempt.permit(Action::$action, Subject::$subject).await?;
+                    let call = argument!(attempt, $action, $subject);
                     let mut document = Writer::in_namespace(concat!($name, "Response"), $namespace);
                     document.open(concat!($name, "Result"));
                     $module::$function(call, &mut document).await?;

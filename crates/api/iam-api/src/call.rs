@@ -14,14 +14,15 @@ use iam::{
     AccessRequest, Account, Action, Denied, Effect, Grant, IdentityPolicies, Permit, Principal, Refusal, Resource,
     Trail, authorize, authorize_exempt,
 };
-use identity::{Directory, EffectivePolicies, KeyHolder, Known};
+use identity::{Directory, EffectivePolicies, KeyHolder, Known, Provider, Role};
+use oidc::Claims;
 
 use crate::IamApi;
 use crate::admin_grant::AdminGrant;
 use crate::error::{CallError, Result};
 use crate::parameters::Parameters;
 
-/// An authorized request. Only [`Attempt::permit`] creates one.
+/// An authorized request.
 pub(crate) struct Call<'a> {
     attempt: &'a Attempt<'a>,
     permit: Permit,
@@ -158,11 +159,48 @@ impl Attempt<'_> {
     ///
     /// `AccessDenied`.
     pub(crate) async fn permit(&self, action: Action, subject: Subject) -> Result<Call<'_>> {
-        if matches!(subject, Subject::Oneself | Subject::RoleToTake) {
+        if subject == Subject::Oneself {
             return Ok(Call { attempt: self, permit: authorize_exempt(&self.caller.principal, action) });
         }
         let (resource, tags) = self.resource(subject).await?;
         Ok(Call { attempt: self, permit: self.check(action, &resource, &tags)? })
+    }
+
+    /// Authorizes the assumption of a role. `check` evaluates its trust policy for one of the request's `actions`.
+    pub(crate) fn permit_role(
+        &self,
+        actions: impl IntoIterator<Item = Action>,
+        check: impl Fn(Action) -> Result<Permit>,
+    ) -> Result<Call<'_>> {
+        let permits = actions.into_iter().map(check).collect::<Result<Vec<_>>>()?;
+        permits.iter().for_each(|permit| self.trail.permit(permit));
+        Ok(Call { attempt: self, permit: permits.into_iter().next().expect("each request has an action") })
+    }
+
+    /// Returns the account ID and the role for `arn`. A missing role is reported as `AccessDenied`, so that callers
+    /// cannot probe for roles.
+    pub(crate) async fn find_role(&self, action: Action, arn: &str) -> Result<(String, Role)> {
+        let malformed = || CallError::validation(format!("{arn} is invalid"));
+        let (account, rest) =
+            arn.strip_prefix("arn:aws:iam::").and_then(|rest| rest.split_once(":role/")).ok_or_else(malformed)?;
+        let name = rest.rsplit('/').next().unwrap_or_default();
+        match self.lookup().roles().find(account.to_owned(), name.to_owned()).await {
+            Ok(role) if role.arn == arn => Ok((account.to_owned(), role)),
+            Ok(_) | Err(identity::Error::NoSuchEntity { .. }) => Err(self.denied(action, arn, "")),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Looks up the provider in the role's account by the token's `iss` claim, which has not been verified yet.
+    pub(crate) async fn trusted_provider(&self, account: &str, claims: &Claims) -> Result<Provider> {
+        let issuer = claims.text("iss").ok_or_else(|| CallError::bad_web_token("The token has no issuer."))?;
+        match self.lookup().providers().find_by_issuer(account.to_owned(), issuer.to_owned()).await {
+            Ok(provider) => Ok(provider),
+            Err(identity::Error::NoSuchEntity { .. }) => {
+                Err(CallError::bad_web_token(format!("No OpenIDConnect provider found in your account for {issuer}")))
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Checks that the caller's policies allow `action` on `resource`, whose tags are `tags`. An [`AdminGrant`] can

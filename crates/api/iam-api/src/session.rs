@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use iam::{AccessRequest, Action, Policy, Resource, ResourcePolicies, authorize};
+use iam::{AccessRequest, Action, Permit, Policy, Resource, ResourcePolicies, authorize};
 use identity::{Role, SessionRequest, SessionSubject, TemporaryCredential};
 use s3_wire::xml::Writer;
 
 use crate::attributes::{Attributes, SessionContext};
-use crate::call::Call;
+use crate::call::{Attempt, Call, Subject};
 use crate::error::{CallError, Result};
 use crate::response::write_time;
 
@@ -60,11 +60,13 @@ pub(crate) async fn get_session_token(call: &Call<'_>, document: &mut Writer) ->
 
 /// Handles AssumeRole. The role's trust policy must allow the caller. A caller from another account also needs
 /// permission from its own policies.
-pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
+pub(crate) async fn assume_role(call: &Attempt<'_>, document: &mut Writer) -> Result<()> {
     refuse_second_factor(call)?;
     call.parameters.refuse(&["ProvidedContexts"])?;
     let parameters = &call.parameters;
-    let Some(arn) = role_arn(call) else { return assume_own_identity(call, document).await };
+    let Some(arn) = role_arn(call) else {
+        return assume_own_identity(&call.permit(Action::GetSessionToken, Subject::Oneself).await?, document).await;
+    };
     let session_name = session_name(call)?;
     let known = call.known.as_ref().ok_or_else(CallError::unsigned)?;
     if call.caller.principal.is_root() {
@@ -84,12 +86,11 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
         ));
     }
     let user_session = known.is_temporary() && !call.caller.principal.is_assumed_role();
-    let (account, role) = find_role(call, Action::AssumeRole, arn).await?;
+    let (account, role) = call.find_role(Action::AssumeRole, arn).await?;
     let attributes = Attributes::requested(parameters)?.inherit(known)?;
     attributes.check()?;
-    for action in attributes.actions(Action::AssumeRole) {
-        check_trust(call, action, &account, &role, &attributes)?;
-    }
+    let check = |action| check_trust(call, action, &account, &role, &attributes);
+    let call = &call.permit_role(attributes.actions(Action::AssumeRole), check)?;
     let chained = known.is_temporary() && !user_session;
     let longest = if chained { ROLE_SECONDS } else { role.session_seconds_max };
     let seconds = check_duration(parameters.number("DurationSeconds")?.unwrap_or(ROLE_SECONDS), longest)?;
@@ -115,7 +116,7 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
 
 /// Returns the parameter `RoleArn`, unless it is missing or a placeholder. MinIO has no roles, so its clients pass any
 /// text that their SDK accepts. A mistyped ARN of a role is no placeholder, and fails later.
-pub(crate) fn role_arn<'a>(call: &'a Call<'_>) -> Option<&'a str> {
+pub(crate) fn role_arn<'a>(call: &'a Attempt<'_>) -> Option<&'a str> {
     let names_role = |arn: &&str| (arn.contains(":iam:") || arn.contains("role/")) && !arn.starts_with("arn:minio:");
     call.parameters.optional("RoleArn").filter(names_role)
 }
@@ -154,7 +155,7 @@ pub(crate) fn token_size_min(call: &Call<'_>) -> Result<usize> {
 }
 
 /// Rejects MFA parameters, because there are no MFA devices to verify a code against.
-fn refuse_second_factor(call: &Call<'_>) -> Result<()> {
+fn refuse_second_factor(call: &Attempt<'_>) -> Result<()> {
     let named = ["SerialNumber", "TokenCode"].iter().any(|name| call.parameters.optional(name).is_some());
     if named {
         Err(CallError::denied("MultiFactorAuthentication failed: this server does not support MFA"))
@@ -163,22 +164,14 @@ fn refuse_second_factor(call: &Call<'_>) -> Result<()> {
     }
 }
 
-/// Returns the account ID and the role for `arn`. A missing role is reported as `AccessDenied`, so that callers cannot
-/// probe for roles.
-pub(crate) async fn find_role(call: &Call<'_>, action: Action, arn: &str) -> Result<(String, Role)> {
-    let malformed = || CallError::validation(format!("{arn} is invalid"));
-    let (account, rest) =
-        arn.strip_prefix("arn:aws:iam::").and_then(|rest| rest.split_once(":role/")).ok_or_else(malformed)?;
-    let name = rest.rsplit('/').next().unwrap_or_default();
-    match call.directory().roles().find(account.to_owned(), name.to_owned()).await {
-        Ok(role) if role.arn == arn => Ok((account.to_owned(), role)),
-        Ok(_) | Err(identity::Error::NoSuchEntity { .. }) => Err(call.denied(action, arn, "")),
-        Err(error) => Err(error.into()),
-    }
-}
-
 /// Evaluates the role's trust policy together with the caller's policies.
-fn check_trust(call: &Call<'_>, action: Action, account: &str, role: &Role, attributes: &Attributes) -> Result<()> {
+fn check_trust(
+    call: &Attempt<'_>,
+    action: Action,
+    account: &str,
+    role: &Role,
+    attributes: &Attributes,
+) -> Result<Permit> {
     let trust = Policy::of_role(&role.trust).map_err(identity::Error::from)?;
     let own = &call.caller.account;
     // If the role belongs to another account, the account ID stands in for the owner's canonical ID. It only has to
@@ -188,11 +181,10 @@ fn check_trust(call: &Call<'_>, action: Action, account: &str, role: &Role, attr
     let principal = &call.caller.principal;
     let request = AccessRequest { principal, action, resource: Resource::Arn(&role.arn), context: &context };
     let permit = authorize(&request.into(), &call.caller.policies(), Some(&ResourcePolicies::of_role(owner, &trust)));
-    call.trail.permit(&permit.map_err(|_| call.denied(action, &role.arn, ""))?);
-    Ok(())
+    permit.map_err(|_| call.denied(action, &role.arn, ""))
 }
 
-pub(crate) fn session_name(call: &Call<'_>) -> Result<String> {
+pub(crate) fn session_name(call: &Attempt<'_>) -> Result<String> {
     let name = call.parameters.required("RoleSessionName")?;
     check_name("RoleSessionName", name)?;
     Ok(name.to_owned())

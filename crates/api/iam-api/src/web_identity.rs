@@ -11,12 +11,10 @@ use s3_wire::xml::Writer;
 
 use crate::api::IamApi;
 use crate::attributes::{Attributes, SessionContext};
-use crate::call::{Call, CallContext};
+use crate::call::{Attempt, Call, CallContext, Subject};
 use crate::error::{CallError, Result};
 use crate::external;
-use crate::session::{
-    check_duration, find_role, role_arn, session_name, token_size_min, write_credential, write_role_user,
-};
+use crate::session::{check_duration, role_arn, session_name, token_size_min, write_credential, write_role_user};
 
 /// The default duration of a session from AssumeRoleWithWebIdentity.
 const SECONDS: u32 = 3600;
@@ -31,22 +29,23 @@ const TAGS: &str = "https://aws.amazon.com/tags";
 const SOURCE_IDENTITY: &str = "https://aws.amazon.com/source_identity";
 
 /// Handles AssumeRoleWithWebIdentity. The request is unsigned, and the token authenticates the caller.
-pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Result<()> {
+pub(crate) async fn assume_role(call: &Attempt<'_>, document: &mut Writer) -> Result<()> {
     let parameters = &call.parameters;
     if let Some(provider) = call.api.logins.oidc.as_ref().filter(|_| role_arn(call).is_none()) {
+        let call = &call.permit(Action::AssumeRoleWithWebIdentity, Subject::Oneself).await?;
         return external::by_claim(call, provider, document).await;
     }
     let arn = parameters.required("RoleArn")?;
     let session_name = session_name(call)?;
     let token = Token::parse(parameters.required("WebIdentityToken")?)?;
-    let (account, role) = find_role(call, Action::AssumeRoleWithWebIdentity, arn).await?;
-    let provider = trusted_provider(call, &account, &token.claims).await?;
+    let (account, role) = call.find_role(Action::AssumeRoleWithWebIdentity, arn).await?;
+    let provider = call.trusted_provider(&account, &token.claims).await?;
     call.api.issuers.verify(&provider.url, &token).await?;
     let audience = check_claims(call.api, &provider.client_ids, &token.claims)?;
     let subject = token.claims.text("sub").ok_or_else(|| CallError::bad_web_token("The token has no subject."))?;
     let attributes = signed_attributes(&token.claims)?;
     attributes.check()?;
-    check_trust(call, &role, &provider, &token.claims, &audience, &attributes)?;
+    let call = &check_trust(call, &role, &provider, &token.claims, &audience, &attributes)?;
     let seconds = check_duration(parameters.number("DurationSeconds")?.unwrap_or(SECONDS), role.session_seconds_max)?;
     let request = SessionRequest {
         subject: SessionSubject::Role { account, name: role.name.clone(), session_name: session_name.clone() },
@@ -72,18 +71,6 @@ pub(crate) async fn assume_role(call: &Call<'_>, document: &mut Writer) -> Resul
     }
     document.value("SessionTokenSize", credential.token.len());
     Ok(())
-}
-
-/// Looks up the provider in the role's account by the token's `iss` claim, which has not been verified yet.
-async fn trusted_provider(call: &Call<'_>, account: &str, claims: &Claims) -> Result<Provider> {
-    let issuer = claims.text("iss").ok_or_else(|| CallError::bad_web_token("The token has no issuer."))?;
-    match call.directory().providers().find_by_issuer(account.to_owned(), issuer.to_owned()).await {
-        Ok(provider) => Ok(provider),
-        Err(identity::Error::NoSuchEntity { .. }) => {
-            Err(CallError::bad_web_token(format!("No OpenIDConnect provider found in your account for {issuer}")))
-        }
-        Err(error) => Err(error.into()),
-    }
 }
 
 /// Checks the token's validity period, and that its audience or its authorized party (`azp`) is one of `client_ids`.
@@ -129,28 +116,26 @@ fn session_tags(tags: &serde_json::Value) -> Result<BTreeMap<String, String>> {
 }
 
 /// Checks that the role's trust policy allows the provider's user to assume the role.
-fn check_trust(
-    call: &Call<'_>,
+fn check_trust<'a>(
+    call: &'a Attempt<'_>,
     role: &Role,
     provider: &Provider,
     claims: &Claims,
     audience: &str,
     attributes: &Attributes,
-) -> Result<()> {
+) -> Result<Call<'a>> {
     let trust = Policy::of_role(&role.trust).map_err(identity::Error::from)?;
     let principal = Principal::federated(&provider.arn, claims.text("sub").unwrap_or_default());
     let address = provider.arn.split_once(":oidc-provider/").map_or("", |(_, address)| address);
     let context = ClaimsContext { call: call.context(&role.tags), claims, audience, address };
     let context = SessionContext { call: context, attributes };
-    for action in attributes.actions(Action::AssumeRoleWithWebIdentity) {
+    call.permit_role(attributes.actions(Action::AssumeRoleWithWebIdentity), |action| {
         let request =
             AccessRequest { principal: &principal, action, resource: Resource::Arn(&role.arn), context: &context };
         let resource = ResourcePolicies::of_role("", &trust);
-        let permit = authorize(&request.into(), &IdentityPolicies::default(), Some(&resource))
-            .map_err(|_| CallError::denied(format!("Not authorized to perform {}", action.name())))?;
-        call.trail.permit(&permit);
-    }
-    Ok(())
+        authorize(&request.into(), &IdentityPolicies::default(), Some(&resource))
+            .map_err(|_| CallError::denied(format!("Not authorized to perform {}", action.name())))
+    })
 }
 
 /// A condition context for trust policies, which adds the token's claims as keys of the form `issuer:claim`.
