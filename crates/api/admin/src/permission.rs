@@ -94,7 +94,12 @@ impl Caller {
     }
 
     pub(crate) fn may(&self, action: Action) -> bool {
-        self.administrator().authorize(action.into(), &[], &Trail::default()).is_ok()
+        self.permit(action).is_some()
+    }
+
+    /// Authorizes `action` without an entry in the audit event.
+    pub(crate) fn permit(&self, action: Action) -> Option<Permit> {
+        self.administrator().authorize(action.into(), &[], &Trail::default()).ok()
     }
 
     /// Fails with a message that names the permission, unless the caller has it.

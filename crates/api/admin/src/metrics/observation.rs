@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster::{Health, HealthStatus, MetadataReport, Overview, PrefetchCounts, UnreadableObjects};
-use env::{Clock, Env, ProcessUsage};
+use env::{Env, ProcessUsage};
 use store::bucket::{Bucket, Usage};
 use store::{BundleReport, Freshness, RewriteReport, Status};
 use tokio::sync::watch;
@@ -94,10 +94,6 @@ pub(super) struct Observer {
 impl Observer {
     pub(super) fn new(env: Env, state: AdminState) -> Self {
         Self { env, state, latest: Arc::default(), warnings: Arc::default(), is_counting: Arc::default() }
-    }
-
-    pub(super) fn clock(&self) -> &dyn Clock {
-        self.env.clock.as_ref()
     }
 
     /// Samples the current state of the node and the cluster.

@@ -8,13 +8,16 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use env::Env;
+use http::Extensions;
 use http::header::AUTHORIZATION;
-use http::{Extensions, HeaderMap};
-use iam::{Action, Credential};
+use http::request::Parts;
+use iam::{Action, Credential, Permit, Principal, authorize_exempt};
 use identity::Directory;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 
+use super::routes::MetricsAccess;
 use crate::local::Local;
 use crate::permission::Caller;
 
@@ -78,29 +81,35 @@ fn subject(token: &str) -> Option<String> {
     Some(serde_json::from_slice::<Claims>(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?.sub)
 }
 
-/// Authorizes access to bucket names in metrics.
-#[derive(Clone)]
+/// Authorizes access to the metrics pages.
 pub(super) struct Readers {
-    pub(super) directory: Arc<Directory>,
+    env: Env,
+    directory: Arc<Directory>,
     /// Recognizes local clients, which need no metrics token. With `None`, every client needs a token.
-    pub(super) local: Option<Local>,
+    local: Option<Local>,
 }
 
 impl Readers {
-    /// Returns whether the sender of a request may see bucket names at `now`, in seconds since the Unix epoch.
-    pub(super) async fn may_see_names(&self, headers: &HeaderMap, extensions: &Extensions, now: f64) -> bool {
+    pub(super) fn new(env: Env, directory: Arc<Directory>, local: Option<Local>) -> Self {
+        Self { env, directory, local }
+    }
+
+    /// Authorizes a request for a page. No policy applies to a public page, or to a local client without a token.
+    pub(super) async fn permit(&self, access: MetricsAccess, head: &Parts) -> Option<Permit> {
+        let Parts { headers, extensions, .. } = head;
+        let exempt = || authorize_exempt(&Principal::anonymous(), Action::AdminPrometheus);
         let token = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         match token.and_then(|token| token.strip_prefix("Bearer ")) {
-            Some(token) => self
-                .bearer(token.trim(), extensions, now)
-                .await
-                .is_some_and(|caller| caller.may(Action::AdminPrometheus)),
-            None => self.local.as_ref().is_some_and(|local| local.is_local(headers, extensions)),
+            _ if access == MetricsAccess::Public => Some(exempt()),
+            Some(token) => self.bearer(token.trim(), extensions).await?.permit(Action::AdminPrometheus),
+            None => self.local.as_ref()?.is_local(headers, extensions).then(exempt),
         }
     }
 
     /// Returns the owner of the access key that has signed `token`, if the token is valid.
-    async fn bearer(&self, token: &str, extensions: &Extensions, now: f64) -> Option<Caller> {
+    async fn bearer(&self, token: &str, extensions: &Extensions) -> Option<Caller> {
+        #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
+        let now = self.env.clock.now().0 as f64 / 1000.0;
         let known = self.directory.find(&subject(token)?, None).await.ok()?.known;
         Caller::new(known, extensions).filter(|caller| is_valid(token, &caller.known.credential, now))
     }

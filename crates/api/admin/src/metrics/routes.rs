@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use admission::Gate;
 use axum::Router;
-use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
+use axum::routing::{MethodRouter, get};
 use env::Env;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
+use http::request::Parts;
+use iam::Guarded;
 
 use super::observation::{Observation, Observer};
 use super::reader::Readers;
@@ -20,7 +21,7 @@ use crate::api::{AdminState, open_routes};
 use crate::health_routes;
 use crate::local::{Local, local_routes};
 
-/// Who may read MinIO's metrics pages.
+/// Who may read a metrics page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricsAccess {
     /// Remote clients need a token for bucket names, and for any page at the S3 address.
@@ -29,28 +30,24 @@ pub enum MetricsAccess {
     Public,
 }
 
-impl MetricsAccess {
-    fn protect(self, routes: Router<Arc<Pages>>, pages: &Arc<Pages>) -> Router<Arc<Pages>> {
-        match self {
-            Self::Token => routes.layer(from_fn_with_state(pages.clone(), guard)),
-            Self::Public => routes,
-        }
-    }
+/// The state of the metrics routers.
+struct Endpoint {
+    readers: Readers,
+    pages: Guarded<Arc<Pages>>,
 }
 
-/// The shared state of the metrics endpoints.
-#[derive(Clone)]
+/// The sources of the metrics pages.
 struct Pages {
     metrics: Metrics,
     gate: Arc<Gate>,
     observer: Observer,
-    readers: Readers,
 }
 
-impl Pages {
+impl Endpoint {
     fn new(env: Env, metrics: Metrics, state: AdminState, local: Option<Local>) -> Arc<Self> {
-        let readers = Readers { directory: state.directory.clone(), local };
-        Arc::new(Self { metrics, gate: state.gate.clone(), observer: Observer::new(env, state), readers })
+        let readers = Readers::new(env.clone(), state.directory.clone(), local);
+        let pages = Pages { metrics, gate: state.gate.clone(), observer: Observer::new(env, state) };
+        Arc::new(Self { readers, pages: Guarded::new(Arc::new(pages)) })
     }
 }
 
@@ -58,43 +55,47 @@ impl Pages {
 /// Bucket names and access key IDs are served only to local clients and to clients with a token.
 pub fn admin_routes(env: Env, metrics: Metrics, state: AdminState, local: Local, access: MetricsAccess) -> Router {
     let health = health_routes(&state.cluster);
-    let pages = Pages::new(env, metrics, state, Some(local.clone()));
-    let names = Router::new().route("/metrics/buckets", get(buckets)).layer(from_fn_with_state(pages.clone(), guard));
-    let names = names.merge(access.protect(minio_buckets(), &pages));
-    let open = Router::new().route("/metrics", get(node)).merge(minio_open());
-    health.merge(open.merge(names).with_state(pages)).merge(open_routes::<()>()).merge(local_routes(local))
+    let pages = minio_totals(MetricsAccess::Public)
+        .merge(minio_buckets(access))
+        .route("/metrics", guard(MetricsAccess::Public, node))
+        .route("/metrics/buckets", guard(MetricsAccess::Token, buckets))
+        .with_state(Endpoint::new(env, metrics, state, Some(local.clone())));
+    health.merge(pages).merge(open_routes::<()>()).merge(local_routes(local))
 }
 
 /// Returns MinIO's metrics routes for the S3 address. `access` applies to all of them, because that address is public.
 pub fn minio_routes(env: Env, metrics: Metrics, state: AdminState, access: MetricsAccess) -> Router {
-    let pages = Pages::new(env, metrics, state, None);
-    access.protect(minio_open().merge(minio_buckets()), &pages).with_state(pages)
+    minio_totals(access).merge(minio_buckets(access)).with_state(Endpoint::new(env, metrics, state, None))
 }
 
-fn minio_open() -> Router<Arc<Pages>> {
-    let routes = Router::new().route("/minio/v2/metrics/cluster", get(minio_cluster));
-    routes.route("/minio/v2/metrics/node", get(minio_node))
+fn minio_totals(access: MetricsAccess) -> Router<Arc<Endpoint>> {
+    let routes = Router::new().route("/minio/v2/metrics/cluster", guard(access, minio_cluster));
+    routes.route("/minio/v2/metrics/node", guard(access, minio_node))
 }
 
-fn minio_buckets() -> Router<Arc<Pages>> {
-    Router::new().route("/minio/v2/metrics/bucket", get(minio_bucket))
+fn minio_buckets(access: MetricsAccess) -> Router<Arc<Endpoint>> {
+    Router::new().route("/minio/v2/metrics/bucket", guard(access, minio_bucket))
 }
 
-/// Rejects metrics requests that are not authorized to see bucket names.
-async fn guard(State(pages): State<Arc<Pages>>, request: Request, next: Next) -> Response {
-    #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
-    let now = pages.observer.clock().now().0 as f64 / 1000.0;
-    let (head, body) = request.into_parts();
-    if pages.readers.may_see_names(&head.headers, &head.extensions, now).await {
-        return next.run(Request::from_parts(head, body)).await;
-    }
+/// Returns a route that runs `render` only for the clients that `access` admits.
+fn guard<F>(access: MetricsAccess, render: fn(Arc<Pages>) -> F) -> MethodRouter<Arc<Endpoint>>
+where
+    F: Future<Output = Response> + Send + 'static,
+{
+    get(move |State(endpoint): State<Arc<Endpoint>>, head: Parts| async move {
+        let Some(permit) = endpoint.readers.permit(access, &head).await else { return refusal() };
+        render(endpoint.pages.open(&permit).clone()).await
+    })
+}
+
+fn refusal() -> Response {
     let reason = "these metrics require a token: create one with `stonecrop admin metrics-token`, and configure \
                   Prometheus with `authorization: {credentials: TOKEN}`. The access key of the token needs the \
                   permission admin:Prometheus\n";
     (StatusCode::FORBIDDEN, reason).into_response()
 }
 
-async fn node(State(pages): State<Arc<Pages>>) -> Response {
+async fn node(pages: Arc<Pages>) -> Response {
     let seen = pages.observer.look().await;
     // The recorder of the process exports every counter, so these must not be set in the recorder of this page.
     metrics::counter!("stonecrop_metadata_slow_reads_total").absolute(seen.prefetch.slow_reads);
@@ -108,7 +109,7 @@ async fn node(State(pages): State<Arc<Pages>>) -> Response {
     page(now + &pages.metrics.render())
 }
 
-async fn buckets(State(pages): State<Arc<Pages>>) -> Response {
+async fn buckets(pages: Arc<Pages>) -> Response {
     let seen = pages.observer.look().await;
     let now = text_of(catalogue::describe, || {
         if let Some(holdings) = &seen.holdings {
@@ -119,7 +120,7 @@ async fn buckets(State(pages): State<Arc<Pages>>) -> Response {
     page(now + &pages.metrics.render_buckets())
 }
 
-async fn minio_cluster(State(pages): State<Arc<Pages>>) -> Response {
+async fn minio_cluster(pages: Arc<Pages>) -> Response {
     minio_page(&pages, |seen, counted| {
         minio::set_cluster(seen);
         minio::set_node(seen, counted);
@@ -127,11 +128,11 @@ async fn minio_cluster(State(pages): State<Arc<Pages>>) -> Response {
     .await
 }
 
-async fn minio_node(State(pages): State<Arc<Pages>>) -> Response {
+async fn minio_node(pages: Arc<Pages>) -> Response {
     minio_page(&pages, minio::set_node).await
 }
 
-async fn minio_bucket(State(pages): State<Arc<Pages>>) -> Response {
+async fn minio_bucket(pages: Arc<Pages>) -> Response {
     let (seen, counted) = (pages.observer.look().await, pages.metrics.render_buckets());
     page(text_of(|| {}, || minio::set_buckets(&seen, &counted)))
 }
