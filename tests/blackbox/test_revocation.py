@@ -44,7 +44,9 @@ class Row:
         self.bucket("PUT", "")
         self.bucket("PUT", "/docs/file", CONTENT)
         self.bucket("PUT", "/index.html", CONTENT)
-        self.bucket("PUT", "?website", b"<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument></WebsiteConfiguration>")
+        self.bucket(
+            "PUT", "?website", b"<WebsiteConfiguration><IndexDocument><Suffix>index.html</Suffix></IndexDocument></WebsiteConfiguration>"
+        )
         self.bucket("DELETE", "?publicAccessBlock")
         self.bucket("PUT", "?policy", policy(allow("s3:GetObject", f"arn:aws:s3:::{name}/index.html", Principal="*")).encode())
         lake = Warehouse(world.first, name)
@@ -127,7 +129,9 @@ def test_every_entrance_has_a_column():
 
 def test_every_change_reaches_every_entrance_on_both_nodes(make_server, tmp_path):
     nodes = start_nodes(make_server, 2, {"STONECROP_WEBSITE_DOMAIN": WEBSITE_DOMAIN})
-    world = types.SimpleNamespace(first=nodes[0], root=Keys(ACCESS_KEY, SECRET_KEY), commands=Commands(tmp_path, nodes[0].endpoint), roles={})
+    world = types.SimpleNamespace(
+        first=nodes[0], root=Keys(ACCESS_KEY, SECRET_KEY), commands=Commands(tmp_path, nodes[0].endpoint), roles={}
+    )
     world.iam = lambda action, **parameters: call_iam(world.first, world.root, action, **parameters).checked()
     [world.root_arn] = fields(world.iam("GetUser"), "Arn")
     for name in ("first", "second"):
@@ -194,6 +198,19 @@ def test_a_role_session_ends_when_its_caller_fails_a_condition_of_the_trust(make
         for value in (own, "another"):
             call_iam(server, root, "UpdateAssumeRolePolicy", RoleName="web", PolicyDocument=trusting(key, value)).checked()
             assert (call_iam(server, session, "GetCallerIdentity").status == 200) == (value == own), key
+
+
+def test_a_root_key_that_expires_obtains_no_secret(make_server):
+    server, root = make_server().start(), Keys(ACCESS_KEY, SECRET_KEY)
+    for more, is_refused in [({}, False), ({"DurationSeconds": 3600}, True)]:
+        keys = new_keys(call_iam(server, root, "CreateAccessKey", **more))
+        assert call(admin_address(server), keys, "GET", "/admin/v2/certificates").status == 200
+        for response in [
+            call(server, keys, "POST", "/?stonecrop-cluster="),
+            call(server, keys, "GET", "/?stonecrop-sites="),
+            call(admin_address(server), keys, "POST", "/admin/v2/join-tokens"),
+        ]:
+            assert (response.status == 403) == is_refused, response.body
 
 
 def test_the_other_keys_of_root_are_listed_and_deleted(make_server, tmp_path):

@@ -70,7 +70,7 @@ impl Caller {
         Ok(())
     }
 
-    /// Returns whether the caller is the operator: the root user of the root account, with a long-term key. Sessions
+    /// Returns whether the caller is the operator: the root user of the root account, with a permanent key. Sessions
     /// and keys with their own policy are excluded, because they must not obtain the secrets in sites and backups.
     pub(crate) fn is_operator(&self) -> bool {
         self.known.as_deref().is_some_and(Known::is_cluster_root)
@@ -84,7 +84,7 @@ impl Caller {
 
     /// Returns `AccessDenied` unless the caller is the operator.
     pub(crate) fn require_operator(&self) -> Result<()> {
-        let message = "This operation requires the root user of the cluster. Temporary credentials are not accepted.";
+        let message = "This operation requires the root user of the cluster. Credentials that expire are not accepted.";
         if self.is_operator() { Ok(()) } else { Err(Error::with_message(ErrorCode::AccessDenied, message)) }
     }
 

@@ -125,10 +125,15 @@ impl Known {
         self.credential.account == Account::root()
     }
 
-    /// Returns whether the caller is the root user of the cluster's own account, with a long-term key that has no
-    /// policy. Only this caller may obtain the cluster's secrets, which outlast every session and restriction.
+    /// Returns whether the caller is the root user of the cluster's own account, with a permanent key that has no
+    /// policy. Only this caller may obtain the cluster's secrets, which outlast every expiry and restriction.
     pub fn is_cluster_root(&self) -> bool {
-        self.principal.is_root() && self.is_of_cluster_account() && !self.is_restricted() && !self.is_temporary()
+        self.principal.is_root() && self.is_of_cluster_account() && !self.is_restricted() && self.is_permanent()
+    }
+
+    /// Returns whether the credentials are a long-term access key without an expiry time.
+    pub fn is_permanent(&self) -> bool {
+        !self.is_temporary() && self.expires.is_none()
     }
 
     /// Returns whether a policy of the user, its groups or the role is in MinIO's dialect.
