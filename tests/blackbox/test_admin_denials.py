@@ -89,6 +89,19 @@ REFUSED = [
     (deny("admin:CreateUser"), iam("CreateUser", UserName="new", PermissionsBoundary=READONLY)),
     (deny("admin:EnableUser"), iam("UpdateUser", UserName="ann", Status="Active", NewPath="")),
     (deny("admin:EnableGroup"), iam("UpdateGroup", GroupName="team", Status="Active", NewGroupName="")),
+    (deny("admin:DisableUser"), iam("UpdateUser", UserName="ann", Status="Inactive")),
+    (deny("admin:DisableUser"), iam("UpdateAccessKey", UserName="ann", AccessKeyId="ann", Status="Inactive")),
+    (deny("admin:DisableUser", ANN), minio("PUT", "set-user-status?accessKey=ann&status=disabled")),
+    (deny("admin:DisableUser"), encrypted("PUT", "add-user?accessKey=ann", secretKey=SECRET, status="disabled")),
+    (deny("admin:DisableGroup"), iam("UpdateGroup", GroupName="team", Status="Inactive")),
+    (deny("admin:DisableGroup", TEAM), minio("PUT", "set-group-status?group=team&status=disabled")),
+    (deny("admin:DisableGroup"), members(groupStatus="disabled")),
+    (deny("admin:RemoveUserFromGroup"), iam("RemoveUserFromGroup", GroupName="team", UserName="ann")),
+    (deny("admin:RemoveUserFromGroup", TEAM), members(members=["ann"], isRemove=True)),
+    (deny("admin:KMSKeyStatus"), native("GET", "v2/master-key")),
+    (deny("admin:ListBatchJobs"), native("GET", "v2/shadows")),
+    (deny("admin:SiteReplicationInfo"), native("GET", "v2/replication")),
+    (deny("admin:GetBucketTarget"), native("GET", "v2/replication")),
     (deny("admin:CreatePolicy"), imported(policy={"document": DOCUMENT})),
     (deny("admin:AttachUserOrGroupPolicy"), iam("PutUserPolicy", UserName="ann", PolicyName="own", PolicyDocument=DOCUMENT)),
     (deny("admin:SetBucketQuota", KEPT), minio("PUT", "set-bucket-quota?bucket=kept", "{}")),
@@ -111,6 +124,14 @@ def test_a_deny_spares_other_targets(world):
     world.root.grant(world.desk, allow("admin:*"), deny("*", [KEPT, TEAM]), deny("iam:AttachUserPolicy", Condition=OF_RULES))
     assert native("PUT", "v2/buckets/other/quota", bytes=1)(world).status == 200
     assert minio("PUT", "set-user-or-group-policy?userOrGroup=ann&policyName=readonly%2Cwriteonly")(world).status == 200
+
+
+def test_disabling_needs_no_allow_of_its_own_and_its_deny_spares_enabling(world):
+    both = ["admin:EnableUser", "admin:EnableGroup"]
+    for denial, status in [({"Effect": "Deny", "NotAction": both, "Resource": "*"}, "disabled"), (deny("admin:Disable*"), "enabled")]:
+        world.root.grant(world.desk, allow(*both), denial)
+        for route in ("set-user-status?accessKey=ann", "set-group-status?group=team"):
+            assert minio("PUT", f"{route}&status={status}")(world).status == 200
 
 
 def test_a_body_without_field_names_is_refused(world):

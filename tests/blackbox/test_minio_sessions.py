@@ -61,7 +61,9 @@ def test_a_session_without_a_role_has_a_bounded_duration_and_no_tags(server):
         assert code(client.assume_role, RoleArn=mistyped, RoleSessionName="any") == "AccessDenied"
 
 
-@pytest.mark.parametrize(("fields", "status"), [("PolicyArns=", 200), ("PolicyArns=ARN", 400), ("PolicyArns.member.0.arn=ARN", 400), ("Policy=", 400)])
+@pytest.mark.parametrize(
+    ("fields", "status"), [("PolicyArns=", 200), ("PolicyArns=ARN", 400), ("PolicyArns.member.0.arn=ARN", 400), ("Policy=", 400)]
+)
 def test_a_malformed_restriction_gives_no_session(server, fields, status):
     form = f"Action=AssumeRole&Version=2011-06-15&{fields}".encode()
     headers = {"Content-Type": "application/x-www-form-urlencoded"}
@@ -127,6 +129,19 @@ def test_a_fixed_policy_applies_to_every_valid_token(make_server, provider):
         assert login(server, token) == "InvalidIdentityToken"
 
 
+def test_a_minio_policy_denies_a_long_login(make_server, provider):
+    server = start(make_server, provider)
+    long = {
+        "Effect": "Deny",
+        "Action": "sts:AssumeRoleWithWebIdentity",
+        "Condition": {"NumericGreaterThan": {"sts:DurationSeconds": "1800"}},
+    }
+    others = {"Effect": "Deny", "NotAction": "s3:*", "Resource": "arn:aws:s3:::*"}
+    assert Store(server.host).accepts_policy("brief", json.loads(policy(allow("s3:*", "arn:aws:s3:::*"), long, others)))
+    token = provider.token(policy="brief")
+    assert [login(server, token, DurationSeconds=1800), login(server, token)] == [True, "AccessDenied"]
+
+
 def test_a_minio_policy_sees_the_claims(make_server, provider):
     server = start(make_server, provider)
     own = allow("s3:*", "arn:aws:s3:::${jwt:preferred_username}-*", Condition={"ForAnyValue:StringEquals": {"jwt:groups": "staff"}})
@@ -140,7 +155,11 @@ def test_userinfo_supplies_the_claims_that_a_token_lacks(make_server, provider):
     server = start(make_server, provider, "--oidc-userinfo", "--oidc-policy-claim", "access.app.roles")
     full, reader = ({"app": {"roles": [name]}} for name in ("AmazonS3FullAccess", "AmazonS3ReadOnlyAccess"))
     token = provider.token()
-    provider.users = {"of-ann": {"sub": "ann", "access": full}, "of-bob": {"sub": "bob", "access": full}, token: {"sub": "ann", "access": reader}}
+    provider.users = {
+        "of-ann": {"sub": "ann", "access": full},
+        "of-bob": {"sub": "bob", "access": full},
+        token: {"sub": "ann", "access": reader},
+    }
     assert login(server, token, WebIdentityAccessToken="of-ann") is True
     assert login(server, token) is False
     assert login(server, provider.token(access=reader), WebIdentityAccessToken="of-ann") is False

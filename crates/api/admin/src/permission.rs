@@ -24,6 +24,8 @@ pub(crate) enum Permission {
     Signature,
     /// The caller's policies must allow one of these admin actions, and must not explicitly deny the first.
     AnyOf(&'static [Action]),
+    /// The caller's policies must allow the action, and must not explicitly deny MinIO's actions for the same data.
+    UnlessDenied(Action, &'static [Action]),
     /// The route reveals or replaces the root secret, so no policy can grant it.
     Root,
 }
@@ -74,6 +76,7 @@ impl fmt::Display for Permission {
             Self::AnyOf(actions) => {
                 formatter.write_str(&actions.iter().map(|action| action.name()).collect::<Vec<_>>().join(" or "))
             }
+            Self::UnlessDenied(action, _) => formatter.write_str(action.name()),
             Self::Root => formatter.write_str("unrestricted credentials of the cluster's root user"),
         }
     }
@@ -124,9 +127,15 @@ impl Caller {
                 Err(self.refuse(needed, "because it does not belong to the account root"))
             }
             Permission::Root if known.is_cluster_root() => self.authorize(Action::AdminConfigUpdate.into(), &[]),
-            Permission::Root if known.is_temporary() => Err(self
-                .refuse(needed, "because its credentials are temporary. Use a long-term access key of the root user")),
+            Permission::Root if !known.is_permanent() => Err(self.refuse(
+                needed,
+                "because its credentials expire. Use a long-term access key of the root user without an expiry",
+            )),
             Permission::Root | Permission::AnyOf([]) => Err(self.refuse(needed, "regardless of its policies")),
+            Permission::UnlessDenied(action, synonyms) => {
+                let target = bucket.map(|name| Target::bucket(action, name));
+                self.authorize(AdminRule { synonyms, ..action.into() }, target.as_slice())
+            }
             Permission::AnyOf([action, alternatives @ ..]) => {
                 let target = bucket.map(|name| Target::bucket(*action, name));
                 self.authorize(AdminRule { alternatives, ..(*action).into() }, target.as_slice())

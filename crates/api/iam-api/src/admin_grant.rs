@@ -8,8 +8,10 @@ use std::fmt;
 
 use iam::partial::{Scope, always_denies_synonym, may_allow};
 use iam::{AccessRequest, Action, IdentityPolicies, Resource, authorize};
+use identity::Status;
 
 use crate::call::Attempt;
+use crate::extension::status;
 
 const ATTACH: &[Action] = &[Action::AdminAttachUserOrGroupPolicy, Action::AdminUpdatePolicyAssociation];
 const DELETE_VERSION: &[Action] = &[Action::AdminDeletePolicy, Action::AdminCreatePolicy];
@@ -29,7 +31,8 @@ impl AdminGrant {
 
     /// Returns the admin actions whose explicit deny refuses `call`.
     pub(crate) fn synonyms(call: &Attempt<'_>) -> impl Iterator<Item = Action> {
-        Self::of_effect(call).into_iter().flat_map(Self::deniable)
+        let narrower = call.parameters.action().ok().and_then(|name| narrower_action(call, name));
+        Self::of_effect(call).into_iter().flat_map(Self::deniable).chain(narrower)
     }
 
     /// Returns whether the caller may hold a grant for some request with the action `name`.
@@ -46,6 +49,7 @@ impl AdminGrant {
         };
         let refuses = |grant: Self| grant.deniable().any(is_denied);
         Self::of_action(call, name).is_some_and(refuses) && Self::of_user_secret(name).is_none_or(refuses)
+            || narrower_action(call, name).is_some_and(is_denied)
     }
 
     fn deniable(self) -> impl Iterator<Item = Action> {
@@ -133,6 +137,18 @@ impl fmt::Display for AdminGrant {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names: Vec<_> = self.0.iter().filter_map(|choice| choice.first()).map(|action| action.name()).collect();
         formatter.write_str(&names.join(" and "))
+    }
+}
+
+/// Returns the admin action that names the exact effect of the request `name`, where MinIO requires a wider one.
+fn narrower_action(call: &Attempt<'_>, name: &str) -> Option<Action> {
+    let disables = matches!(status(call), Ok(Some(Status::Disabled)));
+    match name {
+        "UpdateUser" if disables => Some(Action::AdminDisableUser),
+        "UpdateAccessKey" if disables && is_about_user_secret(call) => Some(Action::AdminDisableUser),
+        "UpdateGroup" if disables => Some(Action::AdminDisableGroup),
+        "RemoveUserFromGroup" => Some(Action::AdminRemoveUserFromGroup),
+        _ => None,
     }
 }
 

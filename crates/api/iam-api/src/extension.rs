@@ -4,11 +4,11 @@ use iam::{Policy, PolicyError};
 use identity::{Dialect, PolicyText, Status};
 use s3_wire::xml::Writer;
 
-use crate::call::Call;
+use crate::call::{Attempt, Call};
 use crate::error::{CallError, Result};
 
 /// Parses the parameter `Status`.
-pub(crate) fn status(call: &Call<'_>) -> Result<Option<Status>> {
+pub(crate) fn status(call: &Attempt<'_>) -> Result<Option<Status>> {
     call.parameters.word("Status", &[("Active", Status::Enabled), ("Inactive", Status::Disabled)])
 }
 

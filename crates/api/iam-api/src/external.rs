@@ -8,8 +8,10 @@ use std::time::Duration;
 
 use env::UnixMillis;
 use http::header::HOST;
-use iam::condition::jwt_claims;
-use iam::{Account, Action, Principal, authorize_exempt};
+use iam::condition::{ConditionKey, Context, Value, Values, jwt_claims};
+use iam::{
+    AccessRequest, Account, Action, Effect, Grant, IdentityPolicies, Principal, Resource, authorize, authorize_exempt,
+};
 use identity::{Directory, SessionRequest, SessionSubject, TemporaryCredential};
 use oidc::{Policies, Registration, RelyingParty, Token};
 use s3_wire::xml::Writer;
@@ -69,7 +71,9 @@ pub(crate) async fn by_claim(call: &Call<'_>, provider: &RelyingParty, document:
     // The web identity token may itself be an access token.
     let access_token = call.parameters.optional("WebIdentityAccessToken").unwrap_or(text);
     let WebIdentity { user, lacking, subject, audience, .. } = verify(call.api, provider, text, access_token).await?;
-    begin(call, user, lacking, document).await?;
+    let credential = begin(call, user, lacking).await?;
+    check_login(call.directory(), &credential, seconds(call)?.into()).await?;
+    write_credential(call, document, &credential);
     document.text("SubjectFromWebIdentityToken", &subject);
     document.text("Provider", &provider.registration().issuer);
     document.text("Audience", &audience);
@@ -85,8 +89,38 @@ pub(crate) async fn by_bearer(api: &IamApi, text: &str) -> Result<TemporaryCrede
         .ok_or_else(|| CallError::bad_web_token("No OpenID Connect provider is configured."))?;
     let WebIdentity { user, lacking, expires, .. } = verify(api, provider, text, text).await?;
     let permit = authorize_exempt(&Principal::anonymous(), Action::AssumeRoleWithWebIdentity);
-    start(api.directory.open(&permit), SessionRequest { ends_by: expires, ..user.into_request(SECONDS_MAX) }, lacking)
-        .await
+    let directory = api.directory.open(&permit);
+    let request = SessionRequest { ends_by: expires, ..user.into_request(SECONDS_MAX) };
+    let credential = start(directory, request, lacking).await?;
+    let seconds = credential.expires.0.saturating_sub(api.env.clock.now().0) / 1000;
+    check_login(directory, &credential, seconds.try_into().unwrap_or(i64::MAX)).await?;
+    Ok(credential)
+}
+
+/// Refuses a new session if one of its MinIO policies denies the login. At Amazon, only a trust policy can deny it.
+async fn check_login(directory: &Directory, credential: &TemporaryCredential, seconds: i64) -> Result<()> {
+    let known = directory.find(&credential.access_key, Some(&credential.token)).await?.known;
+    let granted = Vec::from_iter(known.policies.as_identity().granted.iter().filter(|own| own.is_minio()).cloned());
+    let request = AccessRequest {
+        principal: &known.principal,
+        action: Action::AssumeRoleWithWebIdentity,
+        resource: Resource::Arn("*"),
+        context: &SessionSeconds(seconds),
+    };
+    let policies = IdentityPolicies { granted: &granted, ..IdentityPolicies::default() };
+    authorize(&Effect { grant: Grant::Implicit, ..request.into() }, &policies, None).map(drop).map_err(|_| {
+        CallError::denied(format!("A policy denies sts:AssumeRoleWithWebIdentity for a session of {seconds} seconds."))
+    })
+}
+
+/// The value of `sts:DurationSeconds`, which is the only condition key that MinIO accepts for a login.
+struct SessionSeconds(i64);
+
+impl Context for SessionSeconds {
+    fn values(&self, key: &ConditionKey) -> Values<'_> {
+        let is_duration = *key == ConditionKey::parse("sts:DurationSeconds");
+        if is_duration { Values::One(Value::Number(self.0)) } else { Values::Missing }
+    }
 }
 
 async fn verify(api: &IamApi, provider: &RelyingParty, text: &str, access_token: &str) -> Result<WebIdentity> {
@@ -132,21 +166,24 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
         ("groups", user.group_dns),
     ];
     let claims = claims.map(|(name, values)| (name.to_owned(), values)).into();
-    begin(call, ExternalUser { name, policies: user.groups, claims }, lacking, document).await
+    write_credential(call, document, &begin(call, ExternalUser { name, policies: user.groups, claims }, lacking).await?);
+    Ok(())
 }
 
-/// Starts a session for an OIDC or LDAP user and writes its credentials. If none of the user's policies exists, denies
+/// Starts a session for an OIDC or LDAP user. If none of the user's policies exists, denies
 /// the request with the message `lacking`.
-async fn begin(call: &Call<'_>, user: ExternalUser, lacking: String, document: &mut Writer) -> Result<()> {
+async fn begin(call: &Call<'_>, user: ExternalUser, lacking: String) -> Result<TemporaryCredential> {
     call.parameters.refuse(&["PolicyArns"])?;
-    let seconds = check_duration(call.parameters.number("DurationSeconds")?.unwrap_or(SECONDS), SECONDS_MAX)?;
     let request = SessionRequest {
         policy: call.parameters.owned("Policy"),
         token_size_min: token_size_min(call)?,
-        ..user.into_request(seconds)
+        ..user.into_request(seconds(call)?)
     };
-    write_credential(call, document, &start(call.directory(), request, lacking).await?);
-    Ok(())
+    start(call.directory(), request, lacking).await
+}
+
+fn seconds(call: &Call<'_>) -> Result<u32> {
+    check_duration(call.parameters.number("DurationSeconds")?.unwrap_or(SECONDS), SECONDS_MAX)
 }
 
 async fn start(directory: &Directory, request: SessionRequest, lacking: String) -> Result<TemporaryCredential> {

@@ -1,6 +1,6 @@
 //! The routes for groups.
 
-use iam::Action;
+use iam::{Action, AdminRule, Grant};
 use identity::minio::Intent;
 use serde::Deserialize;
 use serde_json::json;
@@ -8,6 +8,14 @@ use serde_json::json;
 use crate::api::Reply;
 use crate::call::{Call, list_or_null, parse_status, time};
 use crate::error::{Error, Result};
+
+/// MinIO requires `admin:EnableGroup` for both directions.
+const DISABLING: AdminRule<'static> = AdminRule {
+    action: Action::AdminEnableGroup,
+    alternatives: &[],
+    synonyms: &[Action::AdminDisableGroup],
+    grant: Grant::Explicit,
+};
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
@@ -26,7 +34,7 @@ pub(crate) async fn update_members(call: &Call<'_>) -> Result<Reply> {
     // Some SDKs send `enabled` with each change, and MinIO does not enable a group for it.
     let status = group_status.as_deref().map(parse_status).transpose()?.filter(|status| !status.is_enabled());
     if status.is_some() {
-        call.require(Action::AdminEnableGroup)?.on(Intent::Group(Action::UpdateGroup, group.clone())).await?;
+        call.require(DISABLING)?.on(Intent::Group(Action::UpdateGroup, group.clone())).await?;
     }
     let changed = match (is_remove, members.is_empty()) {
         (false, _) => {
@@ -70,10 +78,11 @@ pub(crate) async fn list(call: &Call<'_>) -> Result<Reply> {
 }
 
 pub(crate) async fn set_status(call: &Call<'_>) -> Result<Reply> {
-    let permit =
-        call.require(Action::AdminEnableGroup)?.on(Intent::Group(Action::UpdateGroup, call.required("group")?)).await?;
-    call.identities(&permit)
-        .set_group_status(call.required("group")?, parse_status(&call.required("status")?)?)
-        .await?;
+    let candidate = call.require(Action::AdminEnableGroup)?;
+    let group = call.required("group")?;
+    let status = parse_status(&call.required("status")?)?;
+    let candidate = if status.is_enabled() { candidate } else { call.require(DISABLING)? };
+    let permit = candidate.on(Intent::Group(Action::UpdateGroup, group.clone())).await?;
+    call.identities(&permit).set_group_status(group, status).await?;
     Ok(Reply::Empty)
 }

@@ -3,6 +3,7 @@
 
 use iam::condition::{ConditionKey, Context, Value, Values};
 use iam::{AccessRequest, Action, AdminRule, Administrator, Effect, Grant, Permit, Resource, Target, Trail, authorize};
+use identity::Status;
 use identity::minio::Intent;
 
 use crate::call::Call;
@@ -12,7 +13,7 @@ use crate::error::{Error, Result};
 #[must_use]
 pub(crate) struct Candidate<'a> {
     call: &'a Call<'a>,
-    rule: AdminRule<'static>,
+    rule: AdminRule<'a>,
     /// The lifetime that the request gives to a key.
     seconds: Option<i64>,
 }
@@ -20,7 +21,20 @@ pub(crate) struct Candidate<'a> {
 impl Candidate<'_> {
     /// Authorizes a request about identities.
     pub(crate) async fn on(self, intent: Intent) -> Result<Permit> {
-        self.decide(&self.call.api.resolver.targets(intent).await?, &self.call.request.trail)
+        let disables =
+            matches!(intent, Intent::PutUser(_, Status::Disabled) | Intent::SetUserStatus(_, Status::Disabled));
+        let targets = self.call.api.resolver.targets(intent).await?;
+        let of_target = |target: &Target| match target.action {
+            Action::UpdateUser if disables => Some(Action::AdminDisableUser),
+            Action::UpdateUser => Some(Action::AdminEnableUser),
+            Action::RemoveUserFromGroup => Some(Action::AdminRemoveUserFromGroup),
+            _ => None,
+        };
+        let mut synonyms = Vec::from_iter(targets.iter().filter_map(of_target));
+        synonyms.dedup();
+        synonyms.extend(self.rule.synonyms);
+        let rule = AdminRule { synonyms: &synonyms, ..self.rule };
+        Candidate { rule, ..self }.decide(&targets, &self.call.request.trail)
     }
 
     /// Authorizes a request about one bucket.
@@ -133,7 +147,7 @@ impl Call<'_> {
     /// export all secrets, which no admin action allows.
     pub(crate) fn protect_root(&self, name: &str) -> Result<()> {
         if name == self.root_name() && !self.request.caller.is_cluster_root() {
-            return Err(Error::denied("Only the root user can create or change the keys of the root user."));
+            return Err(Error::denied("Only a permanent root key can create or change the keys of the root user."));
         }
         Ok(())
     }

@@ -28,6 +28,10 @@ impl AdminContext {
         let (now, region) = (frontend.env.clock.now(), frontend.config.region.clone());
         Self { remote, now, region, user_agent: header(USER_AGENT), referer: header(REFERER) }
     }
+
+    pub(crate) fn region(&self) -> &str {
+        &self.region
+    }
 }
 
 impl Context for AdminContext {

@@ -47,7 +47,7 @@ use utoipa::openapi::{Content, Ref, RefOr, Response, ResponseBuilder};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::permission::Permission::{AnyOf, Root, Signature};
+use crate::permission::Permission::{AnyOf, Root, Signature, UnlessDenied};
 use crate::refused::{Refused, in_json, name_missing};
 pub(crate) use sent::Sent;
 
@@ -123,7 +123,7 @@ fn documented() -> OpenApiRouter<Guarded<AdminState>> {
         (routes!(jobs::list_jobs), AnyOf(&[Action::AdminServerInfo])),
         (routes!(cluster::upgrade), AnyOf(&[Action::AdminServerInfo, Action::AdminServerUpdate])),
         (routes!(cluster::finish_upgrade), AnyOf(&[Action::AdminServerUpdate])),
-        (routes!(master_key::master_key_status), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(master_key::master_key_status), UnlessDenied(Action::AdminServerInfo, &[Action::AdminKMSKeyStatus])),
         (routes!(master_key::rotate_master_key), Root),
         (routes!(metadata::list_doubts), AnyOf(&[Action::AdminServerInfo, Action::AdminConfigUpdate])),
         (routes!(metadata::confirm_metadata), AnyOf(&[Action::AdminConfigUpdate])),
@@ -166,9 +166,12 @@ fn documented() -> OpenApiRouter<Guarded<AdminState>> {
         (routes!(limits::set_limit), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(limits::delete_limit), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(limits::usage::active_keys), AnyOf(&[Action::AdminServerTrace, Action::AdminConfigUpdate])),
-        (routes!(services::list_replications), AnyOf(&[Action::AdminServerInfo])),
+        (
+            routes!(services::list_replications),
+            UnlessDenied(Action::AdminServerInfo, &[Action::AdminSiteReplicationInfo, Action::AdminGetBucketTarget]),
+        ),
         (routes!(services::list_backups), AnyOf(&[Action::AdminServerInfo])),
-        (routes!(services::list_shadows), AnyOf(&[Action::AdminDescribeBatchJob])),
+        (routes!(services::list_shadows), UnlessDenied(Action::AdminDescribeBatchJob, &[Action::AdminListBatchJobs])),
         (routes!(shadows::shadow_status), AnyOf(&[Action::AdminDescribeBatchJob])),
         (routes!(shadows::begin_shadow), AnyOf(&[Action::AdminStartBatchJob])),
         (routes!(shadows::pace_shadow), AnyOf(&[Action::AdminStartBatchJob])),

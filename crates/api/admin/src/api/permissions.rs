@@ -17,6 +17,7 @@ pub(super) fn guard((schemas, mut paths, route): Route, needed: Permission) -> U
     let listed = match needed {
         Permission::Signature => json!([]),
         Permission::AnyOf(actions) => actions.iter().map(|action| action.name()).collect(),
+        Permission::UnlessDenied(action, _) => json!([action.name()]),
         Permission::Root => json!(["root"]),
     };
     let mut guarded = MethodRouter::new();

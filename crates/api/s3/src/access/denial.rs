@@ -166,7 +166,10 @@ fn blocks_effective_acls(request: &Request) -> bool {
 ///
 /// `AccessDenied`.
 pub(crate) fn check_removal(frontend: &Frontend, request: &Request) -> Result<()> {
-    refuse_denied(request, Action::DeleteBucket, None, &bucket_context(frontend, request, request.access()))?;
+    for minio_action in [None, Some("s3:ForceDeleteBucket")] {
+        let context = ConditionContext { minio_action, ..bucket_context(frontend, request, request.access()) };
+        refuse_denied(request, Action::DeleteBucket, None, &context)?;
+    }
     let of_versions = request.found().versioning.map(|_| Action::DeleteObjectVersion);
     if [Action::DeleteObject].into_iter().chain(of_versions).any(|action| may_exclude(frontend, request, action)) {
         let message =
@@ -174,6 +177,22 @@ pub(crate) fn check_removal(frontend: &Frontend, request: &Request) -> Result<()
         return Err(Error::with_message(ErrorCode::AccessDenied, message));
     }
     Ok(())
+}
+
+/// Refuses to replicate the bucket of `request` if a policy may deny the replication of an object.
+pub(crate) fn check_replication(frontend: &Frontend, request: &Request) -> Result<()> {
+    for action in [Action::GetObjectVersionForReplication, Action::InitiateReplication] {
+        if may_exclude(frontend, request, action) {
+            let message = format!("This request replicates the bucket, but a policy may deny you {}.", action.name());
+            return Err(Error::with_message(ErrorCode::AccessDenied, message));
+        }
+    }
+    super::kms::check_export(frontend, request)
+}
+
+/// Returns `AccessDenied` if a policy explicitly denies `action` on the bucket or object that `request` addresses.
+pub(crate) fn check_target(frontend: &Frontend, request: &Request, action: Action) -> Result<()> {
+    refuse_denied(request, action, request.target.key(), &bucket_context(frontend, request, request.access()))
 }
 
 /// Returns whether a policy explicitly denies `action` on the bucket of `request`.

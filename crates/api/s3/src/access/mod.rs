@@ -222,6 +222,9 @@ impl Frontend {
         if request.target.key().is_some_and(catalog::is_reserved) {
             Box::pin(catalog::check_target(self, request, action)).await?;
         }
+        if let Some(actions) = kms::restricted_actions(request) {
+            Box::pin(kms::check_stored_key(self, request, actions)).await?;
+        }
         Ok(Authorization { permit, may_list, charged })
     }
 
@@ -346,10 +349,10 @@ impl Frontend {
         let resource_context = ResourceContext::new(&access, object.as_ref());
         self.check(request, resource_context, action, &resource_name(bucket, Some(key)))?;
         self.check_may_see_snapshot(request, &access, key)?;
-        if request.caller.principal.is_anonymous()
+        if (request.caller.principal.is_anonymous() || request.caller.policies().restricts_keys(Action::KmsDecrypt))
             && let Some(source) = self.object_if_present(&access.bucket, key, version).await?
         {
-            kms::check_reader_of(&request.caller, &source)?;
+            kms::check_reader_of(self, request, &source)?;
         }
         Ok(access.bucket)
     }

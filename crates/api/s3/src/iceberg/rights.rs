@@ -10,6 +10,7 @@ use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
 use tables::MetadataTable;
 
 use crate::access::BucketAccess;
+use crate::access::kms::KeyUser;
 use crate::admin_context::AdminContext;
 use crate::caller::Caller;
 use crate::frontend::Frontend;
@@ -119,7 +120,13 @@ impl<'a> Rights<'a> {
         for key in std::iter::once(WAREHOUSE_KEY).chain(table.folder.as_deref()) {
             equivalents.iter().try_for_each(|action| self.check_denial(*action, key))?;
         }
-        Ok(())
+        let Some(Protection::Kms(used) | Protection::Dual(used)) = &self.protection else { return Ok(()) };
+        let of_key = match equivalents {
+            [A::PutObject] => A::KmsGenerateDataKey,
+            [A::GetObject, ..] => A::KmsDecrypt,
+            _ => return Ok(()),
+        };
+        KeyUser::new(self.caller, &self.connection).check(of_key, &used.key_id)
     }
 
     /// Fails if a policy explicitly denies the S3 `action` on `key`.

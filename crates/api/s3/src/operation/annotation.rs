@@ -57,7 +57,7 @@ pub(super) async fn get_object_annotation(frontend: &Permitted<'_>, request: Req
     let asked = single(&request.headers, "x-amz-checksum-mode")?;
 
     let reader = frontend.store.annotations().get(request.found(), &target).await?;
-    kms::check_reader(&request.caller, reader.encryption.as_ref())?;
+    kms::check_reader(frontend, &request, reader.encryption.as_ref())?;
 
     let AnnotationReader { annotation, encryption, object_version, body } = reader;
     let mut found = response::empty(StatusCode::OK);

@@ -11,14 +11,14 @@ use store::write::copy::{AnnotationDirective, Copied, CopyRequest, CopySource};
 use store::{Object, Store};
 
 use crate::access::version_id::{self, PublicIds};
-use crate::access::{CopiedAttribute, Permitted, catalog};
+use crate::access::{CopiedAttribute, Permitted, catalog, kms};
 use crate::error::{Error, ErrorCode, Result};
 use crate::header::{checksum, condition, encryption, lock, metadata, refusal, single, tagging};
 use crate::operation::{acl, annotation, lifecycle};
 use crate::paced_copy::PacedCopy;
 use crate::request::Request;
 use crate::response::{self, Response};
-use crate::settings::{protection, storage_class};
+use crate::settings::storage_class;
 use crate::target::check_key;
 
 /// Copies an object.
@@ -137,7 +137,7 @@ fn decode(frontend: &Permitted<'_>, request: &Request, source: &CopySource) -> R
         lock: lock::requested(headers, frontend.env.clock.now())?,
         storage_class,
         checksum_algorithm,
-        protection: protection(headers, request.settings())?,
+        protection: kms::protection(frontend, request)?,
         condition: condition::precondition(headers)?,
         annotations: AnnotationDirective::Exclude,
     })

@@ -41,7 +41,7 @@ pub(super) async fn get_object(frontend: &Permitted<'_>, request: Request) -> Re
         reader => reader,
     };
     let ObjectReader { object, range, part, body } = match reader {
-        Err(store::Error::NotModified(object)) => return not_modified(&request, &object),
+        Err(store::Error::NotModified(object)) => return not_modified(frontend, &request, &object),
         reader => reader?,
     };
     let selection = Selection { object, range, part };
@@ -68,7 +68,7 @@ pub(super) async fn head_object(frontend: &Permitted<'_>, request: Request) -> R
         found => found,
     };
     let selection = match found {
-        Err(store::Error::NotModified(object)) => return not_modified(&request, &object),
+        Err(store::Error::NotModified(object)) => return not_modified(frontend, &request, &object),
         found => found?,
     };
     let mut found = encode(frontend, &request, &wanted, &selection)?;
@@ -132,9 +132,9 @@ pub(super) fn part_number(request: &Request) -> Result<Option<u16>> {
     number.map(Some).ok_or_else(|| Error::invalid_argument(message, "partNumber", text))
 }
 
-fn not_modified(request: &Request, object: &Object) -> Result<Response> {
+fn not_modified(frontend: &Permitted<'_>, request: &Request, object: &Object) -> Result<Response> {
     // This response lets a cache continue to serve the object.
-    kms::check_reader_of(&request.caller, object)?;
+    kms::check_reader_of(frontend, request, object)?;
     let mut found = response::empty(StatusCode::NOT_MODIFIED);
     response::set_validators(found.headers_mut(), object);
     response::set_version(found.headers_mut(), object.version);
@@ -148,7 +148,7 @@ fn not_modified(request: &Request, object: &Object) -> Result<Response> {
 /// Builds the status and headers of a GetObject or HeadObject response.
 fn encode(frontend: &Permitted<'_>, request: &Request, wanted: &GetRequest, selection: &Selection) -> Result<Response> {
     let Selection { object, range, .. } = selection;
-    kms::check_reader_of(&request.caller, object)?;
+    kms::check_reader_of(frontend, request, object)?;
     let partial = wanted.range.is_some() || wanted.part_number.is_some();
     let mut found = response::empty(if partial { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK });
     let headers = found.headers_mut();

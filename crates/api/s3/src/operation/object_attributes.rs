@@ -31,7 +31,7 @@ pub(super) async fn get_object_attributes(frontend: &Permitted<'_>, request: Req
 
     let (bucket, key, limit) = (request.found(), request.key(), usize::from(page.limit));
     let attributes = frontend.store.object_attributes(bucket, key, version, page.marker, limit).await?;
-    kms::check_reader_of(&request.caller, &attributes.object)?;
+    kms::check_reader_of(frontend, &request, &attributes.object)?;
     frontend.store.keys().check_customer_key(&attributes.object, customer_key.as_ref()).await?;
     frontend.store.events().note_read(bucket, store::events::EventKind::GetAttributes, key, &attributes.object);
 

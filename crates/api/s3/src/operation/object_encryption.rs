@@ -2,9 +2,10 @@
 
 use encryption::{KeyUse, Protection};
 use http::StatusCode;
+use iam::Action;
 use s3_wire::xml::Element;
 
-use crate::access::Permitted;
+use crate::access::{Permitted, kms};
 use crate::body::digest;
 use crate::error::{ErrorCode, Result};
 use crate::request::Request;
@@ -18,7 +19,10 @@ pub(super) async fn update_object_encryption(frontend: &Permitted<'_>, mut reque
     let version = request.version()?;
     let body = request.body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
     digest::check_declared(&request.headers, &mut request.body, &body)?;
-    let protection = Protection::Kms(decode(&body)?);
+    let used = decode(&body)?;
+    let actions = [Action::KmsEncrypt, Action::KmsGenerateDataKey, Action::KmsReEncryptTo];
+    kms::check_key(frontend, &request, &actions, &used.key_id)?;
+    let protection = Protection::Kms(used);
     drop(body);
 
     frontend.store.object_settings().set_encryption(request.found(), request.key(), version, &protection).await?;

@@ -12,7 +12,7 @@ use store::write::append::Append;
 use store::write::put::ExpectedBody;
 use store::{ChecksumRequest, PutRequest, PutResult};
 
-use crate::access::{Permitted, resulting};
+use crate::access::{Permitted, kms, resulting};
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::content_length;
 use crate::header::{checksum, condition, encryption, lock, metadata, single, tagging};
@@ -20,7 +20,7 @@ use crate::operation::extension::replica;
 use crate::operation::{acl, lifecycle};
 use crate::request::Request;
 use crate::response::{self, Response};
-use crate::settings::{protection, storage_class};
+use crate::settings::storage_class;
 
 /// PutObject. Stores the request body as an object under the key.
 pub(super) async fn put_object(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
@@ -37,7 +37,7 @@ pub(super) async fn put_object(frontend: &Permitted<'_>, mut request: Request) -
         })?,
         tags: tagging::requested(&request.headers)?,
         acl: acl::of_new_object(frontend, &mut request).await?,
-        protection: protection(&request.headers, request.settings())?,
+        protection: kms::protection(frontend, &request)?,
         lock,
         condition: condition::precondition(&request.headers)?,
         expected,

@@ -6,7 +6,7 @@ use iam::{Account, Action};
 use replication::{Existing, Overwrites};
 use store::bucket::Versioning;
 
-use crate::access::Permitted;
+use crate::access::{Permitted, denial};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operation::bucket_configuration;
 use crate::request::Request;
@@ -68,6 +68,9 @@ pub(super) async fn get_replication_status(frontend: &Permitted<'_>, request: Re
 pub(super) async fn change_replication(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
     if request.flag("pause")? {
         request.check_parameters(&["site", "pause"])?;
+        if !request.caller.is_operator() {
+            denial::check_target(frontend, &request, Action::PauseReplication)?;
+        }
         frontend.sites.pauses().pause(request.found(), request.required("site")?).await?;
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
@@ -146,7 +149,8 @@ fn check_uses_sites(frontend: &Permitted<'_>, request: &Request) -> Result<()> {
         return Err(Error::with_message(ErrorCode::AccessDenied, "Only the root account may use replication sites."));
     }
     frontend.check_bucket(request, request.access(), Action::ExportBucket)?;
-    frontend.check_reads_all(request, request.access())
+    frontend.check_reads_all(request, request.access())?;
+    denial::check_replication(frontend, request)
 }
 
 /// Returns which existing target buckets are refused. Only the operator may use an empty one.

@@ -37,7 +37,7 @@ pub(super) async fn select_object_content(frontend: &Permitted<'_>, mut request:
     let action = request.operation.action(&request.query);
     frontend.check_described(&mut request, action).await?;
     let object = QueriedObject::find(frontend.store, request.found(), request.key(), wanted).await?;
-    kms::check_reader_of(&request.caller, &object.object)?;
+    kms::check_reader_of(frontend, &request, &object.object)?;
     let mut messages = turn.start(&frontend.env, query, object, request.context.ticket().map(Transfer::scan));
 
     let (clock, context) = (frontend.env.clock.clone(), request.context.clone());

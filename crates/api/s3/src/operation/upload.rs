@@ -6,13 +6,13 @@ use s3_wire::xml::Writer;
 use store::multipart::upload::{CreateUploadRequest, UploadId};
 use store::{ChecksumAlgorithm, ChecksumKind};
 
-use crate::access::Permitted;
+use crate::access::{Permitted, kms};
 use crate::error::{Error, ErrorCode, Result};
 use crate::header::{checksum, encryption, lock, metadata, refusal, single, tagging};
 use crate::operation::{acl, lifecycle};
 use crate::request::Request;
 use crate::response::{self, Response};
-use crate::settings::{protection, storage_class};
+use crate::settings::storage_class;
 
 /// The header that makes an abort conditional on the upload's initiation time.
 const INITIATED: &str = "x-amz-if-match-initiated-time";
@@ -29,7 +29,7 @@ pub(super) async fn create_multipart_upload(frontend: &Permitted<'_>, mut reques
         })?,
         tags: tagging::requested(&request.headers)?,
         acl: acl::of_new_object(frontend, &mut request).await?,
-        protection: protection(&request.headers, request.settings())?,
+        protection: kms::protection(frontend, &request)?,
         lock: lock::requested(&request.headers, frontend.env.clock.now())?,
         checksum,
     };

@@ -352,6 +352,11 @@ actions! {
         GetSessionToken "sts:GetSessionToken",
         SetSourceIdentity "sts:SetSourceIdentity",
         TagSession "sts:TagSession",
+        KmsDecrypt "kms:Decrypt",
+        KmsEncrypt "kms:Encrypt",
+        KmsGenerateDataKey "kms:GenerateDataKey",
+        KmsReEncryptFrom "kms:ReEncryptFrom",
+        KmsReEncryptTo "kms:ReEncryptTo",
         AdminAddUserToGroup "admin:AddUserToGroup",
         AdminAttachUserOrGroupPolicy "admin:AttachUserOrGroupPolicy",
         AdminBandwidthMonitor "admin:BandwidthMonitor",
@@ -431,6 +436,22 @@ impl Action {
     /// Returns whether this is an `admin:` action, which applies to the cluster.
     pub fn is_admin(self) -> bool {
         self.name().starts_with("admin:")
+    }
+
+    /// Returns whether this is a `kms:` action, which applies to an encryption key.
+    pub(crate) fn is_of_kms(self) -> bool {
+        self.name().starts_with("kms:")
+    }
+
+    /// Returns whether S3 requests obey a `Deny` of this action, but need no `Allow`. A `NotAction` does not deny it,
+    /// because that element lists only the actions that its author had to allow (decision 0084).
+    pub(crate) fn is_deny_only(self) -> bool {
+        use Action as A;
+        self.is_of_kms()
+            || matches!(
+                self,
+                A::GetObjectVersionForReplication | A::InitiateReplication | A::PauseReplication | A::ReplicateTags
+            )
     }
 
     /// Returns whether this is an `s3tables:` action, which applies to the Iceberg catalog.

@@ -17,9 +17,16 @@ impl ActionSet {
         if Self::names_admin(pattern) { set } else { set.without_admin() }
     }
 
+    /// Returns the actions that `pattern` denies in a `Deny` statement. Only a pattern that starts with `kms:` denies
+    /// the use of encryption keys.
+    pub(crate) fn denied_by(pattern: &str) -> Self {
+        let set = Self::matching(pattern);
+        if names_service(pattern, "kms") { set } else { set.without(Action::is_of_kms) }
+    }
+
     /// Returns whether `pattern` starts with `admin:`.
     pub(crate) fn names_admin(pattern: &str) -> bool {
-        pattern.split_once(':').is_some_and(|(service, _)| service.eq_ignore_ascii_case("admin"))
+        names_service(pattern, "admin")
     }
 
     /// Returns this set without its admin actions.
@@ -72,4 +79,8 @@ impl ActionSet {
     pub(crate) fn iter(&self) -> impl Iterator<Item = Action> + '_ {
         Action::ALL.iter().copied().filter(|action| self.contains(*action))
     }
+}
+
+fn names_service(pattern: &str, service: &str) -> bool {
+    pattern.split_once(':').is_some_and(|(own, _)| own.eq_ignore_ascii_case(service))
 }

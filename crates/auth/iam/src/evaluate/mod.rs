@@ -51,6 +51,12 @@ impl IdentityPolicies<'_> {
         let shared = self.granted.iter().chain(self.session.unwrap_or_default()).map(Arc::as_ref);
         shared.chain(self.boundary).any(|policy| policy.needs(action, is_sought))
     }
+
+    /// Returns whether a `Deny` statement has the `kms:` action `action`. If not, no key needs to be looked up.
+    pub fn restricts_keys(&self, action: Action) -> bool {
+        let shared = self.granted.iter().chain(self.session.unwrap_or_default()).map(Arc::as_ref);
+        shared.chain(self.boundary).any(|policy| policy.restricts_keys(action))
+    }
 }
 
 /// The policy, ACLs and access settings of a resource.

@@ -160,6 +160,12 @@ impl Policy {
         }
     }
 
+    /// Returns whether a `Deny` statement has the `kms:` action `action`.
+    pub(crate) fn restricts_keys(&self, action: Action) -> bool {
+        let Statements::Amazon(all) = &self.statements else { return false };
+        all.iter().any(|statement| statement.effect == Effect::Deny && statement.actions.contains(action))
+    }
+
     /// Returns the first `Deny` statement that applies to the request.
     pub(crate) fn denies(&self, query: &AccessQuery<'_>) -> Option<Sid<'_>> {
         match &self.statements {

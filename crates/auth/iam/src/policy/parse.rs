@@ -264,7 +264,7 @@ impl Reader<'_> {
         }
         let mut named = ActionSet::default();
         for text in texts {
-            let set = if effect == Effect::Allow { ActionSet::granted_by(text) } else { ActionSet::matching(text) };
+            let set = if effect == Effect::Allow { ActionSet::granted_by(text) } else { ActionSet::denied_by(text) };
             self.check_action(text, &set)?;
             if !all_but && !self.apply(&set, coverage) {
                 return Err(PolicyError::ActionDoesNotApply);
@@ -278,7 +278,7 @@ impl Reader<'_> {
         }
         Ok(match effect {
             Effect::Allow if all_but => named.complement().without_admin(),
-            Effect::Deny if all_but => named.complement(),
+            Effect::Deny if all_but => named.complement().without(Action::is_deny_only),
             Effect::Allow | Effect::Deny => named,
         })
     }
@@ -287,7 +287,9 @@ impl Reader<'_> {
     /// which may belong to other services.
     fn check_action(&self, text: &str, set: &ActionSet) -> Result<(), PolicyError> {
         // Earlier releases treat these actions as unknown. All releases must accept the same stored policies.
-        let set = set.without(|action| action.is_admin() || action.is_of_tables() || action == Action::PutCatalog);
+        let set = set.without(|action| {
+            action.is_admin() || action.is_of_tables() || action.is_of_kms() || action == Action::PutCatalog
+        });
         match self.owner {
             Owner::Bucket(_) if set.iter().any(|action| action.name().starts_with("s3")) => Ok(()),
             Owner::Bucket(_) => Err(PolicyError::BadAction),

@@ -14,7 +14,7 @@ use serde::Serialize;
 use store::Store;
 use store::bucket::{Bucket, NewBucket, SNAPSHOT_SEPARATOR};
 
-use crate::access::Permitted;
+use crate::access::{Permitted, kms};
 use crate::error::{Error, ErrorCode, Result};
 use crate::request::Request;
 use crate::response::Response;
@@ -38,6 +38,7 @@ pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request
     drop(body);
     if matches!(export, Export::Read(..)) && !request.caller.is_operator() {
         frontend.check_reads_all(&request, request.access())?;
+        kms::check_export(frontend, &request)?;
     }
     // Only the operator may pin or release the snapshots of a replication. A caller who could recreate a pinned
     // snapshot under its old name could make replication delete newer objects.

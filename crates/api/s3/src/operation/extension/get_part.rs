@@ -30,7 +30,7 @@ pub(crate) async fn get_part(frontend: &Frontend, mut request: Request) -> Resul
     })?;
 
     let part = frontend.store.uploads().get_part(request.found(), &upload_id(&request), number, range).await?;
-    kms::check_reader(&request.caller, part.encryption.as_ref())?;
+    kms::check_reader(&frontend, &request, part.encryption.as_ref())?;
 
     let mut found = response::empty(if range.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK });
     encode(&part, found.headers_mut());

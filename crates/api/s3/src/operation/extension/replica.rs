@@ -7,7 +7,7 @@ use s3_wire::{timestamp, uri};
 use store::Etag;
 use store::write::put::Replica;
 
-use crate::access::Permitted;
+use crate::access::{Permitted, denial};
 use crate::error::{Error, ErrorCode, Result};
 use crate::header::{condition, single};
 use crate::request::Request;
@@ -40,6 +40,9 @@ pub(crate) fn requested(frontend: &Permitted<'_>, request: &Request, action: Act
 
 fn check(frontend: &Permitted<'_>, request: &Request, action: Action) -> Result<()> {
     frontend.check_object(request, action, request.key())?;
+    if request.headers.contains_key("x-amz-tagging") {
+        denial::check_target(frontend, request, Action::ReplicateTags)?;
+    }
     // A replica keeps the retention that it has in its source, so its sender chooses the retention. An upload that only
     // preserves a file's time is a client's write, and gets the default.
     if action == Action::ReplicateObject && request.found().lock.is_some_and(|lock| lock.default.is_some()) {

@@ -38,7 +38,8 @@ impl Policy {
 fn keeps_restrictions(statement: &Json) -> bool {
     let withheld = texts(statement, if statement["Effect"] == "Deny" { "Action" } else { "NotAction" });
     let exists = |name: &str| {
-        Service::S3.has(name) || Action::ALL.iter().any(|action| action.name() == name && !action.is_of_tables())
+        Service::S3.has(name)
+            || Action::ALL.iter().any(|action| action.name() == name && !action.is_of_tables() && !action.is_of_kms())
     };
     has_only(statement, &STATEMENT_ELEMENTS)
         && !statement.get("Condition").is_some_and(Json::is_null)

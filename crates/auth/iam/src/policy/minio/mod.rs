@@ -92,6 +92,11 @@ impl Statement {
         if self.effect == Effect::Allow {
             return action::is_grantable(checked) && self.actions.contain(checked);
         }
+        let is_deny_only = action.is_deny_only() || action == Action::AssumeRoleWithWebIdentity;
+        // MinIO's `kms:` actions administer its key service. None of them concerns the use of a key for an object.
+        if action.is_of_kms() || is_deny_only && matches!(self.actions, Actions::AllBut(_)) {
+            return false;
+        }
         let denies_version = action == Action::DeleteObjectVersion
             && self.callers == Callers::Holder
             && self.actions.contain(action.name());
