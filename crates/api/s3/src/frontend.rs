@@ -112,7 +112,13 @@ impl Frontend {
             gate: Gate::new(env.clock.clone()),
             #[cfg(feature = "tables")]
             iceberg: Iceberg::new(&env, &config.limits, working_memory.clone()),
-            backend: Backend::new(&env, store, directory, sites, working_memory),
+            backend: Backend::new(
+                store.clone(),
+                directory,
+                sites,
+                #[cfg(feature = "tables")]
+                tables::Catalog::new(env.clone(), store).within(working_memory),
+            ),
             config,
             env,
             settings,

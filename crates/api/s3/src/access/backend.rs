@@ -11,6 +11,7 @@ use identity::{Directory, Found, Known, LookUpError};
 use replication::Sites;
 use store::Store;
 use store::bucket::Bucket;
+#[cfg(feature = "tables")]
 use tables::{Call, Catalog, Grant, Pacing, Reply, Route};
 
 use crate::auth::Service;
@@ -22,6 +23,7 @@ pub(crate) struct Backend {
     pub(super) store: Store,
     directory: Arc<Directory>,
     sites: Arc<Sites>,
+    #[cfg(feature = "tables")]
     catalog: Arc<Catalog>,
 }
 
@@ -31,6 +33,7 @@ pub(crate) struct Permitted<'a> {
     pub(crate) store: &'a Store,
     pub(crate) directory: &'a Directory,
     pub(crate) sites: &'a Arc<Sites>,
+    #[cfg(feature = "tables")]
     pub(crate) catalog: &'a Catalog,
 }
 
@@ -46,8 +49,15 @@ impl Frontend {
     }
 
     fn opened(&self) -> Permitted<'_> {
-        let Backend { store, directory, sites, catalog } = &self.backend;
-        Permitted { frontend: self, store, directory, sites, catalog }
+        let Backend { store, directory, sites, .. } = &self.backend;
+        Permitted {
+            frontend: self,
+            store,
+            directory,
+            sites,
+            #[cfg(feature = "tables")]
+            catalog: &self.backend.catalog,
+        }
     }
 }
 
@@ -87,14 +97,18 @@ impl Deref for Permitted<'_> {
 
 impl Backend {
     pub(crate) fn new(
-        env: &env::Env,
         store: Store,
         directory: Arc<Directory>,
         sites: Arc<Sites>,
-        working_memory: Option<admission::Shares>,
+        #[cfg(feature = "tables")] catalog: Catalog,
     ) -> Self {
-        let catalog = Arc::new(Catalog::new(env.clone(), store.clone()).within(working_memory));
-        Self { store, directory, sites, catalog }
+        Self {
+            store,
+            directory,
+            sites,
+            #[cfg(feature = "tables")]
+            catalog: Arc::new(catalog),
+        }
     }
 
     /// Looks up the identity that a request claims.
@@ -139,16 +153,19 @@ impl Backend {
     }
 
     /// Looks up the table that table credentials refer to.
+    #[cfg(feature = "tables")]
     pub(crate) async fn resolve_table(&self, bucket: &Bucket, grant: &Grant) -> tables::Result<tables::Resource> {
         self.catalog.resolve(bucket, grant).await
     }
 
     /// Runs a request of the catalog, which obtains its permits from the caller in `call`.
+    #[cfg(feature = "tables")]
     pub(crate) async fn call_catalog(&self, route: &Route, call: Call<'_>) -> tables::Result<Reply> {
         self.catalog.handle(route, call).await
     }
 
     /// Starts the background jobs of the catalog.
+    #[cfg(feature = "tables")]
     pub(crate) fn start_table_jobs(&self, group: &jobs::Group, pacing: Pacing) {
         self.catalog.start_purges(group);
         self.catalog.start_maintenance(group, tables::SWEEP_PASS_SIZE);
