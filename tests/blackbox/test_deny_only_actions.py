@@ -71,12 +71,18 @@ NEEDED = [
     *("s3:GetObject", "s3:GetObjectVersion", "s3:*Attributes", "s3:*Tagging", "s3:*Annotation", "s3:List*", "s3:Put*", "s3:Update*"),
     *("s3:ReplicateObject", "s3tables:*", "stonecrop:*"),
 ]
+CONTEXT = "kms:EncryptionContext:aws:s3:arn"
 CASES = [
     (deny("kms:*"), READING | WRITING),
     (deny("kms:Decrypt", KEY), READING),
     (deny("kms:GenerateDataKey*", KEY), WRITING),
     (deny("kms:ReEncryptFrom", KEY), {"rewrap from"}),
     (deny("kms:*", Condition={"StringNotEquals": {"kms:ViaService": f"s3.{REGION}.amazonaws.com"}}), set()),
+    (deny("kms:*", Condition={"StringNotLike": {CONTEXT: ["arn:aws:s3:::vault/*", "arn:aws:s3:::lake/*"]}}), {"replicate"}),
+    (
+        deny("kms:Decrypt", Condition={"StringEquals": {CONTEXT: "arn:aws:s3:::vault/secret"}}),
+        {"get", "attributes", "copy from", "rewrap from", "replicate"},
+    ),
     ({"Effect": "Deny", "NotAction": NEEDED, "Resource": "*"}, set()),
     ({"Effect": "Deny", "Action": "*", "Resource": KEY}, set()),
     (deny("s3:ReplicateTags", OBJECTS), {"replica"}),

@@ -2,11 +2,12 @@
 //!
 //! No request needs an `Allow` of such an action (decision 0084).
 
-use encryption::{KeyName, Method, Protection};
+use encryption::{KeyName, KeyUse, Method, Protection};
 use iam::condition::{ConditionKey, Context, Values};
 use iam::{AccessRequest, Action, Effect, Grant, Resource, authorize, partial};
 use store::Object;
 
+use super::resource_name;
 use crate::admin_context::AdminContext;
 use crate::caller::Caller;
 use crate::error::{Error, ErrorCode, Result};
@@ -15,6 +16,9 @@ use crate::operation::Operation;
 use crate::request::Request;
 use crate::settings;
 
+/// The condition key of the encryption context that S3 adds, in lower case.
+const CONTEXT_ARN: &str = "kms:encryptioncontext:aws:s3:arn";
+
 /// A caller, as the key service would see it.
 pub(crate) struct KeyUser<'a> {
     caller: &'a Caller,
@@ -22,18 +26,23 @@ pub(crate) struct KeyUser<'a> {
     connection: &'a AdminContext,
     /// The value of `kms:ViaService`.
     service: String,
+    /// The value of [`CONTEXT_ARN`], if the request concerns one object.
+    context_arn: Option<String>,
 }
 
 impl<'a> KeyUser<'a> {
     pub(crate) fn new(caller: &'a Caller, connection: &'a AdminContext) -> Self {
         let region = connection.region();
-        Self { caller, region, connection, service: format!("s3.{region}.amazonaws.com") }
+        Self { caller, region, connection, service: format!("s3.{region}.amazonaws.com"), context_arn: None }
     }
 
-    /// Fails with a human-readable reason if a policy denies `action` on the key `key_id`.
-    pub(crate) fn check(&self, action: Action, key_id: &str) -> Result<(), String> {
+    /// Fails with a human-readable reason if a policy denies `action` on the KMS key of an object.
+    pub(crate) fn check(mut self, action: Action, used: &KeyUse, (bucket, key): (&str, &str)) -> Result<(), String> {
+        // As at Amazon, the context of a bucket key names only the bucket.
+        let resource = resource_name(bucket, (!used.bucket_key).then_some(key));
+        self.context_arn = Some(Resource::S3(&resource).arn());
         // The store rejects an invalid ID.
-        let Ok(name) = KeyName::parse(key_id) else { return Ok(()) };
+        let Ok(name) = KeyName::parse(&used.key_id) else { return Ok(()) };
         let arn = self.arn(name.as_str());
         let effect = Effect { grant: Grant::Implicit, ..self.request(action, &arn).into() };
         authorize(&effect, &self.caller.policies(), None).map(drop).map_err(|refusal| {
@@ -52,15 +61,15 @@ impl<'a> KeyUser<'a> {
 }
 
 impl Context for KeyUser<'_> {
-    /// No value depends on the key.
-    fn is_uniform(&self) -> bool {
-        true
+    fn is_uniform(&self, key: &ConditionKey) -> bool {
+        !matches!(key, ConditionKey::Other(name) if &**name == CONTEXT_ARN)
     }
 
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         Values::of_text(Some(match key {
             ConditionKey::Other(name) if &**name == "kms:viaservice" => &self.service,
             ConditionKey::Other(name) if &**name == "kms:calleraccount" => self.caller.account.account_id(),
+            ConditionKey::Other(name) if &**name == CONTEXT_ARN => return Values::of_text(self.context_arn.as_deref()),
             ConditionKey::AccountOfResource => self.caller.account.account_id(),
             _ => return self.connection.values(key),
         }))
@@ -73,6 +82,16 @@ impl Context for KeyUser<'_> {
 ///
 /// `InvalidArgument` for an anonymous caller; `AccessDenied`.
 pub(crate) fn check_reader(frontend: &Frontend, request: &Request, method: Option<&Method>) -> Result<()> {
+    check_source(frontend, request, method, target(request))
+}
+
+/// Like [`check_reader`], for the object with the bucket and key `place`.
+pub(super) fn check_source(
+    frontend: &Frontend,
+    request: &Request,
+    method: Option<&Method>,
+    place: (&str, &str),
+) -> Result<()> {
     let Some(Method::Kms(used) | Method::Dual(used)) = method else { return Ok(()) };
     if request.caller.principal.is_anonymous() {
         let message =
@@ -82,7 +101,7 @@ pub(crate) fn check_reader(frontend: &Frontend, request: &Request, method: Optio
     if request.operation == Operation::HeadObject && !request.headers.contains_key("x-amz-checksum-mode") {
         return Ok(());
     }
-    check_key(frontend, request, &[Action::KmsDecrypt], &used.key_id)
+    check_key_at(frontend, request, &[Action::KmsDecrypt], used, place)
 }
 
 /// Applies [`check_reader`] to `object`.
@@ -107,7 +126,7 @@ pub(crate) fn check_export(frontend: &Frontend, request: &Request) -> Result<()>
 pub(crate) fn protection(frontend: &Frontend, request: &Request) -> Result<Option<Protection>> {
     let protection = settings::protection(&request.headers, request.settings())?;
     if let Some(Protection::Kms(used) | Protection::Dual(used)) = &protection {
-        check_key(frontend, request, &[Action::KmsGenerateDataKey], &used.key_id)?;
+        check_key(frontend, request, &[Action::KmsGenerateDataKey], used)?;
     }
     Ok(protection)
 }
@@ -138,14 +157,28 @@ pub(super) async fn check_stored_key(frontend: &Frontend, request: &mut Request,
         object.and_then(|object| object.encryption).map(|encryption| encryption.method)
     };
     let Some(Method::Kms(used) | Method::Dual(used)) = method else { return Ok(()) };
-    check_key(frontend, request, actions, &used.key_id)
+    check_key(frontend, request, actions, &used)
 }
 
-/// Returns `AccessDenied` if a policy denies one of `actions` on the key `key_id`.
-pub(crate) fn check_key(frontend: &Frontend, request: &Request, actions: &[Action], key_id: &str) -> Result<()> {
+/// Returns `AccessDenied` if a policy denies one of `actions` on the KMS key of the request's object.
+pub(crate) fn check_key(frontend: &Frontend, request: &Request, actions: &[Action], used: &KeyUse) -> Result<()> {
+    check_key_at(frontend, request, actions, used, target(request))
+}
+
+fn target(request: &Request) -> (&str, &str) {
+    (request.found().plain_name(), request.target.key().unwrap_or_default())
+}
+
+fn check_key_at(
+    frontend: &Frontend,
+    request: &Request,
+    actions: &[Action],
+    used: &KeyUse,
+    place: (&str, &str),
+) -> Result<()> {
     for &action in actions.iter().filter(|action| request.caller.policies().restricts_keys(**action)) {
         let connection = AdminContext::of_headers(frontend, &request.headers, request.remote);
-        let checked = KeyUser::new(&request.caller, &connection).check(action, key_id);
+        let checked = KeyUser::new(&request.caller, &connection).check(action, used, place);
         checked.map_err(|reason| Error::with_message(ErrorCode::AccessDenied, reason))?;
     }
     Ok(())

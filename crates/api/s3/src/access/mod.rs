@@ -352,7 +352,8 @@ impl Frontend {
         if (request.caller.principal.is_anonymous() || request.caller.policies().restricts_keys(Action::KmsDecrypt))
             && let Some(source) = self.object_if_present(&access.bucket, key, version).await?
         {
-            kms::check_reader_of(self, request, &source)?;
+            let method = source.encryption.map(|encryption| encryption.method);
+            kms::check_source(self, request, method.as_ref(), (access.bucket.plain_name(), key))?;
         }
         Ok(access.bucket)
     }

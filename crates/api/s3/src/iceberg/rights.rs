@@ -126,7 +126,8 @@ impl<'a> Rights<'a> {
             [A::GetObject, ..] => A::KmsDecrypt,
             _ => return Ok(()),
         };
-        KeyUser::new(self.caller, &self.connection).check(of_key, &used.key_id)
+        let place = (bucket.plain_name(), table.folder.as_deref().unwrap_or(WAREHOUSE_KEY));
+        KeyUser::new(self.caller, &self.connection).check(of_key, used, place)
     }
 
     /// Fails if a policy explicitly denies the S3 `action` on `key`.
@@ -210,7 +211,7 @@ impl<'a> Rights<'a> {
 
 impl Context for Conditions<'_> {
     /// No value depends on the object.
-    fn is_uniform(&self) -> bool {
+    fn is_uniform(&self, _key: &ConditionKey) -> bool {
         true
     }
 

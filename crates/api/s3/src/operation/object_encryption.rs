@@ -21,7 +21,7 @@ pub(super) async fn update_object_encryption(frontend: &Permitted<'_>, mut reque
     digest::check_declared(&request.headers, &mut request.body, &body)?;
     let used = decode(&body)?;
     let actions = [Action::KmsEncrypt, Action::KmsGenerateDataKey, Action::KmsReEncryptTo];
-    kms::check_key(frontend, &request, &actions, &used.key_id)?;
+    kms::check_key(frontend, &request, &actions, &used)?;
     let protection = Protection::Kms(used);
     drop(body);
 

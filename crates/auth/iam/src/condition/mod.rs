@@ -22,8 +22,8 @@ pub trait Context {
     /// Returns the values of `key` in this request.
     fn values(&self, key: &ConditionKey) -> Values<'_>;
 
-    /// Returns whether all requests of a partial evaluation have these values, so that no condition is in doubt.
-    fn is_uniform(&self) -> bool {
+    /// Returns whether all requests of a partial evaluation have the same values of a key.
+    fn is_uniform(&self, _key: &ConditionKey) -> bool {
         false
     }
 

@@ -191,8 +191,8 @@ impl Context for WithPrincipal<'_> {
         self.principal.values(key).unwrap_or_else(|| self.context.values(key))
     }
 
-    fn is_uniform(&self) -> bool {
-        self.context.is_uniform()
+    fn is_uniform(&self, key: &ConditionKey) -> bool {
+        self.context.is_uniform(key)
     }
 
     fn minio_values(&self, key: &ConditionKey) -> Values<'_> {

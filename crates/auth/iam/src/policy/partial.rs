@@ -81,7 +81,7 @@ impl AccessQuery<'_> {
         }
         matches!(key, CurrentTime | EpochTime | RequestedRegion | SecureTransport | SourceIp | UserAgent)
             || self.principal.values(key).is_some()
-            || self.context.is_uniform()
+            || self.context.is_uniform(key)
     }
 }
 
