@@ -19,7 +19,7 @@ use s3_wire::xml::Writer;
 use crate::api::IamApi;
 use crate::call::Call;
 use crate::error::{CallError, Result};
-use crate::session::{check_duration, token_size_min, write_credential};
+use crate::session::{SECONDS_MIN, check_duration, token_size_min, write_credential};
 use crate::web_identity::check_claims;
 
 /// The default and the maximum duration of an OIDC or LDAP session. The provider is not consulted again during a
@@ -92,8 +92,8 @@ pub(crate) async fn by_bearer(api: &IamApi, text: &str) -> Result<TemporaryCrede
     let directory = api.directory.open(&permit);
     let request = SessionRequest { ends_by: expires, ..user.into_request(SECONDS_MAX) };
     let credential = start(directory, request, lacking).await?;
-    let seconds = credential.expires.0.saturating_sub(api.env.clock.now().0) / 1000;
-    check_login(directory, &credential, seconds.try_into().unwrap_or(i64::MAX)).await?;
+    // The client chooses no duration and never receives this session, so it counts as the shortest one.
+    check_login(directory, &credential, SECONDS_MIN.into()).await?;
     Ok(credential)
 }
 
@@ -166,7 +166,11 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
         ("groups", user.group_dns),
     ];
     let claims = claims.map(|(name, values)| (name.to_owned(), values)).into();
-    write_credential(call, document, &begin(call, ExternalUser { name, policies: user.groups, claims }, lacking).await?);
+    write_credential(
+        call,
+        document,
+        &begin(call, ExternalUser { name, policies: user.groups, claims }, lacking).await?,
+    );
     Ok(())
 }
 

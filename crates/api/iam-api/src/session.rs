@@ -12,7 +12,7 @@ use crate::error::{CallError, Result};
 use crate::response::write_time;
 
 /// The minimum duration of an STS session.
-const SECONDS_MIN: u32 = 900;
+pub(crate) const SECONDS_MIN: u32 = 900;
 
 /// The default duration of a role session, and the maximum for a chained role session.
 const ROLE_SECONDS: u32 = 3600;
