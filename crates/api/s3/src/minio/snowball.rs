@@ -74,11 +74,14 @@ impl Archives {
     async fn reserve_expansions(&self, account: &str, count: usize) -> (Share, Option<Share>) {
         // The permit comes first, so that queued archives hold no working memory.
         let permit = self.expansion.take(account, count).await;
-        let memory = match &self.working_memory {
-            Some(memory) => Some(memory.take(account, count * self.size_max).await),
-            None => None,
-        };
-        (permit, memory)
+        let Some(memory) = &self.working_memory else { return (permit, None) };
+        if let Some(share) = memory.try_take(account, count * self.size_max) {
+            return (permit, Some(share));
+        }
+        // Another account may have memory for its archive.
+        drop(permit);
+        let share = memory.take(account, count * self.size_max).await;
+        (self.expansion.take(account, count).await, Some(share))
     }
 }
 
@@ -247,5 +250,24 @@ impl<'a> Extraction<'a> {
             access.bucket.cause.clone_from(&self.bucket.cause);
         }
         Ok((request, permit))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_account_without_working_memory_delays_no_archive_of_another() {
+        let (limits, memory) = (Limits { archive_bytes_max: 10, ..Limits::default() }, Shares::with_reserve(60));
+        let archives = Archives::new(&limits, Some(memory.clone()), env::Env::real().clock);
+        let queries = memory.try_take("busy", 55).unwrap();
+        let mut waiting = Box::pin(archives.reserve_expansions("busy", 1));
+        assert!((&mut waiting).now_or_never().is_none());
+        assert!(archives.reserve_expansions("quiet", 1).now_or_never().is_some());
+        drop(queries);
+        assert!(waiting.now_or_never().is_some());
     }
 }
