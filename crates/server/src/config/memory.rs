@@ -21,10 +21,10 @@ pub(super) struct MemorySettings {
     #[arg(long, value_name = "SIZE", env = "STONECROP_MEMORY")]
     memory: Option<String>,
 
-    /// Limit the memory for request and response bodies in flight, in MiB [default: 128, scaled with --memory].
+    /// Limit the memory for request and response bodies in flight, in MiB [default: 128, or a part of --memory].
     ///
-    /// The range is 32 to 65536. The default is part of --memory, and is scaled by the ratio of --memory to its
-    /// default. A higher value does not shrink the other parts, so the total can exceed --memory. The metric
+    /// The range is 32 to 65536. With --memory, the default is at most an eighth of that limit. A higher value does
+    /// not shrink the other parts, so the total can exceed --memory. The metric
     /// `stonecrop_body_memory_used_bytes` reports the use.
     #[arg(long, value_name = "MIB", env = "STONECROP_BODY_MEMORY_MIB", value_parser = whole_number)]
     body_memory_mib: Option<u32>,
