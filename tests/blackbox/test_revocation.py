@@ -22,6 +22,7 @@ SETTLING_SECONDS = 6.2
 WITHOUT_KEY = {
     "iam-api/certificate:assume_role",
     "iam-api/external:by_password",
+    "iam-api/external:check_login",
     "iam-api/external:start",
     "iam-api/web_identity:assume_role",
     "s3/iceberg/login:find_web_user",
