@@ -21,7 +21,7 @@ use crate::api::{AdminState, open_routes};
 use crate::health_routes;
 use crate::local::{Local, local_routes};
 
-/// Who may read a metrics page.
+/// The permitted readers of a metrics page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricsAccess {
     /// Remote clients need a token for bucket names, and for any page at the S3 address.
