@@ -30,7 +30,7 @@ use crate::node_queries::NodeQueries;
 use crate::paused_work::PausedWork;
 use crate::raft::{QuorumWait, RaftConsensus};
 use crate::read_watermark::ReadWatermarks;
-use crate::space::MetadataCompaction;
+use crate::space::Compactions;
 use crate::start;
 use crate::tables::TableKeeper;
 use crate::timekeeping::MovedClock;
@@ -62,7 +62,7 @@ pub struct Cluster {
     pub(crate) additions: Arc<Additions>,
     pub(crate) disk_hook: Arc<Mutex<Option<DiskHook>>>,
     pub(crate) node_queries: NodeQueries,
-    pub(crate) metadata_compaction: MetadataCompaction,
+    pub(crate) compactions: Compactions,
     pub(crate) speed_meter: Arc<SpeedMeter>,
     pub(crate) paused: watch::Sender<PausedWork>,
     pub(crate) availability_tracker: AvailabilityTracker,

@@ -19,16 +19,24 @@ use crate::raft::RaftConsensus;
 use crate::rpc::{Call, Handler, HandlerFuture, Response};
 use crate::topology::Publisher;
 
-/// The time after which a step starts no further work.
+/// The time for which a step waits for its work.
 const STEP_TIME: Duration = Duration::from_secs(1);
 /// Timeout for a disk to report its usage.
 const USAGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 type Compacting = Shared<BoxFuture<'static, Result<(), String>>>;
 
-/// The requested compaction of this node's metadata, which outlasts the steps that wait for it.
+/// The files that one compaction covers.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Target {
+    /// The extents of a disk, up to the given number.
+    Extents(DiskId, u32),
+    Metadata,
+}
+
+/// The requested compactions of this node, which outlast the steps that wait for them.
 #[derive(Clone, Default)]
-pub(crate) struct MetadataCompaction(Arc<Mutex<Option<Compacting>>>);
+pub(crate) struct Compactions(Arc<Mutex<BTreeMap<Target, Compacting>>>);
 
 /// Responds to [`SpaceCall`]s for this node.
 pub(crate) struct LocalSpace {
@@ -36,7 +44,7 @@ pub(crate) struct LocalSpace {
     node: NodeId,
     publisher: Arc<Publisher>,
     consensus: Arc<RaftConsensus>,
-    metadata: MetadataCompaction,
+    compactions: Compactions,
 }
 
 impl LocalSpace {
@@ -46,7 +54,7 @@ impl LocalSpace {
             node: cluster.node(),
             publisher: cluster.publisher.clone(),
             consensus: cluster.consensus.clone(),
-            metadata: cluster.metadata_compaction.clone(),
+            compactions: cluster.compactions.clone(),
         }
     }
 
@@ -82,8 +90,8 @@ impl LocalSpace {
     }
 
     fn begin(&self) -> SpaceReport {
-        // An earlier compaction of the metadata may predate the deletions that this one is to free.
-        *self.metadata.0.lock() = None;
+        // An earlier compaction may predate the deletions that this one is to free.
+        self.compactions.0.lock().clear();
         let (mut sweeps, mut obstacles) = (Sweeps::new(), Vec::new());
         for (id, disk) in self.publisher.current().disks().iter().filter(|(_, disk)| disk.node == self.node) {
             match disk.local() {
@@ -95,33 +103,46 @@ impl LocalSpace {
     }
 
     async fn sweep_disks(&self, sweeps: Sweeps) -> SpaceReport {
-        let end = self.env.clock.monotonic() + STEP_TIME;
-        let results = join_all(sweeps.iter().map(|(id, last)| self.sweep_disk(*id, *last, end))).await;
+        let results = join_all(sweeps.iter().map(|(id, last)| self.sweep_disk(*id, *last))).await;
         let (mut left, mut obstacles) = (Sweeps::new(), Vec::new());
         for (sweep, result) in sweeps.into_iter().zip(results) {
             match result {
-                Ok(is_finished) => left.extend((!is_finished).then_some(sweep)),
-                Err(obstacle) => obstacles.push(obstacle),
+                None => left.extend([sweep]),
+                Some(outcome) => obstacles.extend(outcome.err()),
             }
         }
         SpaceReport { next: Some(left), obstacles, ..SpaceReport::default() }
     }
 
-    /// Compacts the extents of a disk up to number `last`, until the time `end`. Returns whether all are done.
-    async fn sweep_disk(&self, id: DiskId, last: u32, end: Duration) -> Result<bool, String> {
+    /// Continues the compaction of the extents of a disk up to number `last`. Returns its outcome once it has ended.
+    async fn sweep_disk(&self, id: DiskId, last: u32) -> Option<Result<(), String>> {
         let disk = self.publisher.current().disks().get(&id).and_then(|disk| disk.local().cloned());
-        let disk = disk.ok_or_else(|| format!("disk {id} has left service"))?;
-        let reason = loop {
-            match disk.sweep(last).await {
-                Ok(SweepStep::Advanced) if self.env.clock.monotonic() < end => {}
-                Ok(SweepStep::Advanced) => return Ok(false),
-                Ok(SweepStep::Finished) => return Ok(true),
-                Ok(SweepStep::Damaged) => break "extents with damaged shards are kept until their repair".to_owned(),
-                Ok(SweepStep::NoRoom) => break "other files have taken the space that compaction needs".to_owned(),
-                Err(error) => break error.to_string(),
-            }
+        let sweep = async move {
+            let disk = disk.ok_or_else(|| format!("disk {id} has left service"))?;
+            let reason = loop {
+                match disk.sweep(last).await {
+                    Ok(SweepStep::Advanced) => {}
+                    Ok(SweepStep::Finished) => return Ok(()),
+                    Ok(SweepStep::Damaged) => {
+                        break "extents with damaged shards are kept until their repair".to_owned();
+                    }
+                    Ok(SweepStep::NoRoom) => break "other files have taken the space that compaction needs".to_owned(),
+                    Err(error) => break error.to_string(),
+                }
+            };
+            Err(format!("disk {}: {reason}", disk.path().display()))
         };
-        Err(format!("disk {}: {reason}", disk.path().display()))
+        self.advance(Target::Extents(id, last), sweep.boxed()).await
+    }
+
+    /// Waits for the compaction of `target` for one step, and starts it as `work` if it has not begun.
+    async fn advance(
+        &self,
+        target: Target,
+        work: BoxFuture<'static, Result<(), String>>,
+    ) -> Option<Result<(), String>> {
+        let compacting = self.compactions.0.lock().entry(target).or_insert_with(|| work.shared()).clone();
+        env::timeout(self.env.clock.as_ref(), STEP_TIME, compacting).await
     }
 
     async fn compact_metadata(&self) -> SpaceReport {
@@ -131,8 +152,7 @@ impl LocalSpace {
             consensus.read().await.map(drop).map_err(|error| error.to_string())?;
             consensus.engine().compact().await
         };
-        let compacting = self.metadata.0.lock().get_or_insert_with(|| compact.boxed().shared()).clone();
-        let outcome = env::timeout(self.env.clock.as_ref(), STEP_TIME, compacting).await;
+        let outcome = self.advance(Target::Metadata, compact.boxed()).await;
         let next = outcome.is_none().then(Sweeps::new);
         let failure = outcome.and_then(Result::err).map(|reason| format!("the metadata cannot be compacted: {reason}"));
         SpaceReport { next, obstacles: Vec::from_iter(failure), ..SpaceReport::default() }

@@ -18,7 +18,7 @@ use crate::cluster::Cluster;
 use crate::disks::meta_directory;
 use crate::node_queries::report_deadline;
 use crate::rpc::{Call, Method};
-pub(crate) use local::{LocalSpace, MetadataCompaction};
+pub(crate) use local::{Compactions, LocalSpace};
 pub use run::CompactionRun;
 
 /// The division of a disk's files, in bytes. Both parts include the disk's mirror of the metadata.

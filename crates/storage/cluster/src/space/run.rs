@@ -10,8 +10,8 @@ use super::{DiskUsage, SpaceCall};
 use crate::cluster::Cluster;
 use crate::node_queries::report_deadline;
 
-/// Timeout for one step, which compacts at least one extent on each disk of a node.
-const STEP_DEADLINE: Duration = Duration::from_secs(120);
+/// Timeout for one step, whose duration does not depend on the disks. A lost call delays later requests this long.
+const STEP_DEADLINE: Duration = Duration::from_secs(15);
 
 /// A compaction of the extents and the metadata of all nodes. It may be dropped at any time.
 pub struct CompactionRun<'a> {

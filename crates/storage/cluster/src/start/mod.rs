@@ -268,7 +268,7 @@ impl Parts {
             additions: Arc::new(additions),
             disk_hook: Arc::default(),
             node_queries: Default::default(),
-            metadata_compaction: Default::default(),
+            compactions: Default::default(),
             speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
             availability_tracker: AvailabilityTracker::default(),

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cluster::{ClusterConfig, DiskUsage};
+use cluster::{ClusterConfig, CompactionRun, DiskUsage};
 use env::{Env, Failure, Files, SimFiles};
 use store::bucket::NewBucket;
 use store::{Background, BundleSelection, CompactionReport, Deletion, Error, Maintenance};
@@ -316,4 +316,20 @@ async fn nightly_a_nearly_full_volume_writes_ten_times_its_capacity() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nightly_six_nearly_full_unequal_disks_write_ten_times_their_capacity() {
     on_six_unequal_disks(16 * MIB, 10).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_step_of_a_compaction_returns_while_its_disk_is_still_at_work() {
+    let node = start(SimFiles::new(1), 1, "1+0", FILE_SIZE, NEVER).await;
+    delete_a_third(&node).await;
+    node.maintenance.garbage_collector().run().await.unwrap();
+    let mut run = CompactionRun::prepare(&node.cluster).await;
+    assert!(run.step().await);
+    node.files.hang(&disk_path(0));
+    assert!(run.step().await);
+    node.files.release(&disk_path(0));
+    while run.step().await {}
+    assert_eq!(run.obstacles(), [""; 0]);
+    assert!(MIB < run.freed_bytes());
+    assert_the_rest_is_intact(&node).await;
 }
