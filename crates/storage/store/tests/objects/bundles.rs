@@ -137,6 +137,17 @@ async fn a_bundle_is_rewritten_when_a_third_is_dead_or_on_request_and_goes_with_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_rewriting_of_bundles_obeys_the_rate_limit_until_it_is_removed() {
+    let node = with_packed(WIDTH).await;
+    node.delete_numbered(0..4).await;
+    node.maintenance.rewriter().set_rate(Some(1)).await.unwrap();
+    let mut rewriting = Box::pin(node.rewrite_bundles(BundleSelection::Due));
+    assert!(tokio::time::timeout(Duration::from_secs(1), &mut rewriting).await.is_err());
+    node.maintenance.rewriter().set_rate(None).await.unwrap();
+    assert_eq!(rewriting.await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_dead_member_makes_its_bundle_due_at_the_maximum_age() {
     let node = with_packed(WIDTH).await;
     node.delete_numbered([0]).await;

@@ -146,7 +146,7 @@ impl Packer {
                     return Ok(rewritten);
                 }
                 let started = self.monotonic();
-                pacer.wait_for_turn(size).await;
+                self.shared.rewriter.with_fresh_limits(pacer.wait_for_turn(size)).await?;
                 self.wait_for_deletions().await?;
                 let outcome = {
                     let _turn = self.shared.rewriting.lock().await;

@@ -110,11 +110,7 @@ impl Rewriter {
         let share = self.refresh_limits().await?;
         let survey = self.survey().await?;
         let batch = Batch::new(self, &classes);
-        tokio::select! {
-            biased;
-            rewritten = batch.rewrite_share(&survey, share, classes, index) => rewritten?,
-            never = self.keep_limits_fresh() => match never {},
-        }
+        self.with_fresh_limits(batch.rewrite_share(&survey, share, classes, index)).await??;
         let BatchProgress { switched, failing, failures, error, .. } = batch.progress.into_inner();
         self.shared.state.lock().failures = failures;
         Ok((PassSummary { misplaced: survey.misplaced_writes(), switched, counting: survey.took, failing }, error))
@@ -151,10 +147,19 @@ impl Rewriter {
         };
         let entries = self.store().metadata().query(look_up).await?;
         if !entries.is_empty() {
-            self.refresh_limits_if_stale().await?;
-            batch.rewrite_all(entries).await?;
+            self.with_fresh_limits(batch.rewrite_all(entries)).await??;
         }
         Ok(())
+    }
+
+    /// Runs `work` under the current rate limit and free space, and follows their changes.
+    pub(crate) async fn with_fresh_limits<T>(&self, work: impl Future<Output = T>) -> Result<T> {
+        self.refresh_limits_if_stale().await?;
+        tokio::select! {
+            biased;
+            outcome = work => Ok(outcome),
+            never = self.keep_limits_fresh() => match never {},
+        }
     }
 
     /// Follows changes of the rate limit and of the free space for as long as the future is polled.
