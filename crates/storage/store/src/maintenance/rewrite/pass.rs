@@ -118,19 +118,12 @@ impl Rewriter {
 
     /// Rewrites the writes that requests have queued, until the queue is empty. The next pass retries any that fail.
     pub(super) async fn rewrite_hinted(&self) -> Result<()> {
-        let rewriting = async {
-            loop {
-                let hinted = self.store().rewrite_hints().take(HINTS_AT_ONCE);
-                if hinted.is_empty() {
-                    return Ok(());
-                }
-                self.rewrite_listed(hinted).await?;
+        loop {
+            let hinted = self.store().rewrite_hints().take(HINTS_AT_ONCE);
+            if hinted.is_empty() {
+                return Ok(());
             }
-        };
-        tokio::select! {
-            biased;
-            rewritten = rewriting => rewritten,
-            never = self.keep_limits_fresh() => match never {},
+            self.rewrite_listed(hinted).await?;
         }
     }
 
