@@ -64,6 +64,11 @@ impl LocalSpace {
         let mut topologies = self.publisher.subscribe();
         loop {
             self.publisher.current().local_disks().for_each(|disk| disk.report_to(&job));
+            // An abandoned compaction must not keep the files of a closed disk open.
+            self.compactions.0.lock().retain(|target, _| match target {
+                Target::Extents(id, _) => self.local_disk(*id).is_some(),
+                Target::Metadata => true,
+            });
             if topologies.changed().await.is_err() {
                 return;
             }
@@ -78,6 +83,10 @@ impl LocalSpace {
             SpaceCall::Step(sweeps) => self.sweep_disks(sweeps).await,
         };
         SpaceReport { usages: self.usages().await, ..report }
+    }
+
+    fn local_disk(&self, id: DiskId) -> Option<Arc<Disk>> {
+        self.publisher.current().disks().get(&id)?.local().cloned()
     }
 
     async fn usages(&self) -> BTreeMap<DiskId, DiskUsage> {
@@ -116,7 +125,7 @@ impl LocalSpace {
 
     /// Continues the compaction of the extents of a disk up to number `last`. Returns its outcome once it has ended.
     async fn sweep_disk(&self, id: DiskId, last: u32) -> Option<Result<(), String>> {
-        let disk = self.publisher.current().disks().get(&id).and_then(|disk| disk.local().cloned());
+        let disk = self.local_disk(id);
         let sweep = async move {
             let disk = disk.ok_or_else(|| format!("disk {id} has left service"))?;
             let reason = loop {
