@@ -11,7 +11,7 @@ import measure
 
 from . import limits, page_cache, report
 from .deployment import FAILURES, Deployment, Layout, Server
-from .results import Results, Series
+from .results import OURS, Results, Series
 from .rows import Group, Row
 from .stonecrop_server import Stonecrop
 from .workload import Workload
@@ -27,6 +27,7 @@ class Comparison:
             is_tmpfs=file_system == "tmpfs",
             servers={server.name: "not started" for server in servers},
             rows={row.id: {server.name: Series() for server in servers} for group in groups for row in group.rows},
+            builds=[server.name for server in servers if isinstance(server, Stonecrop) and server.name != OURS],
         )
 
     def run(self, rounds: int, json_path: pathlib.Path | None) -> Results:

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Iterator
 
-from . import limits
+from . import limits, noise
 from .results import OURS, Results, Series
 from .rows import ROWS, Row
 from .verdict import DASH, verdict
@@ -11,6 +11,9 @@ from .verdict import DASH, verdict
 LEGEND = """\
 A peer's cell has the ratio of operations per second, then of CPU time. Above 1, Stonecrop is better. A dash marks a missing feature.
 The distance is the limit divided by Stonecrop's operations per second."""
+BUILD_LEGEND = """\
+Above 1, Stonecrop is better than the other build. The range is the 95% confidence interval of the ratio over the rounds.
+With equal builds, one verdict in 40 is `worse` by chance. Repeat such a row, and any row with a wide range, with more rounds."""
 
 
 def number(value: float) -> str:
@@ -53,6 +56,26 @@ def table(results: Results) -> Iterator[str]:
         yield f"| {' | '.join(cells)} | {verdict(series, limit, results.is_tmpfs)} |"
 
 
+def change_cells(ratios: list[float]) -> str:
+    change = noise.change(ratios)
+    return f"{change.ratio:.2f} ({change.low:.2f} to {change.high:.2f}) | {change.verdict}"
+
+
+def build_table(results: Results, build: str) -> Iterator[str]:
+    """Compares each round with the same round of another build, which ran directly before or after it."""
+    yield f"| row | operations/s against {build} | verdict | CPU time against {build} | verdict |"
+    yield "|---" * 5 + "|"
+    for id, row in results.rows.items():
+        pairs = [(Series([ours]), Series([other])) for ours, other in zip(row[OURS].samples, row[build].samples)]
+        has_failed = row[OURS].failures or row[build].failures
+        if has_failed or len(pairs) < noise.ROUNDS_MIN:
+            rate = cpu = f"{DASH} | failed" if has_failed else f"{DASH} | needs {noise.ROUNDS_MIN} rounds"
+        else:
+            rate = change_cells([ours.rate / other.rate for ours, other in pairs])
+            cpu = change_cells([other.cpu_us / ours.cpu_us for ours, other in pairs])
+        yield f"| `{id}` | {rate} | {cpu} |"
+
+
 def server_notes(results: Results) -> Iterator[str]:
     for name, settings in results.servers.items():
         note = f"* **{name}**: {settings}."
@@ -82,4 +105,5 @@ def failure_notes(results: Results) -> Iterator[str]:
 
 def render(results: Results) -> str:
     notes = [*server_notes(results), *hardware_notes(results), *failure_notes(results)]
-    return "\n".join([results.conditions, "", *table(results), "", LEGEND, "", *notes])
+    builds = [line for build in results.builds for line in (*build_table(results, build), "", BUILD_LEGEND, "")]
+    return "\n".join([results.conditions, "", *table(results), "", LEGEND, "", *builds, *notes])

@@ -49,3 +49,5 @@ class Results:
     rows: dict[str, dict[str, Series]]
     # MiB/s by resource, for each round.
     hardware: list[dict[str, float]] = dataclasses.field(default_factory=list)
+    # The names of the servers that are other builds of Stonecrop.
+    builds: list[str] = dataclasses.field(default_factory=list)

@@ -80,3 +80,20 @@ def test_report_shows_ratios_missing_features_and_failures():
     text = report.render(results)
     assert "Peak memory: 70 MiB. PUT 4 KiB writes 3.0 bytes per byte stored." in text
     assert "**garage failed** in `put-4k`: connection refused" in text
+
+
+@pytest.mark.parametrize(
+    ("ours", "failures", "expected"),
+    [
+        ([90, 182, 356], [], "0.90 (0.88 to 0.93) | worse"),
+        ([110, 222, 436], [], "1.10 (1.08 to 1.13) | better"),
+        ([70, 220, 360], [], "0.88 (0.50 to 1.55) | within noise"),
+        ([90, 180], [], "– | needs 3 rounds"),
+        ([90, 182, 356], ["timeout"], "– | failed"),
+    ],
+)
+def test_builds_are_compared_round_by_round_while_the_machine_drifts(ours, failures, expected):
+    rounds = lambda counts: [Sample(count, 1, 1, 1) for count in counts]
+    row = {OURS: Series(rounds(ours), failures), "before": Series(rounds([100, 200, 400]))}
+    results = Results("", 1, False, dict.fromkeys(row, "1.0"), {"list": row}, [HARDWARE], ["before"])
+    assert f"| `list` | {expected} | {expected} |" in report.render(results)
