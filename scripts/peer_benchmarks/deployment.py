@@ -46,12 +46,19 @@ class Layout:
 
 
 class Deployment:
-    """One server on fresh directories below `root`. Nodes are numbered from 1, and node 1 receives all requests."""
+    """One server on fresh directories below `root`. Nodes are numbered from 1, and requests go to node 1 by default."""
 
     def __init__(self, root: pathlib.Path, layout: Layout, feature: Feature, keys: tuple[str, str]) -> None:
         self.root, self.layout, self.feature, self.keys = root, layout, feature, keys
         self.ports = {node: stonecrop.free_port() for node in range(1, layout.nodes + 1)}
+        # An emulated network gives each node its own host, and a command prefix that enters the node's namespace.
+        self.hosts = dict.fromkeys(self.ports, layout.host)
+        self.launchers: dict[int, list[str]] = {node: [] for node in self.ports}
+        self.commands: dict[int, tuple[list[str], dict[str, str]]] = {}
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
+        # Only Stonecrop has these.
+        self.admin_urls: dict[int, str] = {}
+        self.node_addresses: dict[int, str] = {}
         # Files that the server creates outside of `root`.
         self.stray_files: list[pathlib.Path] = []
         self.certificate, self.private_key = root / "public.crt", root / "private.key"
@@ -79,10 +86,10 @@ class Deployment:
         return [self.home(node) / f"disk{disk}" for disk in range(1, self.layout.disks + 1)]
 
     def address(self, node: int) -> str:
-        return f"{self.layout.host}:{self.ports[node]}"
+        return f"{self.hosts[node]}:{self.ports[node]}"
 
-    def free_address(self) -> str:
-        return f"{self.layout.host}:{stonecrop.free_port()}"
+    def free_address(self, node: int = 1) -> str:
+        return f"{self.hosts[node]}:{stonecrop.free_port()}"
 
     def url(self, address: str) -> str:
         return f"{'https' if self.feature == 'tls' else 'http'}://{address}"
@@ -91,21 +98,27 @@ class Deployment:
     def endpoint(self) -> str:
         return self.url(self.address(1))
 
-    def client(self, **settings: object) -> Any:
+    def client(self, node: int = 1, **settings: object) -> Any:
         """Returns a boto3 client that does not retry."""
         config = botocore.config.Config(
             retries={"total_max_attempts": 1}, proxies={}, request_checksum_calculation="when_required", **settings
         )
         return boto3.client(
-            "s3", stonecrop.REGION, endpoint_url=self.endpoint, aws_access_key_id=self.keys[0], aws_secret_access_key=self.keys[1],
-            verify=self.environment.get("AWS_CA_BUNDLE"), config=config,
+            "s3", stonecrop.REGION, endpoint_url=self.url(self.address(node)), aws_access_key_id=self.keys[0],
+            aws_secret_access_key=self.keys[1], verify=self.environment.get("AWS_CA_BUNDLE"), config=config,
         )  # fmt: skip
 
     def spawn(self, node: int, *command: object, **variables: str) -> None:
         """Starts a node in its own process group, which also identifies its child processes."""
+        self.commands[node] = [*self.launchers[node], *map(str, command)], variables
+        self.respawn(node)
+
+    def respawn(self, node: int) -> None:
+        """Starts a node that is not running, with its last command."""
+        command, variables = self.commands[node]
         with open(self.root / f"node{node}.log", "wb") as log:
             self.processes[node] = subprocess.Popen(
-                list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment | variables,
+                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment | variables,
                 cwd=self.root, start_new_session=True,
             )  # fmt: skip
 

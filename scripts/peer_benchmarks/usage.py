@@ -40,6 +40,11 @@ def cpu_seconds(pid: int) -> float:
     return time.clock_gettime(clock.value)
 
 
+def io_counter(pid: int, name: str) -> int:
+    counters = dict(line.split(": ") for line in pathlib.Path(f"/proc/{pid}/io").read_text().splitlines())
+    return int(counters[name])
+
+
 def read(pids: list[int]) -> Usage:
     total = Usage()
     for pid in pids:
@@ -47,8 +52,7 @@ def read(pids: list[int]) -> Usage:
         total.peak_mib += measure.memory_mib(pid, "VmHWM")
         # I/O accounting is an optional feature of the kernel.
         with contextlib.suppress(FileNotFoundError):
-            counters = dict(line.split(": ") for line in pathlib.Path(f"/proc/{pid}/io").read_text().splitlines())
-            total.written_bytes += int(counters["write_bytes"])
+            total.written_bytes += io_counter(pid, "write_bytes")
     return total
 
 

@@ -103,8 +103,9 @@ class Workload:
     def duration(self, multiple: int) -> list[object]:
         return ["--seconds", max(1, round(multiple * self.seconds))]
 
-    def load(self, operation: str, objects: Objects, clients: int, *flags: object) -> dict[str, Any]:
-        command = [stonecrop.binary(), "bench", operation, "--json", "--endpoint", self.deployment.endpoint, "--bucket", BUCKET]
+    def load(self, operation: str, objects: Objects, clients: int, *flags: object, node: int = 1) -> dict[str, Any]:
+        endpoint = self.deployment.url(self.deployment.address(node))
+        command = [stonecrop.binary(), "bench", operation, "--json", "--endpoint", endpoint, "--bucket", BUCKET]
         command += ["--prefix", objects.prefix, "--size", objects.size, "--concurrency", clients]
         report = json.loads(self.deployment.run(*command, *flags))
         if report["operations"] == 0:
