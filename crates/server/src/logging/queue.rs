@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
@@ -12,6 +12,10 @@ const BATCH_SIZE_MAX: usize = 4096;
 
 /// Pause before a write to a full, non-blocking descriptor is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
+
+/// A line that arrives within this time after a write waits for `GATHERING_TIME`, so that later lines share its write.
+const BUSY_GAP: Duration = Duration::from_micros(500);
+const GATHERING_TIME: Duration = Duration::from_millis(2);
 
 /// How readily a line is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,6 +86,7 @@ impl LineQueue {
         }
     }
 
+    #[expect(clippy::disallowed_methods, reason = "the thread precedes the runtime, and has no other work")]
     fn write_all_to(&self, mut stream: impl Write, report: impl Fn(u64)) {
         let mut batch = Vec::new();
         let mut state = self.state.lock();
@@ -89,7 +94,11 @@ impl LineQueue {
             while state.lines.is_empty() {
                 state.is_writing = false;
                 self.is_idle.notify_all();
+                let idle_since = Instant::now();
                 self.has_lines.wait(&mut state);
+                if idle_since.elapsed() < BUSY_GAP {
+                    MutexGuard::unlocked(&mut state, || std::thread::sleep(GATHERING_TIME));
+                }
             }
             state.is_writing = true;
             let line_count = state.take_batch(&mut batch);
