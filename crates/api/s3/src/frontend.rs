@@ -1,6 +1,7 @@
 //! [`Frontend`]: handles one request, from its head to its response.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use admission::Gate;
 use axum::body::Body;
@@ -87,6 +88,7 @@ pub struct Frontend {
     pub(crate) inventory_changes: tokio::sync::Mutex<()>,
     /// The ID of this server in `x-amz-id-2`.
     pub(crate) host_id: String,
+    request_ids: RequestIds,
 }
 
 impl Frontend {
@@ -94,6 +96,7 @@ impl Frontend {
     /// to `sites`, which the caller runs. The frontend starts no background task.
     pub fn new(env: Env, store: Store, directory: Arc<Directory>, sites: Arc<Sites>, config: Config) -> Self {
         let host_id = new_host_id(&env);
+        let request_ids = RequestIds::new(&env);
         let logs = Arc::new(BucketLogs::new(env.clock.clone(), &host_id, config.limits.bucket_log_bytes_max));
         let authenticator = Authenticator::new(&config, env.clock.clone());
         let trace = Arc::new(RequestTrace::new(env.clock.clone()));
@@ -136,6 +139,7 @@ impl Frontend {
             tag_changes,
             inventory_changes: tokio::sync::Mutex::default(),
             host_id,
+            request_ids,
         }
     }
 
@@ -183,7 +187,7 @@ impl Frontend {
         let (mut head, body) = request.into_parts();
         let found = Remote::find(peer, &mut head, &self.config.trusted_proxies);
         let remote = *found.as_ref().unwrap_or(&Remote::direct(peer));
-        let request_id = new_request_id(&self.env);
+        let request_id = self.request_ids.next();
         let target = Target::parse(&head, &self.config.domains);
         let mut log = AccessLog::new(self, &request_id, &head, remote);
         log.set_target(target.as_ref().ok());
@@ -394,11 +398,29 @@ pub fn check_replicated_record(record: &Record) -> std::result::Result<(), Strin
     operation::check_record(record).map_err(|error| error.message().to_owned())
 }
 
-/// Generates a request ID of 16 hexadecimal digits, as on AWS.
+/// Generates request IDs without a system call for each. They do not reveal the number of other clients' requests.
+struct RequestIds {
+    key: [u8; 32],
+    count: AtomicU64,
+}
+
+impl RequestIds {
+    fn new(env: &Env) -> Self {
+        let mut key = [0; 32];
+        env.entropy.fill(&mut key);
+        Self { key, count: AtomicU64::new(0) }
+    }
+
+    /// Returns 16 hexadecimal digits, as on AWS.
+    fn next(&self) -> String {
+        let hash = blake3::keyed_hash(&self.key, &self.count.fetch_add(1, Ordering::Relaxed).to_le_bytes());
+        format!("{:016X}", u64::from_le_bytes(std::array::from_fn(|index| hash.as_bytes()[index])))
+    }
+}
+
+/// Generates a single request ID.
 pub(crate) fn new_request_id(env: &Env) -> String {
-    let mut bytes = [0; 8];
-    env.entropy.fill(&mut bytes);
-    format!("{:016X}", u64::from_le_bytes(bytes))
+    RequestIds::new(env).next()
 }
 
 /// Generates a server ID for `x-amz-id-2`.

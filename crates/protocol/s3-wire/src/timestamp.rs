@@ -82,7 +82,8 @@ pub fn iso_8601_seconds(time: UnixMillis) -> String {
 
 /// Formats `time` for the string to sign of Signature Version 4.
 pub fn iso_8601_basic(time: UnixMillis) -> String {
-    format(time, ISO_8601_BASIC)
+    let text = iso_8601(time);
+    [&text[..4], &text[5..7], &text[8..13], &text[14..16], &text[17..19], "Z"].concat()
 }
 
 /// Parses an HTTP date in any of its three formats. Like AWS, it also accepts a wrong weekday, and a zero offset
