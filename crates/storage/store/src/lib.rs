@@ -99,3 +99,4 @@ pub use write::body::{Body, BodyError, StreamBody};
 pub use write::delete::Deletion;
 pub use write::hash_pool::{HashPool, HashStream};
 pub use write::put::{PutRequest, PutResult};
+pub use write::shard_unit::HardDisks;

@@ -31,9 +31,8 @@ use crate::error::Result;
 use crate::read::sources::{Portion, Sources};
 use crate::read::stored::{CacheUse, memory_size, read_range};
 
-/// The initial and the maximum read-ahead window of a download, in portions (reads within one stripe).
+/// The initial read-ahead window of a download, in portions (reads within one stripe). The budget sets the maximum.
 const WINDOW_MIN: usize = 2;
-const WINDOW_MAX: usize = 8;
 
 /// One read (portion) for a slow client is as large as the amount that the client consumes in this time.
 const PORTION_TIME: Duration = Duration::from_millis(250);
@@ -44,6 +43,9 @@ const PORTION_SIZE_MIN: usize = 64 * 1024;
 
 /// A client that consumes more than this in [`PORTION_TIME`] receives whole stripes, unless memory is short.
 const PORTION_SIZE_MAX: usize = 512 * 1024;
+
+/// The maximum size of one chunk for the connection. A client would appear idle while it receives a much larger one.
+const CHUNK_SIZE_MAX: usize = 512 * 1024;
 
 /// The buffers of a download that has not been polled for this long can be reclaimed.
 const IDLE_TIME: Duration = Duration::from_millis(100);
@@ -65,6 +67,8 @@ enum Outcome {
 /// The data of one read (portion) of a download, and its memory reservation.
 struct Pieces {
     pieces: VecDeque<Bytes>,
+    /// Whether the first piece holds memory of the share for sent data.
+    is_sending: bool,
     size: u64,
     _reservation: Reservation,
 }
@@ -209,8 +213,14 @@ impl Reader {
             return Poll::Pending;
         };
         self.ahead.pop_front();
-        if std::mem::take(&mut self.is_awaited) {
-            self.window = WINDOW_MAX.min(self.window + 1);
+        if std::mem::take(&mut self.is_awaited)
+            && let Ok(Outcome::Read(Pieces { size, .. })) = &outcome
+            && self
+                .store
+                .budget
+                .allows_another(self.window, usize::try_from(*size).expect("a portion fits into memory"))
+        {
+            self.window += 1;
         }
         Poll::Ready(outcome)
     }
@@ -235,8 +245,7 @@ impl Reader {
             return false;
         }
         let budget = self.budget_at(self.next).clone();
-        let size_max =
-            if budget.is_short() { self.portion_size_max.min(PORTION_SIZE_MAX) } else { self.portion_size_max };
+        let size_max = self.portion_size_max.min(affordable_size(&budget, self.sources.layout_at(self.next)));
         let portion = self.sources.portion(&(self.next..self.left.end), size_max);
         let needed = memory_of(&portion);
         let reserved = budget.try_reserve(needed);
@@ -264,16 +273,22 @@ impl Reader {
     fn take(&mut self) -> Option<Bytes> {
         let current = self.current.as_mut()?;
         let piece = current.pieces.front_mut().expect("a portion is never empty");
-        let taken = if piece.len() <= PORTION_SIZE_MIN {
-            std::mem::take(piece)
-        } else if let Some(reservation) = self.store.budget.try_send(piece.len()) {
-            Bytes::from_owner(Sent { bytes: std::mem::take(piece), _reservation: reservation })
+        if !current.is_sending
+            && PORTION_SIZE_MIN < piece.len()
+            && let Some(reservation) = self.store.budget.try_send(piece.len())
+        {
+            *piece = Bytes::from_owner(Sent { bytes: std::mem::take(piece), _reservation: reservation });
+            current.is_sending = true;
+        }
+        let taken = if current.is_sending || piece.len() <= PORTION_SIZE_MIN {
+            piece.split_to(piece.len().min(CHUNK_SIZE_MAX))
         } else {
             // Copy the chunk, because a slice would keep the whole buffer in memory until the client consumes it.
             Bytes::copy_from_slice(&piece.split_to(PORTION_SIZE_MIN))
         };
         if piece.is_empty() {
             current.pieces.pop_front();
+            current.is_sending = false;
         }
         self.left.start += taken.len() as u64;
         if current.pieces.is_empty() {
@@ -309,6 +324,17 @@ impl Reader {
     }
 }
 
+/// Returns the size of the largest read of `layout` that `budget` affords now.
+fn affordable_size(budget: &MemoryBudget, layout: &Segment) -> usize {
+    if layout.is_at_tier() {
+        return if budget.is_short() { PORTION_SIZE_MAX } else { usize::MAX };
+    }
+    // Shards are read whole even while memory is short, because each part would cost a hard disk another seek.
+    let wanted = if budget.is_short() { layout.shard_size as usize } else { usize::MAX };
+    // A node with more memory may have written the stripes.
+    wanted.min(budget.window_size()).max(PORTION_SIZE_MAX)
+}
+
 /// Returns the bytes of memory that a read needs. During decryption, both ciphertext and plaintext are in memory.
 fn memory_of(portion: &Portion) -> usize {
     let size = usize::try_from(portion.stored.end - portion.stored.start).expect("a portion fits into memory");
@@ -339,7 +365,7 @@ async fn read(store: &BodyStore, portion: Portion, reservation: Reservation) -> 
             tracing::error!(%error, %write_id, offset = stored.start, "cannot decrypt object data");
         })?];
     }
-    Ok(Outcome::Read(Pieces { pieces: pieces.into(), size, _reservation: reservation }))
+    Ok(Outcome::Read(Pieces { pieces: pieces.into(), is_sending: false, size, _reservation: reservation }))
 }
 
 /// Returns the range of `present` with the stripe number and the offsets that `stored` has in `old`, if the bug

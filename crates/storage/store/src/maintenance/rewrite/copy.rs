@@ -20,7 +20,6 @@ use super::Rewriter;
 use super::survey::Entry;
 use crate::active::ActiveWrite;
 use crate::error::{Error, ProposeError, Result};
-use crate::layout::shard_unit;
 use crate::maintenance::shard_work::Tally;
 use crate::read::compressed::slice;
 use crate::read::stored::{CacheUse, memory_size, read_range};
@@ -153,7 +152,8 @@ impl Rewriter {
         let shards = self.store().shards();
         // Each stripe is charged when it is copied. The surcharge for seeks on hard disks is charged here.
         self.shared.pacer.wait_for_turn(shards.read_charge(old).saturating_sub(old.size)).await;
-        let shard_size = new_shard_size(old.shard_size, shard_unit(self.store().config().shard_unit, disks));
+        let unit = self.store().bodies().shard_units.of(&shards.cluster().topology(), home);
+        let shard_size = new_shard_size(old.shard_size, unit);
         DiskCopy { rewriter: self, old, ticket: shards.ticket(write, home)?, disks, shard_size, last_step }.run().await
     }
 
