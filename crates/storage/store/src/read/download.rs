@@ -47,7 +47,8 @@ const PORTION_SIZE_MAX: usize = 512 * 1024;
 /// The maximum size of one chunk for the connection. A client would appear idle while it receives a much larger one.
 const CHUNK_SIZE_MAX: usize = 512 * 1024;
 
-/// The buffers of a download that has not been polled for this long can be reclaimed.
+/// The buffers of a download that has not been polled for this long can be reclaimed. The time applies to each
+/// [`PORTION_SIZE_MAX`] of the shard size, because large shards are on hard disks, where a second read costs far more.
 const IDLE_TIME: Duration = Duration::from_millis(100);
 
 /// The stream of an object's bytes to a client.
@@ -88,6 +89,8 @@ struct Reader {
     window: usize,
     /// The time at which the client's connection last polled the download.
     requested_at: Duration,
+    /// The time without a poll after which the buffers can be reclaimed.
+    idle_time: Duration,
     /// Whether the client is waiting for a read.
     is_awaited: bool,
     has_begun: bool,
@@ -119,6 +122,7 @@ impl Download {
             ahead: VecDeque::new(),
             window: WINDOW_MIN,
             requested_at: now,
+            idle_time: IDLE_TIME,
             is_awaited: false,
             has_begun: false,
             has_read_tier: false,
@@ -161,7 +165,7 @@ impl Reclaimable for Mutex<Reader> {
     fn reclaim(&self, now: Duration) {
         // A download whose lock is held is active, so its memory is not reclaimed.
         let Some(mut reader) = self.try_lock() else { return };
-        if !reader.is_awaited && reader.requested_at + IDLE_TIME <= now {
+        if !reader.is_awaited && reader.requested_at + reader.idle_time <= now {
             reader.give_up();
         }
     }
@@ -245,8 +249,11 @@ impl Reader {
             return false;
         }
         let budget = self.budget_at(self.next).clone();
-        let size_max = self.portion_size_max.min(affordable_size(&budget, self.sources.layout_at(self.next)));
-        let portion = self.sources.portion(&(self.next..self.left.end), size_max);
+        let range = self.next..self.left.end;
+        let mut portion = self.sources.portion(&range, self.portion_size_max);
+        if let Some(size_max) = reduced_size(&budget, &portion) {
+            portion = self.sources.portion(&range, self.portion_size_max.min(size_max));
+        }
         let needed = memory_of(&portion);
         let reserved = budget.try_reserve(needed);
         // To avoid deadlock, a download waits for memory only while it holds none.
@@ -254,6 +261,8 @@ impl Reader {
             return false;
         }
         self.next += portion.size;
+        let factor = u64::from(portion.layout.shard_size).min(portion.size) / PORTION_SIZE_MAX as u64;
+        self.idle_time = IDLE_TIME * u32::try_from(factor).expect("less than the shard size").max(1);
         self.has_read_tier |= portion.layout.is_at_tier();
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         let goes_on = reserved.is_some() && self.portion_size_max == usize::MAX;
@@ -324,15 +333,17 @@ impl Reader {
     }
 }
 
-/// Returns the size of the largest read of `layout` that `budget` affords now.
-fn affordable_size(budget: &MemoryBudget, layout: &Segment) -> usize {
+/// Returns the size of the read that replaces `portion`, if `budget` cannot afford that now.
+fn reduced_size(budget: &MemoryBudget, portion: &Portion) -> Option<usize> {
+    let layout = &portion.layout;
     if layout.is_at_tier() {
-        return if budget.is_short() { PORTION_SIZE_MAX } else { usize::MAX };
+        return budget.is_short().then_some(PORTION_SIZE_MAX);
     }
-    // Shards are read whole even while memory is short, because each part would cost a hard disk another seek.
-    let wanted = if budget.is_short() { layout.shard_size as usize } else { usize::MAX };
-    // A node with more memory may have written the stripes.
-    wanted.min(budget.window_size()).max(PORTION_SIZE_MAX)
+    // A node with more memory may have written the stripe.
+    let is_too_large = budget.window_size() < WINDOW_MIN * memory_of(portion);
+    // Each part of a shard costs a hard disk a seek. The shard is read whole if its reconstruction would also fit.
+    let size = (layout.shard_size as usize).min(budget.window_size() / (usize::from(layout.data) + 1));
+    (is_too_large || budget.is_short()).then_some(size.max(PORTION_SIZE_MAX))
 }
 
 /// Returns the bytes of memory that a read needs. During decryption, both ciphertext and plaintext are in memory.

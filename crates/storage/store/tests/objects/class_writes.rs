@@ -185,3 +185,16 @@ async fn large_shards_are_read_around_a_hung_hard_disk() {
         assert!(read.unwrap() == body);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_stays_in_its_pool_if_a_new_stripe_exceeds_the_memory() {
+    let node = with_hard_disks(0, StoreConfig { memory_size_max: 3 * UNIT, ..Node::config() }).await;
+    node.put("small", bytes(1, UNIT)).await.unwrap();
+    node.put("large", bytes(2, 4 * UNIT)).await.unwrap();
+    let pool = set_class(&node, StorageClass::Standard, erasure("2+2")).await;
+    for _ in 0..3 {
+        node.maintenance.rewriter().run_pass().await.unwrap();
+    }
+    assert_eq!(shards_by_pool(&node)[&pool], 4);
+    assert!(node.get("large").await.unwrap() == bytes(2, 4 * UNIT));
+}
