@@ -276,7 +276,9 @@ impl Cluster {
 
     async fn stop_all(&self) -> Result<()> {
         self.stopping.send_replace(true);
+        self.consensus.decline_leadership();
         let watched = self.tasks.stop().await;
+        self.consensus.hand_over().await;
         self.witnesses.prepare_stop().await;
         let decided = self.consensus.close().await;
         self.witnesses.join().await;

@@ -28,6 +28,9 @@ pub(crate) const COMMAND_BYTES_MAX: usize = 32 << 20;
 /// Maximum timeout for a batch of commands that is forwarded to the leader. After it, the batch's outcome is unknown.
 const FORWARD_DEADLINE: Duration = Duration::from_secs(10);
 
+/// How long the response of a deposed leader is awaited. After a transfer, it arrives and makes the outcome certain.
+const DEPOSED_GRACE: Duration = Duration::from_millis(100);
+
 /// After a command of normal priority, commands of low priority wait this long to share the flush of the next one. A
 /// flush of their own would make a client with one connection wait for two flushes.
 const ANTICIPATION: Duration = Duration::from_millis(2);
@@ -86,6 +89,7 @@ impl Batcher {
 
     /// Commits `proposals` and sends their results. Proposals that are safe to retry are retried until they expire.
     async fn propose(&mut self, mut proposals: Vec<Proposal>) {
+        let mut leaders = self.leaders.clone();
         loop {
             proposals = self.without_expired(proposals);
             if proposals.is_empty() {
@@ -114,7 +118,7 @@ impl Batcher {
                     }
                 }
             }
-            self.leaders.back_off().await;
+            leaders.back_off().await;
         }
     }
 
@@ -164,6 +168,10 @@ impl Batcher {
             ProposalOutcome::Unknown => Attempt::Unknown,
             ProposalOutcome::Failed(reason) => {
                 tracing::error!(reason, commands = proposals.len(), "Raft rejected a batch of commands");
+                // Other voters may have received the entry, and can commit it without this node.
+                if self.leaders.metrics.borrow().membership_config.voter_ids().any(|voter| voter != self.node.0) {
+                    return Attempt::Unknown;
+                }
                 Attempt::Results(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect())
             }
         }
@@ -181,10 +189,14 @@ impl Batcher {
     async fn forward(&mut self, leader: NodeId, proposals: &[Proposal]) -> Attempt {
         let commands = proposals.iter().map(|proposal| proposal.encoded.clone()).collect();
         let call = Call::new(Method::Propose, &Forwarded { commands }, self.forward_deadline(proposals));
+        let deposed = async {
+            self.leaders.deposed(leader).await;
+            self.clock.sleep(self.peers.timeout(leader, DEPOSED_GRACE)).await;
+        };
         let result = tokio::select! {
             biased;
             result = self.peers.call(leader, call) => result,
-            () = self.leaders.deposed(leader) => return Attempt::Unknown,
+            () = deposed => return Attempt::Unknown,
         };
         match result.and_then(|response| response.parse::<ForwardedReply>(leader)) {
             Ok(ForwardedReply::Decided(responses)) if responses.len() == proposals.len() => {

@@ -7,18 +7,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::CoveragePoint;
+use env::{Bug, CoveragePoint};
 use meta_engine::MetaLog;
-use openraft::error::RaftError;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
-use openraft::{LogId, Raft, ServerState, Vote};
+use openraft::ServerState;
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot};
 
 use super::confirmation::Confirmation;
-use super::entry::{self, Types};
+use super::entry;
 use super::heartbeats::Heartbeats;
 use super::leader::LeaderWatch;
+use super::types::{AppendRequest, Raft, Vote};
+use super::wire::{AppendAnswer, Failure};
 use crate::rpc::{Call, Method, Peers};
 
 /// Maximum number of reads that are queued for a ReadIndex round. Further reads are refused.
@@ -53,15 +53,12 @@ impl From<NoIndex> for meta::Error {
 
 /// Runs ReadIndex rounds on behalf of all waiting reads.
 pub(super) struct Reader {
-    pub(super) raft: Raft<Types>,
+    pub(super) raft: Raft,
     pub(super) log: Arc<MetaLog>,
     pub(super) node: NodeId,
     pub(super) peers: Arc<Peers>,
     pub(super) leaders: LeaderWatch,
     pub(super) heartbeats: Arc<Heartbeats>,
-    /// The last entry in the log when this node started. In openraft 0.9, a leader that restarts in its own term stays
-    /// leader, but does not know which entries were committed. Reads therefore wait for all of them.
-    pub(super) inherited: Option<LogId<u64>>,
     /// Timeout of one ReadIndex round.
     pub(super) deadline: Duration,
     pub(super) confirmation: Confirmation,
@@ -108,36 +105,35 @@ impl Reader {
     }
 
     /// Returns the current read index, after a quorum has confirmed that this node is still the leader.
-    ///
-    /// openraft's own round (`get_read_log_id`) times out after one heartbeat interval. It therefore keeps failing
-    /// while slow disks delay a quorum.
     async fn confirm(&mut self) -> Option<u64> {
-        if self.heartbeats.step_aside() {
+        if self.heartbeats.is_silent() {
             return None;
         }
         let asked = self.raft.with_raft_state(|state| {
             let voters = state.membership_state.effective().membership().get_joint_config().clone();
             // The vote is read from the same Raft state that shows this node as leader. A later vote may belong to a
             // candidate or to another leader.
-            (state.server_state == ServerState::Leader).then_some((*state.vote_ref(), state.committed, voters))
+            (state.server_state == ServerState::Leader).then_some((
+                *state.vote_ref(),
+                state.local_committed().copied(),
+                voters,
+            ))
         });
         let (vote, committed, voters) = asked.await.ok()??;
         // A leader does not know the commit index until it has committed an entry of its own term. Until then, it uses
         // the end of its log.
-        let knows = committed.is_some_and(|id| id.leader_id.term == vote.leader_id().term);
-        let decided = if knows { committed } else { self.log.state().last.map(entry::raft_log_id) };
-        if decided < self.inherited {
+        let knows = committed.is_some_and(|id| id.leader_id == vote.leader_id) || Bug::InheritedIgnored.is_injected();
+        if !knows {
             CoveragePoint::LeaderResumed.note();
         }
-        // Log IDs are compared by term first, because a later term may have overwritten the entries that the log had
-        // when this node started.
-        let index = decided.max(self.inherited).map_or(0, |id| id.index);
+        let decided = if knows { committed } else { self.log.state().last.map(entry::raft_log_id) };
+        let index = decided.map_or(0, |id| id.index);
         self.has_majority(vote, voters).await.then_some(index)
     }
 
     /// Returns whether a majority of each configuration in `voters` currently accepts this node as leader with `vote`.
-    async fn has_majority(&mut self, vote: Vote<u64>, voters: Vec<BTreeSet<u64>>) -> bool {
-        let sign = AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+    async fn has_majority(&mut self, vote: Vote, voters: Vec<BTreeSet<u64>>) -> bool {
+        let sign = AppendRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let call = Call::new(Method::RaftAppend, &sign, CONFIRM_DEADLINE);
         let ask = |node| ask_voter(self.peers.clone(), NodeId(node), call.clone());
         let late = async { self.leaders.expiry(HEDGE_DELAY).await };
@@ -168,8 +164,8 @@ impl Reader {
 /// Sends a heartbeat to `node`. Returns the node's number if it accepts this node as leader.
 async fn ask_voter(peers: Arc<Peers>, node: NodeId, heartbeat: Call) -> Option<u64> {
     let response = peers.call(node, heartbeat).await;
-    match response.and_then(|response| response.parse::<Result<AppendEntriesResponse<u64>, RaftError<u64>>>(node)) {
-        Ok(Ok(AppendEntriesResponse::Success)) => return Some(node.0),
+    match response.and_then(|response| response.parse::<Result<AppendAnswer, Failure>>(node)) {
+        Ok(Ok(AppendAnswer::Success)) => return Some(node.0),
         Ok(response) => tracing::debug!(node = node.0, answer = ?response, "voter rejected this node as leader"),
         Err(error) => tracing::debug!(%error, "voter did not confirm this node as leader"),
     }

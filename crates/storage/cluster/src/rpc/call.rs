@@ -29,6 +29,10 @@ pub(crate) enum Method {
     Introduce,
     /// Raft's AppendEntries.
     RaftAppend,
+    /// As [`Method::RaftAppend`], while the preceding call is in flight. Used from feature level 8 on.
+    RaftAppendNext,
+    /// Pre-vote and leadership transfer. Used from feature level 8 on.
+    RaftElection,
     /// Raft's RequestVote.
     RaftVote,
     /// Raft's InstallSnapshot. The pages are fetched with [`Method::Pages`].
@@ -100,10 +104,12 @@ pub(crate) enum Method {
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 35] = [
+    pub(crate) const ALL: [Self; 37] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
+        Self::RaftAppendNext,
+        Self::RaftElection,
         Self::RaftVote,
         Self::RaftSnapshot,
         Self::Position,
@@ -144,6 +150,8 @@ impl Method {
             Self::Join => "join",
             Self::Introduce => "introduce",
             Self::RaftAppend => "raft/append",
+            Self::RaftAppendNext => "raft/append-next",
+            Self::RaftElection => "raft/election",
             Self::RaftVote => "raft/vote",
             Self::RaftSnapshot => "raft/snapshot",
             Self::Position => "raft/position",
@@ -198,6 +206,11 @@ impl Method {
         Some((level.parse().ok()?, method))
     }
 
+    /// Returns whether the callee often responds at once, so that the fastest calls take one round trip.
+    pub(super) fn measures_round_trip(self) -> bool {
+        self.class() == Class::Control || matches!(self, Self::RaftAppend)
+    }
+
     /// Returns the method's traffic class.
     pub(crate) fn class(self) -> Class {
         match self {
@@ -205,6 +218,8 @@ impl Method {
             Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata | Self::MetadataDisks => {
                 Class::Control
             }
+            Self::RaftElection => Class::Control,
+            Self::RaftAppendNext => Class::Metadata,
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms | Self::SlowDisks | Self::Space => Class::Metadata,
             Self::Work | Self::RootSecret | Self::MasterKey | Self::Layouts | Self::Activity | Self::Demands => {
