@@ -25,6 +25,9 @@ pub(super) const TIMEOUT: [Duration; 2] = [Duration::from_secs(1), Duration::fro
 /// Timeout of a heartbeat. The next one waits for it, and must arrive before the follower starts an election.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(600);
 
+/// How long a new commit index waits for an entry that carries it. A read learns it from the leader's response.
+const COMMIT_DELAY: Duration = Duration::from_millis(5);
+
 /// No further call starts while this many bytes are in flight.
 const BYTES_MAX: usize = 4 << 20;
 
@@ -36,6 +39,8 @@ pub(super) struct Appends<'a, S> {
     link: &'a Link,
     requests: S,
     has_ended: bool,
+    /// A request without entries, which the next request replaces, and the monotonic time at which it is sent.
+    delayed: Option<(AppendRequest, Duration)>,
     /// The calls in flight. Each resolves to its size in bytes and its response.
     calls: FuturesOrdered<BoxFuture<'a, (usize, Appended)>>,
     bytes: usize,
@@ -43,13 +48,16 @@ pub(super) struct Appends<'a, S> {
 
 impl<'a, S: Stream<Item = AppendRequest> + Unpin> Appends<'a, S> {
     pub(super) fn new(link: &'a Link, requests: S) -> Self {
-        Self { link, requests, has_ended: false, calls: FuturesOrdered::new(), bytes: 0 }
+        Self { link, requests, has_ended: false, delayed: None, calls: FuturesOrdered::new(), bytes: 0 }
     }
 
     /// Sends requests until the oldest call has its response. Returns `None` after the last response.
     pub(super) async fn next(&mut self) -> Option<Appended> {
         loop {
             let takes_request = !self.has_ended && self.has_slot();
+            let clock = &self.link.network.env.clock;
+            let due = self.delayed.as_ref().map(|(_, due)| *due);
+            let delay = async move { clock.sleep(due.unwrap_or_default().saturating_sub(clock.monotonic())).await };
             tokio::select! {
                 biased;
                 Some((size, response)) = self.calls.next() => {
@@ -57,6 +65,7 @@ impl<'a, S: Stream<Item = AppendRequest> + Unpin> Appends<'a, S> {
                     return Some(response);
                 }
                 request = self.requests.next(), if takes_request => self.take(request),
+                () = delay, if due.is_some() => self.start_delayed(),
                 else => return None,
             }
         }
@@ -74,9 +83,22 @@ impl<'a, S: Stream<Item = AppendRequest> + Unpin> Appends<'a, S> {
     }
 
     fn take(&mut self, request: Option<AppendRequest>) {
-        match request {
-            Some(request) => self.start(&request),
-            None => self.has_ended = true,
+        let Some(request) = request else {
+            self.has_ended = true;
+            return self.start_delayed();
+        };
+        let network = &self.link.network;
+        let due = self.delayed.take().map(|(_, due)| due);
+        if request.entries.is_empty() && wire::is_pipelined(&network.peers) {
+            self.delayed = Some((request, due.unwrap_or_else(|| network.env.clock.monotonic() + COMMIT_DELAY)));
+        } else {
+            self.start(&request);
+        }
+    }
+
+    fn start_delayed(&mut self) {
+        if let Some((request, _)) = self.delayed.take() {
+            self.start(&request);
         }
     }
 

@@ -13,12 +13,12 @@ use super::admission::Admission;
 use super::batcher::{COMMAND_BYTES_MAX, COMMANDS_MAX};
 use super::entry;
 use super::heartbeats::Heartbeats;
+use super::merger::Merger;
 use super::outcome::ProposalOutcome;
-use super::proposer::Proposer;
-use super::reader::Waiting;
+use super::reader::{Reader, Waiting};
 use super::succession::Succession;
 use super::types::{AppendRequest, LogId, MetricsWatch, Raft, Vote};
-use super::wire::{self, AppendAnswer, Ballot, Election};
+use super::wire::{self, AppendAnswer, Ballot, Election, ReadPosition};
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 
 /// Encoded commands that are forwarded to the leader.
@@ -61,7 +61,8 @@ impl From<Refused> for meta::Error {
 /// Handles consensus calls from other nodes.
 pub(crate) struct ConsensusHandler {
     pub(super) raft: Raft,
-    pub(super) proposer: Proposer,
+    pub(super) merger: Merger,
+    pub(super) reader: Arc<Reader>,
     pub(super) node: NodeId,
     pub(super) engine: Arc<MetaEngine>,
     pub(super) admission: Arc<Admission>,
@@ -75,12 +76,14 @@ pub(crate) struct ConsensusHandler {
 
 impl ConsensusHandler {
     /// The RPC methods of the consensus that this handler serves.
-    pub(crate) const METHODS: [Method; 6] = [
+    pub(crate) const METHODS: [Method; 8] = [
         Method::RaftAppend,
         Method::RaftAppendNext,
         Method::RaftElection,
         Method::RaftVote,
+        Method::RaftConfirm,
         Method::Propose,
+        Method::ReadPosition,
         Method::ReadIndex,
     ];
 
@@ -112,7 +115,7 @@ impl ConsensusHandler {
             let refused = refusals.into_iter().flatten().map(Err).collect();
             return Some(Response::new(&ForwardedReply::Decided(refused)));
         }
-        let mut outcomes = match self.proposer.commit(accepted).await {
+        let mut outcomes = match self.merger.commit(accepted).await {
             ProposalOutcome::Committed(outcomes) => outcomes.into_iter(),
             ProposalOutcome::Nothing => return Some(Response::refusal()),
             ProposalOutcome::Unknown | ProposalOutcome::Failed(_) => {
@@ -127,7 +130,7 @@ impl ConsensusHandler {
     }
 
     /// Returns the log index that a read starting now must see, or `None` if this node cannot determine it.
-    async fn read_index(&self) -> Option<u64> {
+    async fn read_position(&self) -> Option<ReadPosition> {
         // A ReadIndex request from another node is never forwarded. Two nodes that each consider the other the leader
         // would loop forever.
         if MetricsWatch::of(&self.raft).borrow().current_leader != Some(self.node.0) {
@@ -191,7 +194,12 @@ impl ConsensusHandler {
             Method::RaftVote => Some(self.vote(call.parse()?, None).await),
             Method::RaftElection => Some(self.elect(call.parse()?).await),
             Method::Propose => self.propose(call.parse()?).await,
-            Method::ReadIndex => Some(Response::new(&self.read_index().await)),
+            Method::ReadIndex => Some(Response::new(&self.read_position().await.map(|position| position.index))),
+            Method::ReadPosition => Some(Response::new(&match self.reader.confirm_with(from, call.parse()?).await {
+                None => self.read_position().await,
+                confirmed => confirmed,
+            })),
+            Method::RaftConfirm => Some(Response::new(&self.reader.accepts(call.parse()?))),
             _ => None,
         }
     }

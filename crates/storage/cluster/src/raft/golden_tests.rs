@@ -12,7 +12,7 @@ use super::entry::{self, Batch, Entry};
 use super::forward::{Forwarded, ForwardedReply, Refused};
 use super::transfer::Transfer;
 use super::types::{AppendRequest, LogId, Membership, StoredMembership, Types, Vote};
-use super::wire::{AppendAnswer, Ballot, Cause, Election, Failure};
+use super::wire::{AppendAnswer, Ballot, Cause, Election, Failure, ReadPosition};
 
 type RaftResult<T> = Result<T, Failure>;
 
@@ -129,6 +129,12 @@ fn golden_metadata_calls() {
     });
     replies.iter().for_each(|(name, reply)| samples.add_postcard(1, name, reply));
     samples.add_postcard(1, "read-index-answer", &Some(300_u64));
+    samples.add_postcard(8, "read-position", &Some(vote()));
+    samples.add_postcard(
+        8,
+        "read-position-answer",
+        &Some(ReadPosition { index: 300, commit: Some((vote(), log_id(300))) }),
+    );
     samples.add_postcard(1, "offer", &300_u64);
     samples.add_postcard(1, "offered", &Some(header()));
     let request: PageRequest = postcard::from_bytes(&[7, 2, 8, 9]).expect("a number and what is wanted");

@@ -24,6 +24,7 @@ use super::entry::Batch;
 use super::types::Raft;
 
 /// The outcome of a batch that was proposed to the local Raft instance.
+#[derive(Clone)]
 pub(super) enum ProposalOutcome {
     /// The batch was committed, with these results in order.
     Committed(Vec<Outcome>),

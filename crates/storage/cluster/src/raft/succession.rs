@@ -30,6 +30,13 @@ const ABSTENTION: Duration = Duration::from_secs(600);
 /// Maximum replication lag of a successor, in entries.
 const LAG_MAX: u64 = 64;
 
+/// A leader is distant if its round trip to a quorum exceeds twice that of another voter by this margin.
+const DISTANCE_MARGIN: Duration = Duration::from_millis(10);
+
+/// A leader hands over after it was distant in this many consecutive checks, which have this interval.
+const DISTANT_CHECKS: u32 = 4;
+const DISTANCE_PERIOD: Duration = Duration::from_secs(5);
+
 /// Hands the leadership to another voter.
 pub(super) struct Succession {
     pub(super) clock: Arc<dyn Clock>,
@@ -67,6 +74,29 @@ impl Succession {
         self.hand_over().await;
         let _guards = (self.heartbeats.steps_aside.set(), self.heartbeats.silence.set());
         self.wait_for_successor(SILENCE_MAX).await;
+    }
+
+    /// Transfers the leadership whenever this node stays much farther from a quorum than another voter. Never returns.
+    pub(super) async fn watch_distance(self: Arc<Self>) {
+        let mut distant_count = 0;
+        loop {
+            self.clock.sleep(DISTANCE_PERIOD).await;
+            distant_count = match self.much_nearer_candidate().await {
+                Some(_) if distant_count + 1 < DISTANT_CHECKS => distant_count + 1,
+                Some(successor) => {
+                    tracing::info!("giving up leadership, because another voter is nearer to a quorum");
+                    self.transfer(successor).await;
+                    0
+                }
+                None => 0,
+            };
+        }
+    }
+
+    async fn much_nearer_candidate(&self) -> Option<NodeId> {
+        let limit = self.distance()?.checked_sub(DISTANCE_MARGIN)? / 2;
+        let (distance, candidate) = self.nearest_candidate().await?;
+        (distance < limit).then_some(candidate)
     }
 
     /// Returns the distance and the ID of the nearest voter that is up to date and accepts a transfer from this leader.

@@ -82,3 +82,11 @@ pub(super) enum Election {
     /// Requests a vote with the consent of `leader`, so that the callee does not wait for an election timeout.
     SuccessorVote { ballot: Ballot, leader: Vote },
 }
+
+/// What a linearizable read must see. It is the response to the call `meta/read-position`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct ReadPosition {
+    pub(super) index: u64,
+    /// The leader's vote and its last committed entry.
+    pub(super) commit: Option<(Vote, LogId)>,
+}

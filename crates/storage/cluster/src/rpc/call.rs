@@ -33,6 +33,8 @@ pub(crate) enum Method {
     RaftAppendNext,
     /// Pre-vote and leadership transfer. Used from feature level 8 on.
     RaftElection,
+    /// Asks whether the node has voted for a later leader. Used from feature level 8 on.
+    RaftConfirm,
     /// Raft's RequestVote.
     RaftVote,
     /// Raft's InstallSnapshot. The pages are fetched with [`Method::Pages`].
@@ -43,6 +45,8 @@ pub(crate) enum Method {
     Propose,
     /// Requests the log index that a linearizable read must see.
     ReadIndex,
+    /// As [`Method::ReadIndex`], with the caller's vote and the leader's commit index. Used from feature level 8 on.
+    ReadPosition,
     /// Requests the header of the latest metadata snapshot. The pages are fetched with [`Method::Pages`].
     Offer,
     /// Fetches pages of the metadata's trees.
@@ -104,17 +108,19 @@ pub(crate) enum Method {
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 37] = [
+    pub(crate) const ALL: [Self; 39] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
         Self::RaftAppendNext,
         Self::RaftElection,
+        Self::RaftConfirm,
         Self::RaftVote,
         Self::RaftSnapshot,
         Self::Position,
         Self::Propose,
         Self::ReadIndex,
+        Self::ReadPosition,
         Self::Offer,
         Self::Pages,
         Self::Gossip,
@@ -152,11 +158,13 @@ impl Method {
             Self::RaftAppend => "raft/append",
             Self::RaftAppendNext => "raft/append-next",
             Self::RaftElection => "raft/election",
+            Self::RaftConfirm => "raft/confirm",
             Self::RaftVote => "raft/vote",
             Self::RaftSnapshot => "raft/snapshot",
             Self::Position => "raft/position",
             Self::Propose => "meta/propose",
             Self::ReadIndex => "meta/read-index",
+            Self::ReadPosition => "meta/read-position",
             Self::Offer => "meta/offer",
             Self::Pages => "meta/pages",
             Self::Gossip => "node/gossip",
@@ -208,7 +216,7 @@ impl Method {
 
     /// Returns whether the callee often responds at once, so that the fastest calls take one round trip.
     pub(super) fn measures_round_trip(self) -> bool {
-        self.class() == Class::Control || matches!(self, Self::RaftAppend)
+        self.class() == Class::Control || matches!(self, Self::RaftAppend | Self::RaftConfirm | Self::ReadPosition)
     }
 
     /// Returns the method's traffic class.
@@ -219,7 +227,7 @@ impl Method {
                 Class::Control
             }
             Self::RaftElection => Class::Control,
-            Self::RaftAppendNext => Class::Metadata,
+            Self::RaftAppendNext | Self::RaftConfirm | Self::ReadPosition => Class::Metadata,
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms | Self::SlowDisks | Self::Space => Class::Metadata,
             Self::Work | Self::RootSecret | Self::MasterKey | Self::Layouts | Self::Activity | Self::Demands => {

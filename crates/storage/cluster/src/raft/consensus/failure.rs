@@ -17,7 +17,8 @@ impl RaftConsensus {
     /// Returns whether the Raft task, or a task that serves a queue, has ended without reporting an error. After a
     /// panic, the last metrics of the Raft task still show it as running.
     pub(super) fn has_panicked(&self) -> bool {
-        let is_closed = |queues: &Queues| queues.proposals.is_closed() || queues.reads.is_closed();
+        let is_closed =
+            |queues: &Queues| queues.proposals.is_closed() || queues.reads.is_closed() || self.merger.is_closed();
         let mut metrics = self.metrics();
         let has_ended = metrics.has_ended() || self.queues.lock().as_ref().is_some_and(is_closed);
         has_ended && matches!(metrics.borrow().running_state, Ok(()) | Err(Fatal::Panicked))

@@ -32,8 +32,10 @@ use super::forward::ConsensusHandler;
 use super::heartbeats::{ElectionGuard, Heartbeats};
 use super::leader::LeaderWatch;
 use super::log_store::{LogStore, Recent};
+use super::merger::Merger;
 use super::network::Network;
 use super::offline;
+use super::pace::Pace;
 use super::proposer::Proposer;
 use super::purge;
 use super::reader::{self, Reader, Waiting};
@@ -63,6 +65,8 @@ pub(crate) struct RaftConsensus {
     engine: Arc<MetaEngine>,
     raft: Raft,
     proposer: Proposer,
+    merger: Merger,
+    reader: Arc<Reader>,
     admission: Arc<Admission>,
     state_machine: StateMachine,
     peers: Arc<Peers>,
@@ -152,30 +156,40 @@ impl RaftConsensus {
         });
         let (proposals, proposed) = mpsc::channel(batcher::QUEUE_LENGTH);
         let (reads, waiting) = mpsc::channel(reader::QUEUE_LENGTH);
+        let pace = Pace {
+            clock: env.clock.clone(),
+            peers: peers.clone(),
+            metrics: MetricsWatch::of(&raft),
+            heartbeats: heartbeats.clone(),
+        };
+        let (merger, merging) = Merger::new(proposer.clone(), pace.clone());
         let batcher = Batcher {
-            proposer: proposer.clone(),
+            merger: merger.clone(),
+            pace: pace.clone(),
             clock: env.clock.clone(),
             node,
             peers: peers.clone(),
             leaders: leaders.clone(),
         };
-        let reader = Reader {
+        let reader = Arc::new(Reader {
             raft: raft.clone(),
             log: log.clone(),
             node,
             peers: peers.clone(),
             leaders: leaders.clone(),
-            heartbeats: heartbeats.clone(),
+            pace,
             deadline,
             confirmation: Confirmation::default(),
-        };
+        });
         let guard =
             ElectionGuard { raft: raft.clone(), peers: peers.clone(), heartbeats: heartbeats.clone(), log, floor };
         let purge = purge::run(opened.engine.durable(), raft.clone());
         let (queue_jobs, raft_jobs) = (jobs.group(), jobs.group());
         queue_jobs.draining_service("raft-batcher", |_, _| batcher.run(proposed));
-        queue_jobs.draining_service("raft-reader", |_, _| reader.run(waiting));
+        queue_jobs.draining_service("raft-reader", |_, _| reader.clone().run(waiting));
         raft_jobs.service("raft-leader-log", |_| leaders.log_changes());
+        raft_jobs.service("raft-merger", |_| merging);
+        raft_jobs.service("raft-distance", |_| succession.clone().watch_distance());
         raft_jobs.service("raft-purge", |_| purge);
         raft_jobs.service("raft-heartbeats", |_| guard.run());
         let consensus = Arc::new(Self {
@@ -185,6 +199,8 @@ impl RaftConsensus {
             engine: opened.engine,
             raft,
             proposer,
+            merger,
+            reader,
             state_machine,
             peers,
             deadline,
@@ -238,7 +254,8 @@ impl RaftConsensus {
         let reads = self.queues.lock().as_ref().map(|queues| queues.reads.downgrade());
         ConsensusHandler {
             raft: self.raft.clone(),
-            proposer: self.proposer.clone(),
+            merger: self.merger.clone(),
+            reader: self.reader.clone(),
             node: self.node,
             engine: self.engine.clone(),
             admission: self.admission.clone(),
@@ -397,7 +414,7 @@ impl RaftConsensus {
         queues.reads.try_send(sender).map_err(|_| meta::Error::Overloaded)?;
         let mut applied = self.state_machine.applied();
         let caught_up = async {
-            let index = receiver.await.map_err(|_| meta::Error::Stopping)??;
+            let index = receiver.await.map_err(|_| meta::Error::Stopping)??.index;
             // The channel of the applied index stays open, because the state machine lives as long as `self`.
             let is_seen = |applied: &u64| index <= *applied || Bug::ReadsBeforeApplied.is_injected();
             applied.wait_for(is_seen).await.map_err(|_| meta::Error::Stopping)?;

@@ -172,7 +172,8 @@ struct Claims {
 
 impl Handler for Claims {
     fn handle(&self, from: NodeId, call: Call) -> HandlerFuture<'_> {
-        self.votes.lock().push(call.parse::<AppendRequest>().unwrap().vote);
+        // Both kinds of request start with the vote.
+        self.votes.lock().push(call.parse().unwrap());
         self.consensus.handle(from, call)
     }
 }
@@ -218,23 +219,13 @@ async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_su
     leader.set(0, 1).await;
     let votes = Arc::new(Mutex::new(Vec::new()));
     let claims = Claims { consensus: follower.consensus.handler(), votes: votes.clone() };
-    follower.listening.server.register(&[Method::RaftAppend], Arc::new(claims));
-    let RaftConsensus { raft, peers, heartbeats, env, deadline, .. } = leader.consensus.as_ref();
-    let reader = Reader {
-        confirmation: Confirmation::default(),
-        raft: raft.clone(),
-        log: leader.log.clone(),
-        node: FIRST,
-        peers: peers.clone(),
-        leaders: LeaderWatch::new(MetricsWatch::of(raft), heartbeats.clone(), env.clock.clone()),
-        heartbeats: heartbeats.clone(),
-        deadline: *deadline,
-    };
+    follower.listening.server.register(&[Method::RaftAppend, Method::RaftConfirm], Arc::new(claims));
+    let RaftConsensus { raft, reader, .. } = leader.consensus.as_ref();
     let ((reads, queue), (sender, read)) = (mpsc::channel(1), oneshot::channel());
     reads.try_send(sender).unwrap();
     drop(reads);
     // The ReadIndex round requests the Raft state, and is not polled again until this node follows another leader.
-    let mut round = Box::pin(reader.run(queue));
+    let mut round = Box::pin(reader.clone().run(queue));
     assert!(round.as_mut().now_or_never().is_none());
     let vote = Vote::new_committed(MetricsWatch::of(raft).borrow().current_term + 1, SECOND.0);
     let heartbeat = AppendRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
@@ -373,10 +364,9 @@ async fn a_follower_without_a_leader_keeps_its_term_and_reports_no_quorum() {
 async fn leadership_is_transferred_without_an_election_timeout_but_not_to_a_stopping_node() {
     let Two { leader, follower, .. } = Two::start().await;
     leader.set(0, 1).await;
-    follower.consensus.raft_jobs.abort();
-    follower.consensus.raft.runtime_config().elect(false);
     leader.consensus.decline_leadership();
     leader.consensus.hand_over().await;
+    assert!(!leader.consensus.is_leader());
     follower.set(1, 2).await;
     follower.consensus.hand_over().await;
     assert!(follower.consensus.is_leader());
@@ -400,8 +390,50 @@ async fn pipelined_appends_succeed_although_they_arrive_in_reverse_order() {
         handler.handle(FIRST, Call::new(Method::RaftAppendNext, &request, Duration::from_secs(5)))
     });
     for response in futures_util::future::join_all(calls).await {
-        let answer: Result<AppendAnswer, Failure> = response.unwrap().parse(SECOND).unwrap();
+        let answer: std::result::Result<AppendAnswer, Failure> = response.unwrap().parse(SECOND).unwrap();
         assert!(matches!(answer, Ok(AppendAnswer::Success)), "{answer:?}");
     }
     follower.kill().await;
+}
+
+#[tokio::test]
+async fn only_a_voter_without_a_higher_vote_confirms_a_read() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    let elected = leader.consensus.metrics().borrow().vote;
+    // Votes of one term are ordered by node.
+    let higher = Vote::new(elected.leader_id.term, SECOND.0);
+    for (node, granted, confirms) in [(SECOND, elected, true), (SECOND, higher, false), (NodeId(3), elected, false)] {
+        assert_eq!(leader.consensus.reader.confirm_with(node, Some(granted)).await.is_some(), confirms);
+    }
+    assert!(leader.get().await.is_ok());
+    follower.log.save_vote(postcard::to_stdvec(&higher).unwrap().into()).await.unwrap();
+    for node in [&leader, &follower] {
+        assert!(matches!(node.get().await, Err(meta::Error::NoQuorum)));
+    }
+    for node in [leader, follower] {
+        node.kill().await;
+    }
+}
+
+#[tokio::test]
+async fn merged_batches_share_an_entry_and_get_their_own_results() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    let before = leader.log.state().last.unwrap().index;
+    let create = |name: char| {
+        let set = SetDocument { name: name.to_string(), expected: DocumentState::Absent, value: Some(vec![1]) };
+        let command = Command::SetDocument(set);
+        (command.clone(), postcard::to_stdvec(&command).unwrap())
+    };
+    let commits = ["ab", "a", "cbd"].map(|names| leader.consensus.merger.commit(names.chars().map(create).collect()));
+    let expected: [&[bool]; 3] = [&[true, true], &[false], &[true, false, true]];
+    for (outcome, expected) in futures_util::future::join_all(commits).await.into_iter().zip(expected) {
+        let crate::raft::outcome::ProposalOutcome::Committed(results) = outcome else { panic!("not committed") };
+        assert_eq!(results.iter().map(Outcome::is_ok).collect::<Vec<_>>(), expected);
+    }
+    assert_eq!(leader.log.state().last.unwrap().index, before + 1);
+    for node in [leader, follower] {
+        node.kill().await;
+    }
 }
