@@ -5,6 +5,7 @@
 //! during which it was running.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -29,7 +30,7 @@ const AWAKE_MIN: Duration = Duration::from_secs(3);
 /// Minimum leader silence before an election. The round trip to the leader extends it.
 const SILENCE_MIN: Duration = Duration::from_millis(500);
 
-/// A leader stops its heartbeats when one log write takes longer than this, so that another node takes over.
+/// A leader stops its heartbeats when its log makes no progress for this long, so that another node takes over.
 const WRITE_MAX: Duration = Duration::from_secs(5);
 
 /// What this node has observed of the leader and of its own log. Times are on the monotonic clock.
@@ -41,7 +42,11 @@ pub(super) struct Heartbeats {
     is_leader_lost: AtomicBool,
     /// When each pending log write started.
     writes: Mutex<VecDeque<Duration>>,
+    /// When the last log write ended.
+    written_at: Mutex<Duration>,
     write_latency: Mutex<RecentMinimum>,
+    /// When the last write of a vote started and ended.
+    vote_write: Mutex<Range<Duration>>,
     /// Set while this leader proposes nothing, because it is giving up leadership.
     pub(super) steps_aside: Flag,
     /// Set while this leader sends nothing, so that its followers elect another.
@@ -71,7 +76,9 @@ impl Heartbeats {
             heard: Mutex::default(),
             is_leader_lost: AtomicBool::new(false),
             writes: Mutex::default(),
+            written_at: Mutex::default(),
             write_latency: Mutex::default(),
+            vote_write: Mutex::default(),
             steps_aside: Flag::default(),
             silence: Flag::default(),
         })
@@ -79,8 +86,25 @@ impl Heartbeats {
 
     /// Returns whether this leader must neither send to its followers nor confirm reads.
     pub(super) fn is_silent(&self) -> bool {
-        self.silence.is_set()
-            || self.writes.lock().front().is_some_and(|since| *since + WRITE_MAX < self.clock.monotonic())
+        let waits_since = self.writes.lock().front().copied();
+        let hangs = |since: Duration| since.max(*self.written_at.lock()) + WRITE_MAX < self.clock.monotonic();
+        self.silence.is_set() || waits_since.is_some_and(hangs)
+    }
+
+    pub(super) fn note_vote_written(&self, start: Duration) {
+        *self.vote_write.lock() = start..self.clock.monotonic();
+    }
+
+    /// Returns the time that an election needs for its syncs, judging by this node's last vote.
+    pub(super) fn election_syncs(&self) -> Duration {
+        let write = self.vote_write.lock();
+        3 * (write.end - write.start).min(WRITE_MAX)
+    }
+
+    /// Returns whether the election of this node's last vote may still succeed, if its calls take `calls`.
+    pub(super) fn awaits_election(&self, calls: Duration) -> bool {
+        let voted_at = self.vote_write.lock().end;
+        self.clock.monotonic() < voted_at + self.election_syncs() + calls
     }
 
     /// Records a message from a leader with `vote`, unless `newest`, the latest vote known here, supersedes it.
@@ -107,6 +131,7 @@ impl Heartbeats {
 
     /// Records the end of the oldest pending log write.
     pub(super) fn note_write_ended(&self) {
+        *self.written_at.lock() = self.clock.monotonic();
         if let Some(start) = self.writes.lock().pop_front() {
             self.write_latency.lock().note(start, self.clock.monotonic());
         }
@@ -173,6 +198,8 @@ mod tests {
             assert_eq!(heartbeats.is_silent(), hangs);
         }
         heartbeats.note_write_ended();
+        // The wait behind the first write does not count.
+        heartbeats.clock.sleep(Duration::from_secs(3)).await;
         let silence = heartbeats.silence.set();
         assert!(heartbeats.is_silent());
         drop(silence);

@@ -200,7 +200,10 @@ impl RaftLogStorage<Types> for LogStore {
             return Ok(());
         }
         let encoded = postcard::to_stdvec(vote).map_err(io::Error::other)?;
-        self.log.save_vote(encoded.into()).await.map_err(failure)
+        let start = self.env.clock.monotonic();
+        self.log.save_vote(encoded.into()).await.map_err(failure)?;
+        self.heartbeats.note_vote_written(start);
+        Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {

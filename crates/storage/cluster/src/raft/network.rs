@@ -73,7 +73,8 @@ impl Link {
     }
 
     fn election_call(&self, method: Method, request: &impl Serialize) -> Call {
-        Call::new(method, request, self.network.peers.timeout(self.target, ELECTION_TIMEOUT))
+        let work = ELECTION_TIMEOUT + self.network.heartbeats.election_syncs();
+        Call::new(method, request, self.network.peers.timeout(self.target, work))
     }
 }
 
@@ -113,6 +114,10 @@ impl NetVote<Types> for Link {
     }
 
     async fn pre_vote(&mut self, request: VoteRequest<Types>, _: RPCOption) -> RpcResult<VoteResponse<Types>> {
+        // openraft's election timeout is fixed. With slow disks or links, each election would abort the previous one.
+        if self.network.heartbeats.awaits_election(self.network.peers.timeout(self.target, Duration::ZERO)) {
+            return Err(broken("an election is in progress"));
+        }
         self.network.heartbeats.note_leader_lost();
         if !wire::is_pipelined(&self.network.peers) {
             // The node may not support the call, so the election itself decides.

@@ -16,7 +16,9 @@ pub(super) fn leads_alone(metrics: &RaftMetrics) -> bool {
 /// applied an entry of its own term. A restarted node always begins a new term.
 pub(super) fn needs_no_round(metrics: &RaftMetrics) -> bool {
     let is_in_own_term = metrics.last_applied.is_some_and(|applied| applied.leader_id == *metrics.vote.leader_id());
-    leads_alone(metrics) && is_in_own_term
+    // A learner can apply and serve a committed entry before this node does. A stopped Raft cannot run a round.
+    let has_learners = metrics.running_state.is_ok() && 1 < metrics.membership_config.nodes().count();
+    leads_alone(metrics) && is_in_own_term && !has_learners
 }
 
 #[cfg(test)]
@@ -63,6 +65,8 @@ mod tests {
         for (name, last_applied, expected) in cases {
             let metrics = RaftMetrics { last_applied, vote: Vote::new_committed(5, 1), ..metrics(&[&[1]], Some(1)) };
             assert_eq!(needs_no_round(&metrics), expected, "{name}");
+            let with_learner = StoredMembership::new(None, Membership::new_with_defaults(vec![[1].into()], [2]));
+            assert!(!needs_no_round(&RaftMetrics { membership_config: Arc::new(with_learner), ..metrics }), "{name}");
         }
     }
 }
