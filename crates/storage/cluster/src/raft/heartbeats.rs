@@ -86,9 +86,14 @@ impl Heartbeats {
 
     /// Returns whether this leader must neither send to its followers nor confirm reads.
     pub(super) fn is_silent(&self) -> bool {
+        self.silence.is_set() || self.log_hangs()
+    }
+
+    /// Returns whether the log has pending writes and has made no progress for [`WRITE_MAX`].
+    pub(super) fn log_hangs(&self) -> bool {
         let waits_since = self.writes.lock().front().copied();
         let hangs = |since: Duration| since.max(*self.written_at.lock()) + WRITE_MAX < self.clock.monotonic();
-        self.silence.is_set() || waits_since.is_some_and(hangs)
+        waits_since.is_some_and(hangs)
     }
 
     pub(super) fn note_vote_written(&self, start: Duration) {
