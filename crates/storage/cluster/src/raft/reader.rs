@@ -163,7 +163,7 @@ impl Reader {
         // the end of its log.
         let knows = committed.is_some_and(|id| id.leader_id == vote.leader_id) || Bug::InheritedIgnored.is_injected();
         if !knows {
-            CoveragePoint::LeaderResumed.note();
+            CoveragePoint::ReadBeforeFirstCommit.note();
         }
         let decided = if knows { committed } else { self.log.state().last.map(entry::raft_log_id) };
         let index = decided.map_or(0, |id| id.index);
@@ -213,8 +213,8 @@ impl Reader {
             && vote.leader_id.node_id == leader.0
             && leaders.metrics.borrow().cluster_committed < Some(committed)
         {
-            // The response serves as a heartbeat, so that the read does not wait for the leader's next call. Raft commits
-            // only the entries that it has matched with this leader's log.
+            // The response serves as a heartbeat, so that the read does not wait for the leader's next call. Raft
+            // commits only the entries that it has matched with this leader's log.
             let _ = self.raft.append_entries(AppendRequest { leader_commit: Some(committed), ..heartbeat(vote) }).await;
         }
         Some(position)
