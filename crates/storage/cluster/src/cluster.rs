@@ -30,6 +30,7 @@ use crate::node_queries::NodeQueries;
 use crate::paused_work::PausedWork;
 use crate::raft::{QuorumWait, RaftConsensus};
 use crate::read_watermark::ReadWatermarks;
+use crate::shards::ServedShards;
 use crate::space::Compactions;
 use crate::start;
 use crate::tables::TableKeeper;
@@ -56,6 +57,7 @@ pub struct Cluster {
     pub(crate) consensus: Arc<RaftConsensus>,
     pub(crate) witnesses: Witnesses,
     pub(crate) publisher: Arc<Publisher>,
+    pub(crate) served_shards: Arc<ServedShards>,
     pub(crate) tables: Arc<TableKeeper>,
     pub(crate) read_watermarks: Arc<ReadWatermarks>,
     pub(crate) links: Arc<Links>,

@@ -75,6 +75,8 @@ pub(crate) enum Method {
     ShardLookup,
     /// Deletes the shards of some writes. See [`Method::ShardAppend`].
     ShardDelete,
+    /// Returns the positions of shards on a disk. Used from feature level 8 on.
+    ShardPositions,
     /// Runs a speed test of a disk or a link. Not supported by release 0.1.
     Measure,
     /// Prepares or finishes a rotation of the root secret. Not supported by releases up to 0.6.1.
@@ -108,7 +110,7 @@ pub(crate) enum Method {
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 39] = [
+    pub(crate) const ALL: [Self; 40] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
@@ -135,6 +137,7 @@ impl Method {
         Self::ShardRead,
         Self::ShardLookup,
         Self::ShardDelete,
+        Self::ShardPositions,
         Self::Measure,
         Self::RootSecret,
         Self::Layouts,
@@ -179,6 +182,7 @@ impl Method {
             Self::ShardRead => "shard/read",
             Self::ShardLookup => "shard/lookup",
             Self::ShardDelete => "shard/delete",
+            Self::ShardPositions => "shard/positions",
             Self::Measure => "node/measure",
             Self::RootSecret => "node/root-secret",
             Self::Layouts => "node/layouts",
@@ -233,7 +237,7 @@ impl Method {
             Self::Work | Self::RootSecret | Self::MasterKey | Self::Layouts | Self::Activity | Self::Demands => {
                 Class::Metadata
             }
-            Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 => Class::Bulk,
+            Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 | Self::ShardPositions => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk
             }

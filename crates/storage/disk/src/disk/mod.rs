@@ -416,6 +416,20 @@ impl Disk {
     ///
     /// As [`Disk::lookup`].
     pub async fn lookup_all(&self, identities: &[ShardIdentity]) -> Result<Vec<Option<ShardEntry>>> {
+        Ok(self.find_all(identities).await?.into_iter().map(|entry| entry?.summary()).collect())
+    }
+
+    /// Returns for each of `identities` a number that orders its record among those of the disk.
+    ///
+    /// # Errors
+    ///
+    /// As [`Disk::lookup`].
+    pub async fn positions(&self, identities: &[ShardIdentity]) -> Result<Vec<Option<u64>>> {
+        let number = |it: Entry| it.summary().map(|_| (u64::from(it.position.extent) << 32) + it.position.offset);
+        Ok(self.find_all(identities).await?.into_iter().map(|entry| entry.and_then(number)).collect())
+    }
+
+    async fn find_all(&self, identities: &[ShardIdentity]) -> Result<Vec<Option<Entry>>> {
         let known: Option<Vec<Option<Entry>>> =
             identities.iter().map(|identity| self.device.index.known(identity)).collect();
         let entries = match known {
@@ -426,7 +440,7 @@ impl Disk {
                 self.on_reader(find).await?
             }
         };
-        Ok(entries.into_iter().map(|entry| entry?.summary()).collect())
+        Ok(entries)
     }
 
     /// Lists up to `limit` shards after `after`, ordered by identity. Successive pages are not a consistent snapshot.
