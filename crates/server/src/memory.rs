@@ -222,6 +222,7 @@ impl Memory {
         config.memory_size_max = transfers;
         config.slow_upload_size_extra = bodies - transfers;
         config.cache_size_max = self.shard_cache();
+        config.core_count = self.core_count;
         // With all SIMD lanes in use, MD5 is about an eighth of the CPU time of uploads, and SHA-256 up to half.
         config.etag_threads = self.core_count.div_ceil(8);
         config.sha256_threads = self.core_count.div_ceil(2);

@@ -213,6 +213,15 @@ impl MemoryBudget {
         }
     }
 
+    /// Waits for `bytes` of the share for large requests, so that callers of all sizes keep their order.
+    ///
+    /// # Errors
+    ///
+    /// None at present; the semaphores are never closed.
+    pub(crate) async fn reserve_in_order(&self, bytes: usize) -> Result<Reservation> {
+        self.shares.large.take(bytes).await
+    }
+
     /// Runs an upload's consecutive waits for memory under one timeout. `stalled` is the time for which the upload has
     /// already waited since it last read from its client.
     ///

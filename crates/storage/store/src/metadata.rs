@@ -145,6 +145,11 @@ impl Metadata {
         self.writes.begin(self.new_write_id())
     }
 
+    /// Returns the number of reads and writes that this process has started.
+    pub(crate) fn begun_count(&self) -> u64 {
+        self.reads.begun_count() + self.writes.begun_count()
+    }
+
     /// Starts a read. Until the returned guard is dropped, the shards of every view taken from now on are not freed.
     pub(crate) fn begin_read(&self) -> ActiveRead {
         self.reads.begin(self.read_index())

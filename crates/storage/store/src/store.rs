@@ -85,8 +85,10 @@ pub struct StoreConfig {
     /// How far a version id from another cluster or a backup may be ahead of this cluster's clock.
     pub version_id_lead_max: Duration,
     /// Rate limit of repair I/O, in bytes per second. It does not apply to stripes without a spare shard. `None`
-    /// derives the limit from the number of this node's disks.
+    /// derives the limit from this node's hardware, and applies it only while clients use the node.
     pub repair_rate: Option<u64>,
+    /// Number of cores that the process may use.
+    pub core_count: usize,
     /// The shortest pause between two passes of the rewriter that find nothing to move.
     pub rewrite_pause_min: Duration,
     /// The time after which a closed pool is sealed although requests may still write to it. Their commits then fail.
@@ -139,6 +141,7 @@ impl Default for StoreConfig {
             upload_expiry: None,
             version_id_lead_max: Duration::from_secs(3600),
             repair_rate: None,
+            core_count: 1,
             rewrite_pause_min: Duration::from_secs(5),
             seal_delay_max: Duration::from_secs(3600),
             bundles: BundleConfig::default(),
