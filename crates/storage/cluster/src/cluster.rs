@@ -152,6 +152,14 @@ impl Cluster {
         self.consensus.clone()
     }
 
+    /// Returns whether this node expects that commands can be committed, and that this takes a call to another voter.
+    pub fn commits_through_others(&self) -> bool {
+        let node = self.node().0;
+        let has_other_voters =
+            self.consensus.metrics().borrow().membership_config.voter_ids().any(|voter| voter != node);
+        has_other_voters && self.consensus.can_commit()
+    }
+
     /// Makes reads and proposals on this node wait for a quorum instead of failing, until the guard is dropped.
     /// Intended for startup work. Returns `None` for a standalone node.
     pub fn suspend_timeouts(&self) -> Option<QuorumWait> {

@@ -50,6 +50,7 @@ pub mod read;
 pub mod replication;
 pub mod shadow;
 pub mod snapshot;
+pub mod speculation;
 pub mod tier;
 pub mod version;
 pub mod version_ids;
