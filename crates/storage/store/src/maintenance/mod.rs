@@ -164,6 +164,7 @@ impl Maintenance {
             progress: progress.clone(),
             budget,
             steps_size_max: repair_size,
+            waiting_bytes: Arc::new(Semaphore::new(repair_size)),
             decoders: Arc::new(Semaphore::new(store.config().core_count.max(1))),
             stray_deletion,
             rate_limit: RateLimit::new(store.clone()),

@@ -5,7 +5,7 @@
 //! disks. The scheduler decides when each stripe is repaired. A separate budget bounds the memory of repairs.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -30,7 +30,7 @@ use crate::maintenance::scheduler::{Found, Rank, RateLimit, Schedule, Source, St
 use crate::maintenance::shard_work::Tally;
 use crate::maintenance::work_progress::WorkProgress;
 use crate::read::stripe_reader::reconstruct;
-use crate::shards::{Effort, FaultyStripe, ShardIo, Stripe};
+use crate::shards::{Effort, FaultyStripe, ShardFault, ShardIo, Stripe};
 use crate::store::Store;
 
 /// Entries of the repair index read at a time.
@@ -143,8 +143,10 @@ pub struct Repairer {
     pub(crate) progress: Arc<WorkProgress>,
     /// The memory that repairs may hold.
     pub(crate) budget: MemoryBudget,
-    /// The bytes that the steps in progress may place. Shards for hard disks leave `budget` before they are written.
+    /// The bytes that the steps of one lane may place.
     pub(crate) steps_size_max: usize,
+    /// The memory of the shards that have left `budget` and wait for a hard disk, in all lanes.
+    pub(crate) waiting_bytes: Arc<Semaphore>,
     /// Limits the concurrent reconstructions to the number of cores.
     pub(crate) decoders: Arc<Semaphore>,
     pub(crate) stray_deletion: StrayDeletion,
@@ -341,7 +343,10 @@ impl Repairer {
             false => self.gather(&stripe, size, &absent, io).await?,
         };
         let shards = self.frame_lost(&stripe, size, Sources { payloads, present, absent }).await?;
-        if let Some(barrier) = barrier.filter(|_| !shards.is_empty()) {
+        let barrier = barrier.filter(|_| !shards.is_empty());
+        let shards_size = u32::try_from(shards.len() * size).unwrap_or(u32::MAX);
+        let waiting = barrier.as_ref().and_then(|_| self.waiting_bytes.try_acquire_many(shards_size).ok());
+        if let Some(barrier) = barrier.filter(|_| waiting.is_some()) {
             // The other stripes of the step may need the memory to reach the barrier.
             drop(memory);
             let timeout = self.store.config().shard_timeout * BARRIER_TIMEOUT_FACTOR;
@@ -367,18 +372,20 @@ impl Repairer {
         let needed = stripe.geometry.data_count();
         let mut sources: Vec<u8> = stripe.indices().filter(|index| !absent.contains(index)).collect();
         self.store.shards().sort_sources(stripe, &mut sources, &(0..size));
-        let mut sources = sources.into_iter();
+        let (mut sources, mut repeated) = (VecDeque::from(sources), BTreeSet::new());
         let mut present: Vec<(u8, Bytes)> = Vec::with_capacity(needed);
         let mut pending = FuturesUnordered::new();
         while present.len() < needed {
             while present.len() + pending.len() < needed {
-                let Some(index) = sources.next() else { break };
+                let Some(index) = sources.pop_front() else { break };
                 pending.push(async move {
                     (index, self.store.shards().read_with(stripe, index, 0..size, Effort::Repair).await)
                 });
             }
             match pending.next().await {
                 Some((index, Ok(payload))) => present.push((index, payload)),
+                // The read may only have missed its turn. Another wait is cheaper than a search of all disks.
+                Some((index, Err(ShardFault::Unreachable))) if repeated.insert(index) => sources.push_back(index),
                 Some((_, Err(_))) => {}
                 None => break,
             }

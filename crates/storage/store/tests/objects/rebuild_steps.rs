@@ -118,3 +118,14 @@ async fn a_sick_source_delays_only_the_first_steps() {
     let took = rebuild(&node).await;
     assert!(took.as_secs() < 12, "{took:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn many_small_shards_are_placed_within_the_latency_of_one_read() {
+    const LATENCY: Duration = Duration::from_millis(100);
+    let (node, delays) = start(None).await;
+    fill(&node, 640).await;
+    // A delayed reader then serves all its queued reads at once, as a disk behind a long link does.
+    delays.set("disk-reader", 0..6, LATENCY);
+    let took = rebuild(&node).await;
+    assert!(took <= 10 * LATENCY, "{took:?}");
+}

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cluster::Topology;
+use cluster::{PausedWork, Topology};
 use placement::{DiskId, Slot};
 
 use crate::store::Store;
@@ -41,7 +41,7 @@ impl DefaultRate {
         let operations = store.metadata().begun_count() + store.shards().client_call_count() + served.appends();
         let served_reads = served.reads();
         let mut count = operations - self.operations;
-        if self.served_reads < served_reads && !has_remote_open_slot(&topology) {
+        if self.served_reads < served_reads && !has_remote_open_slot(&topology, store.cluster().paused_work()) {
             count += served_reads - self.served_reads;
         }
         let hardware = Hardware::of(store, &topology);
@@ -52,9 +52,13 @@ impl DefaultRate {
 }
 
 /// Returns whether another node is filling a slot. Nodes must not take each other's repair reads for clients.
-fn has_remote_open_slot(topology: &Topology) -> bool {
-    let targets = topology.slots().filter(|slot| !slot.is_stable()).filter_map(Slot::write_target);
-    targets.filter_map(|disk| topology.disk(disk)).any(|disk| disk.local().is_none())
+fn has_remote_open_slot(topology: &Topology, paused: PausedWork) -> bool {
+    let targets = topology.slots().filter_map(|slot| match slot {
+        Slot::Rebuilding(disk) if !paused.repair => Some(disk),
+        Slot::Moving { to, .. } if !paused.rebalance => Some(to),
+        _ => None,
+    });
+    targets.filter_map(|disk| topology.disks().get(&disk)).any(|disk| disk.is_responsive() && disk.local().is_none())
 }
 
 /// The resources of a node's repair.

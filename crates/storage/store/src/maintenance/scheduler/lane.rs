@@ -42,6 +42,8 @@ pub(super) struct Pass {
     pub(super) tasks: VecDeque<StripeTask>,
     pub(super) running: Load,
     pub(super) step_limit: StepLimit,
+    /// The time until which the next step saves up the rate. The charges of other lanes do not extend it.
+    pub(super) saves_until: Option<Duration>,
     /// Whether the search continues only after the running stripes have ended.
     pub(super) awaits_tasks: bool,
     pub(super) progress: RepairProgress,
@@ -61,6 +63,7 @@ impl Pass {
             tasks: VecDeque::new(),
             running: Load::default(),
             step_limit: StepLimit::INITIAL,
+            saves_until: None,
             awaits_tasks: false,
             progress: RepairProgress::default(),
             is_exhaustive: true,

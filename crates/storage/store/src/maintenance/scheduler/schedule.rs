@@ -235,7 +235,9 @@ impl Schedule {
     /// rate limit admits the step to `wait_until`.
     fn start_step(&mut self, id @ (rank, source): LaneId, now: Duration, wait_until: impl FnOnce(Duration)) -> bool {
         // Less urgent stripes do not count, so that slow ones cannot delay this lane.
-        let counts = |other: LaneId| other.0 < rank || other == id || (other.0 == rank && source != Source::Slots);
+        // A rebuild and the other lanes of its rank do not count each other, so that neither starves.
+        let is_rebuild = |source| source == Source::Slots;
+        let counts = |other: LaneId| other.0 < rank || (other.0 == rank && is_rebuild(other.1) == is_rebuild(source));
         let earlier = self.lanes.iter().filter(|(other, _)| counts(**other));
         let running =
             earlier.filter_map(|(_, lane)| Some(lane.pass.as_ref()?.running)).fold(Load::default(), Load::plus);
@@ -257,8 +259,11 @@ impl Schedule {
             }
             let is_for_hard_disk = task.targets(&topology).any(|disk| is_hard_disk(&topology, disk));
             let is_limited = has_limit && task.rank != Rank::URGENT;
-            let saving = if is_for_hard_disk && step.is_empty() { STEP_SAVING } else { Duration::ZERO };
-            let paid_at = Some(rate_limit.paid_at() + saving).filter(|paid_at| is_limited && now < *paid_at);
+            let mut paid_at = rate_limit.paid_at();
+            if is_limited && is_for_hard_disk && step.is_empty() {
+                paid_at = paid_at.max(*pass.saves_until.get_or_insert(paid_at + STEP_SAVING));
+            }
+            let paid_at = Some(paid_at).filter(|paid_at| is_limited && now < *paid_at);
             // A step begins when no more than one is in progress, and has at least one stripe.
             let load = if step.is_empty() { running } else { step_load.plus(task.load()) };
             if paid_at.is_some() || !pass.step_limit.holds(load, *steps_size_max) || self.running.contains(&stripe) {
@@ -271,6 +276,7 @@ impl Schedule {
             let charge = is_limited.then(|| self.repairer.expected_charge(&task));
             charge.into_iter().for_each(|bytes| rate_limit.charge(bytes));
             self.running.insert(stripe);
+            pass.saves_until = None;
             step_load = step_load.plus(task.load());
             step.push((task, charge, is_for_hard_disk.then(|| barrier.clone())));
         }
