@@ -99,6 +99,9 @@ pub const PARQUET_INVENTORIES: FeatureLevel = 7;
 /// The feature level from which the handoff index lists the stripes that have shards on handoff disks.
 pub const HANDOFF_INDEX: FeatureLevel = 8;
 
+/// The feature level from which a node reports the positions of shards on its disks.
+pub const SHARD_POSITIONS: FeatureLevel = 8;
+
 /// The feature level from which a command is refused if the result of an earlier attempt may have been forgotten.
 pub const REPLAY_LIMIT: FeatureLevel = 8;
 

@@ -27,7 +27,7 @@ pub(super) async fn sort(store: &Store, tasks: &mut [StripeTask]) {
     for (disk, shard) in tasks.iter().filter_map(|task| source_of(&topology, task)) {
         sources.entry(disk).or_default().push(shard);
     }
-    let asks_other_nodes = level::HANDOFF_INDEX <= store.cluster().consensus().newest().view.level();
+    let asks_other_nodes = level::SHARD_POSITIONS <= store.cluster().consensus().newest().view.level();
     let mut lookups = Vec::new();
     for (disk, shards) in sources {
         let handle = topology.disk(disk).filter(|disk| asks_other_nodes || disk.local().is_some());
