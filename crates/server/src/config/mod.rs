@@ -46,7 +46,6 @@ use provision::Plan;
 use store::StoreConfig;
 
 use crate::arguments::ServerArguments;
-use crate::memory::MemoryBounds;
 use background::BackgroundSettings;
 use basic::BasicSettings;
 use clients::ClientSettings;
@@ -64,6 +63,7 @@ pub(crate) use encryption::{KeyServiceConfig, KeysConfig};
 pub(crate) use error::Error;
 pub(crate) use log::LogFormat;
 pub(crate) use login::LoginConfig;
+pub(crate) use memory::MemoryBounds;
 pub(crate) use minio::MinioVariables;
 pub(crate) use minio_classes::MinioClasses;
 pub(crate) use observers::ObserversConfig;

@@ -1,13 +1,14 @@
 //! Log compaction: purges entries whose effects are durable in the trees.
 
 use meta_engine::Durable;
-use openraft::errors::Fatal;
+use openraft::Raft;
+use openraft::error::Fatal;
 use tokio::sync::watch;
 
-use super::types::{Raft, Types};
+use super::entry::Types;
 
 /// Purges the log after each flush of the engine, until the engine closes or Raft stops.
-pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft) {
+pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft<Types>) {
     loop {
         let now = *durable.borrow_and_update();
         if let Err(error) = purge(now, &raft).await {
@@ -20,7 +21,7 @@ pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft) {
     }
 }
 
-async fn purge(durable: Durable, raft: &Raft) -> Result<(), Fatal<Types>> {
+async fn purge(durable: Durable, raft: &Raft<Types>) -> Result<(), Fatal<u64>> {
     let Some(purgeable) = durable.purgeable else { return Ok(()) };
     // openraft purges only entries that a snapshot covers. Our snapshot is just a reference to the latest durable root.
     raft.trigger().snapshot().await?;

@@ -1,20 +1,22 @@
 //! Implements openraft's state machine on the metadata engine.
 
-use std::io;
 use std::sync::Arc;
 
 use env::{Bug, Env};
-use futures_util::{Stream, TryStreamExt};
 use meta::Command;
 use meta_engine::{Committed, MetaEngine, PageSource, SnapshotHeader};
-use openraft::storage::{EntryResponder, RaftStateMachine};
-use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use openraft::storage::RaftStateMachine;
+use openraft::{
+    AnyError, BasicNode, EntryPayload, ErrorSubject, ErrorVerb, LogId, OptionalSend, RaftSnapshotBuilder, Snapshot,
+    SnapshotMeta, StorageError, StorageIOError, StoredMembership,
+};
 use tokio::sync::watch;
 
 use super::backlog::Backlog;
-use super::entry::{self, BatchOutcomes, Entry, StateSnapshot};
-use super::log_store::{Recent, failure};
-use super::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
+use super::entry::{self, BatchOutcomes, Entry, StateSnapshot, Types};
+use super::log_store::{Recent, failure, invalid};
+
+type StorageResult<T> = Result<T, StorageError<u64>>;
 
 /// The metadata engine behind openraft's state machine interface. Clones share their state.
 #[derive(Clone)]
@@ -50,12 +52,12 @@ impl StateMachine {
         self.progress.documents.subscribe()
     }
 
-    fn membership(&self) -> io::Result<StoredMembership> {
+    fn membership(&self) -> StorageResult<StoredMembership<u64, BasicNode>> {
         let Some(bytes) = self.engine.membership() else { return Ok(StoredMembership::default()) };
-        entry::decode_membership(&bytes).map_err(io::Error::other)
+        entry::decode_membership(&bytes).map_err(|error| invalid(ErrorSubject::StateMachine, ErrorVerb::Read, &error))
     }
 
-    async fn apply_entry(&self, entry: Entry, backlog: Backlog) -> io::Result<BatchOutcomes> {
+    async fn apply_entry(&self, entry: Entry, backlog: Backlog) -> StorageResult<BatchOutcomes> {
         let id = entry::log_id(&entry.log_id);
         match entry.payload {
             EntryPayload::Blank => {
@@ -64,7 +66,8 @@ impl StateMachine {
             }
             EntryPayload::Membership(membership) => {
                 let stored = StoredMembership::new(Some(entry.log_id), membership);
-                self.engine.apply_membership(id, entry::encode_membership(&stored).map_err(io::Error::other)?);
+                let fail = |error| invalid(ErrorSubject::Apply(entry.log_id), ErrorVerb::Write, &error);
+                self.engine.apply_membership(id, entry::encode_membership(&stored).map_err(fail)?);
                 Ok(BatchOutcomes(Vec::new()))
             }
             EntryPayload::Normal(batch) => {
@@ -77,7 +80,8 @@ impl StateMachine {
                 let committed = Committed { stamp, commands: content };
                 let applied = move || engine.apply_committed(id, &committed, &|index| backlog.first_from(index));
                 let outcomes = self.env.blocking(applied).await;
-                let outcomes = outcomes.map_err(failure)?;
+                let outcomes =
+                    outcomes.map_err(|error| failure(ErrorSubject::Apply(entry.log_id), ErrorVerb::Write, error))?;
                 if batch.content().commands.iter().any(Command::sets_document) {
                     self.progress.documents.send_modify(|count| *count += 1);
                 }
@@ -87,11 +91,11 @@ impl StateMachine {
     }
 
     /// Returns the latest durable state as a snapshot. Nothing has to be built, because the engine flushes by itself.
-    async fn snapshot(&self) -> io::Result<Option<Snapshot>> {
+    async fn snapshot(&self) -> StorageResult<Option<Snapshot<Types>>> {
         let header = self.engine.snapshot().await;
-        let header = header.map_err(failure)?;
+        let header = header.map_err(|error| failure(ErrorSubject::StateMachine, ErrorVerb::Read, error))?;
         let Some(header) = header else { return Ok(None) };
-        Ok(Some(Snapshot { meta: meta_of(&header)?, snapshot: StateSnapshot::Header(header) }))
+        Ok(Some(Snapshot { meta: meta_of(&header)?, snapshot: Box::new(StateSnapshot::Header(header)) }))
     }
 
     /// Fetches the missing pages of another node's snapshot from `source`, and returns a snapshot that can be
@@ -103,60 +107,79 @@ impl StateMachine {
     /// # Errors
     ///
     /// As [`MetaEngine::fetch_snapshot`].
-    pub(crate) async fn receive(&self, header: &SnapshotHeader, source: &dyn PageSource) -> meta::Result<Snapshot> {
+    pub(crate) async fn receive(
+        &self,
+        header: &SnapshotHeader,
+        source: &dyn PageSource,
+    ) -> meta::Result<Snapshot<Types>> {
         let unreadable = |_| meta::Error::Inconsistent("a snapshot has an unreadable membership");
         let meta = meta_of(header).map_err(unreadable)?;
         let fetched = self.engine.fetch_snapshot(header, source).await?;
-        Ok(Snapshot { meta, snapshot: StateSnapshot::Fetched(fetched) })
+        Ok(Snapshot { meta, snapshot: Box::new(StateSnapshot::Fetched(fetched)) })
     }
 }
 
 /// Returns openraft's metadata for a snapshot.
-fn meta_of(header: &SnapshotHeader) -> io::Result<SnapshotMeta> {
+fn meta_of(header: &SnapshotHeader) -> StorageResult<SnapshotMeta<u64, BasicNode>> {
     let applied = header.applied();
     let membership = header.membership().map(entry::decode_membership).transpose();
-    let membership = membership.map_err(io::Error::other)?;
-    Ok(SnapshotMeta { last_log_id: Some(entry::raft_log_id(applied)), last_membership: membership.unwrap_or_default() })
+    let membership = membership.map_err(|error| invalid(ErrorSubject::StateMachine, ErrorVerb::Read, &error))?;
+    Ok(SnapshotMeta {
+        last_log_id: Some(entry::raft_log_id(applied)),
+        last_membership: membership.unwrap_or_default(),
+        snapshot_id: format!("{}-{}", applied.term, applied.index),
+    })
 }
 
 impl RaftStateMachine<Types> for StateMachine {
-    type SnapshotData = StateSnapshot;
     type SnapshotBuilder = Self;
 
-    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
+    async fn applied_state(&mut self) -> StorageResult<(Option<LogId<u64>>, StoredMembership<u64, BasicNode>)> {
         let membership = self.membership()?;
         Ok((self.engine.applied().map(entry::raft_log_id), membership))
     }
 
-    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
+    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<BatchOutcomes>>
     where
-        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
+        I: IntoIterator<Item = Entry> + OptionalSend,
+        I::IntoIter: OptionalSend,
     {
-        let (entries, responders): (Vec<Entry>, Vec<_>) = entries.try_collect().await?;
+        // The log entries are collected first, because the iterator of a generic caller may not be held across an
+        // await.
+        let entries: Vec<Entry> = entries.into_iter().collect();
+        let mut responses = Vec::with_capacity(entries.len());
         let backlog = Backlog::new(&entries, self.recent.clone());
-        for (entry, responder) in entries.into_iter().zip(responders) {
+        for entry in entries {
             let index = entry.log_id.index;
-            let outcomes = self.apply_entry(entry, backlog.clone()).await?;
+            responses.push(self.apply_entry(entry, backlog.clone()).await?);
             self.recent.release(index);
             self.progress.applied.send_replace(index);
-            if let Some(responder) = responder {
-                responder.send(outcomes);
-            }
         }
-        Ok(())
+        Ok(responses)
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
         self.clone()
     }
 
-    async fn install_snapshot(&mut self, _: &SnapshotMeta, snapshot: StateSnapshot) -> io::Result<()> {
-        let StateSnapshot::Fetched(fetched) = snapshot else {
-            return Err(io::Error::other("cannot install a snapshot that was not fetched"));
+    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<StateSnapshot>> {
+        let error = AnyError::error("chunked snapshot transfer is not supported");
+        Err(StorageIOError::new(ErrorSubject::Snapshot(None), ErrorVerb::Write, error).into())
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMeta<u64, BasicNode>,
+        snapshot: Box<StateSnapshot>,
+    ) -> StorageResult<()> {
+        let subject = || ErrorSubject::Snapshot(Some(meta.signature()));
+        let StateSnapshot::Fetched(fetched) = *snapshot else {
+            let error = AnyError::error("cannot install a snapshot that was not fetched");
+            return Err(StorageIOError::new(subject(), ErrorVerb::Write, error).into());
         };
         let index = fetched.header().applied().index;
         let installed = self.engine.install_snapshot(fetched).await;
-        installed.map_err(failure)?;
+        installed.map_err(|error| failure(subject(), ErrorVerb::Write, error))?;
         self.recent.release(index);
         // The log entries that the installed snapshot replaces may have changed anything, so all watchers are notified.
         self.progress.applied.send_replace(index);
@@ -164,19 +187,21 @@ impl RaftStateMachine<Types> for StateMachine {
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Types>>> {
         self.snapshot().await
     }
 }
 
 impl RaftSnapshotBuilder<Types> for StateMachine {
-    type SnapshotData = StateSnapshot;
-
-    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Types>> {
         if let Some(snapshot) = self.snapshot().await? {
             return Ok(snapshot);
         }
-        self.engine.flush().await.map_err(failure)?;
-        self.snapshot().await?.ok_or_else(|| io::Error::other("a flush left no durable root"))
+        self.engine.flush().await.map_err(|error| failure(ErrorSubject::StateMachine, ErrorVerb::Write, error))?;
+        let none = || {
+            let error = AnyError::error("a flush left no durable root");
+            StorageIOError::new(ErrorSubject::StateMachine, ErrorVerb::Read, error)
+        };
+        Ok(self.snapshot().await?.ok_or_else(none)?)
     }
 }

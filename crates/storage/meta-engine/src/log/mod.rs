@@ -33,7 +33,6 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod writer;
-mod zero_fill;
 
 pub use entry::{LogEntry, LogId, LogState};
 pub use listing::LogCopy;

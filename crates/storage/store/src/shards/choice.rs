@@ -123,7 +123,6 @@ impl Shards {
     }
 }
 
-/// Returns whether the detected or assigned kind of `disk` is `hdd`.
-pub(crate) fn is_hard_disk(topology: &Topology, disk: DiskId) -> bool {
+fn is_hard_disk(topology: &Topology, disk: DiskId) -> bool {
     topology.disk_kind(disk) == Some(cluster::HDD)
 }

@@ -1,7 +1,7 @@
 //! Streams a body into shards: fills one stripe while earlier stripes are hashed, encoded and written.
 //!
-//! The store's budget bounds the memory of each body and of all bodies. At either limit the body is not polled, which
-//! applies backpressure to the client. `stripe_receiver.rs` receives each stripe.
+//! Memory is bounded by [`STRIPES_WRITING_MAX`] for each body, and by the store's budget for all bodies. At either
+//! limit the body is not polled, which applies backpressure to the client. `stripe_receiver.rs` receives each stripe.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -33,9 +33,8 @@ use crate::write::stripe_data::{DataShards, StripeData};
 use crate::write::stripe_receiver::{ReceivedStripe, StripePlan, StripeReceiver};
 use crate::write::stripe_writer::{WrittenStripe, write_stripe};
 
-/// The number of stripes of one body that may be written concurrently under any load. More are written while memory is
-/// plentiful, so that they share syncs and round trips.
-const WINDOW_MIN: usize = 3;
+/// Maximum number of stripes of one body that are written concurrently.
+const STRIPES_WRITING_MAX: usize = 3;
 
 /// A stored body that has the size and digests that the client declared. No record references it yet.
 pub(crate) struct StoredBody {
@@ -92,8 +91,7 @@ pub(crate) async fn store_body(
     }
     let pooled = PooledDigests::new(store, plan.algorithms, body.delegate_sha256());
     let mut reader = BodyReader::new(body, plan.size_max);
-    let pool = WritePool::choose(store, write, plan.class, plan.expected.size)?;
-    let mut writer = BodyWriter::new(store, pool, plan, pooled);
+    let mut writer = BodyWriter::new(store, WritePool::choose(store, write, plan.class)?, plan, pooled);
     let inline = writer.write(&mut reader).await?;
     let trailer = reader.finish().await?;
     let digests = writer.pooled.finish(writer.digests.take().expect("all stripes are hashed")).await?;
@@ -197,7 +195,7 @@ impl<'a> BodyWriter<'a> {
                     self.plan.segment_encryptor.as_ref().map_or(bytes.clone(), |it| it.encrypt_small(&bytes)),
                 ));
             }
-            while self.digests.is_none() || !self.has_room(plan.footprint) {
+            while self.digests.is_none() || STRIPES_WRITING_MAX <= self.writing {
                 self.step().await?;
             }
             match &self.plan.segment_encryptor {
@@ -223,11 +221,6 @@ impl<'a> BodyWriter<'a> {
         // An empty body that must not be inline is a segment without stripes.
         let empty_inline = reader.size() == 0 && 0 < self.plan.inline_size_max;
         Ok(empty_inline.then(Bytes::new))
-    }
-
-    /// Returns whether the window has room for another stripe that needs `footprint` bytes.
-    fn has_room(&self, footprint: usize) -> bool {
-        self.writing < WINDOW_MIN || self.store.budget.allows_another(self.writing, footprint)
     }
 
     /// Returns the memory needed to write a stripe with `size` bytes of the body.

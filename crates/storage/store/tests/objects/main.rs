@@ -32,7 +32,6 @@ mod memory;
 mod multipart;
 mod node;
 mod nodes;
-mod rebuild_steps;
 mod removal;
 mod repair;
 mod rewrite;

@@ -8,7 +8,6 @@ mod change;
 mod encryption;
 mod expiry;
 mod fixture;
-mod guard;
 mod handoff;
 mod history;
 mod internal;
