@@ -131,7 +131,7 @@ impl MetaEngine {
         self.jobs.send(Job::Compact(request)).await.map_err(|_| stopped())?;
         outcome.await.map_err(|_| stopped())??;
         for _ in 0..RELEASE_CHECKS_MAX {
-            if !self.release_old_files() {
+            if !self.release_old_files() && !self.core.log.is_purging() {
                 break;
             }
             self.env.clock.sleep(RELEASE_PERIOD).await;

@@ -278,6 +278,12 @@ impl MetaLog {
         self.shared.state.lock().tail.segments.len()
     }
 
+    /// Returns whether a purge has yet to remove its segments from a mirror.
+    pub(crate) fn is_purging(&self) -> bool {
+        let state = self.shared.state.lock();
+        state.tail.segments.iter().any(|segment| segment.first < state.tail.floor) || state.stream.is_removing()
+    }
+
     /// Returns the bytes of the segments before the open one.
     pub(crate) fn closed_bytes(&self) -> u64 {
         let tail = &self.shared.state.lock().tail;

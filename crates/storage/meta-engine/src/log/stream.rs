@@ -220,6 +220,11 @@ impl Stream {
         self.queued_bytes
     }
 
+    /// Returns whether a mirror has not completed a removal of segments.
+    pub(super) fn is_removing(&self) -> bool {
+        self.operations.iter().any(|operation| matches!(operation, Operation::Remove(_)))
+    }
+
     /// Queues a file operation for all mirrors of the log.
     pub(super) fn push(&mut self, operation: Operation) {
         self.queued_bytes += operation.size();

@@ -534,6 +534,24 @@ fn a_generation_of_an_outdated_mirror_never_supersedes_acknowledged_records() {
 }
 
 #[test]
+fn a_purge_is_pending_until_its_segments_are_removed() {
+    let (files, all) = (new_files(1, 1), directories(1));
+    let (log, _) = open(&files, &all, 1).unwrap();
+    run(&log, Model::default(), 0..50);
+    let last = log.state().last.unwrap();
+    files.hang(&all[0]);
+    let mut purge = Box::pin(log.purge(last));
+    assert!(purge.as_mut().poll(&mut std::task::Context::from_waker(std::task::Waker::noop())).is_pending());
+    assert_eq!((log.state().purged, log.is_purging()), (Some(last), true));
+    files.release(&all[0]);
+    block_on(purge).unwrap();
+    block_on(log.save_vote(Bytes::from("a later record"))).unwrap();
+    assert!(!log.is_purging());
+    assert!(env::Files::list(&files, &all[0].join("log")).unwrap().len() <= 3);
+    block_on(log.close());
+}
+
+#[test]
 fn purged_segments_are_removed_and_a_purge_beyond_the_end_moves_the_log() {
     let files = new_files(1, 1);
     let all = directories(1);
