@@ -151,7 +151,9 @@ def test_a_minority_refuses_writes_and_reads_and_says_when_to_ask_again(cluster,
             lambda: alone.put_object(Bucket=BUCKET, Key="undecided", Body=b"by one"),
             lambda: alone.get_object(Bucket=BUCKET, Key="decided"),
             lambda: alone.list_objects_v2(Bucket=BUCKET),
-            lambda: alone.delete_object(Bucket=BUCKET, Key="decided"),
+            # A small write may reach the log before the node misses its quorum, and then takes effect later.
+            lambda: alone.delete_object(Bucket=BUCKET, Key="undecided"),
+            lambda: alone.delete_objects(Bucket=BUCKET, Delete={"Objects": [{"Key": "decided"}]}),
         ]
         with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
             for answer, seconds in pool.map(refusal, calls):

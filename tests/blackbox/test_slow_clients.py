@@ -74,6 +74,21 @@ def test_uploads_that_stop_half_way_leave_the_memory_to_others_and_end_whole(slo
         assert s3.get_object(Bucket="slow", Key=f"slow-{number}")["Body"].read() == content
 
 
+def test_slow_uploads_are_not_spilled_while_the_server_has_memory(make_server):
+    server = make_server(disks=6, flags=["--memory", "4GiB", "--signature-v2"]).start()
+    s3, content = server.client(), body(2 * MIB)
+    s3.create_bucket(Bucket="slow")
+    head = f"Content-Length: {len(content)}\r\n"
+    uploads = [opened(server, presigned(s3, "put_object", str(number)), "PUT", head) for number in range(36)]
+    send_all(uploads, [content[:-1]] * len(uploads))
+    time.sleep(1)
+    send_all(uploads, [content[-1:]] * len(uploads))
+    for upload in uploads:
+        with upload:
+            assert upload.recv(100).startswith(b"HTTP/1.1 200")
+    assert not server.metrics().get("stonecrop_upload_bytes_parked_total")
+
+
 @pytest.mark.nightly
 def test_paused_downloads_go_on_byte_by_byte_where_they_stopped(slow_server):
     s3 = slow_server.client()

@@ -27,6 +27,7 @@ mod first_code;
 mod forming;
 mod fsck;
 mod fsck_keys;
+mod hard_disks;
 mod hooks;
 mod keyring;
 mod keys;

@@ -32,7 +32,6 @@ use provision::Plan;
 use replication::Sites;
 use s3::{Frontend, Limits, Peer};
 use shadow::MigrationSources;
-use store::StoreConfig;
 use tokio::net::TcpListener;
 
 use crate::arguments::ServerArguments;
@@ -75,7 +74,7 @@ pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<Ex
     env.files = Arc::new(files);
     let resources = Resources {
         descriptors: Descriptors::share(env::raise_open_files(), config.cluster.disks.len()),
-        memory: Memory::new(config.memory.all, System::read(), config.cluster.disks.len()),
+        memory: Memory::new(config.memory, System::read(), config.cluster.disks.len()),
     };
     // The Tokio runtime is never shut down, because after a refused start its tasks would panic over cancelled blocking
     // work.
@@ -492,14 +491,7 @@ fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     cluster.provenance = config.store.provenance;
     cluster.disk_files_max = resources.descriptors.disk_files_max;
     resources.memory.limit_cluster(&mut cluster);
-    let usual = config.store.memory_size_max;
-    let memory_size_max = config.memory.bodies.unwrap_or_else(|| resources.memory.share(usual));
-    let cache_size_max = resources.memory.shard_cache();
-    // With all SIMD lanes in use, MD5 is about an eighth of the CPU time of uploads, and SHA-256 up to half.
-    let core_count = std::thread::available_parallelism().map_or(1, usize::from);
-    let (etag_threads, sha256_threads) = (core_count.div_ceil(8), core_count.div_ceil(2));
-    let store = StoreConfig { memory_size_max, cache_size_max, etag_threads, sha256_threads, ..config.store.clone() };
-    StackConfig { cluster, store, work: Work::Background }
+    StackConfig { cluster, store: config.store.clone(), memory: Some(resources.memory), work: Work::Background }
 }
 
 /// Asks a person whether startup may add directories to a store without parity. The warning is already logged.

@@ -48,7 +48,7 @@ impl Node {
     }
 
     async fn serve(&self, metrics: Metrics) -> anyhow::Result<End> {
-        let memory = Memory::new(self.config.memory.all, System::read(), 1);
+        let memory = Memory::new(self.config.memory, System::read(), 1);
         let resources = Resources { descriptors: Descriptors::share(env::raise_open_files(), 1), memory };
         let mut signals = Signals::install().unwrap();
         Box::pin(serve(self.env.clone(), &mut signals, self.config.clone(), metrics, resources)).await

@@ -8,10 +8,15 @@ use cluster::{Cluster, ClusterConfig, LocalMetadata, Provenance, Purpose};
 use env::Env;
 use store::{Background, Maintenance, Store, StoreConfig};
 
+use crate::hard_disks;
+use crate::memory::Memory;
+
 /// The configuration of the storage stack, from disks to objects.
 pub(crate) struct StackConfig {
     pub(crate) cluster: ClusterConfig,
     pub(crate) store: StoreConfig,
+    /// The budget that replaces the sizes in `store` once the kinds of the disks are known.
+    pub(crate) memory: Option<Memory>,
     pub(crate) work: Work,
 }
 
@@ -28,7 +33,7 @@ impl StackConfig {
     /// Returns the configuration for checking a stopped store.
     pub(crate) fn offline(disks: &[PathBuf]) -> Self {
         let cluster = ClusterConfig { purpose: Purpose::Inspect, ..ClusterConfig::new(disks.to_vec()) };
-        Self { cluster, store: StoreConfig::default(), work: Work::None }
+        Self { cluster, store: StoreConfig::default(), memory: None, work: Work::None }
     }
 }
 
@@ -46,7 +51,7 @@ pub(crate) struct Stack {
 
 impl Stack {
     /// Opens the disks and the metadata, then the object store. Closes them again if the object store cannot be opened.
-    pub(crate) async fn open(env: Env, config: StackConfig) -> anyhow::Result<Self> {
+    pub(crate) async fn open(env: Env, mut config: StackConfig) -> anyhow::Result<Self> {
         let named = config.cluster.disks.clone();
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
@@ -55,6 +60,11 @@ impl Stack {
         let named_directories = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path)).collect();
         if config.store.provenance == Provenance::Copy && LocalMetadata::of(&cluster).is_read_only() {
             tracing::warn!("a read-only start cannot record --copy: keep the flag until the node has accepted changes");
+        }
+        if let Some(memory) = config.memory {
+            let (hard_disks, count) = hard_disks::find(&env, &cluster);
+            config.store.hard_disks = hard_disks;
+            memory.limit_store(&mut config.store, count);
         }
         let opened = {
             let _quorum_wait = cluster.suspend_timeouts();

@@ -75,7 +75,7 @@ pub(crate) fn direction_of_method(method: &Method) -> Direction {
 ///
 /// `SlowDown`.
 pub(crate) async fn caller(frontend: &Frontend, request: &mut Request, method: &Method) -> Result<()> {
-    // A website request may read several objects.
+    // A website request may read several objects, and a stale attempt is repeated.
     if let Some(ticket) = request.context.ticket() {
         return ticket.rejection().map_or(Ok(()), |throttled| Err(throttled.into()));
     }

@@ -27,6 +27,7 @@ use crate::access::version_id::{self, PublicIds};
 use crate::access::{Authorization, Backend};
 use crate::access_log::{AccessLog, RequestMetrics};
 use crate::admit;
+use crate::attempt::Attempt;
 use crate::auth::{Authenticated, Authenticator, Payload};
 use crate::body::{BodyFraming, BufferedBodies, Received, RequestBody};
 use crate::bucket_logs::BucketLogs;
@@ -276,9 +277,27 @@ impl Frontend {
         {
             return Box::pin(self.post_form(bucket, &head, body, origin, log)).await;
         }
+        if let Ok(target) = &target
+            && let Some(attempt) = Attempt::new(self, &head, target)
+        {
+            return Box::pin(attempt.serve((head, body), target.clone(), origin, log)).await;
+        }
+        self.serve_operation((head, body), target, origin, None, log).await
+    }
+
+    /// Authenticates a request, and performs its S3 operation. With an `attempt`, the result is not yet confirmed.
+    pub(crate) async fn serve_operation(
+        &self,
+        (head, body): (Parts, Body),
+        target: Result<Target>,
+        origin: Origin,
+        attempt: Option<&Attempt<'_>>,
+        log: &mut AccessLog,
+    ) -> Result<Response> {
         let query = Query::parse(head.uri.query().unwrap_or_default())?;
         let known_target = target.as_ref().ok();
-        let (Authenticated { signature, payload }, seen_at) = self.authenticate(&head, &query, known_target).await?;
+        let (Authenticated { signature, payload }, seen_at) =
+            self.authenticate_in(attempt, &head, &query, known_target).await?;
         let origin = Origin { seen_at, ..origin };
         let mut headers = head.headers;
         if signature.as_ref().is_some_and(|signature| signature.presigned) {
@@ -294,6 +313,10 @@ impl Frontend {
         let caller = Caller::of(signature.as_ref());
         log.set_operation(operation.name(), &caller);
         tracing::Span::current().record("operation", operation.name());
+        if let Some(attempt) = attempt {
+            // A failure here must not start a second wait for the quorum, to look up the bucket for the logs.
+            attempt.admit(operation, &headers).await.inspect_err(|_| origin.context.operation(operation))?;
+        }
         minio::refusal::check(operation, &target, &query, &headers)?;
         let body = self.body(body, payload, &headers, log.received())?;
         let request = Request { query, headers, ..Request::new(operation, target, body, caller, origin) };

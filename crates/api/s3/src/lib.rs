@@ -9,6 +9,8 @@
 //! 5. `error` converts any failure into an S3 error.
 //! 6. `access_log` writes one event, and lines for `bucket_logs` if the bucket has access logging enabled.
 //!
+//! A small write first runs steps 1 to 4 on state that may be stale, and repeats them if it was (`attempt`).
+//!
 //! IAM and STS requests use the same entry point (`iam_call`) and are handled by `iam-api`. Requests to the Iceberg
 //! catalog pass through `iceberg` and are handled by `tables`.
 //!
@@ -16,8 +18,8 @@
 //!
 //! * No bucket is looked up before authentication has finished.
 //! * Code outside `access` reaches the store and the identities only with an [`iam::Permit`].
-//! * A body is verified against its signature while it streams. Only XML documents, catalog requests and snowball
-//!   archives are buffered, up to a bounded size.
+//! * A body is verified against its signature while it streams. Only XML documents, catalog requests, snowball
+//!   archives and small writes are buffered, up to a bounded size.
 //! * A header that requests an unsupported feature is rejected.
 //!
 //! This crate knows nothing about shards or consensus.
@@ -29,6 +31,7 @@ mod access_log;
 mod admin_context;
 mod admit;
 mod archive;
+mod attempt;
 mod auth;
 mod authenticate;
 mod body;

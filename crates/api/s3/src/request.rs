@@ -30,7 +30,7 @@ pub(crate) struct Origin {
     /// The details for the request's log lines.
     pub(crate) context: Arc<RequestContext>,
     /// The log index of a metadata state that was read after the request arrived, if any. Later reads need no newer
-    /// state.
+    /// state. A speculative attempt accepts any state.
     pub(crate) seen_at: Option<u64>,
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct Request {
     /// The details for the request's log lines.
     pub(crate) context: Arc<RequestContext>,
     /// The log index of a metadata state that was read after the request arrived, if any. Later reads need no newer
-    /// state.
+    /// state. A speculative attempt accepts any state.
     pub(crate) seen_at: Option<u64>,
     /// Whether the caller may list the bucket, and so may learn that a key does not exist.
     pub(crate) may_list: bool,

@@ -18,6 +18,18 @@ const ENTRY_SIZE: usize = 3072;
 /// The memory of an element of a map without its text, in bytes.
 pub(crate) const ELEMENT_SIZE: usize = 112;
 
+/// A value that the stamp never reaches.
+pub(crate) const NO_STAMP: u64 = u64::MAX;
+
+/// How an entry is compared with a view.
+#[derive(Clone, Copy)]
+pub(crate) enum Validation {
+    /// Only the first comparison after an identity change reads more than the stamp.
+    ByStamp,
+    /// Every comparison reads the entry's documents, and never the stamp.
+    ByDocuments,
+}
+
 /// The cached lookups, and the compiled policies that they share.
 pub(crate) struct Cache {
     pub(crate) policies: CompiledPolicies,
@@ -38,7 +50,7 @@ pub(crate) struct Entry {
     pub(crate) known: Arc<Known>,
     /// The session token from which the entry was decrypted.
     pub(crate) token: Option<String>,
-    /// A value of the stamp, the version number of all identities, at which the entry was valid.
+    /// A value of the stamp, the version number of all identities, at which the entry was valid, or [`NO_STAMP`].
     pub(crate) stamp: AtomicU64,
     pub(crate) reads: ReadSet,
     pub(crate) policies: Vec<Arc<SharedPolicy>>,
@@ -47,9 +59,11 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// Returns whether a lookup in `transaction` would have the same result. Only the first call after an identity
-    /// change reads more than the stamp.
-    pub(crate) fn is_current(&self, transaction: &Transaction<'_>) -> Result<bool> {
+    /// Returns whether a lookup in `transaction` would have the same result.
+    pub(crate) fn is_current(&self, transaction: &Transaction<'_>, validation: Validation) -> Result<bool> {
+        if matches!(validation, Validation::ByDocuments) {
+            return transaction.has_unchanged(&self.reads);
+        }
         let stamp = transaction.stamp()?;
         if self.stamp.load(Ordering::Relaxed) != stamp {
             if !transaction.has_unchanged(&self.reads)? {

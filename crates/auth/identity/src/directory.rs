@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use env::Env;
 use iam::{AccessKey, Credential, SecretKey};
-use meta::{Consensus, InMemory, View};
+use meta::{Consensus, InMemory, Reading, View};
 
 use crate::account::Accounts;
-use crate::cache::{Cache, Entry};
+use crate::cache::{Cache, Entry, Validation};
 use crate::documents::Documents;
 use crate::error::{LookUpError, Result};
 use crate::known::Known;
@@ -110,12 +110,41 @@ impl Directory {
             return if token.is_none() { Ok(found) } else { Err(LookUpError::BadToken) };
         }
         let reading = self.documents.consensus.read().await?;
+        self.find_stored(reading, Validation::ByStamp, access_key, token).await
+    }
+
+    /// Like [`Directory::find`], but in a state that may be stale. The lookup reads exactly the documents on which its
+    /// result depends from `reading`, also if the result is cached. The caller must confirm these reads.
+    ///
+    /// # Errors
+    ///
+    /// As [`Directory::find`].
+    pub async fn find_in(
+        &self,
+        reading: Reading,
+        access_key: &str,
+        token: Option<&str>,
+    ) -> std::result::Result<Found, LookUpError> {
+        if access_key == self.root_key().as_str() {
+            return self.find(access_key, token).await;
+        }
+        self.find_stored(reading, Validation::ByDocuments, access_key, token).await
+    }
+
+    async fn find_stored(
+        &self,
+        reading: Reading,
+        validation: Validation,
+        access_key: &str,
+        token: Option<&str>,
+    ) -> std::result::Result<Found, LookUpError> {
         let found_at = Some(reading.index);
         // A check that fails here, usually because it needs a disk, is repeated outside the reactor.
-        let is_current = |entry: &Entry| entry.is_current(&Transaction::new(&InMemory(reading.view.as_ref())));
+        let is_current =
+            |entry: &Entry| entry.is_current(&Transaction::new(&InMemory(reading.view.as_ref())), validation);
         let known = match self.cache.find(access_key, token) {
             Some(entry) if is_current(&entry).unwrap_or(false) => entry.known.clone(),
-            _ => self.load(reading.view, access_key, token).await?,
+            _ => self.load(reading.view, validation, access_key, token).await?,
         };
         // The root secret is in no document, so its rotation does not invalidate the cache.
         if let Some(link) = &known.link
@@ -135,6 +164,7 @@ impl Directory {
     async fn load(
         &self,
         view: Arc<dyn View>,
+        validation: Validation,
         access_key: &str,
         token: Option<&str>,
     ) -> std::result::Result<Arc<Known>, LookUpError> {
@@ -148,7 +178,7 @@ impl Directory {
         let (cache, root_key) = (self.cache.clone(), self.root_key().clone());
         let load = move || {
             if let Some(entry) = cache.find(&access_key, token.as_deref())
-                && entry.is_current(&Transaction::new(view.as_ref()))?
+                && entry.is_current(&Transaction::new(view.as_ref()), validation)?
             {
                 return Ok(entry.known.clone());
             }

@@ -12,7 +12,7 @@ use iam::{
 };
 use meta::View;
 
-use crate::cache::{ELEMENT_SIZE, Entry};
+use crate::cache::{ELEMENT_SIZE, Entry, NO_STAMP};
 use crate::compiled::{CompiledPolicies, Grammar, SharedPolicy};
 use crate::dialect::PolicyText;
 use crate::error::LookUpError::{BadToken, UnknownKey};
@@ -75,7 +75,7 @@ impl<'a> Lookup<'a> {
         let Self { transaction, mut policies, attributes_size, .. } = self;
         policies.sort_by_key(Arc::as_ptr);
         policies.dedup_by_key(|policy| Arc::as_ptr(policy));
-        let stamp = transaction.stamp()?.into();
+        let stamp = NO_STAMP.into();
         Ok(Entry { known: Arc::new(known), token, stamp, reads: transaction.into_reads(), policies, attributes_size })
     }
 

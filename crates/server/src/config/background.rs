@@ -27,7 +27,7 @@ pub(super) struct BackgroundSettings {
     #[arg(long, value_name = "DAYS", env = "STONECROP_SCRUB_DAYS", value_parser = whole_number)]
     scrub_days: Option<u32>,
 
-    /// Limit repair to this size per second, such as 500MiB [default: 50MiB per disk, at least 200MiB].
+    /// Limit repair to this size per second, such as 500MiB [default: by the hardware, none while idle].
     ///
     /// The minimum is 1MiB. The limit is per node, and also applies to rebuilding and rebalancing. It does not apply to
     /// stripes that cannot lose another shard.

@@ -5,7 +5,7 @@ use cli::arguments::read_size;
 use serde::Deserialize;
 
 use super::{Error, whole_number};
-use crate::memory::MINIMUM;
+use crate::memory::{MINIMUM, MemoryBounds};
 
 const MIB: usize = 1024 * 1024;
 
@@ -15,28 +15,19 @@ const MIB: usize = 1024 * 1024;
 pub(super) struct MemorySettings {
     /// Limit the server's total memory, such as 4GiB [default: 1GiB, plus 256MiB per additional disk].
     ///
-    /// The minimum is 256MiB. If the control group has a lower limit, that limit applies. Without this setting, the
-    /// read cache can grow beyond the default, until the server uses a quarter of the memory of the machine or its
-    /// control group.
+    /// The minimum is 256MiB. If the control group has a lower limit, that limit applies. Without this setting, bodies
+    /// can take up to an eighth of the memory of the machine or its control group, and the read cache can grow until
+    /// the server uses a quarter.
     #[arg(long, value_name = "SIZE", env = "STONECROP_MEMORY")]
     memory: Option<String>,
 
-    /// Limit the memory for request and response bodies in flight, in MiB [default: 128, or a part of --memory].
+    /// Limit the memory for request and response bodies in flight, in MiB [default: derived from the hardware].
     ///
-    /// The range is 32 to 65536. With --memory, the default is at most an eighth of that limit. A higher value does
-    /// not shrink the other parts, so the total can exceed --memory. The metric
+    /// The range is 32 to 65536. The default follows the memory, the cores and the disks. Under --memory or the limit
+    /// of a control group, a higher value shrinks the caches, and is lowered if it still does not fit. The metric
     /// `stonecrop_body_memory_used_bytes` reports the use.
     #[arg(long, value_name = "MIB", env = "STONECROP_BODY_MEMORY_MIB", value_parser = whole_number)]
     body_memory_mib: Option<u32>,
-}
-
-/// Memory limits, in bytes.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct MemoryBounds {
-    /// The limit on the server's total memory. `None` selects the default.
-    pub(crate) all: Option<u64>,
-    /// The part of the server's memory for request bodies. `None` selects their default share.
-    pub(crate) bodies: Option<usize>,
 }
 
 impl MemorySettings {

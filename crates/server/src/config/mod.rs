@@ -46,6 +46,7 @@ use provision::Plan;
 use store::StoreConfig;
 
 use crate::arguments::ServerArguments;
+use crate::memory::MemoryBounds;
 use background::BackgroundSettings;
 use basic::BasicSettings;
 use clients::ClientSettings;
@@ -63,7 +64,6 @@ pub(crate) use encryption::{KeyServiceConfig, KeysConfig};
 pub(crate) use error::Error;
 pub(crate) use log::LogFormat;
 pub(crate) use login::LoginConfig;
-pub(crate) use memory::MemoryBounds;
 pub(crate) use minio::MinioVariables;
 pub(crate) use minio_classes::MinioClasses;
 pub(crate) use observers::ObserversConfig;

@@ -15,8 +15,9 @@ use env::Env;
 use http::{HeaderMap, Request, StatusCode};
 use iam::{AccessKey, Account, Credential, SecretKey};
 use identity::Directory;
+use parking_lot::Mutex;
 use replication::Sites;
-use s3::{Config, Frontend};
+use s3::{Config, Frontend, ObservedRequest, Observer};
 use store::{Store, StoreConfig};
 use tempfile::TempDir;
 
@@ -32,11 +33,23 @@ pub const DOMAIN: &str = "s3.example.com";
 pub struct Door {
     pub env: Env,
     pub frontend: Arc<Frontend>,
+    pub cluster: Arc<Cluster>,
     pub store: Store,
+    pub observed: Arc<Observed>,
     pub identities: Arc<Directory>,
     /// The second account, which owns nothing in the test store.
     other: Account,
     _directory: TempDir,
+}
+
+/// The finished requests of a node that has an address.
+#[derive(Default)]
+pub struct Observed(pub Mutex<Vec<ObservedRequest>>);
+
+impl Observer for Observed {
+    fn observe(&self, request: &ObservedRequest) {
+        self.0.lock().push(request.clone());
+    }
 }
 
 /// A buffered response.
@@ -95,10 +108,18 @@ pub struct Call<'a> {
 
 impl Door {
     pub async fn open() -> Self {
-        let env = Env::real();
+        Self::open_with(Env::real(), |_| ()).await
+    }
+
+    /// Opens a node, which may join a cluster that already has the bucket and the second account.
+    pub async fn open_with(env: Env, configure: impl FnOnce(&mut ClusterConfig)) -> Self {
         let folder = TempDir::new().unwrap();
         let disks = (1..=2).map(|number| folder.path().join(format!("disk{number}"))).collect();
-        let cluster = Arc::new(Cluster::open(&env, ClusterConfig::new(disks)).await.unwrap());
+        let mut config = ClusterConfig::new(disks);
+        configure(&mut config);
+        let observed = Arc::<Observed>::default();
+        let observers = config.node.iter().map(|_| observed.clone() as Arc<dyn Observer>).collect();
+        let cluster = Arc::new(Cluster::open(&env, config).await.unwrap());
         let (store, ..) = Store::open(env.clone(), cluster.clone(), StoreConfig::default()).await.unwrap();
         let pair =
             |access_key, secret_key| (AccessKey::parse(access_key).unwrap(), SecretKey::parse(secret_key).unwrap());
@@ -106,13 +127,18 @@ impl Door {
         let root = Credential { access_key, secret_key, account: Account::root() };
         let directory = Directory::open(env.clone(), cluster.consensus(), root, None).await.unwrap();
         let keys = pair(OTHER_ACCESS_KEY, OTHER_SECRET_KEY);
-        let other = directory.accounts().create("other".to_owned(), None, Some(keys)).await.unwrap().entry.account;
+        let other = match directory.find(OTHER_ACCESS_KEY, None).await {
+            Ok(found) => found.known.credential.account.clone(),
+            Err(_) => directory.accounts().create("other".to_owned(), None, Some(keys)).await.unwrap().entry.account,
+        };
         let config = Config { domains: vec![DOMAIN.to_owned()], ..Config::default() };
         let identities = Arc::new(directory);
         let sites =
             Arc::new(Sites::new(env.clone(), store.clone(), identities.clone(), &[], s3::check_replicated_record));
-        let frontend = Arc::new(Frontend::new(env.clone(), store.clone(), identities.clone(), sites, config));
-        let door = Self { env, frontend, store, identities, other, _directory: folder };
+        let frontend = Arc::new(
+            Frontend::new(env.clone(), store.clone(), identities.clone(), sites, config).observed_by(observers),
+        );
+        let door = Self { env, frontend, cluster, store, observed, identities, other, _directory: folder };
         door.put("/bucket").send().await;
         door
     }

@@ -1,4 +1,4 @@
-//! Tests the S3 frontend over the real storage stack in temporary directories, without sockets.
+//! Tests the S3 frontend over the real storage stack in temporary directories, without S3 sockets.
 //!
 //! Replication and backup are clients of the frontend, so `reconciler`, `rounds` and `backups` are here too.
 
@@ -12,11 +12,13 @@ mod details;
 mod door;
 mod effects;
 mod kms;
+mod lagging;
 mod listing;
 mod locked_classes;
 mod multipart;
 mod network;
 mod objects;
+mod pair;
 mod races;
 mod reconciler;
 mod refusals;

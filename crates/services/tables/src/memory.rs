@@ -19,7 +19,7 @@ const INLINE_SIZE_MAX: usize = 256 << 10;
 const DECODING_SIZE_MIN: usize = 1 << 20;
 
 /// The advice for a request that may fit into [`BUDGET`].
-const RAISE_LIMIT: &str = "Raise the server's --memory to 1GiB";
+const RAISE_LIMIT: &str = "Raise the server's --memory and the limit of its container to 1GiB";
 
 /// The memory from which the catalog requests of a node draw.
 #[derive(Clone)]

@@ -11,6 +11,7 @@ use store::bucket::{Bucket, NewBucket};
 use store::list::ListRequest;
 use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
 use store::multipart::upload::CreateUploadRequest;
+use store::speculation::Speculation;
 use store::write::body::{Body, StreamBody};
 use store::write::put::{ExpectedBody, PutRequest};
 use store::{Deletion, Error, Etag, EtagCondition, GetRequest, Precondition, Store};
@@ -26,6 +27,8 @@ use crate::rng::Rng;
 pub(super) const BUCKET: &str = "world";
 /// Number of object keys in use at a time. It is small, so that the simulated clients conflict.
 const KEYS: u64 = 5;
+/// The maximum size of a body that the S3 frontend writes without a read round.
+const SPECULATIVE_SIZE_MAX: usize = 16 << 10;
 /// Body sizes around the boundaries of inline bodies, blocks and stripes. No body is empty, so all bodies differ.
 pub(super) const SIZES: [usize; 8] = [16, 900, 16_384, 16_385, 65_537, 200_000, 700_001, 1_500_000];
 const PART_SIZE: usize = 5 << 20;
@@ -192,11 +195,22 @@ impl Client {
         let version = self.history.lock().add_version(key, written, etag.clone());
         let effect = Effect::Write { version: Some(version), condition };
         let request = PutRequest { condition: self.precondition(key, condition), ..PutRequest::default() };
+        let replayable = (content.len() <= SPECULATIVE_SIZE_MAX && self.rng.below(2) == 0).then(|| content.clone());
         let body = self.body(content);
         let begun = self.begin(key, effect);
         let owned = key.to_owned();
-        let put =
-            self.visit(|store| async move { store.put_object(&bucket(&store).await?, &owned, request, body).await });
+        let put = self.visit(|store| async move {
+            if let Some(content) = replayable {
+                let expected = ExpectedBody { size: Some(content.len() as u64), ..ExpectedBody::default() };
+                let request = PutRequest { expected, ..request.clone() };
+                let put =
+                    async { store.put_object(&local_bucket(&store).await?, &owned, request, Box::new(content)).await };
+                if let Some(result) = speculate(&store, put).await? {
+                    return Ok(result);
+                }
+            }
+            store.put_object(&bucket(&store).await?, &owned, request, body).await
+        });
         let result = put.await;
         self.end_write(&begun, effect, &result)?;
         match result {
@@ -228,8 +242,13 @@ impl Client {
         let effect = Effect::Write { version: None, condition: Condition::Always };
         let begun = self.begin(key, effect);
         let owned = key.to_owned();
-        let result =
-            self.visit(|store| async move { store.delete_object(&bucket(&store).await?, Deletion::of(&owned)).await });
+        let result = self.visit(|store| async move {
+            let delete = async { store.delete_object(&local_bucket(&store).await?, Deletion::of(&owned)).await };
+            if let Some(deleted) = speculate(&store, delete).await? {
+                return Ok(deleted);
+            }
+            store.delete_object(&bucket(&store).await?, Deletion::of(&owned)).await
+        });
         self.end_write(&begun, effect, &result.await)
     }
 
@@ -386,6 +405,17 @@ async fn upload(store: &Store, key: &str, pieces: [Bytes; 2], repeats: bool) -> 
     store.uploads().complete(&bucket, &upload.id, request.clone()).await?;
     let again = if repeats { store.uploads().complete(&bucket, &upload.id, request).await.err() } else { None };
     Ok(if let Some(Error::NoSuchUpload) = again { Completed::Forgotten } else { Completed::Known })
+}
+
+/// Runs `write` without a read round. Returns `None` if it has had no effect, and must run in the usual way.
+async fn speculate<T>(store: &Store, write: impl Future<Output = Result<T, Error>>) -> Result<Option<T>, Error> {
+    let Some(speculation) = store.speculate() else { return Ok(None) };
+    speculation.run(Box::pin(write)).await?.transpose()
+}
+
+/// Looks up the bucket within a speculation.
+async fn local_bucket(store: &Store) -> Result<Bucket, Error> {
+    store.buckets().find_since(BUCKET, Speculation::ANY_INDEX).await
 }
 
 /// Looks up the bucket for each request, as the S3 frontend does.

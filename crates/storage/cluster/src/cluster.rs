@@ -30,6 +30,7 @@ use crate::node_queries::NodeQueries;
 use crate::paused_work::PausedWork;
 use crate::raft::{QuorumWait, RaftConsensus};
 use crate::read_watermark::ReadWatermarks;
+use crate::shards::ServedShards;
 use crate::space::Compactions;
 use crate::start;
 use crate::tables::TableKeeper;
@@ -56,6 +57,7 @@ pub struct Cluster {
     pub(crate) consensus: Arc<RaftConsensus>,
     pub(crate) witnesses: Witnesses,
     pub(crate) publisher: Arc<Publisher>,
+    pub(crate) served_shards: Arc<ServedShards>,
     pub(crate) tables: Arc<TableKeeper>,
     pub(crate) read_watermarks: Arc<ReadWatermarks>,
     pub(crate) links: Arc<Links>,
@@ -148,6 +150,14 @@ impl Cluster {
     /// Returns the interface for reading and changing metadata.
     pub fn consensus(&self) -> Arc<dyn Consensus> {
         self.consensus.clone()
+    }
+
+    /// Returns whether this node expects that commands can be committed, and that this takes a call to another voter.
+    pub fn commits_through_others(&self) -> bool {
+        let node = self.node().0;
+        let has_other_voters =
+            self.consensus.metrics().borrow().membership_config.voter_ids().any(|voter| voter != node);
+        has_other_voters && self.consensus.can_commit()
     }
 
     /// Makes reads and proposals on this node wait for a quorum instead of failing, until the guard is dropped.
@@ -276,7 +286,9 @@ impl Cluster {
 
     async fn stop_all(&self) -> Result<()> {
         self.stopping.send_replace(true);
+        self.consensus.decline_leadership();
         let watched = self.tasks.stop().await;
+        self.consensus.hand_over().await;
         self.witnesses.prepare_stop().await;
         let decided = self.consensus.close().await;
         self.witnesses.join().await;

@@ -99,10 +99,16 @@ impl Controller {
         self.note_silence(&fleet, &down);
         self.admit(&fleet).await?;
         self.choose_voters(&fleet).await?;
-        if self.leads_without_space_or_vote() {
-            tracing::info!("giving up leadership, because a metadata disk is full");
-            self.consensus.step_aside().await;
-            return Ok(());
+        if self.has_lost_vote() {
+            if self.consensus.admission().own_report().is_full() {
+                tracing::info!("giving up leadership, because a metadata disk is full");
+                self.consensus.step_aside().await;
+                return Ok(());
+            }
+            self.consensus.hand_over().await;
+            if !self.consensus.is_leader() {
+                return Ok(());
+            }
         }
         self.declare_lost(&fleet, &pools).await?;
         for (table, settings, _) in pools.on_disks() {
@@ -111,12 +117,11 @@ impl Controller {
         self.dismiss(&fleet, &down).await
     }
 
-    /// Returns whether this leader is full and has lost its vote. openraft keeps such a leader, which refuses writes.
-    fn leads_without_space_or_vote(&self) -> bool {
-        let is_full = self.consensus.admission().own_report().is_full();
+    /// Returns whether this leader is no longer a voter. openraft keeps such a leader.
+    fn has_lost_vote(&self) -> bool {
         let metrics = self.consensus.metrics();
         let metrics = metrics.borrow();
-        is_full && metrics.membership_config.voter_ids().all(|voter| voter != metrics.id)
+        metrics.membership_config.voter_ids().all(|voter| voter != metrics.id)
     }
 
     fn note_silence(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>) {
@@ -191,7 +196,9 @@ impl Controller {
         };
         let candidates: Vec<Candidate> = fleet.nodes.members.iter().map(candidate).collect();
         let voters = choose_voters(&candidates);
-        if voters.is_empty() || voters == current {
+        // An interrupted change leaves a joint configuration, which also needs a majority of the former voters.
+        let is_joint = 1 < self.consensus.metrics().borrow().membership_config.get_joint_config().len();
+        if voters.is_empty() || (voters == current && !is_joint) {
             return Ok(());
         }
         let numbers =

@@ -86,6 +86,8 @@ fn release_of(method: Method) -> FeatureLevel {
         | Method::ShardAppendXxh3
         | Method::ShardReadXxh3 => 7,
         Method::Position | Method::MetadataDisks | Method::SlowDisks | Method::MasterKey | Method::Space => 8,
+        Method::RaftAppendNext | Method::RaftElection | Method::RaftConfirm | Method::ReadPosition => 8,
+        Method::ShardPositions => 8,
         _ => level::FIRST,
     }
 }

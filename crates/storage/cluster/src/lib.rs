@@ -95,7 +95,7 @@ pub use placement::{FaultTolerance, Losses};
 pub use raft::QuorumWait;
 pub use read_watermark::ReadWatermark;
 pub use security::ClusterSecret;
-pub use shards::RemoteDisk;
+pub use shards::{RemoteDisk, ServedShards};
 pub use space::{CompactionRun, DiskUsage};
 pub use topology::{NoGroup, SeenDisks, Topology};
 pub use upgrade::{NodeReach, Upgrade};

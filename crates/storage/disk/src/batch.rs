@@ -1,6 +1,6 @@
 //! Queued write jobs, and their encoding as the records of one batch.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use erasure::ShardIdentity;
@@ -15,7 +15,7 @@ use crate::record::{
     BATCH_ALIGNMENT, BATCH_UNIT, HEADER_SIZE, Header, Kind, Layout, Place, encode_head, encode_tail, is_aligned,
 };
 
-static ZEROS: [u8; BATCH_UNIT] = [0; BATCH_UNIT];
+pub(crate) static ZEROS: [u8; BATCH_UNIT] = [0; BATCH_UNIT];
 
 /// The part of a disk's reserve that a shard may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,22 +84,47 @@ impl Task {
         }
     }
 
+    /// Returns the identity of the shard if the task is a `Put`.
+    pub(crate) fn new_shard(&self) -> Option<ShardIdentity> {
+        if let Self::Put(shard) = self { Some(shard.framed.identity()) } else { None }
+    }
+
     /// Returns whether the task rewrites an existing record.
     pub(crate) fn is_copy(&self) -> bool {
         matches!(self, Self::Move { .. } | Self::MoveTombstone { .. })
     }
 
     /// Returns whether the task's record starts at a sector boundary. Tasks that may use the reserve stay dense.
-    fn is_aligned(&self) -> bool {
+    pub(crate) fn is_aligned(&self) -> bool {
         matches!(self, Self::Put(shard) if is_aligned(shard.framed.payload().len()))
+    }
+}
+
+/// Makes the new shards of each write adjacent and puts them in stripe order, so that reading them needs no seek. The
+/// write of the `previous` shard comes first, and the others follow in their order of arrival.
+///
+/// No shard passes another type of task, or a shard with the same identity.
+pub(crate) fn arrange(jobs: &mut [Job], previous: Option<ShardIdentity>) {
+    let runs = jobs.split_mut(|job| job.task.new_shard().is_none());
+    // Only a write with large shards has several stripes.
+    for run in runs.filter(|run| 1 < run.len() && run.iter().any(|job| job.task.is_aligned())) {
+        let mut ranks = BTreeMap::new();
+        for (rank, shard) in previous.into_iter().chain(run.iter().filter_map(|job| job.task.new_shard())).enumerate() {
+            ranks.entry(shard.write_id).or_insert(rank);
+        }
+        run.sort_by_cached_key(|job| job.task.new_shard().map(|shard| (ranks[&shard.write_id], shard)));
     }
 }
 
 /// Records of shards and tombstones that are written to an extent and synced together.
 pub(crate) struct Batch {
     pub(crate) start: u64,
+    /// The end of the last record.
     pub(crate) end: u64,
+    /// The offset of the next record: `end`, or the end of the padding after it.
+    pub(crate) next: u64,
     extent: Extent,
+    /// The bytes before `next` that are not written yet.
     pub(crate) buffers: Vec<Bytes>,
     pub(crate) changes: Vec<Change>,
     pub(crate) jobs: Vec<Job>,
@@ -120,6 +145,7 @@ impl Batch {
         Self {
             start,
             end: start,
+            next: start,
             extent,
             buffers: Vec::new(),
             changes: Vec::new(),
@@ -142,7 +168,6 @@ impl Batch {
         };
         if task.is_aligned() {
             self.pad();
-            self.end = self.end.next_multiple_of(BATCH_ALIGNMENT);
         }
         match task {
             Task::Put(shard) | Task::PutInReserve(shard, _) => {
@@ -177,11 +202,11 @@ impl Batch {
     }
 
     fn place(&self) -> Place {
-        Place { nonce: self.extent.nonce, offset: self.end, batch: self.start }
+        Place { nonce: self.extent.nonce, offset: self.next, batch: self.start }
     }
 
     fn position(&self) -> Position {
-        Position { extent: self.extent.id, offset: self.end }
+        Position { extent: self.extent.id, offset: self.next }
     }
 
     fn add_shard(&mut self, shard: &Shard) {
@@ -209,15 +234,18 @@ impl Batch {
         let head = encode_head(&header, &shard.framed);
         let tail = encode_tail(&head, &layout, payload.len());
         self.buffers.extend([Bytes::from(head), payload.clone(), Bytes::from(tail)]);
-        self.end += layout.size as u64;
+        self.next += layout.size as u64;
+        self.end = self.next;
     }
 
     /// Pads the last sector with zeros, because direct I/O writes whole sectors. No record starts with a zero byte.
     pub(crate) fn pad(&mut self) {
-        let size = usize::try_from(self.end.next_multiple_of(BATCH_ALIGNMENT) - self.end).expect("less than a sector");
+        let size =
+            usize::try_from(self.next.next_multiple_of(BATCH_ALIGNMENT) - self.next).expect("less than a sector");
         if 0 < size {
             self.buffers.push(Bytes::from_static(&ZEROS[..size]));
             self.padding += size as u64;
+            self.next += size as u64;
         }
     }
 
@@ -226,6 +254,7 @@ impl Batch {
         self.changes.push(Change::Delete { identity, position: self.position() });
         self.touched.insert(identity);
         self.buffers.push(Bytes::copy_from_slice(&header.encode()));
-        self.end += HEADER_SIZE as u64;
+        self.next += HEADER_SIZE as u64;
+        self.end = self.next;
     }
 }

@@ -1,29 +1,39 @@
 //! Group commit: one worker writes the queued records as one batch, syncs once, and then acknowledges them all.
 //!
-//! Only this worker appends, so records appear in the log in queue order. A failed write or sync is never retried. The
-//! extent is sealed at its last synced batch, the jobs of the failed batch return an error, and the next batch goes to
-//! a new extent.
+//! While syncs are slow, the records that arrive during the write join the batch as further parts.
+//!
+//! Only this worker appends, so the records of a shard appear in the log in queue order. A failed write or sync is
+//! never retried. The extent is sealed at its last synced batch, the jobs of the failed batch return an error, and the
+//! next batch goes to a new extent.
 
 use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use env::{Bug, File};
+use env::{Bug, Clock, File};
+use erasure::ShardIdentity;
 
-use crate::batch::{Allowance, Batch, Job, Purpose, Task};
+use crate::batch::{Allowance, Batch, Job, Purpose, Task, ZEROS, arrange};
+use crate::config::Tuning;
 use crate::device::Device;
 use crate::extent::{self, Extent, ExtentHeader, RECORDS_START};
 use crate::extent_log::Event;
 use crate::index::Position;
 use crate::maintenance::Wakeup;
 use crate::queue::{EndWithWorker, Queue};
-use crate::record::BATCH_ALIGNMENT;
+use crate::record::{BATCH_ALIGNMENT, BATCH_UNIT};
+use crate::sync_cost::SyncCost;
 use crate::{Error, Result, superblock};
 
-/// Maximum size of a batch in bytes, which bounds the commit latency. A single job may exceed it.
-const BATCH_SIZE_MAX: u64 = 16 << 20;
+/// The time after its start for which a batch accepts further parts.
+const GATHERING_TIME_MAX: Duration = Duration::from_millis(100);
+/// The time for which a slow sync waits after a large shard, because further stripes are likely to follow.
+const LINGER_TIME: Duration = Duration::from_millis(4);
+/// The zeros that are written ahead of small batches on a hard disk, in bytes.
+const ZERO_FILL_SIZE: u64 = 1 << 20;
 
 /// While space is short, compaction and deletions grow an extent by the usual increment divided by this number.
 const SHORT_STEP_SHARE: u64 = 4;
@@ -34,6 +44,8 @@ struct Active {
     file: Arc<dyn File>,
     /// Offset in the open extent at which the next batch starts.
     next: u64,
+    /// Offset up to which zeros were written ahead of the records.
+    zeroed: u64,
     allocated: u64,
     /// Offset up to which new shards may use the allocation. The rest was taken from the reserve.
     granted: u64,
@@ -54,46 +66,85 @@ impl Active {
             Purpose::Copy | Purpose::Tombstone => self.allocated,
         }
     }
+
+    /// Writes zeros after the last record, from `start`. Batches in those blocks then need no commit of the file
+    /// system's journal. The last `margin` bytes stay unwritten, because copy-on-write needs space for overwrites.
+    fn fill_zeros(&mut self, start: u64, margin: u64) -> io::Result<()> {
+        self.zeroed = (start + ZERO_FILL_SIZE).min(self.allocated.saturating_sub(margin));
+        let sectors: Vec<&[u8]> = (start..self.zeroed).step_by(BATCH_UNIT).map(|_| &ZEROS[..]).collect();
+        self.file.write_all_at(&sectors, start)
+    }
 }
 
 /// The only worker that writes records to the disk's extents.
 pub(crate) struct Writer {
+    clock: Arc<dyn Clock>,
     device: Arc<Device>,
     queue: Arc<Queue<Job>>,
     wakeup: Wakeup,
     active: Option<Active>,
     next_extent: u32,
+    sync_cost: SyncCost,
+    /// The last new shard that was taken from the queue.
+    last_shard: Option<ShardIdentity>,
 }
 
 impl Writer {
-    pub(crate) fn new(device: Arc<Device>, queue: Arc<Queue<Job>>, wakeup: Wakeup, next_extent: u32) -> Self {
-        Self { device, queue, wakeup, active: None, next_extent }
+    pub(crate) fn new(
+        clock: Arc<dyn Clock>,
+        device: Arc<Device>,
+        queue: Arc<Queue<Job>>,
+        wakeup: Wakeup,
+        next_extent: u32,
+    ) -> Self {
+        Self {
+            clock,
+            device,
+            queue,
+            wakeup,
+            active: None,
+            next_extent,
+            sync_cost: SyncCost::default(),
+            last_shard: None,
+        }
     }
 
     /// Processes jobs until the queue is closed or a `Close` task arrives.
     pub(crate) async fn run(mut self) {
         let _end = EndWithWorker(self.queue.clone());
         let mut waiting = VecDeque::new();
-        while self.queue.take_all(&mut waiting).await {
-            while let Some(job) = waiting.front() {
-                let Some((size, purpose)) = job.task.need() else {
-                    let ends = matches!(job.task, Task::Close);
-                    let sealed = match job.task {
-                        Task::Seal { extent } => self.seal_if_open(extent),
-                        _ => self.close(),
-                    };
-                    respond(waiting.pop_front(), sealed);
-                    if ends {
-                        return;
-                    }
-                    continue;
+        while self.receive(&mut waiting).await
+            && let Some(job) = waiting.front()
+        {
+            let Some((size, purpose)) = job.task.need() else {
+                let ends = matches!(job.task, Task::Close);
+                let sealed = match job.task {
+                    Task::Seal { extent } => self.seal_if_open(extent),
+                    _ => self.close(),
                 };
-                match self.device.health.require_service().and_then(|()| self.make_space(size, purpose)) {
-                    Ok(()) => self.commit(&mut waiting),
-                    Err(error) => self.refuse(waiting.pop_front(), error),
+                respond(waiting.pop_front(), sealed);
+                if ends {
+                    return;
                 }
+                continue;
+            };
+            match self.device.health.require_service().and_then(|()| self.make_space(size, purpose)) {
+                Ok(()) => self.commit(&mut waiting).await,
+                Err(error) => self.refuse(waiting.pop_front(), error),
             }
         }
+    }
+
+    /// Appends the queued jobs to `waiting`, and waits if there is no job at all. Returns `false` once the queue is
+    /// closed and no job is left. Cancel safe.
+    async fn receive(&mut self, waiting: &mut VecDeque<Job>) -> bool {
+        let known_count = waiting.len();
+        let has_jobs = self.queue.take_all(waiting).await;
+        // A job is moved only once, so later ones cannot starve it.
+        let received = &mut waiting.make_contiguous()[known_count..];
+        arrange(received, self.last_shard);
+        self.last_shard = received.iter().rev().find_map(|job| job.task.new_shard()).or(self.last_shard);
+        has_jobs
     }
 
     /// Fails one job. Triggers compaction if the disk is full, unless compaction itself lacks the space.
@@ -123,7 +174,7 @@ impl Writer {
         }
     }
 
-    /// Extends the allocation of the open extent and syncs it, before any record is written to the new space.
+    /// Extends the allocation of the open extent. The sync of the next batch makes it durable.
     fn grow(&mut self, end: u64, purpose: Purpose) -> Result<()> {
         let device = self.device.clone();
         let active = self.active.as_mut().expect("the caller checked that an extent is open");
@@ -140,7 +191,7 @@ impl Writer {
             }
             result => result.map(|()| generous),
         };
-        match allocated.and_then(|size| active.file.sync_data().map(|()| size)) {
+        match allocated {
             Ok(size) => {
                 active.allocated = size;
                 active.granted = granted.min(size);
@@ -148,6 +199,22 @@ impl Writer {
                 Ok(())
             }
             Err(error) => Err(self.abandon_extent("grow", error)),
+        }
+    }
+
+    /// Extends the allocation for the `waiting` jobs, so that its end does not split `batch`. Does nothing unless space
+    /// is plentiful. After a failure the batch ends earlier, and the next one meets the error in [`Writer::grow`].
+    fn grow_ahead(&mut self, batch: &Batch, waiting: &VecDeque<Job>) {
+        let sizes = self.device.sizes;
+        let active = self.active.as_mut().expect("the caller opened an extent");
+        let needs = waiting.iter().map_while(|job| job.task.need());
+        let needed: u64 = needs.take_while(|(_, purpose)| *purpose == Purpose::Shard).map(|(size, _)| size).sum();
+        let end = (batch.next + needed).min(batch.start + self.sync_cost.batch_size_max()) + sizes.margin;
+        let size = end.next_multiple_of(sizes.step).min(sizes.extent);
+        let is_wanted = 0 < needed && active.allocated < end.min(size);
+        if is_wanted && self.device.has_spare(size) && extent::allocate(&*active.file, size).is_ok() {
+            active.allocated = size;
+            active.granted = size;
         }
     }
 
@@ -180,7 +247,8 @@ impl Writer {
         self.seal()?;
         let extent = Extent { id, nonce, end: RECORDS_START, is_sealed: false };
         device.extents.insert_open(extent, file.clone());
-        self.active = Some(Active { extent, file, next: RECORDS_START, allocated, granted: granted.min(allocated) });
+        self.active =
+            Some(Active { extent, file, next: RECORDS_START, zeroed: 0, allocated, granted: granted.min(allocated) });
         self.publish_preallocated();
         Ok(())
     }
@@ -232,10 +300,11 @@ impl Writer {
     }
 
     /// Commits one batch of write jobs from the front of `waiting`. The caller has ensured space for the first job.
-    fn commit(&mut self, waiting: &mut VecDeque<Job>) {
-        let mut batch = self.assemble(waiting);
-        batch.pad();
-        let result = if batch.buffers.is_empty() { Ok(()) } else { self.write(&batch) };
+    async fn commit(&mut self, waiting: &mut VecDeque<Job>) {
+        let active = self.active.as_ref().expect("the caller opened an extent");
+        let mut batch = Batch::new(active.next, active.extent);
+        let written = self.write_parts(&mut batch, waiting).await;
+        let result = written.and_then(|()| if batch.changes.is_empty() { Ok(()) } else { self.sync(&batch) });
         if result.is_ok() {
             self.device.counters.appends.add(batch.appends);
             self.device.counters.appended_bytes.add(batch.appended_bytes);
@@ -260,16 +329,36 @@ impl Writer {
         }
     }
 
-    /// Builds a batch from the leading jobs that fit both the open extent and the batch size limit.
-    fn assemble(&mut self, waiting: &mut VecDeque<Job>) -> Batch {
+    /// Fills and writes `batch`. While syncs are slow, that is repeated as long as jobs arrive and fit.
+    async fn write_parts(&mut self, batch: &mut Batch, waiting: &mut VecDeque<Job>) -> Result<()> {
+        let clock = self.clock.clone();
+        let deadline = clock.monotonic() + GATHERING_TIME_MAX;
+        loop {
+            let offset = batch.next;
+            self.grow_ahead(batch, waiting);
+            self.assemble(batch, waiting);
+            if batch.buffers.is_empty() {
+                return Ok(());
+            }
+            self.write_part(batch, offset)?;
+            if !self.sync_cost.is_high() || !waiting.is_empty() || deadline <= clock.monotonic() {
+                return Ok(());
+            }
+            let expects_more = batch.jobs.last().is_some_and(|job| job.task.is_aligned());
+            let patience = if expects_more { LINGER_TIME } else { Duration::ZERO };
+            env::timeout(&*clock, patience, self.receive(waiting)).await;
+        }
+    }
+
+    /// Adds the leading jobs that fit both the open extent and the batch size limit.
+    fn assemble(&self, batch: &mut Batch, waiting: &mut VecDeque<Job>) {
         let active = self.active.as_ref().expect("the caller opened an extent");
-        let mut batch = Batch::new(active.next, active.extent);
-        let mut is_first = true;
+        let mut is_first = batch.jobs.is_empty();
         while let Some((size, purpose)) = waiting.front().and_then(|job| job.task.need()) {
             // The caller's check covers the first job, which may have been admitted to the reserve.
             let limit = if std::mem::take(&mut is_first) { active.allocated } else { active.limit(purpose) };
-            let fits = batch.end + size + self.margin(purpose) <= limit;
-            let is_long = !batch.jobs.is_empty() && BATCH_SIZE_MAX < batch.end + size - batch.start;
+            let fits = batch.next + size + self.margin(purpose) <= limit;
+            let is_long = !batch.jobs.is_empty() && self.sync_cost.batch_size_max() < batch.next + size - batch.start;
             if !fits || is_long {
                 break;
             }
@@ -279,19 +368,40 @@ impl Writer {
                 Err(error) => respond(Some(job), Err(error)),
             }
         }
-        batch
+        batch.pad();
     }
 
-    /// Writes and syncs the batch, then applies it to the index.
-    fn write(&mut self, batch: &Batch) -> Result<()> {
+    /// Writes the unwritten bytes of `batch`, which start at `offset`.
+    fn write_part(&mut self, batch: &mut Batch, offset: u64) -> Result<()> {
+        if let Err(error) = self.device.announce_version(batch.version) {
+            if batch.start < offset {
+                // The next batch must not be written over the earlier parts: their remains would be valid records.
+                self.end_extent()?;
+            }
+            return Err(error);
+        }
+        let active = self.active.as_ref().expect("the batch was assembled for the open extent");
+        let part = std::mem::take(&mut batch.buffers);
+        let buffers: Vec<&[u8]> = part.iter().map(|buffer| &buffer[..]).collect();
+        active.file.write_all_at(&buffers, offset).map_err(|error| self.abandon_extent("write", error))
+    }
+
+    /// Syncs the written batch, then applies it to the index.
+    fn sync(&mut self, batch: &Batch) -> Result<()> {
         let device = self.device.clone();
-        device.announce_version(batch.version)?;
         let active = self.active.as_mut().expect("the batch was assembled for the open extent");
-        let buffers: Vec<&[u8]> = batch.buffers.iter().map(|buffer| &buffer[..]).collect();
-        let written = active.file.write_all_at(&buffers, batch.start).and_then(|()| {
+        let size = batch.next - batch.start;
+        let has_new_blocks = active.zeroed < batch.next;
+        let fills = has_new_blocks && self.sync_cost.favours_zeros(size) && device.readers.tuning() == Tuning::HardDisk;
+        let filled = if fills { active.fill_zeros(batch.next, device.sizes.margin) } else { Ok(()) };
+        let started = self.clock.monotonic();
+        let written = filled.and_then(|()| {
             device.counters.syncs.add(1);
             if Bug::DiskSkipsSync.is_injected() { Ok(()) } else { active.file.sync_data() }
         });
+        if has_new_blocks {
+            self.sync_cost.note(size, self.clock.monotonic().saturating_sub(started));
+        }
         // The extent file must still exist: writes to an unlinked file succeed, but the data would be lost at the next
         // start.
         let is_in_place = written.and_then(|()| device.extents.exists(active.extent.id));
@@ -301,7 +411,7 @@ impl Writer {
             Err(error) => return Err(self.abandon_extent("write", error)),
         }
         active.extent.end = batch.end;
-        active.next = batch.end.next_multiple_of(BATCH_ALIGNMENT);
+        active.next = batch.next;
         let has_copies = batch.jobs.iter().any(|job| job.task.is_copy());
         device.paddings.add(active.extent.id, batch.padding, if has_copies { batch.padding } else { 0 });
         device.extents.set_end(active.extent.id, batch.end);

@@ -10,6 +10,7 @@ use env::{Clock, CoveragePoint, File};
 use tokio::sync::oneshot;
 
 use crate::batch::{Job, Task};
+use crate::config::Tuning;
 use crate::device::Device;
 use crate::disk::Shard;
 use crate::extent::{Access, Extent, RECORDS_START};
@@ -18,6 +19,7 @@ use crate::garbage::{ExtentUse, Occasion};
 use crate::index::{Position, State};
 use crate::queue::Queue;
 use crate::read::read_whole;
+use crate::readers::Turn;
 use crate::record::{Header, Kind};
 use crate::report::{Damage, Finding};
 use crate::scan::{Item, Scanner};
@@ -25,6 +27,10 @@ use crate::{Error, Result, truncation};
 
 /// Maximum payload bytes of a group of copies. One group is read while the disk's writer stores the previous one.
 const GROUP_BYTES_MAX: u64 = 4 << 20;
+/// The bytes that compaction reads from a hard disk in one turn. Their copies form one group.
+const STEP_SIZE: u64 = 8 << 20;
+/// The time after which such a turn ends early. Each record can cost a read of the index.
+const STEP_TIME_MAX: Duration = Duration::from_millis(100);
 /// Maximum number of records in a group of copies.
 const GROUP_RECORDS_MAX: usize = 256;
 /// Number of shards whose record counts are decremented under one acquisition of the index lock.
@@ -66,8 +72,9 @@ pub(crate) struct Compactor {
 }
 
 impl Compactor {
-    /// Compacts extents until none qualifies. Returns the number of extents removed.
-    pub(crate) async fn run(&self) -> Result<u64> {
+    /// Compacts extents until none qualifies, and calls `between` before each choice. Returns the number of extents
+    /// removed.
+    pub(crate) async fn run(&self, mut between: impl FnMut()) -> Result<u64> {
         let mut removed = 0;
         let paced_until = self.clock.monotonic() + PACED_TIME_MAX;
         let small_count = self.device.extent_uses().iter().filter(|it| self.is_small(it) && !it.is_damaged).count();
@@ -75,6 +82,7 @@ impl Compactor {
             if self.device.has_waiting_sweep() {
                 return Ok(removed);
             }
+            between();
             let available = self.measure_available();
             let mut candidates = self.device.extent_uses();
             candidates.retain(|it| !it.is_damaged && self.fits(it, available));
@@ -126,7 +134,7 @@ impl Compactor {
         if !self.empty(&extent, gives_way).await? {
             return Ok(false);
         }
-        if let Some(file) = self.retire(&extent)? {
+        if let Some(file) = self.retire(&extent).await? {
             self.free(file, paced_until).await;
         }
         self.device.paddings.remove(extent.id);
@@ -181,16 +189,29 @@ impl Compactor {
             self.bury_unseen(extent).await?;
             return Ok(self.device.index.tally(extent.id).records == 0);
         }
+        if self.device.index.tally(extent.id).records == 0 {
+            return Ok(true);
+        }
         let file = self.device.extent_file(extent.id)?;
-        let mut scanner = Scanner::sealed(file.clone(), extent, RECORDS_START);
+        let mut steps = Steps::new(self);
+        let mut scanner = Scanner::sealed(file.clone(), extent, RECORDS_START).tuned(steps.tuning);
         let mut copies = Copies::new(&self.writer);
-        while let Some(item) = scanner.next().map_err(|error| self.read_error(extent, error))? {
+        loop {
+            if steps.is_due(scanner.position()) {
+                steps.end();
+                copies.finish().await?;
+                steps.begin(scanner.position()).await;
+            }
+            let Some(item) = scanner.next().map_err(|error| self.read_error(extent, error))? else { break };
             if gives_way() {
+                drop(steps);
                 return copies.finish().await.map(|()| false);
             }
             let header = match item {
                 Item::Record(header) => header,
                 Item::Damage { range, .. } => {
+                    // Reads must not wait for a scan of the whole index.
+                    steps.end();
                     self.device.quarantine_range(extent.id, &range, Damage::Corrupt)?;
                     continue;
                 }
@@ -199,19 +220,25 @@ impl Compactor {
             let entry = self.device.find(&header.identity)?.filter(|entry| entry.position == source);
             match entry.map(|entry| entry.state) {
                 Some(State::Live) => {
-                    match read_whole(&*file, &header).map_err(|error| self.read_error(extent, error))? {
-                        Some(framed) => copies.submit(Task::Move { shard: shard_of(framed, &header), source }).await?,
+                    let read = scanner.shard(&header).map_or_else(|| read_whole(&*file, &header), |it| Ok(Some(it)));
+                    match read.map_err(|error| self.read_error(extent, error))? {
+                        Some(framed) => copies.add(Task::Move { shard: shard_of(framed, &header), source }),
                         None => {
                             self.device.quarantine(&header.identity, source);
                         }
                     }
                 }
-                Some(State::Deleted) => {
-                    copies.submit(Task::MoveTombstone { identity: header.identity, source }).await?
-                }
+                Some(State::Deleted) => copies.add(Task::MoveTombstone { identity: header.identity, source }),
                 Some(State::Damaged) | None => {}
             }
+            // A hard disk would seek between this scan and the writer.
+            if steps.tuning == Tuning::Concurrent {
+                copies.queue_if_full().await?;
+            } else if GROUP_RECORDS_MAX <= copies.group.len() {
+                steps.end();
+            }
         }
+        drop(steps);
         copies.finish().await?;
         self.bury_unseen(extent).await?;
         Ok(self.device.index.tally(extent.id).records == 0)
@@ -229,7 +256,7 @@ impl Compactor {
 
     /// Deletes an extent that the index no longer references. The retirement is logged durably first. Then the record
     /// counts of the extent's shards are decremented, and finally the file is unlinked.
-    fn retire(&self, extent: &Extent) -> Result<Option<Arc<dyn File>>> {
+    async fn retire(&self, extent: &Extent) -> Result<Option<Arc<dyn File>>> {
         let device = &self.device;
         let event = Event::Retired { extent: extent.id, nonce: extent.nonce };
         device.extent_log.lock().append(event).map_err(|error| device.lost_extent_log(&error))?;
@@ -239,19 +266,25 @@ impl Compactor {
             return device.extents.remove(extent.id);
         }
         let file = device.extent_file(extent.id)?;
-        let mut scanner = Scanner::sealed(file, extent, RECORDS_START);
+        let mut steps = Steps::new(self);
+        let mut scanner = Scanner::sealed(file, extent, RECORDS_START).tuned(steps.tuning);
         let mut gone = Vec::with_capacity(RELEASE_BATCH);
         while let Some(item) = scanner.next().map_err(|error| self.read_error(extent, error))? {
+            if steps.is_due(scanner.position()) {
+                steps.begin(scanner.position()).await;
+            }
             // Damaged records are not subtracted from their shards' record counts. The tombstones of those shards are
             // kept longer than necessary, which is safe.
             if let Item::Record(Header { kind: Kind::Shard, identity, .. }) = item {
                 gone.push(identity);
             }
             if gone.len() == RELEASE_BATCH {
+                steps.end();
                 device.indexed(device.index.release(&gone))?;
                 gone.clear();
             }
         }
+        drop(steps);
         device.indexed(device.index.release(&gone))?;
         // The scanner's handle would count as a reader.
         drop(scanner);
@@ -325,6 +358,42 @@ pub(crate) fn shard_of(framed: erasure::FramedShard, header: &Header) -> Shard {
     Shard { framed, group: header.group, epoch: header.epoch, intent_epoch: header.intent_epoch }
 }
 
+/// Divides the scan of an extent on a hard disk into steps, which take turns with the sweeps of client reads.
+struct Steps<'a> {
+    compactor: &'a Compactor,
+    tuning: Tuning,
+    turn: Option<Turn>,
+    /// The offset and the time at which the current step ends. `None` between steps.
+    limit: Option<(u64, Duration)>,
+}
+
+impl<'a> Steps<'a> {
+    fn new(compactor: &'a Compactor) -> Self {
+        Self { compactor, tuning: compactor.device.readers.tuning(), turn: None, limit: None }
+    }
+
+    /// Returns whether the scan needs a new step at `offset`.
+    fn is_due(&self, offset: u64) -> bool {
+        let is_reached = |(end, deadline)| end <= offset || deadline <= self.compactor.clock.monotonic();
+        self.tuning == Tuning::HardDisk && self.limit.is_none_or(is_reached)
+    }
+
+    /// Begins a step at `offset`. It waits for its turn unless space is short.
+    async fn begin(&mut self, offset: u64) {
+        self.end();
+        let Compactor { clock, device, .. } = self.compactor;
+        if !device.demand.is_short.load(Ordering::Relaxed) {
+            self.turn = Some(device.readers.turn().await);
+        }
+        self.limit = Some((offset + STEP_SIZE, clock.monotonic() + STEP_TIME_MAX));
+    }
+
+    fn end(&mut self) {
+        self.turn = None;
+        self.limit = None;
+    }
+}
+
 /// Tasks that another worker submits to the writer. They are queued in groups, which bounds the memory use, and lets
 /// the records of a group share the padding of a batch.
 struct Copies<'a> {
@@ -340,11 +409,19 @@ impl<'a> Copies<'a> {
     }
 
     async fn submit(&mut self, task: Task) -> Result<()> {
+        self.add(task);
+        self.queue_if_full().await
+    }
+
+    fn add(&mut self, task: Task) {
         self.bytes += match &task {
             Task::Move { shard, .. } => shard.framed.payload().len() as u64,
             _ => 0,
         };
         self.group.push(task);
+    }
+
+    async fn queue_if_full(&mut self) -> Result<()> {
         if GROUP_RECORDS_MAX <= self.group.len() || GROUP_BYTES_MAX <= self.bytes {
             self.queue_group().await?;
         }
@@ -369,7 +446,7 @@ impl<'a> Copies<'a> {
         Ok(())
     }
 
-    async fn finish(mut self) -> Result<()> {
+    async fn finish(&mut self) -> Result<()> {
         self.queue_group().await?;
         self.wait().await
     }

@@ -28,8 +28,8 @@ pub struct DiskConfig {
     pub extent_size_max: u64,
     /// Garbage ratio at which an extent is compacted, in percent.
     pub garbage_percent_max: u64,
-    /// Minimum number of records written between checkpoints. The interval grows to a quarter of the index entries if
-    /// that is more, so that checkpoints remain a small fraction of all writes.
+    /// Number of written records that cause a checkpoint, whatever their size. It grows to a quarter of the index
+    /// entries if that is more, so that checkpoints remain a small fraction of all writes.
     pub checkpoint_records_min: u64,
     /// Memory limit of the shard index, in bytes. A larger index is stored mostly on the disk.
     pub index_bytes_max: usize,
@@ -41,12 +41,25 @@ pub struct DiskConfig {
     pub open_files_max: usize,
     /// Whether the disk uses direct I/O, provided that it passes a test when the disk is opened.
     pub allows_direct_io: bool,
-    /// Number of reader threads.
+    /// The tuning for recovery, and until [`Disk::tune`](crate::Disk::tune) is called.
+    pub tuning: Tuning,
+    /// Maximum number of concurrent reads while the page cache serves them.
     pub reader_count: u32,
+    /// Maximum number of concurrent reads while they wait for the device. Each needs a thread.
+    pub reader_count_max: u32,
     /// Maximum payload bytes in the write queue.
     pub write_queue_bytes: u32,
     /// Maximum bytes of queued and running reads.
     pub read_queue_bytes: u32,
+}
+
+/// The access pattern that suits a device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tuning {
+    /// The device serves many requests at once: an SSD, an array or a network volume.
+    Concurrent,
+    /// The device is one hard disk, so seeks are avoided.
+    HardDisk,
 }
 
 /// When compaction and checkpoints run.
@@ -72,7 +85,9 @@ impl DiskConfig {
             maintenance: Maintenance::Background,
             open_files_max: 256,
             allows_direct_io: true,
+            tuning: Tuning::Concurrent,
             reader_count: 4,
+            reader_count_max: 64,
             write_queue_bytes: 64 << 20,
             read_queue_bytes: 64 << 20,
         }

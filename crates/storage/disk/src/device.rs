@@ -17,6 +17,7 @@ use crate::extent_log::ExtentLog;
 use crate::garbage::Paddings;
 use crate::health::{Counters, Health};
 use crate::index::{Entry, Index, Position, is_damage};
+use crate::readers::Readers;
 use crate::report::{Stats, Usage};
 use crate::superblock::{self, DiskIdentity};
 use crate::{Error, Result};
@@ -36,6 +37,7 @@ pub(crate) struct Device {
     pub(crate) index: Index,
     pub(crate) extents: Extents,
     pub(crate) extent_log: Mutex<ExtentLog>,
+    pub(crate) readers: Arc<Readers>,
     pub(crate) health: Health,
     pub(crate) counters: Counters,
     /// Whether the most recent shard was rejected for lack of space.
@@ -172,6 +174,11 @@ impl Device {
     /// Returns the reserve without the space for the garbage collection of metadata, in bytes.
     pub(crate) fn base_reserve(&self) -> u64 {
         self.sizes.reserve.max(self.log_space.load(Ordering::Relaxed))
+    }
+
+    /// Returns whether the file system is known to have `size` free bytes beside the reserve. Blocks.
+    pub(crate) fn has_spare(&self, size: u64) -> bool {
+        self.files.space(&self.directory).is_ok_and(|space| self.reserve() + size <= space.available)
     }
 
     pub(crate) fn is_full(&self) -> bool {

@@ -9,6 +9,7 @@ use env::{File, Files, OpenMode};
 use parking_lot::Mutex;
 
 use crate::frame::Frame;
+use crate::index::Position;
 use crate::record::{BATCH_ALIGNMENT, BATCH_UNIT};
 use crate::{Error, Result};
 
@@ -109,6 +110,12 @@ impl Extents {
 
     pub(crate) fn all(&self) -> Vec<Extent> {
         self.state.lock().extents.values().copied().collect()
+    }
+
+    /// Returns the size of the log after `place`, in bytes.
+    pub(crate) fn bytes_after(&self, place: Position) -> u64 {
+        let start = |id: u32| if id == place.extent { place.offset } else { RECORDS_START };
+        self.state.lock().extents.range(place.extent..).map(|(id, extent)| extent.end.saturating_sub(start(*id))).sum()
     }
 
     pub(crate) fn count(&self) -> u64 {

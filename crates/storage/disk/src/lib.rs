@@ -1,15 +1,16 @@
 //! Local disk engine: stores erasure-coded shards in append-only extent files on one device.
 //!
 //! A write enters through [`Disk::append`] and waits in `commit` for a shared sync (group commit). A read looks up the
-//! record's position in `index` and verifies the checksums of the data it reads. `scrub` rereads all data to detect
-//! corruption. `compact` copies the live records out of extents with enough `garbage`. `recover` rebuilds the index
-//! from a checkpoint and the records after it.
+//! record's position in `index`, waits in `schedule` for one of the `readers`, and verifies the checksums of the data
+//! it reads. `scrub` rereads all data to detect corruption. `compact` copies the live records out of extents with
+//! enough `garbage`. `recover` rebuilds the index from a checkpoint and the records after it.
 //!
 //! Invariant: an acknowledged shard either survives power loss or is reported as damaged. This crate is independent of
 //! objects, buckets and other disks.
 
 mod batch;
 mod checkpoint;
+mod checkpointer;
 mod commit;
 mod compact;
 mod config;
@@ -27,17 +28,20 @@ mod index;
 mod maintenance;
 mod queue;
 mod read;
+mod readers;
 mod record;
 mod recover;
 mod report;
 mod scan;
+mod schedule;
 mod scrub;
 mod superblock;
+mod sync_cost;
 mod truncation;
 
 pub use batch::Allowance;
 pub use compact::SweepStep;
-pub use config::{DiskConfig, Maintenance};
+pub use config::{DiskConfig, Maintenance, Tuning};
 pub use demand::CompactionTurn;
 pub use disk::{Disk, Shard};
 pub use error::{Error, Result};

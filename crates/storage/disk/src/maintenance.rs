@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::sync::oneshot;
 
-use crate::checkpoint;
+use crate::checkpointer::Checkpointer;
 use crate::compact::{Compactor, SweepStep};
-use crate::config::{DiskConfig, Maintenance};
+use crate::config::Maintenance;
 use crate::device::Device;
 use crate::queue::{EndWithWorker, Queue};
 use crate::{Error, Result};
@@ -52,9 +52,7 @@ pub(crate) struct Maintainer {
     queue: Arc<Queue<MaintenanceTask>>,
     compactor: Compactor,
     wakeup: Wakeup,
-    checkpoint_records_min: u64,
-    /// Number of records that had been written at the last checkpoint.
-    checkpointed: u64,
+    checkpointer: Checkpointer,
     /// Whether the last reported round has failed.
     has_failed: bool,
 }
@@ -65,15 +63,17 @@ impl Maintainer {
         queue: Arc<Queue<MaintenanceTask>>,
         compactor: Compactor,
         wakeup: Wakeup,
-        config: &DiskConfig,
+        checkpointer: Checkpointer,
     ) -> Self {
-        let checkpoint_records_min = config.checkpoint_records_min;
-        Self { device, queue, compactor, wakeup, checkpoint_records_min, checkpointed: 0, has_failed: false }
+        Self { device, queue, compactor, wakeup, checkpointer, has_failed: false }
     }
 
     /// Processes tasks until the queue is closed or a `Close` task arrives.
     pub(crate) async fn run(mut self) {
         let _end = EndWithWorker(self.queue.clone());
+        if let Err(error) = self.checkpointer.write_if_due() {
+            self.describe("cannot write a checkpoint", &error);
+        }
         while let Some(task) = self.queue.take().await {
             match task {
                 MaintenanceTask::Look => {
@@ -92,7 +92,7 @@ impl Maintainer {
                     self.wakeup.now();
                 }
                 MaintenanceTask::Close(done) => {
-                    let _ = done.send(self.keep_index());
+                    let _ = done.send(self.checkpointer.write());
                     return;
                 }
             }
@@ -108,7 +108,8 @@ impl Maintainer {
             Err(Error::Closed) => return,
             compacted => compacted.map_err(|error| self.describe("compaction failed", &error)),
         };
-        let written = self.checkpoint_if_due().map_err(|error| self.describe("cannot write a checkpoint", &error));
+        let written =
+            self.checkpointer.write_if_due().map_err(|error| self.describe("cannot write a checkpoint", &error));
         let result = written.and(compacted);
         // A busy disk skips most extents, so a look without work says nothing about the extent that has failed.
         let is_thorough = self.device.is_idle() || self.device.demand.is_short.load(Ordering::Relaxed);
@@ -121,17 +122,6 @@ impl Maintainer {
         }
     }
 
-    fn checkpoint_if_due(&mut self) -> Result<()> {
-        let written = self.device.counters.records.value();
-        let entries = self.device.index.total().records;
-        let is_due = self.checkpoint_records_min.max(entries / 4) <= written - self.checkpointed;
-        if is_due && !self.device.index.has_runs() {
-            self.keep_index()?;
-            self.checkpointed = written;
-        }
-        Ok(())
-    }
-
     /// Logs a failure, and returns its text for the status of the job.
     fn describe(&self, failure: &str, error: &Error) -> String {
         let disk = self.device.path.display();
@@ -141,23 +131,18 @@ impl Maintainer {
 
     /// Alternates between extent compaction and index merge steps, so that a long merge does not delay compaction.
     /// Returns the number of extents removed.
-    async fn tidy(&self) -> Result<u64> {
+    async fn tidy(&mut self) -> Result<u64> {
         let mut removed = 0;
+        // The loop can take hours. A checkpoint in it must not use the space that compaction needs. A failed one stays
+        // due, so the next look reports its error.
+        let mut has_failed = false;
+        let mut between = || has_failed = has_failed || self.checkpointer.write_if_affordable().is_err();
         loop {
             let merged = self.device.index.merge_next(&self.device.extents);
-            removed += self.compactor.run().await?;
+            removed += self.compactor.run(&mut between).await?;
             if !self.device.indexed(merged)? || self.device.has_waiting_sweep() {
                 return Ok(removed);
             }
-        }
-    }
-
-    /// Persists the index as a checkpoint or a sorted run, so that the next open need not replay old records.
-    fn keep_index(&self) -> Result<()> {
-        let index = &self.device.index;
-        match index.unless_spilled(|| checkpoint::write(&self.device)) {
-            Some(written) => written.and_then(|()| index.clean_gathered()),
-            None => index.spill(&self.device.extents),
         }
     }
 }

@@ -30,23 +30,13 @@ impl<T> Queue<T> {
 
     /// Appends `item`. Returns it as the error if the queue is closed.
     pub(crate) fn push(&self, item: T) -> std::result::Result<(), T> {
-        self.insert(item, VecDeque::push_back)
-    }
-
-    /// As [`Queue::push`], but `item` is taken next.
-    pub(crate) fn push_first(&self, item: T) -> std::result::Result<(), T> {
-        self.insert(item, VecDeque::push_front)
-    }
-
-    fn insert(&self, item: T, insert: fn(&mut VecDeque<T>, T)) -> std::result::Result<(), T> {
         let mut state = self.state.lock();
         if state.is_closed {
             return Err(item);
         }
-        insert(&mut state.items, item);
+        state.items.push_back(item);
         drop(state);
-        // The worker that ran last has the warmest CPU cache.
-        self.changed.notify_last();
+        self.changed.notify_one();
         Ok(())
     }
 

@@ -162,22 +162,26 @@ pub(crate) fn reread_whole(file: &dyn File, header: &Header) -> io::Result<Optio
 
 /// Reads and verifies the entire record that `header` describes. Returns `None` if it is damaged.
 pub(crate) fn read_whole(file: &dyn File, header: &Header) -> io::Result<Option<FramedShard>> {
+    match file.read_at(header.place.offset, header.layout().size) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
+        result => Ok(verify_whole(&result?, header)),
+    }
+}
+
+/// Verifies `buffer`, which is the entire record that `header` describes. Returns `None` if it is damaged.
+pub(crate) fn verify_whole(buffer: &Bytes, header: &Header) -> Option<FramedShard> {
     let layout = header.layout();
-    let buffer = match file.read_at(header.place.offset, layout.size) {
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-        result => result?,
-    };
     let head = &buffer[..layout.head_size];
     let is_framed = Header::decode(&head[..crate::record::HEADER_SIZE]).as_ref() == Some(header)
         && crate::record::footer_matches(head, &buffer[layout.footer_offset..]);
     if !is_framed {
-        return Ok(None);
+        return None;
     }
     let payload = buffer.slice(layout.head_size..layout.head_size + header.payload_size as usize);
     let shard = FramedShard::new(header.hash, header.identity, payload);
     let is_intact =
         shard.checksums().iter().enumerate().all(|(number, checksum)| *checksum == checksum_of(head, number));
-    Ok(is_intact.then_some(shard))
+    is_intact.then_some(shard)
 }
 
 fn to_index(offset: u64) -> usize {

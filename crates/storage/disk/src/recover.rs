@@ -9,6 +9,7 @@ use std::sync::Arc;
 use env::{File, Files, OpenMode};
 
 use crate::checkpoint;
+use crate::config::{DiskConfig, Tuning};
 use crate::extent::{self, Extent, ExtentHeader, Extents, RECORDS_START};
 use crate::extent_log::{Event, ExtentLog, History, Known};
 use crate::index::{Change, Index, Limits, Position, RunDirectory, State, is_damage};
@@ -34,32 +35,32 @@ pub(crate) struct Recovered {
     pub(crate) report: Recovery,
 }
 
-/// Recovers the extents in `run_directory`. If the persisted index is corrupt, discards it and starts over. At most
-/// `open_files_max` extent files are kept open afterwards.
-pub(crate) fn recover(run_directory: &RunDirectory, limits: Limits, open_files_max: usize) -> Result<Recovered> {
-    match recover_once(run_directory, limits, open_files_max) {
+/// Recovers the extents in `run_directory`. If the persisted index is corrupt, discards it and starts over.
+pub(crate) fn recover(run_directory: &RunDirectory, limits: Limits, config: &DiskConfig) -> Result<Recovered> {
+    match recover_once(run_directory, limits, config) {
         Err(error) if is_damage(&error) => {
             tracing::warn!(
                 directory = %run_directory.directory.display(), %error,
                 "index is corrupt: reading all extents"
             );
             Index::new(run_directory.clone(), limits).abandon();
-            recover_once(run_directory, limits, open_files_max)
+            recover_once(run_directory, limits, config)
         }
         result => result,
     }
 }
 
-fn recover_once(run_directory: &RunDirectory, limits: Limits, open_files_max: usize) -> Result<Recovered> {
+fn recover_once(run_directory: &RunDirectory, limits: Limits, config: &DiskConfig) -> Result<Recovered> {
     let RunDirectory { files, directory, disk_id, .. } = run_directory;
     let (extent_log, history) = ExtentLog::open(&**files, directory, *disk_id)?;
     let mut recoverer = Recoverer {
         files: &**files,
         directory,
         disk_id: *disk_id,
+        tuning: config.tuning,
         extent_log,
         history,
-        extents: Extents::new(files.clone(), directory.clone(), open_files_max),
+        extents: Extents::new(files.clone(), directory.clone(), config.open_files_max),
         index: Index::new(run_directory.clone(), limits),
         place: Position::default(),
         report: Recovery::default(),
@@ -83,6 +84,7 @@ struct Recoverer<'a> {
     files: &'a dyn Files,
     directory: &'a Path,
     disk_id: u128,
+    tuning: Tuning,
     extent_log: ExtentLog,
     history: History,
     extents: Extents,
@@ -248,7 +250,7 @@ impl Recoverer<'_> {
     fn read_sealed(&mut self, extent: &Extent) -> Result<()> {
         let Some(start) = self.start_of(extent.id) else { return Ok(()) };
         let file = self.open(extent.id, OpenMode::Read)?;
-        let mut scanner = Scanner::sealed(file, extent, start);
+        let mut scanner = Scanner::sealed(file.clone(), extent, start).tuned(self.tuning);
         let mut headers = Vec::new();
         while let Some(item) = scanner.next().map_err(|error| self.read_error(extent.id, error))? {
             match item {
@@ -263,6 +265,7 @@ impl Recoverer<'_> {
             }
         }
         self.apply(extent.id, &mut headers)?;
+        file.drop_cache();
         Ok(())
     }
 
@@ -272,7 +275,7 @@ impl Recoverer<'_> {
         let size = file.size().map_err(|error| self.read_error(id, error))?;
         let start_of_scan = self.start_of(id);
         let start = start_of_scan.unwrap_or(RECORDS_START);
-        let mut scanner = Scanner::open(file.clone(), nonce, start, size);
+        let mut scanner = Scanner::open(file.clone(), nonce, start, size).tuned(self.tuning);
         // Headers of the current batch. The batch is accepted once a later batch proves that it was synced, or once its
         // blocks are verified.
         let mut batch: Vec<Header> = Vec::new();

@@ -1,16 +1,23 @@
 //! Sequential scan of an extent. Yields records and damaged ranges, skips padding, and detects the end of the log.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use env::File;
+use erasure::FramedShard;
 
+use crate::config::Tuning;
 use crate::extent::Extent;
+use crate::read::verify_whole;
 use crate::record::{BATCH_ALIGNMENT, FOOTER_SIZE, HEADER_SIZE, Header, Layout, RECORD_ALIGNMENT, footer_closes};
 
-/// Size of the scanner's read buffer, in bytes.
-const WINDOW_SIZE: usize = 64 * 1024;
+/// Size of the reads of a scan that skips payloads, in bytes.
+const SKIPPING_READ_SIZE: u64 = 64 << 10;
+/// Size of the reads of a scan that reads every byte, in bytes.
+const SEQUENTIAL_READ_SIZE: u64 = 1 << 20;
 /// Granularity at which a scan skips unreadable ranges of an extent, in bytes.
 const PAGE_SIZE: usize = 4096;
 /// Fill byte for unreadable pages. It is valid neither as a record nor as padding.
@@ -62,14 +69,37 @@ impl Scanner {
         Self { window: Window::new(file, size), nonce, next: start.min(size), end: size, tail: Tail::Open }
     }
 
+    /// Makes the scan read every byte once and in order, instead of skipping payloads. It does not read ahead beyond
+    /// the offset `limit`.
+    pub(crate) fn sequential(mut self, limit: u64) -> Self {
+        self.window.sequential_limit = Some(limit);
+        self
+    }
+
+    /// Makes the scan sequential on a hard disk, where skipping a payload can cost a rotation.
+    pub(crate) fn tuned(self, tuning: Tuning) -> Self {
+        match tuning {
+            Tuning::HardDisk => self.sequential(u64::MAX),
+            Tuning::Concurrent => self,
+        }
+    }
+
+    /// Returns the shard of the last record, if the scan has read all of it and it is intact. Does no I/O.
+    pub(crate) fn shard(&self, header: &Header) -> Option<FramedShard> {
+        let (offset, size) = (header.place.offset, header.layout().size);
+        // A payload can consist of the bytes that stand for an unreadable page.
+        let record = self.window.held(offset, size).filter(|_| !self.is_unreadable(&(offset..offset + size as u64)))?;
+        verify_whole(&Bytes::copy_from_slice(record), header)
+    }
+
     /// Returns the scan's current offset in the extent, which is the end of the last record or damaged range.
     pub(crate) fn position(&self) -> u64 {
         self.next
     }
 
-    /// Returns the number of unreadable bytes encountered so far.
-    pub(crate) fn unreadable_bytes(&self) -> u64 {
-        self.window.unreadable_bytes
+    /// Returns whether the scan has failed to read a part of `range`.
+    pub(crate) fn is_unreadable(&self, range: &Range<u64>) -> bool {
+        self.window.unreadable_pages.range(page_start(range.start)..range.end).next().is_some()
     }
 
     /// Returns the next record or damaged range, or `None` at the end of the log.
@@ -93,7 +123,7 @@ impl Scanner {
     }
 
     /// Skips the zero padding before the next batch or aligned record.
-    fn skip_padding(&mut self) -> io::Result<()> {
+    pub(crate) fn skip_padding(&mut self) -> io::Result<()> {
         let boundary = self.next.next_multiple_of(BATCH_ALIGNMENT).min(self.end);
         let gap = usize::try_from(boundary - self.next).expect("below the alignment");
         if gap != 0 && self.window.bytes(self.next, gap)?.iter().all(|byte| *byte == 0) {
@@ -122,6 +152,9 @@ impl Scanner {
             return Ok(true);
         }
         let offset = header.place.offset;
+        if self.window.sequential_limit.is_some() {
+            self.window.bytes(offset, layout.size)?;
+        }
         let head = self.window.bytes(offset, layout.head_size)?.to_vec();
         let footer = self.window.bytes(offset + layout.footer_offset as u64, FOOTER_SIZE)?;
         Ok(footer_closes(&head, footer))
@@ -153,46 +186,61 @@ struct Window {
     size: u64,
     start: u64,
     buffer: Vec<u8>,
-    unreadable_bytes: u64,
+    /// See [`Scanner::sequential`]. `None` for a scan that skips payloads.
+    sequential_limit: Option<u64>,
+    /// The offsets of the pages that could not be read.
+    unreadable_pages: BTreeSet<u64>,
 }
 
 impl Window {
     fn new(file: Arc<dyn File>, size: u64) -> Self {
-        Self { file, size, start: 0, buffer: Vec::new(), unreadable_bytes: 0 }
+        Self { file, size, start: 0, buffer: Vec::new(), sequential_limit: None, unreadable_pages: BTreeSet::new() }
     }
 
     /// Returns `length` bytes at `offset`. The range must be within the file.
     fn bytes(&mut self, offset: u64, length: usize) -> io::Result<&[u8]> {
         let end = offset + length as u64;
         assert!(end <= self.size, "range end {end} exceeds the file size {}", self.size);
-        let is_inside = self.start <= offset && end <= self.start + self.buffer.len() as u64;
-        if !is_inside {
-            let space = usize::try_from(self.size - offset).unwrap_or(usize::MAX);
-            self.fill(offset, length.max(WINDOW_SIZE).min(space))?;
+        if self.held(offset, length).is_none() {
+            let ahead = match self.sequential_limit {
+                Some(limit) => limit.min(end + SEQUENTIAL_READ_SIZE),
+                None => offset + SKIPPING_READ_SIZE,
+            };
+            self.slide(page_start(offset)..end.max(ahead).next_multiple_of(PAGE_SIZE as u64).min(self.size))?;
         }
-        let from = usize::try_from(offset - self.start).expect("inside the buffer");
-        Ok(&self.buffer[from..from + length])
+        Ok(self.held(offset, length).expect("the window covers the range"))
     }
 
-    fn fill(&mut self, offset: u64, length: usize) -> io::Result<()> {
-        self.start = offset;
-        self.buffer.resize(length, 0);
-        if self.file.read_exact_at(&mut self.buffer, offset).is_ok() {
+    /// Returns `length` bytes at `offset` if they are in the buffer.
+    fn held(&self, offset: u64, length: usize) -> Option<&[u8]> {
+        self.buffer.get(usize::try_from(offset.checked_sub(self.start)?).ok()?..)?.get(..length)
+    }
+
+    /// Moves the window to `range`. The bytes at its start that are in the buffer are not read again.
+    fn slide(&mut self, range: Range<u64>) -> io::Result<()> {
+        let length = self.buffer.len();
+        let passed = range.start.checked_sub(self.start).and_then(|passed| usize::try_from(passed).ok());
+        let kept = passed.map_or(0, |passed| length.saturating_sub(passed));
+        self.buffer.copy_within(length - kept.., 0);
+        self.buffer.resize(usize::try_from(range.end - range.start).expect("a record and one read"), 0);
+        self.start = range.start;
+        let offset = range.start + kept as u64;
+        if self.file.read_exact_at(&mut self.buffer[kept..], offset).is_ok() {
             return Ok(());
         }
         // The read failed because the range contains a bad sector, or the file was truncated. Retry page by page.
         let mut readable = 0;
         let mut last_error = None;
-        for (page, start) in self.buffer.chunks_mut(PAGE_SIZE).zip((offset..).step_by(PAGE_SIZE)) {
+        for (page, start) in self.buffer[kept..].chunks_mut(PAGE_SIZE).zip((offset..).step_by(PAGE_SIZE)) {
             match self.file.read_exact_at(page, start) {
                 Ok(()) => readable += page.len(),
                 Err(error) => {
                     page.fill(UNREADABLE);
+                    self.unreadable_pages.insert(start);
                     last_error = Some(error);
                 }
             }
         }
-        self.unreadable_bytes += (length - readable) as u64;
         match last_error {
             Some(error) if readable == 0 && self.is_device_dead() => {
                 self.buffer.clear();
@@ -208,4 +256,8 @@ impl Window {
         let result = self.file.read_exact_at(&mut [0; HEADER_SIZE], 0);
         result.is_err_and(|error| error.kind() != io::ErrorKind::UnexpectedEof)
     }
+}
+
+fn page_start(offset: u64) -> u64 {
+    offset - offset % PAGE_SIZE as u64
 }

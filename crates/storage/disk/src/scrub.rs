@@ -1,6 +1,7 @@
 //! Scrubbing: incrementally rereads the stored data and quarantines shards that fail checksum verification.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use env::File;
@@ -16,17 +17,25 @@ use crate::report::{Damage, Finding, ScrubCursor, ScrubStep};
 use crate::scan::{Item, Scanner};
 use crate::{Error, Result};
 
-/// Verifies about `budget` bytes of records, starting at `cursor`.
-pub(crate) async fn scrub(device: &Device, writer: &Queue<Job>, cursor: ScrubCursor, budget: u64) -> Result<ScrubStep> {
+/// A damaged part of an extent.
+pub(crate) enum Flaw {
+    Record(Extent, Header, Damage),
+    Range(Extent, Range<u64>, Damage),
+    MissingFile(u32),
+}
+
+/// Verifies about `budget` bytes of records, starting at `cursor`. The caller must [`contain`] the flaws.
+pub(crate) fn scrub(device: &Device, cursor: ScrubCursor, budget: u64) -> Result<(ScrubStep, Vec<Flaw>)> {
     device.check()?;
     let mut step = ScrubStep { findings: Vec::new(), bytes: 0, next: None };
     if cursor == ScrubCursor::default() {
         step.findings.extend(repair_extent_log(device)?);
     }
     let mut cursor = cursor;
+    let mut flaws = Vec::new();
     while let Some(extent) = device.extents.at_or_after(cursor.extent) {
         let start = if extent.id == cursor.extent { cursor.offset.max(RECORDS_START) } else { RECORDS_START };
-        let stopped_at = scrub_extent(device, writer, &extent, start, budget, &mut step).await?;
+        let stopped_at = scrub_extent(device, &extent, start, budget, &mut step, &mut flaws)?;
         if let Some(offset) = stopped_at {
             step.next = Some(ScrubCursor { extent: extent.id, offset });
             break;
@@ -35,7 +44,30 @@ pub(crate) async fn scrub(device: &Device, writer: &Queue<Job>, cursor: ScrubCur
         cursor = ScrubCursor { extent: next, offset: 0 };
     }
     device.counters.scrubbed_bytes.add(step.bytes);
-    Ok(step)
+    Ok((step, flaws))
+}
+
+/// Quarantines the shards in `flaws`, and rewrites their tombstones. This can scan the whole index and wait for the
+/// writer, so it is no part of the step that reads have to wait for.
+pub(crate) async fn contain(device: &Device, writer: &Queue<Job>, flaws: Vec<Flaw>) -> Result<Vec<Finding>> {
+    let mut findings = Vec::new();
+    for flaw in flaws {
+        match flaw {
+            Flaw::Record(extent, header, damage) => {
+                device.seal_damaged(writer, &extent).await?;
+                findings.extend(lose_record(device, &extent, &header, damage));
+            }
+            Flaw::Range(extent, range, damage) => {
+                device.seal_damaged(writer, &extent).await?;
+                findings.extend(device.quarantine_range(extent.id, &range, damage)?);
+                device.rebury(writer, extent.id, &range).await?;
+            }
+            Flaw::MissingFile(id) => {
+                findings.extend(device.quarantine_range(id, &(0..u64::MAX), Damage::ExtentMissing)?)
+            }
+        }
+    }
+    Ok(findings)
 }
 
 /// Verifies and repairs the extent log. If an extent's seal entry were lost, recovery could mistake damage in that
@@ -53,56 +85,61 @@ fn repair_extent_log(device: &Device) -> Result<Vec<Finding>> {
 }
 
 /// Scrubs one extent from `start`. Returns the offset at which to resume if the budget runs out before the end.
-async fn scrub_extent(
+fn scrub_extent(
     device: &Device,
-    writer: &Queue<Job>,
     extent: &Extent,
     start: u64,
     budget: u64,
     step: &mut ScrubStep,
+    flaws: &mut Vec<Flaw>,
 ) -> Result<Option<u64>> {
-    let file = match device.extents.file(extent.id, Access::Cached) {
+    // A file that is still open stays readable after its name is lost.
+    let opened = device.extents.exists(extent.id).and_then(|exists| {
+        if exists { device.extents.file(extent.id, Access::Direct) } else { Err(io::ErrorKind::NotFound.into()) }
+    });
+    let file = match opened {
         Ok(file) => file,
-        Err(error) => return missing_extent(device, extent, &error, step),
+        Err(error) => return missing_extent(device, extent, &error, flaws),
     };
-    // Drops the cached pages, so that the scrub reads the medium and not the page cache.
-    file.drop_cache();
-    let mut scanner = Scanner::sealed(file.clone(), extent, start);
+    if !device.extents.has_direct_io {
+        // Drops the cached pages, so that the scrub reads the medium and not the page cache.
+        file.drop_cache();
+    }
+    let limit = start.saturating_add(budget.saturating_sub(step.bytes));
+    let mut scanner = Scanner::sealed(file.clone(), extent, start).sequential(limit);
+    let read_error = |error| device.io_error("read", device.extents.path(extent.id), error);
     loop {
         let before = scanner.position();
         if budget <= step.bytes && before < extent.end {
             return Ok(Some(before));
         }
-        let unreadable = scanner.unreadable_bytes();
-        let path = || device.extents.path(extent.id);
-        let Some(item) = scanner.next().map_err(|error| device.io_error("read", path(), error))? else {
-            return Ok(None);
-        };
+        let Some(item) = scanner.next().map_err(read_error)? else { return Ok(None) };
+        // The next step then starts in a sector that this one has not read.
+        scanner.skip_padding().map_err(read_error)?;
         step.bytes += scanner.position() - before;
-        let damage = if unreadable < scanner.unreadable_bytes() { Damage::Unreadable } else { Damage::Corrupt };
         match item {
+            // An intact record needs no lookup in the index, which could cost a seek.
+            Item::Record(header) if header.kind == Kind::Tombstone || scanner.shard(&header).is_some() => {}
             Item::Record(header) => {
                 if let Some(damage) = scrub_record(device, &file, extent, &header)? {
-                    device.seal_damaged(writer, extent).await?;
-                    step.findings.extend(lose_record(device, extent, &header, damage));
+                    flaws.push(Flaw::Record(*extent, header, damage));
                 }
             }
             Item::Damage { range, .. } => {
-                device.seal_damaged(writer, extent).await?;
-                step.findings.extend(device.quarantine_range(extent.id, &range, damage)?);
-                device.rebury(writer, extent.id, &range).await?;
+                let damage = if scanner.is_unreadable(&range) { Damage::Unreadable } else { Damage::Corrupt };
+                flaws.push(Flaw::Range(*extent, range, damage));
             }
         }
     }
 }
 
-/// Verifies a record if it is the live record of its shard. Dead and quarantined records are skipped, except in an open
-/// extent, where every shard record is verified.
+/// Rereads a shard record that has failed verification. Dead and quarantined records are skipped, except in an open
+/// extent.
 fn scrub_record(device: &Device, file: &Arc<dyn File>, extent: &Extent, header: &Header) -> Result<Option<Damage>> {
     let position = Position { extent: extent.id, offset: header.place.offset };
     let entry = device.find(&header.identity)?;
     let holds = entry.is_some_and(|entry| entry.position == position && entry.state == State::Live);
-    let matters = holds || (!extent.is_sealed && header.kind == Kind::Shard);
+    let matters = holds || !extent.is_sealed;
     if !matters {
         return Ok(None);
     }
@@ -127,7 +164,7 @@ fn lose_record(device: &Device, extent: &Extent, header: &Header, damage: Damage
 
 /// Handles an extent file that cannot be opened. Unless compaction has just removed the extent, a missing file means
 /// that its shards are lost.
-fn missing_extent(device: &Device, extent: &Extent, error: &io::Error, step: &mut ScrubStep) -> Result<Option<u64>> {
+fn missing_extent(device: &Device, extent: &Extent, error: &io::Error, flaws: &mut Vec<Flaw>) -> Result<Option<u64>> {
     device.check()?;
     if device.extents.get(extent.id).is_none() {
         return Ok(None);
@@ -137,6 +174,6 @@ fn missing_extent(device: &Device, extent: &Extent, error: &io::Error, step: &mu
         return Err(Error::io("open", path, io::Error::from(error.kind())));
     }
     tracing::error!(extent = %path.display(), "an extent is missing");
-    step.findings.extend(device.quarantine_range(extent.id, &(0..u64::MAX), Damage::ExtentMissing)?);
+    flaws.push(Flaw::MissingFile(extent.id));
     Ok(None)
 }

@@ -94,6 +94,11 @@ impl Envelopes {
         &self.tier_key
     }
 
+    /// Returns whether wrapping a key may call a key service outside this process.
+    pub fn has_remote_service(&self) -> bool {
+        self.service.as_ref().is_some_and(|service| service.is_remote())
+    }
+
     /// Generates the data keys for a new object in `bucket`, and returns them with their envelope.
     ///
     /// # Errors
@@ -190,8 +195,7 @@ impl Envelopes {
         }
         let named = Wrapping::Named(name.to_string());
         // Bucket keys are used only with a remote service. Wrapping with a local key is faster than a cache lookup.
-        let is_remote = self.service.as_ref().is_some_and(|service| service.is_remote());
-        if !(key_use.bucket_key && is_remote) {
+        if !(key_use.bucket_key && self.has_remote_service()) {
             return self.wrap_under(named, key, context).await;
         }
         let entry = entry_name(&name, &[], context);

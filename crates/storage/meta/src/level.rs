@@ -14,7 +14,7 @@
 //! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
 //! | 7 | 0.7 | classes; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3; tables |
-//! | 8 | unreleased | handoff and owner indexes; replay limit; key rotations; session links; owners of limits |
+//! | 8 | unreleased | handoff and owner indexes; replay limit; guards; key rotations; session links; owners of limits |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
@@ -99,8 +99,14 @@ pub const PARQUET_INVENTORIES: FeatureLevel = 7;
 /// The feature level from which the handoff index lists the stripes that have shards on handoff disks.
 pub const HANDOFF_INDEX: FeatureLevel = 8;
 
+/// The feature level from which a node reports the positions of shards on its disks.
+pub const SHARD_POSITIONS: FeatureLevel = 8;
+
 /// The feature level from which a command is refused if the result of an earlier attempt may have been forgotten.
 pub const REPLAY_LIMIT: FeatureLevel = 8;
+
+/// The feature level from which a command can depend on the records that its proposer has read.
+pub const GUARDS: FeatureLevel = 8;
 
 /// The feature level from which the catalog lists buckets and counts snapshots by their owner.
 pub const OWNER_INDEX: FeatureLevel = 8;

@@ -288,6 +288,9 @@ pub enum Refusal {
     /// So many results were remembered since the command's first proposal that its own may have been forgotten.
     #[error("the result of an earlier attempt may have been forgotten")]
     ResultForgotten,
+    /// A record differs from what the proposer of a guarded command has read.
+    #[error("the command was decided on outdated records")]
+    GuardFailed,
 }
 
 impl Refusal {
@@ -333,6 +336,7 @@ impl Refusal {
             | Self::UncoversRecord
             | Self::TableKey
             | Self::ResultForgotten
+            | Self::GuardFailed
             | Self::QuotaExceeded => true,
             Self::NoSuchBucket
             | Self::InvalidName

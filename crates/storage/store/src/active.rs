@@ -17,6 +17,7 @@ pub(crate) struct ActiveWrites {
 struct WritesState {
     epoch: IntentEpoch,
     begun: BTreeMap<WriteId, Begun>,
+    begun_count: u64,
 }
 
 struct Begun {
@@ -38,6 +39,7 @@ impl ActiveWrites {
     pub(crate) fn begin(&self, write_id: WriteId) -> ActiveWrite {
         let mut state = self.state.lock();
         let intent_epoch = state.epoch;
+        state.begun_count += 1;
         state.begun.insert(write_id, Begun { epoch: intent_epoch, pinned: false, pool: None });
         ActiveWrite { write_id, intent_epoch, writes: self.clone() }
     }
@@ -78,6 +80,11 @@ impl ActiveWrites {
         self.state.lock().begun.len()
     }
 
+    /// Returns the number of writes so far.
+    pub(crate) fn begun_count(&self) -> u64 {
+        self.state.lock().begun_count
+    }
+
     /// Returns the pools of the active writes.
     pub(crate) fn pools(&self) -> BTreeSet<PoolId> {
         self.state.lock().begun.values().filter_map(|begun| begun.pool).collect()
@@ -115,7 +122,13 @@ impl Drop for ActiveWrite {
 /// The active reads of this process, counted by the log index of the oldest view that they can use.
 #[derive(Clone, Default)]
 pub(crate) struct ActiveReads {
-    readers: Arc<Mutex<BTreeMap<u64, usize>>>,
+    state: Arc<Mutex<ReadsState>>,
+}
+
+#[derive(Default)]
+struct ReadsState {
+    readers: BTreeMap<u64, usize>,
+    begun_count: u64,
 }
 
 /// A guard for one read in progress. Dropping it ends the read.
@@ -127,19 +140,26 @@ pub(crate) struct ActiveRead {
 impl ActiveReads {
     /// Registers a reader of metadata views at or after the log index `index`. Call it before taking the view.
     pub(crate) fn begin(&self, index: u64) -> ActiveRead {
-        *self.readers.lock().entry(index).or_insert(0) += 1;
+        let mut state = self.state.lock();
+        state.begun_count += 1;
+        *state.readers.entry(index).or_insert(0) += 1;
         ActiveRead { index, reads: self.clone() }
+    }
+
+    /// Returns the number of reads so far.
+    pub(crate) fn begun_count(&self) -> u64 {
+        self.state.lock().begun_count
     }
 
     /// Returns the log index of the oldest view that a reader can still use, or `None` if there is no reader.
     pub(crate) fn oldest(&self) -> Option<u64> {
-        self.readers.lock().keys().next().copied()
+        self.state.lock().readers.keys().next().copied()
     }
 }
 
 impl Drop for ActiveRead {
     fn drop(&mut self) {
-        let mut readers = self.reads.readers.lock();
+        let readers = &mut self.reads.state.lock().readers;
         if let Some(count) = readers.get_mut(&self.index) {
             *count -= 1;
             if *count == 0 {

@@ -22,6 +22,7 @@ use crate::read::sources::Sources;
 use crate::shards::Shards;
 use crate::tier::Tiers;
 use crate::write::hash_pool::HashPool;
+use crate::write::shard_unit::ShardUnits;
 
 /// Stores and reads bodies within a shared memory budget. It knows nothing of keys and buckets. `write::body_writer`
 /// writes a body, `write::commit` commits it, and `read::download` reads it.
@@ -33,8 +34,7 @@ pub(crate) struct BodyStore {
     pub(crate) budget: MemoryBudget,
     pub(crate) md5: HashPool,
     pub(crate) sha256: HashPool,
-    /// Size of the data shards of a full stripe, in bytes.
-    pub(crate) shard_unit: usize,
+    pub(crate) shard_units: ShardUnits,
     /// Writes whose shards are to be deleted.
     pub(crate) discards: mpsc::Sender<WriteId>,
 }

@@ -5,24 +5,28 @@
 //! memory ([`MemoryBudget::add_reclaimable`]). Small requests also have a separate share, so they never queue behind
 //! large ones.
 //!
-//! The budget grows when a pool with larger stripes is used ([`MemoryBudget::fit`]). It shrinks only at a restart.
-//!
 //! An upload waits for memory only until a timeout, and then fails with `SlowDown`.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use cluster::Topology;
 use env::Clock;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use crate::error::{Error, Result};
-use crate::layout;
+use crate::store::StoreConfig;
 
-/// The memory budget holds at least this many stripes. Each multiple of that size allows one concurrent copy.
+/// Shards are enlarged only if the share for large requests holds this many stripes. Each multiple of that size in the
+/// whole budget allows one concurrent copy.
 pub(crate) const STRIPES_MIN: usize = 8;
+
+/// The window of one transfer is the share for large requests divided by this number.
+const WINDOW_SHARE: usize = 4;
+
+/// Maximum number of stripes in the window of one transfer.
+const WINDOW_MAX: usize = 16;
 
 /// Bytes per permit of the memory semaphores. They count KiB, because a request for permits is limited to 32 bits.
 const GRAIN: usize = 1024;
@@ -74,7 +78,7 @@ struct Shares {
 
 struct Share {
     free: Arc<Semaphore>,
-    grains: AtomicUsize,
+    grains: usize,
 }
 
 /// A holder of memory that can be reclaimed while the holder is idle.
@@ -88,46 +92,14 @@ pub(crate) struct Reservation {
     _permit: OwnedSemaphorePermit,
 }
 
-/// Returns the size of all shards of a full stripe, in the pool where that size is largest. `config_unit` is the shard
-/// size that the store's settings give.
-pub(crate) fn widest_stripe_size(topology: &Topology, config_unit: usize) -> usize {
-    let sizes = topology.classes().disk_pools().filter_map(|(id, _, pool)| {
-        Some(topology.table_of(id)?.profile().shards() * layout::shard_unit(config_unit, pool))
-    });
-    sizes.fold(config_unit, usize::max)
-}
-
-impl Shares {
-    /// Raises each share to its part of a budget of `bytes`, and the share for large requests to `working_min`.
-    fn grow(&self, bytes: usize, working_min: usize) {
-        self.large.grow((bytes / 2).max(working_min));
-        self.small.grow(bytes / 16);
-        self.held.grow(bytes / 4);
-        self.sent.grow(bytes / 16 * 3);
-        self.copies.grow(bytes);
-    }
-}
-
 impl Share {
-    fn empty() -> Self {
-        Self { free: Arc::new(Semaphore::new(0)), grains: AtomicUsize::new(0) }
-    }
-
-    /// Raises the size of the share to `bytes`, unless it is larger already.
-    fn grow(&self, bytes: usize) {
+    fn new(bytes: usize) -> Self {
         let grains = (bytes / GRAIN).clamp(1, Semaphore::MAX_PERMITS);
-        if self.grains() < grains {
-            let before = self.grains.fetch_max(grains, Ordering::Relaxed);
-            self.free.add_permits(grains.saturating_sub(before));
-        }
-    }
-
-    fn grains(&self) -> usize {
-        self.grains.load(Ordering::Relaxed)
+        Self { free: Arc::new(Semaphore::new(grains)), grains }
     }
 
     fn grains_of(&self, bytes: usize) -> u32 {
-        u32::try_from(bytes.div_ceil(GRAIN).min(self.grains())).unwrap_or(u32::MAX)
+        u32::try_from(bytes.div_ceil(GRAIN).min(self.grains)).unwrap_or(u32::MAX)
     }
 
     fn try_take(&self, bytes: usize) -> Option<Reservation> {
@@ -141,7 +113,7 @@ impl Share {
     }
 
     fn used(&self) -> usize {
-        self.grains().saturating_sub(self.free.available_permits()) * GRAIN
+        self.grains.saturating_sub(self.free.available_permits()) * GRAIN
     }
 }
 
@@ -149,12 +121,22 @@ impl MemoryBudget {
     /// Creates a budget of `bytes`, whose share for large requests is at least `working_min`. `timeout` is the timeout
     /// of a new request.
     pub(crate) fn new(bytes: usize, working_min: usize, timeout: Duration, clock: Arc<dyn Clock>) -> Self {
+        Self::with_shares(bytes, (bytes / 2).max(working_min), bytes / 4, timeout, clock)
+    }
+
+    /// Creates the budget for the bodies of clients.
+    pub(crate) fn for_bodies(config: &StoreConfig, clock: Arc<dyn Clock>) -> Self {
+        let bytes = config.memory_size_max;
+        Self::with_shares(bytes, bytes / 2, bytes / 4 + config.slow_upload_size_extra, config.timeout, clock)
+    }
+
+    fn with_shares(bytes: usize, large: usize, held: usize, timeout: Duration, clock: Arc<dyn Clock>) -> Self {
         let shares = Shares {
-            large: Share::empty(),
-            small: Share::empty(),
-            held: Share::empty(),
-            sent: Share::empty(),
-            copies: Share::empty(),
+            large: Share::new(large),
+            small: Share::new(bytes / 16),
+            held: Share::new(held),
+            sent: Share::new(bytes / 16 * 3),
+            copies: Share::new(bytes),
             spills: Semaphore::new(SPILLS_MAX),
             wanting: AtomicUsize::new(0),
             shortage: Notify::new(),
@@ -162,13 +144,17 @@ impl MemoryBudget {
             first_reclaimable: Notify::new(),
             reclaimed_at_millis: AtomicU64::new(0),
         };
-        shares.grow(bytes, working_min);
         Self { shares: Arc::new(shares), timeout, clock }
     }
 
-    /// Grows the budget, if necessary, until it holds [`STRIPES_MIN`] stripes whose shards take `stripe_size` bytes.
-    pub(crate) fn fit(&self, stripe_size: usize) {
-        self.shares.grow(STRIPES_MIN * stripe_size, STRIPES_MIN * stripe_size);
+    /// Returns the bytes that one transfer may have in flight while memory is plentiful.
+    pub(crate) fn window_size(&self) -> usize {
+        self.shares.large.grains * GRAIN / WINDOW_SHARE
+    }
+
+    /// Returns whether a transfer with `count` stripes of `size` bytes in flight may start another one for speed.
+    pub(crate) fn allows_another(&self, count: usize, size: usize) -> bool {
+        count < WINDOW_MAX && (count + 1) * size <= self.window_size() && self.is_plentiful()
     }
 
     /// Waits for a turn to copy an object whose stripes have up to `stripe_size` bytes. A copy holds memory for reading
@@ -179,7 +165,6 @@ impl MemoryBudget {
     ///
     /// `SlowDown` when the wait takes too long.
     pub(crate) async fn turn_to_copy(&self, stripe_size: usize) -> Result<Reservation> {
-        self.fit(stripe_size);
         self.within(self.timeout, self.shares.copies.take(STRIPES_MIN * stripe_size)).await
     }
 
@@ -228,6 +213,15 @@ impl MemoryBudget {
         }
     }
 
+    /// Waits for `bytes` of the share for large requests, so that callers of all sizes keep their order.
+    ///
+    /// # Errors
+    ///
+    /// None at present; the semaphores are never closed.
+    pub(crate) async fn reserve_in_order(&self, bytes: usize) -> Result<Reservation> {
+        self.shares.large.take(bytes).await
+    }
+
     /// Runs an upload's consecutive waits for memory under one timeout. `stalled` is the time for which the upload has
     /// already waited since it last read from its client.
     ///
@@ -261,14 +255,14 @@ impl MemoryBudget {
     /// memory.
     pub(crate) fn is_short(&self) -> bool {
         let large = &self.shares.large;
-        large.free.available_permits() < large.grains() / 4
+        large.free.available_permits() < large.grains / 4
     }
 
     /// Returns whether more than half of the memory share for large requests is free. Callers may then use more memory
     /// for speed.
     pub(crate) fn is_plentiful(&self) -> bool {
         let large = &self.shares.large;
-        large.grains() / 2 < large.free.available_permits()
+        large.grains / 2 < large.free.available_permits()
     }
 
     /// Reserves `bytes` for buffering a slow upload, if they are available now.
@@ -320,7 +314,7 @@ impl MemoryBudget {
     /// Reserves `bytes` for data that is being sent to a client, if they are available now.
     pub(crate) fn try_send(&self, bytes: usize) -> Option<Reservation> {
         // Unlike other reservations, one that exceeds the whole memory share for sent data is refused.
-        (bytes <= self.shares.sent.grains() * GRAIN).then(|| self.shares.sent.try_take(bytes))?
+        (bytes <= self.shares.sent.grains * GRAIN).then(|| self.shares.sent.try_take(bytes))?
     }
 
     /// Registers a holder whose idle memory can be reclaimed.
@@ -439,20 +433,24 @@ mod tests {
         assert!(matches!(waiter.now_or_never(), Some(Ok(_))));
     }
 
+    #[test]
+    fn the_window_of_a_transfer_follows_the_budget_and_closes_under_load() {
+        let window = |budget: &MemoryBudget| (0..100).take_while(|it| budget.allows_another(*it, 2 << 20)).count();
+        assert_eq!([32 << 20, 128 << 20, 1 << 30].map(|size| window(&budget(size))), [2, 8, WINDOW_MAX]);
+        let budget = budget(128 << 20);
+        let _others = budget.try_reserve(32 << 20).unwrap();
+        assert_eq!(window(&budget), 0);
+    }
+
     #[tokio::test]
-    async fn growing_for_a_wider_pool_serves_a_waiter_and_keeps_reservations() {
-        let budget = budget(16 << 20);
-        let all = budget.reserve(8 << 20).await.unwrap();
-        let mut waiter = std::pin::pin!(budget.reserve_more(3 << 20));
-        budget.fit(1 << 20);
-        assert!(futures_util::poll!(&mut waiter).is_pending(), "eight such stripes fit already");
-        budget.fit(3 << 20);
-        budget.fit(1 << 20);
-        let stripe = waiter.await.unwrap();
-        assert_eq!(budget.used(), 11 << 20);
-        drop((all, stripe));
-        let stripes: Vec<_> = std::iter::from_fn(|| budget.try_reserve(3 << 20)).collect();
-        assert_eq!(stripes.len(), STRIPES_MIN);
+    async fn wide_stripes_do_not_enlarge_the_budget() {
+        let config = StoreConfig { memory_size_max: 32 << 20, slow_upload_size_extra: 5 << 20, ..Default::default() };
+        let budget = MemoryBudget::for_bodies(&config, Arc::new(RealClock::new()));
+        let _turn = budget.turn_to_copy(24 << 20).await.unwrap();
+        let any = || budget.try_reserve(GRAIN << 10).or_else(|| budget.try_reserve(GRAIN));
+        let any = || any().or_else(|| budget.try_hold(1 << 20)).or_else(|| budget.try_send(1 << 20));
+        let _all: Vec<_> = std::iter::from_fn(any).collect();
+        assert_eq!(budget.used(), 37 << 20);
     }
 
     #[tokio::test]

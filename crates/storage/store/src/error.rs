@@ -367,7 +367,9 @@ impl From<Refusal> for Error {
             ),
             Refusal::NoObjectLock => Self::NoObjectLock,
             Refusal::QuotaExceeded => Self::QuotaExceeded,
-            Refusal::BaseChanged { .. } | Refusal::VersionChanged { .. } => Self::ConcurrentChange,
+            Refusal::BaseChanged { .. } | Refusal::VersionChanged { .. } | Refusal::GuardFailed => {
+                Self::ConcurrentChange
+            }
             Refusal::Versioned => Self::InvalidRequest(NO_APPENDING_TO_VERSIONS),
             Refusal::TooManyParts => Self::TooManyParts,
             Refusal::TokenReused => Self::TokenReused,

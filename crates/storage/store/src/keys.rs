@@ -10,6 +10,7 @@ use meta::record::EncryptionRecord;
 
 use crate::error::{Error, Result};
 use crate::object::Object;
+use crate::speculation;
 use crate::write::encrypt::{ObjectEncryptor, record_of};
 
 /// How an object is encrypted.
@@ -61,6 +62,9 @@ impl ObjectKeys {
         bucket: BucketId,
     ) -> Result<Option<ObjectEncryptor>> {
         let Some(protection) = protection else { return Ok(None) };
+        if self.envelopes()?.has_remote_service() {
+            speculation::confirm().await?;
+        }
         let (keys, envelope) = self.envelopes()?.create_keys(protection, bucket.0).await?;
         Ok(Some(ObjectEncryptor::new(keys, envelope)))
     }

@@ -9,13 +9,8 @@
 
 use std::ops::Range;
 
-use cluster::HDD;
 use erasure::Geometry;
-use meta::record::{Coding, DiskPool, Segment};
-
-/// How many times larger the shards in a pool of hard disks are. With 8 ms per seek and 200 MB/s, shards of 2 MiB reach
-/// 57 % of the streaming rate, and shards of 512 KiB reach 25 %.
-const HARD_DISK_UNIT_FACTOR: usize = 4;
+use meta::record::{Coding, Segment};
 
 /// The division of one segment into stripes and shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,12 +127,6 @@ pub(crate) fn shards_size(stripe_size: usize, geometry: Geometry) -> usize {
     shard_size(stripe_size, geometry.data_count()) * geometry.shard_count()
 }
 
-/// Returns the size of the data shards of a full stripe in `pool`. `config_unit` is the size that the store's settings
-/// give.
-pub(crate) fn shard_unit(config_unit: usize, pool: &DiskPool) -> usize {
-    if pool.disk_kind.as_deref() == Some(HDD) { config_unit * HARD_DISK_UNIT_FACTOR } else { config_unit }
-}
-
 impl StripeRange {
     /// Rounds the end of the range down to a block boundary of its shard, unless that would empty the range. Shards are
     /// read in whole blocks, so the partial block is left to the next range.
@@ -220,14 +209,6 @@ mod tests {
         assert_eq!(ranges, [(390..400, 11), (0..400, 100), (0..10, 5)]);
         assert_eq!(Layout::stored_bytes(&segment), 6 * (11 + 100 + 5));
         assert_eq!(Layout::stored_bytes(&plain), 6 * (100 + 100 + 13));
-    }
-
-    #[test]
-    fn only_pools_of_hard_disks_have_larger_shards() {
-        let unit = |kind: Option<&str>| {
-            shard_unit(512, &DiskPool { disk_kind: kind.map(str::to_owned), ..DiskPool::default() })
-        };
-        assert_eq!([None, Some("ssd"), Some("hdd")].map(unit), [512, 512, 2048]);
     }
 
     #[test]

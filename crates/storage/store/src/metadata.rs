@@ -11,6 +11,7 @@ use meta::{Command, InMemory, Reading, Refusal, Reply, View, query};
 
 use crate::active::{ActiveRead, ActiveReads, ActiveWrite, ActiveWrites};
 use crate::error::{Error, ProposeError, Result};
+use crate::speculation::Speculation;
 
 /// The random bits of a write id, which follow its timestamp.
 const RANDOM_BITS: u32 = 80;
@@ -102,14 +103,22 @@ impl Metadata {
     ///
     /// A request gets a read index once, when it looks up its bucket or its sender. Any view at least that new includes
     /// all writes that were acknowledged before the request arrived, so no further round trip is needed.
+    /// A request with a [`Speculation`] has no read index, and gets a view that records its lookups.
     ///
     /// # Errors
     ///
     /// As [`Metadata::query`].
     pub(crate) async fn read_since(&self, index: u64) -> Result<Reading> {
         let newest = self.cluster.consensus().newest();
+        let local = match Speculation::current() {
+            Some(speculation) => speculation.admit(newest),
+            None => Some(newest),
+        };
         // The local view can be older than `index` only if another process read that index. It must then catch up.
-        if newest.index < index { self.read().await } else { Ok(self.noted(newest)) }
+        match local.filter(|local| index <= local.index) {
+            Some(local) => Ok(self.noted(local)),
+            None => self.read().await,
+        }
     }
 
     fn noted(&self, reading: Reading) -> Reading {
@@ -119,6 +128,14 @@ impl Metadata {
 
     /// Proposes a command and waits until it is applied.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, ProposeError> {
+        match Speculation::current() {
+            Some(speculation) => Box::pin(speculation.propose(command)).await,
+            None => self.submit(command).await,
+        }
+    }
+
+    /// Like [`Metadata::propose`], but ignores the speculation of the running request.
+    pub(crate) async fn submit(&self, command: Command) -> Result<Reply, ProposeError> {
         match self.cluster.consensus().propose(command).await {
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(refusal)) => {
@@ -143,6 +160,11 @@ impl Metadata {
     /// Starts a write. Its shards are safe from orphan collection until the returned guard is dropped.
     pub(crate) fn begin_write(&self) -> ActiveWrite {
         self.writes.begin(self.new_write_id())
+    }
+
+    /// Returns the number of reads and writes that this process has started.
+    pub(crate) fn begun_count(&self) -> u64 {
+        self.reads.begun_count() + self.writes.begun_count()
     }
 
     /// Starts a read. Until the returned guard is dropped, the shards of every view taken from now on are not freed.

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use crate::annotation::Annotations;
 use crate::body_store::BodyStore;
 use crate::bucket::Buckets;
-use crate::budget::{MemoryBudget, Reservation, STRIPES_MIN, widest_stripe_size};
+use crate::budget::{MemoryBudget, Reservation};
 use crate::class::StorageClasses;
 use crate::error::Result;
 use crate::events::{EventState, Events};
@@ -29,6 +29,7 @@ use crate::shards::Shards;
 use crate::snapshot::{HeldCache, Schedule, Snapshots};
 use crate::tier::Tiers;
 use crate::write::hash_pool::HashPool;
+use crate::write::shard_unit::{HardDisks, ShardUnits};
 
 /// Capacity of the repair and discard queues. The shard audit and orphan collection find whatever overflows.
 const QUEUE_SIZE: usize = 4096;
@@ -47,10 +48,15 @@ pub struct UploadExpiry {
 pub struct StoreConfig {
     /// Bodies up to this size are stored inline in the metadata, in bytes.
     pub inline_size_max: usize,
-    /// Size of the data shards of a full stripe, in bytes.
+    /// Size of the data shards of a full stripe, in bytes. Hard disks get a multiple of it.
     pub shard_unit: usize,
-    /// Memory that all bodies in flight may use together, in bytes.
+    /// The evidence by which a disk counts as a hard disk.
+    pub hard_disks: HardDisks,
+    /// Memory that all bodies in flight may use together, in bytes. It also determines the stripes in flight and the
+    /// read-ahead of each transfer.
     pub memory_size_max: usize,
+    /// Memory that buffers slow uploads in addition to their quarter of `memory_size_max`, in bytes.
+    pub slow_upload_size_extra: usize,
     /// Size of the read cache, in bytes.
     pub cache_size_max: usize,
     /// How long a new request may wait for memory. An upload in progress may wait twice as long.
@@ -79,8 +85,10 @@ pub struct StoreConfig {
     /// How far a version id from another cluster or a backup may be ahead of this cluster's clock.
     pub version_id_lead_max: Duration,
     /// Rate limit of repair I/O, in bytes per second. It does not apply to stripes without a spare shard. `None`
-    /// derives the limit from the number of this node's disks.
+    /// derives the limit from this node's hardware, and applies it only while clients use the node.
     pub repair_rate: Option<u64>,
+    /// Number of cores that the process may use.
+    pub core_count: usize,
     /// The shortest pause between two passes of the rewriter that find nothing to move.
     pub rewrite_pause_min: Duration,
     /// The time after which a closed pool is sealed although requests may still write to it. Their commits then fail.
@@ -117,7 +125,9 @@ impl Default for StoreConfig {
         Self {
             inline_size_max: 16 << 10,
             shard_unit: 512 << 10,
+            hard_disks: HardDisks::ByKind,
             memory_size_max: 128 << 20,
+            slow_upload_size_extra: 0,
             cache_size_max: 64 << 20,
             timeout: Duration::from_secs(20),
             shard_timeout: Duration::from_millis(50),
@@ -131,6 +141,7 @@ impl Default for StoreConfig {
             upload_expiry: None,
             version_id_lead_max: Duration::from_secs(3600),
             repair_rate: None,
+            core_count: 1,
             rewrite_pause_min: Duration::from_secs(5),
             seal_delay_max: Duration::from_secs(3600),
             bundles: BundleConfig::default(),
@@ -175,19 +186,18 @@ impl Store {
     pub async fn open(env: Env, cluster: Arc<Cluster>, config: StoreConfig) -> Result<(Self, Maintenance, Queues)> {
         let (fault_sender, faults) = mpsc::channel(QUEUE_SIZE);
         let (discards, discarded) = mpsc::channel(QUEUE_SIZE);
-        let stripe_size = widest_stripe_size(&cluster.topology(), config.shard_unit);
-        let memory_size = config.memory_size_max.max(STRIPES_MIN * stripe_size);
+        let memory_size = config.memory_size_max;
         let metadata = Metadata::open(env.clone(), cluster.clone()).await?;
         let keys = ObjectKeys::default();
         let bodies = BodyStore {
             metadata: metadata.clone(),
-            budget: MemoryBudget::new(memory_size, STRIPES_MIN * stripe_size, config.timeout, env.clock.clone()),
+            budget: MemoryBudget::for_bodies(&config, env.clock.clone()),
             md5: HashPool::md5(env.spawn.as_ref(), config.etag_threads),
             sha256: HashPool::sha256(env.spawn.as_ref(), config.sha256_threads),
             tiers: Tiers::new(&env, cluster.clone(), &config, keys.clone()),
             shards: Shards::new(env, cluster.clone(), &config, fault_sender),
             members: MemberCache::new(config.cache_size_max),
-            shard_unit: config.shard_unit,
+            shard_units: ShardUnits::new(&config),
             discards,
         };
         let held = HeldCache::new(bodies.env().clock.clone());
@@ -345,7 +355,7 @@ impl Store {
     /// Waits for a permit to copy an object. A copy holds memory for reading while it waits for more for writing. The
     /// limit on concurrent copies leaves half of the memory to their writes, which prevents deadlock.
     pub(crate) async fn begin_copy(&self) -> Result<Reservation> {
-        let stripe_size = widest_stripe_size(&self.cluster().topology(), self.config().shard_unit);
+        let stripe_size = self.bodies().shard_units.widest_stripe_size(&self.cluster().topology());
         self.bodies().budget.turn_to_copy(stripe_size).await
     }
 }

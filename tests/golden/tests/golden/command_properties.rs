@@ -136,7 +136,7 @@ QueueCommand::ReportReads level=7 adds
 /// Returns the golden samples without a wrapper, and further samples for properties that depend on a command's fields.
 fn samples() -> Vec<(String, Command)> {
     let mut samples = commands();
-    samples.retain(|(_, command)| !matches!(command, Command::Caused(_) | Command::Counted(_)));
+    samples.retain(|(_, command)| !matches!(command, Command::Caused(_) | Command::Counted(_) | Command::Guarded(_)));
     let varied = samples.iter().filter_map(|(name, command)| Some((format!("{name}+"), vary(command.clone())?)));
     samples.extend(varied.collect::<Vec<_>>());
     samples.extend(queue_commands().into_iter().map(|(name, command)| (name, Command::Queue(command))));

@@ -1,9 +1,9 @@
-//! Golden samples of the handoff index and of the replay limit.
+//! Golden samples of the handoff index, the replay limit and guards.
 
 use golden::Samples;
-use meta::command::{DeleteObject, Precondition, ResultCounts, Transfer};
+use meta::command::{DeleteObject, Precondition, ReadSet, ResultCounts, Transfer};
 use meta::record::{HandoffRecord, Record, StateRecord, StripeException, UnknownFields};
-use meta::{BucketId, Command};
+use meta::{BucketId, Command, TreeId};
 use placement::{DiskId, Epoch};
 
 use crate::event_commands::cause;
@@ -12,8 +12,22 @@ use crate::values::{TIME, WRITE};
 const COUNTS: ResultCounts = ResultCounts { writes: 300, uploads: 301 };
 
 pub(crate) fn counted_deletion() -> Command {
+    deletion().counted_from(COUNTS)
+}
+
+pub(crate) fn guarded_deletion() -> Command {
+    let mut reads = ReadSet::default();
+    assert!(reads.add(TreeId::Catalog, b"present", Some(b"value")));
+    for tree in [TreeId::Objects, TreeId::Uploads, TreeId::Receipts].map(|tree| tree(BucketId(300))) {
+        assert!(reads.add(tree, b"absent", None));
+    }
+    assert!(reads.add(TreeId::Internal, b"empty", Some(b"")) && reads.add(TreeId::Events, b"absent", None));
+    deletion().guarded_by(reads.into_guard()).counted_from(COUNTS)
+}
+
+fn deletion() -> Command {
     let (bucket, key, precondition) = (BucketId(300), "key".to_owned(), Precondition::default());
-    Command::DeleteObject(DeleteObject { bucket, key, precondition, write_id: WRITE }).counted_from(COUNTS)
+    Command::DeleteObject(DeleteObject { bucket, key, precondition, write_id: WRITE })
 }
 
 #[test]

@@ -121,6 +121,7 @@ fn refusals() -> Vec<(String, Refusal)> {
         UncoversRecord: [Refusal::UncoversRecord],
         TableKey: [Refusal::TableKey],
         ResultForgotten: [Refusal::ResultForgotten],
+        GuardFailed: [Refusal::GuardFailed],
     })
 }
 
@@ -152,7 +153,7 @@ fn since(refusal: &Refusal) -> u16 {
         | Refusal::HasCatalog
         | Refusal::UncoversRecord
         | Refusal::TableKey => 7,
-        Refusal::ResultForgotten => 8,
+        Refusal::ResultForgotten | Refusal::GuardFailed => 8,
         Refusal::BucketExists(bucket) if 0 < bucket.epoch => 7,
         _ => 1,
     }

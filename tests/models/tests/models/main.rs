@@ -5,6 +5,7 @@
 //! [`packs`] covers the garbage collection of metadata packs. [`table_catalog`] covers commits and sweeps of tables.
 //! [`table_merge`] covers their restores and merges. [`master_key`] and [`ca_rotation`] cover the rotations of the
 //! master key and of the certificate authority, with seeded random histories.
+//! [`speculation`] covers a write that is authorized on the state of a lagging node.
 //!
 //! Each step names the function that it models. Each model has mutations that disable one rule. The checker must find a
 //! violation for each, which shows that the model can detect errors.
@@ -17,6 +18,7 @@ mod master_key;
 mod multipart;
 mod packs;
 mod slot_move;
+mod speculation;
 mod table_catalog;
 mod table_merge;
 

@@ -188,7 +188,7 @@ pub(crate) async fn scrub_status(State(state): State<AdminState>) -> ApiResult<S
     Ok(Json(report::scrub(state.maintenance.work_reports().await)))
 }
 
-/// Restarts the scrub of all disks from the beginning, at full speed.
+/// Restarts the scrub of all disks from the beginning, without a rate limit.
 #[utoipa::path(post, path = "/admin/v2/scrub/start", tag = "work", responses((status = 200, body = Ordered)))]
 pub(crate) async fn start_scrub(State(state): State<AdminState>) -> ApiResult<Ordered> {
     refuse_read_only(&state)?;

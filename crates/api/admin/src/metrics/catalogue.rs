@@ -393,8 +393,16 @@ const STORAGE: &[Metric] = &[
         Counter,
         "stonecrop_metadata_reads_total",
         &[],
-        "Linearizable metadata reads, which see all previously acknowledged writes. A request needs one such read. \
-         Each takes a round trip to other nodes, unless this node is the only voter.",
+        "Linearizable metadata reads, which see all previously acknowledged writes. A request needs one such read, \
+         except for a small write in a cluster. Each takes a round trip to other nodes, unless this node is the only \
+         voter.",
+    ),
+    (
+        Counter,
+        "stonecrop_s3_repeated_requests_total",
+        &[],
+        "Small writes that this node ran twice, because it could not confirm the credentials or bucket settings of the \
+         first run. The client sees one request.",
     ),
     (
         Counter,

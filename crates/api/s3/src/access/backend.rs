@@ -11,6 +11,7 @@ use identity::{Directory, Found, Known, LookUpError};
 use replication::Sites;
 use store::Store;
 use store::bucket::Bucket;
+use store::speculation::Speculation;
 #[cfg(feature = "tables")]
 use tables::{Call, Catalog, Grant, Pacing, Reply, Route};
 
@@ -114,6 +115,21 @@ impl Backend {
     /// Looks up the identity that a request claims.
     pub(crate) async fn find(&self, access_key: &str, token: Option<&str>) -> Result<Found, LookUpError> {
         self.directory.find(access_key, token).await
+    }
+
+    /// Starts a speculation, if it can save a round trip.
+    pub(crate) fn speculate(&self) -> Option<Arc<Speculation>> {
+        self.store.speculate()
+    }
+
+    /// Like [`Backend::find`], in the unconfirmed state of `speculation`.
+    pub(crate) async fn find_in(
+        &self,
+        speculation: &Arc<Speculation>,
+        access_key: &str,
+        token: Option<&str>,
+    ) -> Result<Found, LookUpError> {
+        self.directory.find_in(speculation.reading(), access_key, token).await
     }
 
     /// Returns whether the server was started with `access_key`.

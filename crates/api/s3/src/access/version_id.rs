@@ -3,6 +3,7 @@
 
 use http::HeaderName;
 use meta::record::ImportedId;
+use s3_wire::replica::SOURCE_VERSION_ID;
 use store::VersionName;
 use store::bucket::Bucket;
 use store::version_ids::VersionIds;
@@ -10,6 +11,7 @@ use store::version_ids::VersionIds;
 use crate::access::Authorization;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
+use crate::operation::Operation;
 use crate::request::{Request, parse_version};
 use crate::response::{self, Response};
 
@@ -141,9 +143,14 @@ impl<'a> PublicIds<'a> {
         Self { ids, key: key.to_owned(), named: None }
     }
 
-    /// Returns `None` unless `request` addresses a key of a versioned bucket.
+    /// Returns `None` unless `request` addresses a key of a versioned bucket, and may report an imported ID.
     pub(crate) fn of(frontend: &'a Frontend, request: &Request) -> Option<Self> {
         let access = request.access.as_ref().filter(|access| access.bucket.versioning.is_some())?;
+        let creates_version = matches!(request.operation, Operation::PutObject | Operation::DeleteObject)
+            && request.named_version.is_none();
+        if creates_version && !request.headers.contains_key(SOURCE_VERSION_ID) {
+            return None;
+        }
         let ids = Self::new(frontend.backend.store.version_ids(&access.bucket), request.target.key()?);
         Some(Self { named: request.named_version.clone(), ..ids })
     }

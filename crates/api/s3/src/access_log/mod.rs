@@ -38,6 +38,9 @@ use request_context::RequestDetails;
 pub(crate) use counters::RequestMetrics;
 pub(crate) use request_context::{LoggedBucket, RequestContext};
 
+/// The logged operation of a request that was rejected before its operation was chosen.
+const UNKNOWN_OPERATION: &str = "Unknown";
+
 /// The log record of a request in progress. It is written on drop, which happens after the last byte of the response or
 /// when the client disconnects.
 pub(crate) struct AccessLog {
@@ -137,7 +140,7 @@ impl AccessLog {
             target: None,
             access_key: None,
             requester: None,
-            operation: "Unknown",
+            operation: UNKNOWN_OPERATION,
             is_website: false,
             is_catalog: false,
             context: if is_observed { Arc::new(RequestContext::observed()) } else { Arc::default() },
@@ -162,6 +165,15 @@ impl AccessLog {
         self.operation = operation;
         self.access_key = caller.access_key.as_ref().map(AccessKey::to_string);
         self.requester = requester(&caller.principal);
+    }
+
+    /// Forgets what a stale attempt has recorded, before the request runs again.
+    pub(crate) fn restart(&mut self) {
+        self.operation = UNKNOWN_OPERATION;
+        self.access_key = None;
+        self.requester = None;
+        self.received = Arc::default();
+        self.context.clear();
     }
 
     /// Records the form parameters of an IAM or STS request.

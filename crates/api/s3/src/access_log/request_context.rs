@@ -113,6 +113,11 @@ impl RequestContext {
         self.details.lock().settings.clone()
     }
 
+    /// Forgets settings that could not be confirmed, so that their CORS rules do not apply to the response.
+    pub(crate) fn forget_settings(&self) {
+        self.details.lock().settings = None;
+    }
+
     /// Records the source of a copy.
     pub(crate) fn source(&self, access: &BucketAccess, key: &str, version: Option<String>) {
         let Some(bucket) = LoggedBucket::of(access) else { return };
@@ -147,6 +152,13 @@ impl RequestContext {
     pub(crate) fn lack_bucket(&self) -> bool {
         let details = self.details.lock();
         details.operation.is_none() && details.settings.is_none()
+    }
+
+    /// Forgets all details and authorized effects. The request keeps its admission.
+    pub(super) fn clear(&self) {
+        self.trail.take();
+        let mut details = self.details.lock();
+        *details = RequestDetails { is_observed: details.is_observed, ..RequestDetails::default() };
     }
 
     /// Takes all details that handlers have recorded about the request.

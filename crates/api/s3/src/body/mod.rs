@@ -6,6 +6,7 @@ pub(crate) mod digest;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod progress;
+mod replay;
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use crate::header::checksum;
 pub(crate) use buffered::{BufferedBodies, BufferedBody};
 use chunk_decoder::{ChunkDecoder, Trailers};
 use progress::ProgressBody;
+pub(crate) use replay::{REPLAY_SIZE_MAX, ReplayableBody};
 
 /// The SHA-256 of a signed body up to this size, in bytes, is always checked on the reactor. That is no slower than a
 /// round trip to the store's hash workers.

@@ -12,6 +12,13 @@ use crate::file::huge_pages::{self, HUGE_PAGE_SIZE};
 /// The size by which the arena grows, in bytes. Memory becomes resident only when it is used.
 const REGION_SIZE: usize = 32 << 20;
 
+/// The number of regions that an idle arena keeps.
+const REGIONS_KEPT: usize = 3;
+
+/// The arena shrinks while less than its size divided by this number is lent. A varying load stays above that, and does
+/// not pay for fresh pages again and again.
+const IDLE_SHARE: usize = 32;
+
 /// The position of a piece of memory in the arena.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
@@ -25,17 +32,18 @@ impl Place {
     }
 }
 
-/// Memory that is lent in pieces, and never returned to the system.
+/// Memory that is lent in pieces.
 pub(super) struct Arena {
     /// The free pieces. No two of them are adjacent, and none is empty.
     free: BTreeMap<Place, BytesMut>,
+    lent_size: usize,
     region_count: usize,
     region_count_max: usize,
 }
 
 impl Default for Arena {
     fn default() -> Self {
-        Self { free: BTreeMap::new(), region_count: 0, region_count_max: 1 }
+        Self { free: BTreeMap::new(), lent_size: 0, region_count: 0, region_count_max: 1 }
     }
 }
 
@@ -56,11 +64,13 @@ impl Arena {
         if !rest.is_empty() {
             self.free.insert(place.after(size), rest);
         }
+        self.lent_size += size;
         Some((place, taken))
     }
 
     /// Takes back a lent piece, and joins it with its free neighbours. Joining adjacent pieces copies nothing.
     pub(super) fn give_back(&mut self, place: Place, mut piece: BytesMut) {
+        self.lent_size -= piece.len();
         if let Some(next) = self.free.remove(&place.after(piece.len())) {
             piece.unsplit(next);
         }
@@ -68,6 +78,20 @@ impl Arena {
             Some((start, previous)) if start.after(previous.len()) == place => previous.unsplit(piece),
             _ => drop(self.free.insert(place, piece)),
         }
+    }
+
+    /// Removes the last regions while they are free and the arena is almost unused, and returns them.
+    pub(super) fn shrink(&mut self) -> Vec<BytesMut> {
+        let mut regions = Vec::new();
+        while REGIONS_KEPT < self.region_count
+            && self.lent_size < self.region_count * REGION_SIZE / IDLE_SHARE
+            && let Some(last) = self.free.last_entry()
+            && (last.key().region, last.get().len()) == (self.region_count, REGION_SIZE)
+        {
+            regions.push(last.remove());
+            self.region_count -= 1;
+        }
+        regions
     }
 
     fn add_region(&mut self) -> (Place, BytesMut) {
@@ -90,6 +114,20 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn regions_are_released_when_the_load_has_ended() {
+        let mut arena = Arena::default();
+        arena.raise_limit(8 * REGION_SIZE);
+        for _ in 0..2 {
+            let mut lent: Vec<_> = std::iter::from_fn(|| arena.take(REGION_SIZE)).collect();
+            while let Some((place, piece)) = lent.pop() {
+                arena.give_back(place, piece);
+                assert_eq!(arena.shrink().len(), if lent.is_empty() { 8 - REGIONS_KEPT } else { 0 });
+            }
+            assert_eq!(arena.free.len(), REGIONS_KEPT);
+        }
+    }
 
     proptest! {
         #[test]

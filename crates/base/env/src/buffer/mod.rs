@@ -86,7 +86,12 @@ impl AsMut<[u8]> for Buffer {
 impl Drop for Buffer {
     fn drop(&mut self) {
         if let Some((pool, place)) = &self.home {
-            pool.arena.lock().give_back(*place, std::mem::take(&mut self.memory));
+            let mut arena = pool.arena.lock();
+            arena.give_back(*place, std::mem::take(&mut self.memory));
+            let regions = arena.shrink();
+            drop(arena);
+            // Unmapping takes long, so it happens outside the lock.
+            drop(regions);
         }
     }
 }

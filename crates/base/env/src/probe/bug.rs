@@ -91,7 +91,7 @@ pub enum Bug {
     ReadsWithoutRound,
     /// Injected bug: reads do not wait until the read index is applied.
     ReadsBeforeApplied,
-    /// Injected bug: a restarted leader assumes that its flushed state includes all committed entries.
+    /// Injected bug: a new leader assumes that its commit index includes all committed entries.
     InheritedIgnored,
     /// Injected bug: the commands of a batch receive each other's responses.
     AnswersSwapped,

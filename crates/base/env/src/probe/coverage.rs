@@ -3,8 +3,8 @@
 /// A coverage point: a rare event that the product must handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CoveragePoint {
-    /// Coverage point: a restarted leader continues to lead in the same term.
-    LeaderResumed,
+    /// Coverage point: a leader serves a read before it has committed an entry of its term.
+    ReadBeforeFirstCommit,
     /// Coverage point: a lagging node has installed a metadata snapshot.
     StateTakenOver,
     /// Coverage point: a command with an unknown outcome is proposed again.
@@ -64,7 +64,7 @@ pub enum CoveragePoint {
 impl CoveragePoint {
     /// All coverage points.
     pub const ALL: [Self; 28] = [
-        Self::LeaderResumed,
+        Self::ReadBeforeFirstCommit,
         Self::StateTakenOver,
         Self::ProposedAgain,
         Self::EntryLost,

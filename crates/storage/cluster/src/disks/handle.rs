@@ -8,6 +8,7 @@ use disk::{Allowance, Disk, Shard, ShardEntry};
 use erasure::ShardIdentity;
 use serde::{Deserialize, Serialize};
 
+use crate::rpc::Method;
 use crate::shards::RemoteDisk;
 
 /// The error of a shard operation.
@@ -114,6 +115,18 @@ impl DiskHandle {
         match self {
             Self::Local(disk) => Ok(disk.lookup_all(shards).await?),
             Self::Remote(disk) => disk.lookup(shards).await,
+        }
+    }
+
+    /// Returns for each of `shards` a number that orders it on the disk. A remote disk needs feature level 8.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable`.
+    pub async fn positions(&self, shards: &[ShardIdentity]) -> Result<Vec<Option<u64>>, ShardError> {
+        match self {
+            Self::Local(disk) => Ok(disk.positions(shards).await?),
+            Self::Remote(disk) => disk.query_index(Method::ShardPositions, shards).await,
         }
     }
 

@@ -1,8 +1,9 @@
-//! Disk kinds: the labels by which a storage class selects its disks.
+//! Disk kinds: the labels by which a storage class selects its disks, and by which a disk is tuned.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use disk::Tuning;
 use env::Env;
 use meta::level;
 use placement::DiskId;
@@ -45,7 +46,18 @@ pub(crate) struct Device {
 
 /// Returns the kind of the device that holds `path`, if the kernel reports it. Blocks.
 pub(super) fn detect_kind(env: &Env, path: &Path) -> Option<&'static str> {
-    env.files.is_rotational(path).map(|is_rotational| if is_rotational { HDD } else { SSD })
+    let is_rotational = env.files.is_rotational(path)?;
+    if is_rotational { rotational_kind(&env.files.drives(path)) } else { Some(SSD) }
+}
+
+/// Returns the kind of a device on `drives` that claims to rotate. Every virtio block device does, whatever stores it.
+fn rotational_kind(drives: &[String]) -> Option<&'static str> {
+    (!drives.iter().any(|drive| drive.starts_with("vd"))).then_some(HDD)
+}
+
+/// Returns the tuning for a disk of `kind` on `drives`. An array of hard disks serves several reads at once.
+pub(super) fn tuning(kind: Option<&str>, drives: &[String]) -> Tuning {
+    if kind == Some(HDD) && drives.len() <= 1 { Tuning::HardDisk } else { Tuning::Concurrent }
 }
 
 /// Adds the device of each open disk that is not in `devices`, and forgets the disks that are no longer open.
@@ -73,6 +85,15 @@ pub(crate) async fn inspect_devices(
 }
 
 impl Monitor {
+    /// Tunes each open disk by its recorded kind, or else by the detected one.
+    pub(super) fn tune_disks(&self, topology: &Topology) {
+        for (id, device) in &self.devices {
+            if let Some(disk) = topology.disks().get(id).and_then(|disk| disk.local()) {
+                disk.tune(tuning(self.disks.kind(*id).or(device.kind), &device.drives));
+            }
+        }
+    }
+
     /// Records the detected kind of each disk that has none, because it joined at a lower feature level.
     ///
     /// # Errors
@@ -90,6 +111,17 @@ impl Monitor {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_one_physical_rotating_drive_is_tuned_as_a_hard_disk() {
+        let detect = |drives: &[&str]| {
+            let drives: Vec<String> = drives.iter().map(|drive| (*drive).to_owned()).collect();
+            (rotational_kind(&drives), tuning(rotational_kind(&drives), &drives))
+        };
+        assert_eq!(detect(&["sda"]), (Some(HDD), Tuning::HardDisk));
+        assert_eq!(detect(&["sda", "sdb"]), (Some(HDD), Tuning::Concurrent));
+        assert_eq!(detect(&["vda"]), (None, Tuning::Concurrent));
+    }
 
     #[test]
     fn a_kind_is_one_short_lowercase_word() {

@@ -89,6 +89,7 @@ impl Monitor {
         self.mirror_errors = errors.filter(|(directory, _)| self.is_backing_off(directory)).collect();
         inspect_devices(&self.env, &self.probes, &self.publisher.current(), &mut self.devices).await;
         let topology = self.publisher.current();
+        self.tune_disks(&topology);
         // The next start must find a mirror on an added disk.
         self.list_added_disks(&topology).await;
         self.measure_new_disks(&topology).await;

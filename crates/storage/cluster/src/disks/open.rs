@@ -7,6 +7,7 @@ use disk::{Disk, DiskConfig, DiskIdentity};
 use env::{Env, Watch};
 use placement::DiskId;
 
+use super::kind::{detect_kind, tuning};
 use crate::error::Result;
 
 /// The unit of disk weights, in bytes. It is coarse enough to give disks of the same nominal size the same weight.
@@ -29,7 +30,12 @@ pub(super) fn not_responding(path: &Path, watch: &Watch) -> disk::Error {
 /// As [`Disk::open`]; `Failed` if the disk hangs.
 pub(crate) async fn open_known(env: &Env, path: &Path, config: &DiskConfig) -> disk::Result<Arc<Disk>> {
     let (watch, own) = (env.files.watch(path), (env.clone(), path.to_path_buf(), config.clone()));
-    let opening = env.blocking(move || Disk::open(&own.0, &own.1, &own.2));
+    let opening = env.blocking(move || {
+        let (env, path, config) = own;
+        // The disk's label is in the metadata, which may not be open yet. The monitor applies it.
+        let tuning = tuning(detect_kind(&env, &path), &env.files.drives(&path));
+        Disk::open(&env, &path, &DiskConfig { tuning, ..config })
+    });
     let (disk, recovery) = watch.unless_missed(opening).await.ok_or_else(|| not_responding(path, &watch))??;
     let id = DiskId(disk.identity().disk_id);
     for finding in &recovery.findings {

@@ -15,13 +15,14 @@ use disk::Disk;
 use env::Env;
 use futures_util::future::BoxFuture;
 use meta_engine::Opened;
-use openraft::{BasicNode, Membership, Vote};
+use openraft::{BasicNode, Membership};
 use placement::NodeId;
 
 use crate::config::{ClusterConfig, Purpose};
 use crate::disks::opening::close_disks;
 use crate::error::{Error, Result};
 use crate::links::Links;
+use crate::raft::Vote;
 use crate::raft::offline::{append_membership, effective_membership, keep_vote, kept_vote, refuse_unreached};
 use crate::witness::{Local, Proof, Witnesses};
 
@@ -91,7 +92,7 @@ impl StoppedNode {
     /// [`Error::Meta`], [`Error::Consensus`] when its log cannot be read.
     pub fn log_state(&self) -> Result<LogState> {
         let membership = effective_membership(&self.opened)?;
-        let newest = self.opened.log.state().last;
+        let newest = self.opened.log.state().last.max(self.opened.engine.applied());
         Ok(LogState {
             node: self.node,
             cluster_id: self.cluster_id,
@@ -136,10 +137,12 @@ impl StoppedNode {
         let vote = Vote::new(voted.max(newest_term).max(self.witnesses.floor().vote.0) + TERMS, node.0);
         let nodes: BTreeMap<u64, BasicNode> =
             members.into_iter().map(|(id, address)| (id, BasicNode::new(address))).collect();
+        let membership =
+            Membership::new(vec![BTreeSet::from([node.0])], nodes).map_err(|_| Error::NoMember { node })?;
         // The Raft vote is stored before the membership entry, because the next start would refuse an entry from a term
         // above the stored vote's.
         keep_vote(&self.opened, vote).await?;
-        append_membership(&self.opened, vote, Membership::new(vec![BTreeSet::from([node.0])], nodes)).await
+        append_membership(&self.opened, vote, membership).await
     }
 
     /// Closes everything.

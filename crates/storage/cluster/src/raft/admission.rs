@@ -10,11 +10,10 @@ use std::time::Duration;
 
 use env::Clock;
 use meta_engine::{MetaEngine, MetaSpace};
-use openraft::{BasicNode, RaftMetrics};
 use parking_lot::{Mutex, RwLock};
 use placement::NodeId;
-use tokio::sync::watch;
 
+use super::types::MetricsWatch;
 use crate::health::metadata::MetadataReport;
 
 /// Interval between the checks of a command that waits for space.
@@ -24,7 +23,7 @@ const SPACE_PERIOD: Duration = Duration::from_millis(20);
 pub(crate) struct Admission {
     node: NodeId,
     engine: Arc<MetaEngine>,
-    metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>,
+    metrics: MetricsWatch,
     is_stalled: AtomicBool,
     is_seek_bound: AtomicBool,
     /// The monotonic time since which every command that adds data has found the metadata full.
@@ -34,11 +33,7 @@ pub(crate) struct Admission {
 }
 
 impl Admission {
-    pub(super) fn new(
-        node: NodeId,
-        engine: Arc<MetaEngine>,
-        metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>,
-    ) -> Self {
+    pub(super) fn new(node: NodeId, engine: Arc<MetaEngine>, metrics: MetricsWatch) -> Self {
         Self {
             node,
             engine,

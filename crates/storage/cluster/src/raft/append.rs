@@ -1,97 +1,141 @@
-//! [`Appends`]: keeps an AppendEntries call to one follower running after openraft's timeout.
+//! [`Appends`]: pipelined replication to one follower.
 //!
-//! openraft 0.9 cancels every append after one heartbeat interval, regardless of the network's timeout
-//! (`replication::send_log_entries`), and then resends the same entries. A follower with a slower disk would receive
-//! them repeatedly, and its response would never arrive. The call therefore continues when its future is dropped, and
-//! the next attempt takes its response.
+//! Concurrent calls use separate connections, so they can overtake each other. A call whose predecessor is in flight
+//! uses [`Method::RaftAppendNext`], which the follower delays until it has the preceding entry. Responses are reported
+//! in the order of the requests. The order affects only speed, because Raft's consistency check covers every request.
 
 use std::time::Duration;
 
-use env::Task;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
-use openraft::{LogId, Vote};
-use tokio::sync::oneshot;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesOrdered;
+use futures_util::{Stream, StreamExt};
+use openraft::raft::{AppendError, AppendResult};
 
-use super::entry::Types;
-use super::network::{Link, RpcResult};
-use crate::rpc::Method;
+use super::network::{Link, RpcResult, broken, unreachable};
+use super::pace::slot_count;
+use super::types::{AppendRequest, Types};
+use super::wire::{self, AppendAnswer};
+use crate::rpc::{Call, Method};
 
 /// Bounds of the adaptive timeout for appending log entries to a follower. It doubles after a failure, so that large
-/// entries get through a slow network. It halves after a success, so that a follower is reached again soon after a
-/// partition.
-const TIMEOUT: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
+/// entries get through a slow network. It follows the duration of successful calls, so that a follower is reached again
+/// soon after a partition.
+pub(super) const TIMEOUT: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(8)];
 
-/// Raft's AppendEntries call in flight to one follower. At most one call runs at a time.
-pub(super) struct Appends {
-    under_way: Option<UnderWay>,
-    timeout: Duration,
+/// Timeout of a heartbeat. The next one waits for it, and must arrive before the follower starts an election.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(600);
+
+/// How long a new commit index waits for an entry that carries it. A read learns it from the leader's response.
+const COMMIT_DELAY: Duration = Duration::from_millis(5);
+
+/// No further call starts while this many bytes are in flight.
+const BYTES_MAX: usize = 4 << 20;
+
+/// The response to one request, as openraft takes it.
+pub(super) type Appended = RpcResult<AppendResult<Types>>;
+
+/// Sends a stream of AppendEntries requests to one follower.
+pub(super) struct Appends<'a, S> {
+    link: &'a Link,
+    requests: S,
+    has_ended: bool,
+    /// A request without entries, which the next request replaces, and the monotonic time at which it is sent.
+    delayed: Option<(AppendRequest, Duration)>,
+    /// The calls in flight. Each resolves to its size in bytes and its response.
+    calls: FuturesOrdered<BoxFuture<'a, (usize, Appended)>>,
+    bytes: usize,
 }
 
-impl Default for Appends {
-    fn default() -> Self {
-        Self { under_way: None, timeout: TIMEOUT[0] }
+impl<'a, S: Stream<Item = AppendRequest> + Unpin> Appends<'a, S> {
+    pub(super) fn new(link: &'a Link, requests: S) -> Self {
+        Self { link, requests, has_ended: false, delayed: None, calls: FuturesOrdered::new(), bytes: 0 }
     }
-}
 
-struct UnderWay {
-    vote: Vote<u64>,
-    before: Option<LogId<u64>>,
-    last: LogId<u64>,
-    response: oneshot::Receiver<RpcResult<AppendEntriesResponse<u64>>>,
-    task: Task,
-}
-
-impl Drop for UnderWay {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
-
-impl UnderWay {
-    /// Returns whether the AppendEntries call in flight can stand for `request`. With the same leader and start
-    /// position, the entries of one are a prefix of the other's.
-    fn serves(&self, request: &AppendEntriesRequest<Types>) -> bool {
-        self.vote == request.vote && self.before == request.prev_log_id
-    }
-}
-
-impl Appends {
-    /// Sends the log entries of `request`, which end at `last`, to the follower unless they are already in flight. The
-    /// response covers only the entries that were sent. If the future is dropped, the call continues.
-    pub(super) async fn send(
-        &mut self,
-        link: &Link,
-        request: AppendEntriesRequest<Types>,
-        last: LogId<u64>,
-    ) -> RpcResult<AppendEntriesResponse<u64>> {
-        if !self.under_way.as_ref().is_some_and(|under_way| under_way.serves(&request)) {
-            self.under_way = Some(begin(link.clone(), request, last, self.timeout));
+    /// Sends requests until the oldest call has its response. Returns `None` after the last response.
+    pub(super) async fn next(&mut self) -> Option<Appended> {
+        loop {
+            let takes_request = !self.has_ended && self.has_slot();
+            let clock = &self.link.network.env.clock;
+            let due = self.delayed.as_ref().map(|(_, due)| *due);
+            let delay = async move { clock.sleep(due.unwrap_or_default().saturating_sub(clock.monotonic())).await };
+            tokio::select! {
+                biased;
+                Some((size, response)) = self.calls.next() => {
+                    self.bytes -= size;
+                    return Some(response);
+                }
+                request = self.requests.next(), if takes_request => self.take(request),
+                () = delay, if due.is_some() => self.start_delayed(),
+                else => return None,
+            }
         }
-        let under_way = self.under_way.as_mut().expect("an append is in progress or was started above");
-        let response = match (&mut under_way.response).await {
-            Ok(response) => response,
-            // The append task always sends a result unless it panics.
-            Err(_) => Err(Link::broken("the append task panicked")),
-        };
-        let sent = under_way.last;
-        self.under_way = None;
-        let next = if response.is_ok() { self.timeout / 2 } else { self.timeout * 2 };
-        self.timeout = next.clamp(TIMEOUT[0], TIMEOUT[1]);
-        Ok(match response? {
-            AppendEntriesResponse::Success if sent < last => AppendEntriesResponse::PartialSuccess(Some(sent)),
-            AppendEntriesResponse::PartialSuccess(Some(matching)) if last <= matching => AppendEntriesResponse::Success,
-            response => response,
-        })
     }
-}
 
-fn begin(link: Link, request: AppendEntriesRequest<Types>, last: LogId<u64>, timeout: Duration) -> UnderWay {
-    let (vote, before) = (request.vote, request.prev_log_id);
-    let (sender, response) = oneshot::channel();
-    let sending = link.clone();
-    let task = link.begin(async move {
-        // Nothing receives the follower's response if this leader was deposed.
-        let _ = sender.send(sending.request(Method::RaftAppend, &request, timeout).await);
-    });
-    UnderWay { vote, before, last, response, task }
+    fn has_slot(&self) -> bool {
+        let network = &self.link.network;
+        let call_count_max = || {
+            let round_trip = network.peers.round_trip(self.link.target).unwrap_or_default();
+            // Each further batch needs a call for its entry and one for its commit index.
+            2 * usize::from(slot_count(round_trip + network.heartbeats.write_latency())) - 1
+        };
+        self.calls.is_empty()
+            || (self.bytes < BYTES_MAX && self.calls.len() < call_count_max() && wire::is_pipelined(&network.peers))
+    }
+
+    fn take(&mut self, request: Option<AppendRequest>) {
+        let Some(request) = request else {
+            self.has_ended = true;
+            return self.start_delayed();
+        };
+        let network = &self.link.network;
+        let due = self.delayed.take().map(|(_, due)| due);
+        if request.entries.is_empty() && wire::is_pipelined(&network.peers) {
+            self.delayed = Some((request, due.unwrap_or_else(|| network.env.clock.monotonic() + COMMIT_DELAY)));
+        } else {
+            self.start(&request);
+        }
+    }
+
+    fn start_delayed(&mut self) {
+        if let Some((request, _)) = self.delayed.take() {
+            self.start(&request);
+        }
+    }
+
+    fn start(&mut self, request: &AppendRequest) {
+        let link = self.link;
+        let is_first = self.calls.is_empty();
+        let is_heartbeat = is_first && request.entries.is_empty();
+        let method = if is_first { Method::RaftAppend } else { Method::RaftAppendNext };
+        let timeout = if is_heartbeat { HEARTBEAT_TIMEOUT } else { *link.append_timeout.lock() };
+        let call = Call::new(method, request, link.network.peers.timeout(link.target, timeout));
+        let (before, last) = (request.prev_log_id, request.last_log_id());
+        let size = call.head.len();
+        let response = async move {
+            if link.network.heartbeats.is_silent() {
+                return Err(unreachable("this leader is stepping down"));
+            }
+            let clock = &link.network.env.clock;
+            let start = clock.monotonic();
+            let answer = link.request(call).await;
+            if !is_heartbeat {
+                let next =
+                    if answer.is_ok() { (timeout / 2).max(3 * (clock.monotonic() - start)) } else { 2 * timeout };
+                *link.append_timeout.lock() = next.clamp(TIMEOUT[0], TIMEOUT[1]);
+            }
+            match (answer?, before) {
+                (AppendAnswer::Success, _) => Ok(Ok(last)),
+                (AppendAnswer::HigherVote(vote), _) => Ok(Err(AppendError::HigherVote(vote))),
+                (AppendAnswer::Conflict, Some(log_id)) if is_first => {
+                    Ok(Err(AppendError::Conflict { log_id, hint: None }))
+                }
+                // The call may have overtaken its predecessor. openraft would conclude that the follower lost entries.
+                (AppendAnswer::Conflict | AppendAnswer::PartialSuccess(_), _) => {
+                    Err(broken("entries were not appended"))
+                }
+            }
+        };
+        self.bytes += size;
+        self.calls.push_back(Box::pin(async move { (size, response.await) }));
+    }
 }

@@ -1,4 +1,4 @@
-//! Group commit: combines the commands that queued up while the previous entry was being committed into one log entry.
+//! Group commit: combines the commands that queued up since the previous batch was started.
 //! The batch is proposed locally or forwarded to the leader.
 
 use std::sync::Arc;
@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use env::{Bug, Clock, CoveragePoint, Priority};
 use meta::{Command, Outcome};
+use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot};
 
 use super::forward::{Forwarded, ForwardedReply, Refused};
 use super::leader::LeaderWatch;
+use super::merger::Merger;
 use super::outcome::{ProposalOutcome, settled};
-use super::proposer::Proposer;
+use super::pace::{Pace, Window};
 use crate::rpc::{Call, Method, Peers};
 
 /// Maximum number of metadata commands that are queued for commit. Each holds at most an inline object or a manifest.
@@ -20,13 +22,16 @@ pub(crate) const QUEUE_LENGTH: usize = 1024;
 
 /// Limits on the commands in one Raft log entry: their number and their size.
 pub(super) const COMMANDS_MAX: usize = 512;
-const BYTES_MAX: usize = 4 << 20;
+pub(super) const BYTES_MAX: usize = 4 << 20;
 
 /// Maximum size of a command. The log accepts entries of twice this size.
 pub(crate) const COMMAND_BYTES_MAX: usize = 32 << 20;
 
 /// Maximum timeout for a batch of commands that is forwarded to the leader. After it, the batch's outcome is unknown.
 const FORWARD_DEADLINE: Duration = Duration::from_secs(10);
+
+/// How long the response of a deposed leader is awaited. After a transfer, it arrives and makes the outcome certain.
+const DEPOSED_GRACE: Duration = Duration::from_millis(100);
 
 /// After a command of normal priority, commands of low priority wait this long to share the flush of the next one. A
 /// flush of their own would make a client with one connection wait for two flushes.
@@ -57,7 +62,8 @@ enum Attempt {
 
 /// The task that batches commands and gets them committed.
 pub(crate) struct Batcher {
-    pub(super) proposer: Proposer,
+    pub(super) merger: Merger,
+    pub(super) pace: Pace,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) node: NodeId,
     pub(super) peers: Arc<Peers>,
@@ -66,26 +72,33 @@ pub(crate) struct Batcher {
 
 impl Batcher {
     /// Proposes the commands from `queue` until all senders are gone. On return, every command has its result.
-    pub(crate) async fn run(mut self, mut queue: mpsc::Receiver<Proposal>) {
-        let (mut held_over, mut anticipated_until) = (None, Duration::ZERO);
-        loop {
-            let first = match held_over.take() {
-                Some(proposal) => Some(proposal),
-                None => queue.recv().await,
-            };
-            let Some(first) = first else { return };
-            let (proposals, rest) = gather(&*self.clock, first, &mut queue, anticipated_until).await;
-            held_over = rest;
+    pub(crate) async fn run(self, mut queue: mpsc::Receiver<Proposal>) {
+        let anticipated_until = Mutex::new(Duration::ZERO);
+        let propose = |proposals: Vec<Proposal>| async {
             let has_normal = proposals.iter().any(|proposal| proposal.priority == Priority::Normal);
             self.propose(proposals).await;
             if has_normal {
-                anticipated_until = self.clock.monotonic() + ANTICIPATION;
+                *anticipated_until.lock() = self.clock.monotonic() + ANTICIPATION;
             }
+        };
+        let mut window = Window::new(self.clock.as_ref());
+        let mut held_over = None;
+        loop {
+            let first = match held_over.take() {
+                Some(proposal) => Some(proposal),
+                None => window.beside(queue.recv()).await,
+            };
+            let Some(first) = first else { return window.finish().await };
+            let until = *anticipated_until.lock();
+            let (proposals, rest) = window.beside(gather(&*self.clock, first, &mut queue, until)).await;
+            held_over = rest;
+            window.start(propose(proposals), self.pace.commit_latency()).await;
         }
     }
 
     /// Commits `proposals` and sends their results. Proposals that are safe to retry are retried until they expire.
-    async fn propose(&mut self, mut proposals: Vec<Proposal>) {
+    async fn propose(&self, mut proposals: Vec<Proposal>) {
+        let mut leaders = self.leaders.clone();
         loop {
             proposals = self.without_expired(proposals);
             if proposals.is_empty() {
@@ -114,7 +127,7 @@ impl Batcher {
                     }
                 }
             }
-            self.leaders.back_off().await;
+            leaders.back_off().await;
         }
     }
 
@@ -130,13 +143,14 @@ impl Batcher {
         waiting
     }
 
-    async fn commit(&mut self, proposals: &[Proposal]) -> Attempt {
+    async fn commit(&self, proposals: &[Proposal]) -> Attempt {
         let now = self.clock.monotonic();
         let latest = proposals.iter().map(|proposal| proposal.expires).max().unwrap_or(now);
         let mut expired = self.leaders.expiry(latest.saturating_sub(now));
+        let mut leaders = self.leaders.clone();
         let leader = tokio::select! {
             biased;
-            leader = self.leaders.known() => leader,
+            leader = leaders.known() => leader,
             () = &mut expired => return Attempt::Nothing,
         };
         let Some(leader) = leader else {
@@ -150,7 +164,7 @@ impl Batcher {
         let commands = proposals.iter().map(copy).collect();
         let outcome = tokio::select! {
             biased;
-            outcome = self.proposer.commit(commands) => outcome,
+            outcome = self.merger.commit(commands) => outcome,
             // The outcome is unknown after the timeout: a leader without a quorum never gets a result, and the next
             // leader commits or discards the entry.
             () = expired => return Attempt::Unknown,
@@ -164,6 +178,10 @@ impl Batcher {
             ProposalOutcome::Unknown => Attempt::Unknown,
             ProposalOutcome::Failed(reason) => {
                 tracing::error!(reason, commands = proposals.len(), "Raft rejected a batch of commands");
+                // Other voters may have received the entry, and can commit it without this node.
+                if self.leaders.metrics.borrow().membership_config.voter_ids().any(|voter| voter != self.node.0) {
+                    return Attempt::Unknown;
+                }
                 Attempt::Results(proposals.iter().map(|_| Err(meta::Error::Unavailable)).collect())
             }
         }
@@ -178,13 +196,17 @@ impl Batcher {
         if may_repeat { left / 2 } else { left }.min(FORWARD_DEADLINE)
     }
 
-    async fn forward(&mut self, leader: NodeId, proposals: &[Proposal]) -> Attempt {
+    async fn forward(&self, leader: NodeId, proposals: &[Proposal]) -> Attempt {
         let commands = proposals.iter().map(|proposal| proposal.encoded.clone()).collect();
         let call = Call::new(Method::Propose, &Forwarded { commands }, self.forward_deadline(proposals));
+        let deposed = async {
+            self.leaders.clone().deposed(leader).await;
+            self.clock.sleep(self.peers.timeout(leader, DEPOSED_GRACE)).await;
+        };
         let result = tokio::select! {
             biased;
             result = self.peers.call(leader, call) => result,
-            () = self.leaders.deposed(leader) => return Attempt::Unknown,
+            () = deposed => return Attempt::Unknown,
         };
         match result.and_then(|response| response.parse::<ForwardedReply>(leader)) {
             Ok(ForwardedReply::Decided(responses)) if responses.len() == proposals.len() => {

@@ -5,9 +5,11 @@
 
 use std::collections::BTreeSet;
 use std::pin::pin;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
 
 /// Every round with a multiple of this number asks all voters, to find the fastest ones again.
 const SURVEY_PERIOD: u64 = 32;
@@ -15,25 +17,26 @@ const SURVEY_PERIOD: u64 = 32;
 /// The memory of earlier rounds.
 #[derive(Default)]
 pub(super) struct Confirmation {
-    round_count: u64,
+    round_count: AtomicU64,
     /// The voters that confirmed the last successful round.
-    last_majority: BTreeSet<u64>,
+    last_majority: Mutex<BTreeSet<u64>>,
 }
 
 impl Confirmation {
     /// Asks voters until a majority of each configuration in `voters` accepts `leader`. `ask` resolves to the voter if
     /// it accepts. Returns the unfinished calls, or `None` if no majority accepts.
     pub(super) async fn collect<F: Future<Output = Option<u64>>>(
-        &mut self,
+        &self,
         leader: u64,
         voters: &[BTreeSet<u64>],
         ask: impl Fn(u64) -> F,
         late: impl Future<Output = ()>,
     ) -> Option<FuturesUnordered<F>> {
-        self.round_count += 1;
-        let asks_all = self.round_count.is_multiple_of(SURVEY_PERIOD) || !is_majority(voters, &self.last_majority);
+        let round_count = self.round_count.fetch_add(1, Ordering::Relaxed) + 1;
+        let last_majority = self.last_majority.lock().clone();
+        let asks_all = round_count.is_multiple_of(SURVEY_PERIOD) || !is_majority(voters, &last_majority);
         let others = voters.iter().flatten().copied().filter(|node| *node != leader);
-        let (first, mut spare): (BTreeSet<_>, _) = others.partition(|it| asks_all || self.last_majority.contains(it));
+        let (first, mut spare): (BTreeSet<_>, _) = others.partition(|it| asks_all || last_majority.contains(it));
         let mut calls: FuturesUnordered<F> = first.into_iter().map(&ask).collect();
         let (mut accepting, mut late) = (BTreeSet::from([leader]), pin!(late));
         while !is_majority(voters, &accepting) {
@@ -47,12 +50,13 @@ impl Confirmation {
                 None => calls.extend(std::mem::take(&mut spare).into_iter().map(&ask)),
             }
         }
-        self.last_majority = accepting;
+        *self.last_majority.lock() = accepting;
         Some(calls)
     }
 }
 
-fn is_majority(voters: &[BTreeSet<u64>], nodes: &BTreeSet<u64>) -> bool {
+/// Returns whether `nodes` are a majority of each configuration in `voters`.
+pub(super) fn is_majority(voters: &[BTreeSet<u64>], nodes: &BTreeSet<u64>) -> bool {
     voters.iter().all(|config| config.len() < 2 * config.intersection(nodes).count())
 }
 
@@ -64,7 +68,7 @@ mod tests {
     use super::*;
 
     /// Runs a round of leader 1. Returns whether it succeeded, and the voters that were asked.
-    async fn round(state: &mut Confirmation, voters: &[&[u64]], refusing: &[u64], hung: &[u64]) -> (bool, Vec<u64>) {
+    async fn round(state: &Confirmation, voters: &[&[u64]], refusing: &[u64], hung: &[u64]) -> (bool, Vec<u64>) {
         let voters: Vec<_> = voters.iter().map(|config| config.iter().copied().collect()).collect();
         let asked = RefCell::new(Vec::new());
         let ask = |node| {
@@ -81,7 +85,7 @@ mod tests {
 
     #[tokio::test]
     async fn other_voters_are_asked_only_after_a_refusal_or_a_delay() {
-        let (state, voters) = (&mut Confirmation::default(), &[&[1, 2, 3][..]]);
+        let (state, voters) = (&Confirmation::default(), &[&[1, 2, 3][..]]);
         assert_eq!(round(state, voters, &[], &[]).await, (true, vec![2, 3]));
         assert_eq!(round(state, voters, &[], &[]).await, (true, vec![2]));
         assert_eq!(round(state, voters, &[], &[2]).await, (true, vec![2, 3]));
@@ -91,7 +95,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_current_responses_decide_in_every_configuration() {
-        let state = &mut Confirmation::default();
+        let state = &Confirmation::default();
         let memberships: [&[&[u64]]; 4] = [&[&[1, 2, 3]], &[&[1, 2, 3], &[3, 4, 5]], &[&[1, 2, 3, 4, 5]], &[&[1]]];
         let cases = || memberships.into_iter().flat_map(|voters| (0..16_u64).map(move |mask| (voters, mask)));
         for (voters, mask) in cases().flat_map(|before| cases().flat_map(move |after| [before, after])) {

@@ -1,7 +1,6 @@
 //! The payloads of Raft log entries and their encoding (`docs/formats/raft-entries.md`).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use env::UnixMillis;
@@ -9,22 +8,14 @@ use meta::command::RaiseLevel;
 use meta::level::FeatureLevel;
 use meta::{Command, LogStamp, Outcome};
 use meta_engine::{FetchedSnapshot, LogEntry, SnapshotHeader};
-use openraft::{BasicNode, CommittedLeaderId, EntryPayload, Membership, StoredMembership};
+use openraft::EntryPayload;
+use openraft::type_config::alias::DefaultEntryOf;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-openraft::declare_raft_types!(
-    /// The type configuration for openraft.
-    pub(crate) Types:
-        D = Batch,
-        R = BatchOutcomes,
-        NodeId = u64,
-        Node = BasicNode,
-        Entry = openraft::Entry<Types>,
-        SnapshotData = StateSnapshot,
-);
+use super::types::{LeaderId, LogId, Membership, StoredMembership, Types};
 
 /// An openraft log entry.
-pub(crate) type Entry = openraft::Entry<Types>;
+pub(crate) type Entry = DefaultEntryOf<Types>;
 
 /// The codes for the kinds of Raft log entries. A change to a kind's payload requires a new code.
 const KIND_BLANK: u8 = 0;
@@ -36,8 +27,6 @@ const KIND_MEMBERSHIP: u8 = 2;
 pub(crate) struct Batch {
     payload: Bytes,
     content: Arc<BatchContent>,
-    /// Whether this batch of commands or a clone of it was handed to a Raft log in this process.
-    is_logged: Arc<AtomicBool>,
 }
 
 /// A batch, decoded.
@@ -92,7 +81,7 @@ impl Batch {
     }
 
     fn of(payload: Bytes, content: BatchContent) -> Self {
-        Self { payload, content: Arc::new(content), is_logged: Arc::default() }
+        Self { payload, content: Arc::new(content) }
     }
 
     /// Returns whether a release that supports feature level `highest` can read the batch.
@@ -104,16 +93,6 @@ impl Batch {
         let (mut content, rest): (BatchContent, _) = postcard::take_from_bytes(&payload)?;
         content.confirmed = if rest.is_empty() { None } else { Some(postcard::from_bytes(rest)?) };
         Ok(Self::of(payload, content))
-    }
-
-    /// Records that the batch is about to be appended to a log.
-    pub(super) fn note_logged(&self) {
-        self.is_logged.store(true, Ordering::Release);
-    }
-
-    /// Returns whether the batch or a clone was appended to a log. If so, it may be committed at any time.
-    pub(super) fn was_logged(&self) -> bool {
-        self.is_logged.load(Ordering::Acquire)
     }
 
     pub(crate) fn content(&self) -> &Arc<BatchContent> {
@@ -147,12 +126,18 @@ impl Serialize for Batch {
 
 impl<'de> Deserialize<'de> for Batch {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let payload = Vec::<u8>::deserialize(deserializer)?;
-        Self::decode(payload.into()).map_err(serde::de::Error::custom)
+        let payload = <&[u8]>::deserialize(deserializer)?;
+        Self::decode(Bytes::copy_from_slice(payload)).map_err(serde::de::Error::custom)
     }
 }
 
 impl std::fmt::Debug for Batch {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        std::fmt::Display::fmt(self, formatter)
+    }
+}
+
+impl std::fmt::Display for Batch {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(formatter, "Batch of {} commands", self.content.commands.len())
     }
@@ -204,32 +189,30 @@ pub(crate) fn decode(entry: LogEntry, highest: FeatureLevel) -> Result<Option<En
             batch if batch.is_reached(highest) => EntryPayload::Normal(batch),
             _ => return Ok(None),
         },
-        KIND_MEMBERSHIP => {
-            EntryPayload::Membership(postcard::from_bytes::<Membership<u64, BasicNode>>(&entry.payload)?)
-        }
+        KIND_MEMBERSHIP => EntryPayload::Membership(postcard::from_bytes::<Membership>(&entry.payload)?),
         _ => return Ok(None),
     };
     Ok(Some(Entry { log_id: raft_log_id(entry.id), payload }))
 }
 
 /// Encodes the membership as the state machine stores it.
-pub(crate) fn encode_membership(membership: &StoredMembership<u64, BasicNode>) -> Result<Bytes, postcard::Error> {
+pub(crate) fn encode_membership(membership: &StoredMembership) -> Result<Bytes, postcard::Error> {
     Ok(postcard::to_stdvec(membership)?.into())
 }
 
 /// Decodes the Raft membership from the output of [`encode_membership`].
-pub(crate) fn decode_membership(bytes: &[u8]) -> Result<StoredMembership<u64, BasicNode>, postcard::Error> {
+pub(crate) fn decode_membership(bytes: &[u8]) -> Result<StoredMembership, postcard::Error> {
     postcard::from_bytes(bytes)
 }
 
 /// Converts an openraft log ID to the metadata log's.
-pub(crate) fn log_id(id: &openraft::LogId<u64>) -> meta_engine::LogId {
+pub(crate) fn log_id(id: &LogId) -> meta_engine::LogId {
     meta_engine::LogId { term: id.leader_id.term, node: id.leader_id.node_id, index: id.index }
 }
 
 /// Converts a metadata log ID to openraft's.
-pub(crate) fn raft_log_id(id: meta_engine::LogId) -> openraft::LogId<u64> {
-    openraft::LogId::new(CommittedLeaderId::new(id.term, id.node), id.index)
+pub(crate) fn raft_log_id(id: meta_engine::LogId) -> LogId {
+    LogId::new(LeaderId { term: id.term, node_id: id.node }, id.index)
 }
 
 #[cfg(test)]
@@ -269,7 +252,7 @@ mod tests {
     #[test]
     fn entries_round_trip() {
         let id = LogId { term: 3, node: 1, index: 9 };
-        let members = Membership::new(vec![[1].into()], None);
+        let members = Membership::new_with_defaults(vec![[1].into()], []);
         let payloads = [
             EntryPayload::Blank,
             EntryPayload::Normal(batch(5, commands())),

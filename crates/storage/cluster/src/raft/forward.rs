@@ -2,22 +2,23 @@
 
 use std::sync::Arc;
 
-use env::Clock;
 use meta::{Command, Outcome};
 use meta_engine::MetaEngine;
-use openraft::Raft;
-use openraft::raft::{AppendEntriesRequest, VoteRequest};
+use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
 use super::admission::Admission;
 use super::batcher::{COMMAND_BYTES_MAX, COMMANDS_MAX};
-use super::entry::{self, Types};
+use super::entry;
 use super::heartbeats::Heartbeats;
+use super::merger::Merger;
 use super::outcome::ProposalOutcome;
-use super::proposer::Proposer;
-use super::reader::Waiting;
+use super::reader::{Reader, Waiting};
+use super::succession::Succession;
+use super::types::{AppendRequest, LogId, MetricsWatch, Raft, Vote};
+use super::wire::{self, AppendAnswer, Ballot, Election, ReadPosition};
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 
 /// Encoded commands that are forwarded to the leader.
@@ -59,22 +60,32 @@ impl From<Refused> for meta::Error {
 
 /// Handles consensus calls from other nodes.
 pub(crate) struct ConsensusHandler {
-    pub(super) raft: Raft<Types>,
-    pub(super) proposer: Proposer,
+    pub(super) raft: Raft,
+    pub(super) merger: Merger,
+    pub(super) reader: Arc<Reader>,
     pub(super) node: NodeId,
     pub(super) engine: Arc<MetaEngine>,
     pub(super) admission: Arc<Admission>,
-    pub(super) clock: Arc<dyn Clock>,
+    pub(super) succession: Arc<Succession>,
     pub(super) heartbeats: Arc<Heartbeats>,
     /// The log position that a candidate must reach for this node's vote.
-    pub(super) floor: Option<openraft::LogId<u64>>,
+    pub(super) floor: Option<LogId>,
     /// The queue of reads that wait for a ReadIndex round.
     pub(super) reads: mpsc::WeakSender<Waiting>,
 }
 
 impl ConsensusHandler {
     /// The RPC methods of the consensus that this handler serves.
-    pub(crate) const METHODS: [Method; 4] = [Method::RaftAppend, Method::RaftVote, Method::Propose, Method::ReadIndex];
+    pub(crate) const METHODS: [Method; 8] = [
+        Method::RaftAppend,
+        Method::RaftAppendNext,
+        Method::RaftElection,
+        Method::RaftVote,
+        Method::RaftConfirm,
+        Method::Propose,
+        Method::ReadPosition,
+        Method::ReadIndex,
+    ];
 
     async fn propose(&self, forwarded: Forwarded) -> Option<Response> {
         let is_sane = forwarded.commands.len() <= COMMANDS_MAX
@@ -104,7 +115,7 @@ impl ConsensusHandler {
             let refused = refusals.into_iter().flatten().map(Err).collect();
             return Some(Response::new(&ForwardedReply::Decided(refused)));
         }
-        let mut outcomes = match self.proposer.commit(accepted).await {
+        let mut outcomes = match self.merger.commit(accepted).await {
             ProposalOutcome::Committed(outcomes) => outcomes.into_iter(),
             ProposalOutcome::Nothing => return Some(Response::refusal()),
             ProposalOutcome::Unknown | ProposalOutcome::Failed(_) => {
@@ -119,10 +130,10 @@ impl ConsensusHandler {
     }
 
     /// Returns the log index that a read starting now must see, or `None` if this node cannot determine it.
-    async fn read_index(&self) -> Option<u64> {
+    async fn read_position(&self) -> Option<ReadPosition> {
         // A ReadIndex request from another node is never forwarded. Two nodes that each consider the other the leader
         // would loop forever.
-        if self.raft.metrics().borrow().current_leader != Some(self.node.0) {
+        if MetricsWatch::of(&self.raft).borrow().current_leader != Some(self.node.0) {
             return None;
         }
         let (sender, receiver) = oneshot::channel();
@@ -130,31 +141,65 @@ impl ConsensusHandler {
         receiver.await.ok()?.ok()
     }
 
+    async fn append(&self, from: NodeId, call: Call) -> Option<Response> {
+        let request: AppendRequest = call.parse()?;
+        // A deposed leader of release 0.6 can send its successor's vote, or a candidate's, to confirm a read.
+        if request.vote.leader_id.node_id != from.0 || !request.vote.is_committed() {
+            return Some(Response::refusal());
+        }
+        let highest = self.engine.highest_level();
+        if !request.entries.iter().all(|entry| entry::is_reached(entry, highest)) {
+            return None;
+        }
+        let mut metrics = MetricsWatch::of(&self.raft);
+        self.heartbeats.note_heard(&request.vote, &metrics.borrow().vote);
+        if call.method == Method::RaftAppendNext {
+            let before = request.prev_log_id.map(|id| id.index);
+            metrics.wait_for(|metrics| before <= metrics.last_log_index || request.vote < metrics.vote).await;
+        }
+        Some(wire::response(self.raft.append_entries(request).await.map(AppendAnswer::from)))
+    }
+
+    async fn vote(&self, Ballot { vote, last_log_id }: Ballot, leadership_transfer_from: Option<Vote>) -> Response {
+        if last_log_id < self.floor {
+            return Response::refusal();
+        }
+        wire::response(self.raft.vote(VoteRequest { vote, last_log_id, leadership_transfer_from }).await)
+    }
+
+    async fn elect(&self, request: Election) -> Response {
+        match request {
+            Election::PreVote(Ballot { vote, last_log_id }) if self.floor <= last_log_id => {
+                wire::response(self.raft.pre_vote(VoteRequest::new(vote, last_log_id)).await)
+            }
+            Election::Candidacy if self.can_lead() => Response::new(&self.succession.distance()),
+            // A successor votes for itself although its elections are disabled, so the floor is checked here.
+            Election::Transfer { leader, successor, last_log_id } if self.floor <= last_log_id => {
+                let request = TransferLeaderRequest::new(leader, successor, last_log_id);
+                wire::response(self.raft.handle_transfer_leader(request).await.map(drop))
+            }
+            Election::SuccessorVote { ballot, leader } => self.vote(ballot, Some(leader)).await,
+            Election::PreVote(_) | Election::Candidacy | Election::Transfer { .. } => Response::refusal(),
+        }
+    }
+
+    fn can_lead(&self) -> bool {
+        let is_current = self.floor <= self.engine.applied().map(entry::raft_log_id);
+        is_current && self.succession.is_candidate() && self.engine.admits() && !self.admission.own_report().is_stalled
+    }
+
     async fn respond(&self, from: NodeId, call: Call) -> Option<Response> {
         match call.method {
-            Method::RaftAppend => {
-                let request: AppendEntriesRequest<Types> = call.parse()?;
-                // A deposed leader of release 0.6 can send its successor's vote, or a candidate's, to confirm a read.
-                if request.vote.leader_id.node_id != from.0 || !request.vote.is_committed() {
-                    return Some(Response::refusal());
-                }
-                let highest = self.engine.highest_level();
-                if !request.entries.iter().all(|entry| entry::is_reached(entry, highest)) {
-                    return None;
-                }
-                let newest = self.raft.metrics().borrow().vote;
-                self.heartbeats.note_heard(&request.vote, &newest, self.clock.monotonic());
-                Some(Response::new(&self.raft.append_entries(request).await))
-            }
-            Method::RaftVote => {
-                let request: VoteRequest<u64> = call.parse()?;
-                if request.last_log_id < self.floor {
-                    return Some(Response::refusal());
-                }
-                Some(Response::new(&self.raft.vote(request).await))
-            }
+            Method::RaftAppend | Method::RaftAppendNext => self.append(from, call).await,
+            Method::RaftVote => Some(self.vote(call.parse()?, None).await),
+            Method::RaftElection => Some(self.elect(call.parse()?).await),
             Method::Propose => self.propose(call.parse()?).await,
-            Method::ReadIndex => Some(Response::new(&self.read_index().await)),
+            Method::ReadIndex => Some(Response::new(&self.read_position().await.map(|position| position.index))),
+            Method::ReadPosition => Some(Response::new(&match self.reader.confirm_with(from, call.parse()?).await {
+                None => self.read_position().await,
+                confirmed => confirmed,
+            })),
+            Method::RaftConfirm => Some(Response::new(&self.reader.accepts(call.parse()?))),
             _ => None,
         }
     }

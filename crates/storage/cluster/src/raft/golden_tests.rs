@@ -5,28 +5,28 @@ use golden::{Samples, variants};
 use meta::command::{DeleteBucket, RaiseLevel};
 use meta::{BucketId, Command, Refusal, Reply};
 use meta_engine::{EffectsMark, PageRequest, SnapshotHeader};
-use openraft::error::{Fatal, RaftError};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse};
-use openraft::{BasicNode, EntryPayload, LogId, Membership, StoredMembership, Vote};
+use openraft::raft::{SnapshotResponse, VoteResponse};
+use openraft::{BasicNode, EntryPayload};
 
-use super::entry::{self, Batch, Entry, Types};
+use super::entry::{self, Batch, Entry};
 use super::forward::{Forwarded, ForwardedReply, Refused};
 use super::transfer::Transfer;
+use super::types::{AppendRequest, LogId, Membership, StoredMembership, Types, Vote};
+use super::wire::{AppendAnswer, Ballot, Cause, Election, Failure, ReadPosition};
 
-type RaftResult<T> = Result<T, RaftError<u64>>;
-type AppendAnswer = AppendEntriesResponse<u64>;
+type RaftResult<T> = Result<T, Failure>;
 
-fn log_id(index: u64) -> LogId<u64> {
+fn log_id(index: u64) -> LogId {
     entry::raft_log_id(meta_engine::LogId { term: 3, node: 1, index })
 }
 
-fn vote() -> Vote<u64> {
+fn vote() -> Vote {
     Vote::new_committed(3, 1)
 }
 
-fn membership() -> Membership<u64, BasicNode> {
+fn membership() -> Membership {
     let nodes = [(1, BasicNode::new("a:1")), (2, BasicNode::new("b:2"))];
-    Membership::new(vec![[1].into()], std::collections::BTreeMap::from(nodes))
+    Membership::new(vec![[1].into()], std::collections::BTreeMap::from(nodes)).unwrap()
 }
 
 fn encoded(command: Command) -> Vec<(Command, Vec<u8>)> {
@@ -71,7 +71,7 @@ fn golden_entries() {
 #[test]
 fn golden_raft_calls() {
     let mut samples = Samples::new("calls-raft");
-    let append = |entries| AppendEntriesRequest::<Types> {
+    let append = |entries| AppendRequest {
         vote: vote(),
         prev_log_id: Some(log_id(299)),
         entries,
@@ -88,12 +88,21 @@ fn golden_raft_calls() {
         HigherVote: [AppendAnswer::HigherVote(vote())],
     });
     responses.into_iter().for_each(|(name, response)| samples.add_postcard(1, &name, &RaftResult::Ok(response)));
-    samples.add_postcard(1, "stopped", &RaftResult::<AppendAnswer>::Err(RaftError::Fatal(Fatal::Stopped)));
-    samples.add_postcard(1, "vote", &VoteRequest { vote: Vote::new(4, 2), last_log_id: Some(log_id(300)) });
-    let granted = VoteResponse { vote: vote(), vote_granted: true, last_log_id: Some(log_id(300)) };
+    samples.add_postcard(1, "stopped", &RaftResult::<AppendAnswer>::Err(Failure::Fatal(Cause::Stopped)));
+    let ballot = || Ballot { vote: Vote::new(4, 2), last_log_id: Some(log_id(300)) };
+    samples.add_postcard(1, "vote", &ballot());
+    let elections = variants!(Election {
+        PreVote: [Election::PreVote(ballot())],
+        Candidacy: [Election::Candidacy],
+        Transfer: [Election::Transfer { leader: vote(), successor: 2, last_log_id: Some(log_id(300)) }],
+        SuccessorVote: [Election::SuccessorVote { ballot: ballot(), leader: vote() }],
+    });
+    elections.iter().for_each(|(name, request)| samples.add_postcard(8, name, request));
+    samples.add_postcard(8, "candidacy-answer", &Some(std::time::Duration::from_millis(3)));
+    let granted = VoteResponse::<Types> { vote: vote(), vote_granted: true, last_log_id: Some(log_id(300)) };
     samples.add_postcard(1, "voted", &RaftResult::Ok(granted));
     samples.add_postcard(1, "snapshot", &Transfer { vote: vote(), header: header() });
-    samples.add_postcard(1, "taken-over", &Some(SnapshotResponse::new(vote())));
+    samples.add_postcard(1, "taken-over", &Some(SnapshotResponse::<Types>::new(vote())));
     samples.check();
 }
 
@@ -120,6 +129,12 @@ fn golden_metadata_calls() {
     });
     replies.iter().for_each(|(name, reply)| samples.add_postcard(1, name, reply));
     samples.add_postcard(1, "read-index-answer", &Some(300_u64));
+    samples.add_postcard(8, "read-position", &Some(vote()));
+    samples.add_postcard(
+        8,
+        "read-position-answer",
+        &Some(ReadPosition { index: 300, commit: Some((vote(), log_id(300))) }),
+    );
     samples.add_postcard(1, "offer", &300_u64);
     samples.add_postcard(1, "offered", &Some(header()));
     let request: PageRequest = postcard::from_bytes(&[7, 2, 8, 9]).expect("a number and what is wanted");

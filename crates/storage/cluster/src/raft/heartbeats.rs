@@ -1,26 +1,21 @@
-//! Extra heartbeats and an election guard, which prevent needless leader changes.
+//! Decides when a leader suspends its heartbeats, and when a follower may start an election.
 //!
-//! openraft 0.9 deposes a healthy leader in two cases. First, no heartbeats are sent while its main loop waits for the
-//! log's disk (`RaftCore::append_to_log`), or while a replication stream waits for its follower. Second, a node that
-//! was stalled (a frozen machine, CPU starvation) mistakes its own stall for the leader's silence. It starts an
-//! election before it has read its pending messages.
-//!
-//! The leader therefore sends heartbeats outside the main loop, and a node starts an election only after a silence
+//! A node that was stalled (a frozen machine, CPU starvation, a slow disk) mistakes its own stall for the leader's
+//! silence. Pre-vote does not help if a majority was stalled. A node therefore starts an election only after a silence
 //! during which it was running.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use env::Env;
-use openraft::raft::AppendEntriesRequest;
-use openraft::{BasicNode, Raft, RaftMetrics, ServerState, Vote};
+use env::Clock;
 use parking_lot::Mutex;
 use placement::NodeId;
 
-use super::entry::Types;
-use crate::rpc::{Call, Method, Peers};
+use super::types::{MetricsWatch, Raft, RaftMetrics, Vote};
+use crate::rpc::{Peers, RecentMinimum};
 
 /// Interval between checks.
 const PERIOD: Duration = Duration::from_millis(100);
@@ -32,84 +27,130 @@ const ASLEEP: Duration = Duration::from_millis(300);
 /// still be able to elect.
 const AWAKE_MIN: Duration = Duration::from_secs(3);
 
-/// A follower that was sent nothing for this long gets an extra heartbeat. It is twice openraft's interval.
-const SILENCE_MAX: Duration = Duration::from_millis(300);
-
-/// Minimum leader silence before an election. It is shorter than openraft's own wait, so it delays no election.
+/// Minimum leader silence before an election. The round trip to the leader extends it.
 const SILENCE_MIN: Duration = Duration::from_millis(500);
 
-/// A leader stops its heartbeats when one log write takes longer than this, so that another node takes over.
+/// A leader stops its heartbeats when its log makes no progress for this long, so that another node takes over.
 const WRITE_MAX: Duration = Duration::from_secs(5);
 
-/// Timeout of a heartbeat.
-const DEADLINE: Duration = Duration::from_secs(1);
-
-/// When this node last sent and received heartbeats. Times are on the monotonic clock.
-#[derive(Default)]
+/// What this node has observed of the leader and of its own log. Times are on the monotonic clock.
 pub(super) struct Heartbeats {
-    /// When each follower was last sent a message.
-    told: Mutex<BTreeMap<u64, Duration>>,
+    clock: Arc<dyn Clock>,
     /// When a message from the leader last arrived.
     heard: Mutex<Duration>,
-    /// When the pending log write started, if there is one.
-    writing: Mutex<Option<Duration>>,
-    /// Whether this node is giving up leadership.
-    steps_aside: AtomicBool,
+    /// Whether this node has asked for pre-votes since then.
+    is_leader_lost: AtomicBool,
+    /// When each pending log write started.
+    writes: Mutex<VecDeque<Duration>>,
+    /// When the last log write ended.
+    written_at: Mutex<Duration>,
+    write_latency: Mutex<RecentMinimum>,
+    /// When the last write of a vote started and ended.
+    vote_write: Mutex<Range<Duration>>,
+    /// Set while this leader proposes nothing, because it is giving up leadership.
+    pub(super) steps_aside: Flag,
+    /// Set while this leader sends nothing, so that its followers elect another.
+    pub(super) silence: Flag,
 }
 
-/// A guard that suspends the leader's heartbeats, so that its followers elect another leader.
-pub(super) struct Silence(Arc<Heartbeats>);
+/// A condition that holds while a guard exists.
+#[derive(Default)]
+pub(super) struct Flag(Arc<()>);
 
-impl Drop for Silence {
-    fn drop(&mut self) {
-        self.0.steps_aside.store(false, Ordering::Release);
+impl Flag {
+    /// Sets the flag until the result is dropped.
+    #[must_use]
+    pub(super) fn set(&self) -> Arc<()> {
+        self.0.clone()
+    }
+
+    pub(super) fn is_set(&self) -> bool {
+        1 < Arc::strong_count(&self.0)
     }
 }
 
 impl Heartbeats {
-    pub(super) fn fall_silent(self: &Arc<Self>) -> Silence {
-        self.steps_aside.store(true, Ordering::Release);
-        Silence(self.clone())
+    pub(super) fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
+        Arc::new(Self {
+            clock,
+            heard: Mutex::default(),
+            is_leader_lost: AtomicBool::new(false),
+            writes: Mutex::default(),
+            written_at: Mutex::default(),
+            write_latency: Mutex::default(),
+            vote_write: Mutex::default(),
+            steps_aside: Flag::default(),
+            silence: Flag::default(),
+        })
     }
 
-    /// Returns whether this leader is stepping down. It then sends no heartbeats, proposes nothing and confirms no
-    /// reads.
-    pub(super) fn step_aside(&self) -> bool {
-        self.steps_aside.load(Ordering::Acquire)
+    /// Returns whether this leader must neither send to its followers nor confirm reads.
+    pub(super) fn is_silent(&self) -> bool {
+        self.silence.is_set() || self.log_hangs()
     }
 
-    pub(super) fn note_sent(&self, node: NodeId, now: Duration) {
-        self.told.lock().insert(node.0, now);
+    /// Returns whether the log has pending writes and has made no progress for [`WRITE_MAX`].
+    pub(super) fn log_hangs(&self) -> bool {
+        let waits_since = self.writes.lock().front().copied();
+        let hangs = |since: Duration| since.max(*self.written_at.lock()) + WRITE_MAX < self.clock.monotonic();
+        waits_since.is_some_and(hangs)
+    }
+
+    pub(super) fn note_vote_written(&self, start: Duration) {
+        *self.vote_write.lock() = start..self.clock.monotonic();
+    }
+
+    /// Returns the time that an election needs for its syncs, judging by this node's last vote.
+    pub(super) fn election_syncs(&self) -> Duration {
+        let write = self.vote_write.lock();
+        3 * (write.end - write.start).min(WRITE_MAX)
+    }
+
+    /// Returns whether the election of this node's last vote may still succeed, if its calls take `calls`.
+    pub(super) fn awaits_election(&self, calls: Duration) -> bool {
+        let voted_at = self.vote_write.lock().end;
+        self.clock.monotonic() < voted_at + self.election_syncs() + calls
     }
 
     /// Records a message from a leader with `vote`, unless `newest`, the latest vote known here, supersedes it.
-    pub(super) fn note_heard(&self, vote: &Vote<u64>, newest: &Vote<u64>, now: Duration) {
+    pub(super) fn note_heard(&self, vote: &Vote, newest: &Vote) {
         if newest <= vote {
-            *self.heard.lock() = now;
+            *self.heard.lock() = self.clock.monotonic();
+            self.is_leader_lost.store(false, Ordering::Release);
         }
     }
 
-    pub(super) fn note_writing(&self, since: Option<Duration>) {
-        *self.writing.lock() = since;
+    pub(super) fn note_leader_lost(&self) {
+        self.is_leader_lost.store(true, Ordering::Release);
     }
 
-    /// Returns the voters to which the leader described by `metrics` should now send an extra heartbeat.
-    fn waiting(&self, metrics: &RaftMetrics<u64, BasicNode>, now: Duration) -> Vec<NodeId> {
-        let leads = metrics.state == ServerState::Leader && metrics.vote.is_committed();
-        let hangs = self.writing.lock().is_some_and(|since| since + WRITE_MAX < now);
-        if !leads || hangs || self.step_aside() {
-            return Vec::new();
+    /// Returns the leader. openraft keeps reporting a silent one while pre-votes fail, because the term stays the same.
+    pub(super) fn leader(&self, metrics: &RaftMetrics) -> Option<NodeId> {
+        let is_lost = self.is_leader_lost.load(Ordering::Acquire);
+        metrics.current_leader.filter(|leader| *leader == metrics.id || !is_lost).map(NodeId)
+    }
+
+    pub(super) fn note_write_started(&self) {
+        self.writes.lock().push_back(self.clock.monotonic());
+    }
+
+    /// Records the end of the oldest pending log write.
+    pub(super) fn note_write_ended(&self) {
+        *self.written_at.lock() = self.clock.monotonic();
+        if let Some(start) = self.writes.lock().pop_front() {
+            self.write_latency.lock().note(start, self.clock.monotonic());
         }
-        let told = self.told.lock();
-        let waits = |node: &u64| *node != metrics.id && told.get(node).is_none_or(|at| *at + SILENCE_MAX <= now);
-        metrics.membership_config.voter_ids().filter(waits).map(NodeId).collect()
+    }
+
+    /// Returns the time that a log write takes without queueing.
+    pub(super) fn write_latency(&self) -> Duration {
+        self.write_latency.lock().get(self.clock.monotonic()).unwrap_or_default()
     }
 }
 
-/// Sends extra heartbeats while this node is the leader, and enables elections when the leader is silent.
-pub(super) struct HeartbeatSender {
-    pub(super) env: Env,
-    pub(super) raft: Raft<Types>,
+/// Enables elections while the leader is silent.
+pub(super) struct ElectionGuard {
+    pub(super) raft: Raft,
     pub(super) peers: Arc<Peers>,
     pub(super) heartbeats: Arc<Heartbeats>,
     pub(super) log: Arc<meta_engine::MetaLog>,
@@ -117,15 +158,16 @@ pub(super) struct HeartbeatSender {
     pub(super) floor: Option<meta_engine::LogId>,
 }
 
-impl HeartbeatSender {
-    /// Sends extra heartbeats and watches for a silent leader until the consensus stops.
+impl ElectionGuard {
+    /// Watches for a silent leader until the consensus stops.
     pub(super) async fn run(self) {
-        let metrics = self.raft.metrics();
-        let mut looked = self.env.clock.monotonic();
+        let metrics = MetricsWatch::of(&self.raft);
+        let clock = &self.heartbeats.clock;
+        let mut looked = clock.monotonic();
         let mut awake_since = Duration::ZERO;
         while metrics.borrow().running_state.is_ok() {
-            self.env.clock.sleep(PERIOD).await;
-            let now = self.env.clock.monotonic();
+            clock.sleep(PERIOD).await;
+            let now = clock.monotonic();
             if looked + PERIOD + ASLEEP < now && awake_since + AWAKE_MIN <= now {
                 tracing::info!(
                     span = ?(now - looked),
@@ -134,69 +176,49 @@ impl HeartbeatSender {
                 awake_since = now;
             }
             looked = now;
+            let leader = NodeId(metrics.borrow().vote.leader_id.node_id);
             let silent_since = awake_since.max(*self.heartbeats.heard.lock());
-            let is_silent = silent_since.is_zero() || silent_since + SILENCE_MIN <= now;
-            self.raft.runtime_config().elect(is_silent && self.floor <= self.log.state().last);
-            let metrics = metrics.borrow().clone();
-            for node in self.heartbeats.waiting(&metrics, now) {
-                self.heartbeats.note_sent(node, now);
-                self.send(node, metrics.vote);
+            let is_silent = silent_since.is_zero() || silent_since + self.peers.timeout(leader, SILENCE_MIN) <= now;
+            let may_stand = is_silent && self.floor <= self.log.state().last;
+            // Setting the switch wakes the Raft task.
+            if may_stand != self.raft.runtime_config().is_elect_enabled() {
+                self.raft.runtime_config().elect(may_stand);
             }
         }
-    }
-
-    fn send(&self, node: NodeId, vote: Vote<u64>) {
-        let heartbeat =
-            AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        let call = Call::new(Method::RaftAppend, &heartbeat, DEADLINE);
-        let peers = self.peers.clone();
-        // The response to the extra heartbeat is ignored, because openraft's own calls return the same information.
-        self.env.spawn.task("raft-heartbeat", Box::pin(async move { drop(peers.call(node, call).await) }));
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use openraft::{Membership, StoredMembership};
+    use env::{ManualClock, UnixMillis};
 
     use super::*;
 
-    fn seconds(count: u64) -> Duration {
-        Duration::from_secs(count)
-    }
-
-    #[test]
-    fn a_leader_sends_heartbeats_to_voters_that_hear_nothing_unless_its_disk_hangs() {
-        let members = Membership::new(vec![[1, 2, 3].into()], None);
-        let leader = RaftMetrics {
-            state: ServerState::Leader,
-            vote: Vote::new_committed(4, 1),
-            membership_config: Arc::new(StoredMembership::new(None, members)),
-            ..RaftMetrics::new_initial(1)
-        };
-        let heartbeats = Heartbeats::default();
-        heartbeats.note_sent(NodeId(2), seconds(10));
-        assert_eq!(heartbeats.waiting(&leader, seconds(10)), [NodeId(3)]);
-        assert_eq!(heartbeats.waiting(&leader, seconds(11)), [NodeId(2), NodeId(3)]);
-        heartbeats.note_writing(Some(seconds(8)));
-        assert_eq!(heartbeats.waiting(&leader, seconds(11)).len(), 2, "a slow disk is no reason to be silent");
-        assert_eq!(heartbeats.waiting(&leader, seconds(14)), [], "one that hangs is");
-        heartbeats.note_writing(None);
-        let heartbeats = Arc::new(heartbeats);
-        let silence = heartbeats.fall_silent();
-        assert_eq!(heartbeats.waiting(&leader, seconds(14)), [], "it steps aside");
+    #[tokio::test]
+    async fn a_leader_is_silent_while_its_oldest_write_hangs_or_it_steps_aside() {
+        let heartbeats = Heartbeats::new(Arc::new(ManualClock::new(UnixMillis(0))));
+        for hangs in [false, true] {
+            heartbeats.note_write_started();
+            heartbeats.clock.sleep(Duration::from_secs(3)).await;
+            assert_eq!(heartbeats.is_silent(), hangs);
+        }
+        heartbeats.note_write_ended();
+        // The wait behind the first write does not count.
+        heartbeats.clock.sleep(Duration::from_secs(3)).await;
+        let silence = heartbeats.silence.set();
+        assert!(heartbeats.is_silent());
         drop(silence);
-        assert_eq!(heartbeats.waiting(&leader, seconds(14)).len(), 2);
-        let follower = RaftMetrics { state: ServerState::Follower, ..leader };
-        assert_eq!(heartbeats.waiting(&follower, seconds(11)), []);
+        assert!(!heartbeats.is_silent());
     }
 
     #[test]
     fn only_the_newest_leader_counts_as_heard() {
-        let heartbeats = Heartbeats::default();
-        heartbeats.note_heard(&Vote::new_committed(3, 2), &Vote::new(4, 1), seconds(5));
-        assert!(heartbeats.heard.lock().is_zero(), "it has been deposed");
-        heartbeats.note_heard(&Vote::new_committed(4, 1), &Vote::new(4, 1), seconds(5));
-        assert_eq!(*heartbeats.heard.lock(), seconds(5));
+        let heartbeats = Heartbeats::new(Arc::new(ManualClock::new(UnixMillis(0))));
+        let metrics = RaftMetrics { current_leader: Some(1), ..RaftMetrics::new_initial(3) };
+        heartbeats.note_leader_lost();
+        heartbeats.note_heard(&Vote::new_committed(3, 2), &Vote::new(4, 1));
+        assert_eq!(heartbeats.leader(&metrics), None);
+        heartbeats.note_heard(&Vote::new_committed(4, 1), &Vote::new(4, 1));
+        assert_eq!(heartbeats.leader(&metrics), Some(NodeId(1)));
     }
 }

@@ -5,83 +5,71 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Clock;
-use openraft::{BasicNode, RaftMetrics};
 use placement::NodeId;
-use tokio::sync::watch;
 
-/// Backoff before the leader is tried again after a failed attempt.
-const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+use super::heartbeats::Heartbeats;
+use super::types::{MetricsWatch, RaftMetrics};
 
-/// Watches which node is the leader, as far as this node knows. Clones watch independently.
+/// Bounds of the backoff before the leader is tried again. A leadership transfer takes only milliseconds.
+const RETRY_BACKOFF: [Duration; 2] = [Duration::from_millis(4), Duration::from_millis(50)];
+
+/// Watches which node is the leader, as far as this node knows. Clones watch and back off independently.
 #[derive(Clone)]
 pub(super) struct LeaderWatch {
-    metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>,
+    pub(super) metrics: MetricsWatch,
+    heartbeats: Arc<Heartbeats>,
     clock: Arc<dyn Clock>,
+    backoff: Duration,
 }
 
 impl LeaderWatch {
-    pub(super) fn new(metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>, clock: Arc<dyn Clock>) -> Self {
-        Self { metrics, clock }
+    pub(super) fn new(metrics: MetricsWatch, heartbeats: Arc<Heartbeats>, clock: Arc<dyn Clock>) -> Self {
+        Self { metrics, heartbeats, clock, backoff: RETRY_BACKOFF[0] }
     }
 
     /// Waits until a leader is known. Returns `None` once Raft has stopped.
     pub(super) async fn known(&mut self) -> Option<NodeId> {
-        loop {
-            {
-                let metrics = self.metrics.borrow_and_update();
-                if metrics.running_state.is_err() {
-                    return None;
-                }
-                if let Some(leader) = metrics.current_leader {
-                    return Some(NodeId(leader));
-                }
-            }
-            self.metrics.changed().await.ok()?;
-        }
+        self.wait_for(|leader| leader.is_some()).await?
     }
 
     /// Waits until a leader other than `leader` is known, or Raft has stopped.
     pub(super) async fn deposed(&mut self, leader: NodeId) {
-        while self.known().await == Some(leader) {
-            if self.metrics.changed().await.is_err() {
-                return;
-            }
-        }
+        self.wait_for(|known| known.is_some_and(|known| known != leader)).await;
     }
 
-    /// Sleeps for the retry backoff.
-    pub(super) async fn back_off(&self) {
-        self.clock.sleep(RETRY_BACKOFF).await;
+    /// Returns the leader, if any, as soon as it satisfies `condition`. Returns `None` once Raft has stopped.
+    async fn wait_for(&mut self, condition: impl Fn(Option<NodeId>) -> bool) -> Option<Option<NodeId>> {
+        let select = |metrics: &RaftMetrics| {
+            let leader = metrics.running_state.is_ok().then(|| self.heartbeats.leader(metrics));
+            leader.is_none_or(&condition).then_some(leader)
+        };
+        self.metrics.find(select).await?
+    }
+
+    /// Sleeps for the retry backoff, which grows with each call.
+    pub(super) async fn back_off(&mut self) {
+        self.clock.sleep(self.backoff).await;
+        self.backoff = (self.backoff * 3 / 2).min(RETRY_BACKOFF[1]);
     }
 
     /// Resolves after `span`.
     pub(super) fn expiry(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
         self.clock.sleep(span)
     }
-}
 
-/// Logs leader changes and a failure of Raft, until Raft stops.
-pub(super) async fn log_changes(mut metrics: watch::Receiver<RaftMetrics<u64, BasicNode>>) {
-    let mut last = None;
-    loop {
-        let (leader, term, failure) = {
-            let metrics = metrics.borrow_and_update();
-            let failure = metrics.running_state.as_ref().err().map(ToString::to_string);
-            (metrics.current_leader, metrics.current_term, failure)
-        };
-        if let Some(failure) = failure {
-            tracing::error!(failure, "Raft has stopped");
-            return;
-        }
-        if leader != last {
+    /// Logs leader changes and a failure of Raft, until Raft stops.
+    pub(super) async fn log_changes(mut self) {
+        let mut last = None;
+        while let Some(leader) = self.wait_for(move |leader| leader != last).await {
+            let term = self.metrics.borrow().current_term;
             match leader {
-                Some(leader) => tracing::info!(leader, term, "leader elected"),
+                Some(leader) => tracing::info!(leader = leader.0, term, "leader elected"),
                 None => tracing::warn!(term, "cluster has no leader"),
             }
             last = leader;
         }
-        if metrics.changed().await.is_err() {
-            return;
+        if let Err(failure) = &self.metrics.borrow().running_state {
+            tracing::error!(failure = failure.to_string(), "Raft has stopped");
         }
     }
 }

@@ -8,20 +8,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
 use env::{Bug, Env};
 use meta::level::FeatureLevel;
 use meta_engine::{Durable, MetaEngine, MetaLog};
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
-use openraft::{
-    AnyError, EntryPayload, ErrorSubject, ErrorVerb, LogId, OptionalSend, RaftLogReader, StorageError, StorageIOError,
-    Vote,
-};
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::{OptionalSend, RaftLogReader};
 use parking_lot::Mutex;
+use placement::NodeId;
 use tokio::sync::watch;
 
-use super::entry::{self, Entry, Types};
+use super::entry::{self, Entry};
 use super::heartbeats::Heartbeats;
+use super::types::{LogId, Types, Vote};
 
 /// Timeout for the installation of a fully fetched snapshot.
 const INSTALL_WAIT: Duration = Duration::from_secs(60);
@@ -32,12 +30,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Maximum payload of the log entries in one call to a follower. A larger entry is sent alone.
 const CALL_BYTES_MAX: usize = 4 << 20;
 
-type StorageResult<T> = Result<T, StorageError<u64>>;
-
 /// The metadata log behind openraft's storage interface. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct LogStore {
     env: Env,
+    node: NodeId,
     log: Arc<MetaLog>,
     recent: Recent,
     /// The log position up to which the state is durable without the log.
@@ -91,12 +88,13 @@ impl Recent {
 impl LogStore {
     pub(super) fn new(
         env: Env,
+        node: NodeId,
         log: Arc<MetaLog>,
         recent: Recent,
         engine: &MetaEngine,
         heartbeats: Arc<Heartbeats>,
     ) -> Self {
-        Self { env, log, recent, durable: engine.durable(), highest: engine.highest_level(), heartbeats }
+        Self { env, node, log, recent, durable: engine.durable(), highest: engine.highest_level(), heartbeats }
     }
 
     /// Purges the log entries up to and including `id` once their effects are durable. openraft may request the purge
@@ -104,6 +102,7 @@ impl LogStore {
     async fn let_go(mut self, id: meta_engine::LogId) {
         let is_durable = |durable: &Durable| durable.newest.is_some_and(|newest| id.index <= newest.index);
         tokio::select! {
+            biased;
             _ = self.durable.wait_for(is_durable) => {}
             () = self.env.clock.sleep(INSTALL_WAIT) => {}
         }
@@ -121,13 +120,13 @@ impl LogStore {
 
     /// Waits until entry `index` can be appended without a gap. After a snapshot is installed, the log may first have
     /// to be reset to the snapshot's position.
-    pub(super) async fn wait_for_place(&self, index: u64) -> StorageResult<()> {
+    pub(super) async fn wait_for_place(&self, index: u64) -> io::Result<()> {
         let follows = || index <= self.log.state().last.map_or(0, |last| last.index + 1);
         let mut expired = self.env.clock.sleep(INSTALL_WAIT);
         while !follows() {
             tokio::select! {
                 biased;
-                () = &mut expired => return Err(failure(ErrorSubject::Logs, ErrorVerb::Write, meta::Error::Unavailable)),
+                () = &mut expired => return Err(failure(meta::Error::Unavailable)),
                 () = self.env.clock.sleep(POLL_INTERVAL) => {}
             }
         }
@@ -139,24 +138,23 @@ impl RaftLogReader<Types> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> StorageResult<Vec<Entry>> {
+    ) -> io::Result<Vec<Entry>> {
         let range = self.existing(range);
         if let Some(entries) = self.recent.get(range.clone()) {
             return Ok(entries);
         }
         let log = self.log.clone();
         let read = self.env.blocking(move || log.read(range)).await;
-        let stored = read.map_err(|error| failure(ErrorSubject::Logs, ErrorVerb::Read, error))?;
+        let stored = read.map_err(failure)?;
         stored.into_iter().map(|entry| decode(entry, self.highest)).collect()
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> StorageResult<Vec<Entry>> {
-        let entries = self.try_get_log_entries(self.log.limited(start..end, CALL_BYTES_MAX)).await?;
-        // The first entries may have been purged since the range was chosen. The rest must not be sent, because the
-        // follower would append it at the wrong position. An empty result is sent as a heartbeat, after which openraft
-        // chooses a new range.
-        let is_whole = entries.first().is_some_and(|first| first.log_id.index == start);
-        Ok(if is_whole { entries } else { Vec::new() })
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        self.try_get_log_entries(self.log.limited(start..end, CALL_BYTES_MAX)).await
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        stored_vote(&self.log).map_err(io::Error::other)
     }
 }
 
@@ -184,7 +182,7 @@ impl LogStore {
 impl RaftLogStorage<Types> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         let state = self.log.state();
         let [last_purged_log_id, last_log_id] = [state.purged, state.last].map(|id| id.map(entry::raft_log_id));
         Ok(LogState { last_purged_log_id, last_log_id })
@@ -194,66 +192,60 @@ impl RaftLogStorage<Types> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> StorageResult<()> {
-        if Bug::VotesForgotten.is_injected() {
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        // A leader keeps the stored vote of its candidacy. It sends entries before its own log has them, so it must not
+        // resume its term after a crash. Releases up to 0.7 would do so after a rollback.
+        let is_own_victory = vote.is_committed() && vote.leader_id.node_id == self.node.0;
+        if is_own_victory || Bug::VotesForgotten.is_injected() {
             return Ok(());
         }
-        let fail = |error| failure(ErrorSubject::Vote, ErrorVerb::Write, error);
-        let encoded =
-            postcard::to_stdvec(vote).map_err(|error| invalid(ErrorSubject::Vote, ErrorVerb::Write, &error))?;
-        self.log.save_vote(encoded.into()).await.map_err(fail)
+        let encoded = postcard::to_stdvec(vote).map_err(io::Error::other)?;
+        let start = self.env.clock.monotonic();
+        self.log.save_vote(encoded.into()).await.map_err(failure)?;
+        self.heartbeats.note_vote_written(start);
+        Ok(())
     }
 
-    async fn read_vote(&mut self) -> StorageResult<Option<Vote<u64>>> {
-        let decode = |bytes: Bytes| {
-            postcard::from_bytes(&bytes).map_err(|error| invalid(ErrorSubject::Vote, ErrorVerb::Read, &error))
-        };
-        self.log.vote().map(decode).transpose()
-    }
-
-    async fn save_committed(&mut self, committed: Option<LogId<u64>>) -> StorageResult<()> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let committed = committed.as_ref().map(entry::log_id);
         self.log.save_committed(committed);
         self.recent.note_committed(committed.map_or(0, |id| id.index));
         Ok(())
     }
 
-    async fn read_committed(&mut self) -> StorageResult<Option<LogId<u64>>> {
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
         Ok(self.log.committed().map(entry::raft_log_id))
     }
 
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> StorageResult<()>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let mut stored = Vec::new();
         for entry in entries {
-            let subject = || ErrorSubject::Log(entry.log_id);
-            stored.push(entry::encode(&entry).map_err(|error| invalid(subject(), ErrorVerb::Write, &error))?);
-            if let EntryPayload::Normal(batch) = &entry.payload {
-                batch.note_logged();
-            }
+            stored.push(entry::encode(&entry).map_err(io::Error::other)?);
             self.recent.insert(entry);
         }
         if let Some(first) = stored.first() {
             self.wait_for_place(first.id.index).await?;
         }
-        self.heartbeats.note_writing(Some(self.env.clock.monotonic()));
+        self.heartbeats.note_write_started();
         let heartbeats = self.heartbeats.clone();
         let done = Box::new(move |durable: meta_engine::Result<()>| {
-            heartbeats.note_writing(None);
-            callback.log_io_completed(durable.map_err(io::Error::other));
+            heartbeats.note_write_ended();
+            callback.io_completed(durable.map_err(io::Error::other));
         });
-        self.log.append(stored, done).await.map_err(|error| failure(ErrorSubject::Logs, ErrorVerb::Write, error))
+        self.log.append(stored, done).await.map_err(failure)
     }
 
-    async fn truncate(&mut self, log_id: LogId<u64>) -> StorageResult<()> {
-        self.recent.truncate(log_id.index);
-        self.log.truncate(log_id.index).await.map_err(|error| failure(ErrorSubject::Logs, ErrorVerb::Delete, error))
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        let index = last.map_or(0, |id| id.index + 1);
+        self.recent.truncate(index);
+        self.log.truncate(index).await.map_err(failure)
     }
 
-    async fn purge(&mut self, log_id: LogId<u64>) -> StorageResult<()> {
+    async fn purge(&mut self, log_id: LogId) -> io::Result<()> {
         // The purge runs in its own task, because it would otherwise block openraft's main loop.
         let purging = self.clone().let_go(entry::log_id(&log_id));
         self.env.spawn.task("raft-log-purge", Box::pin(purging));
@@ -261,30 +253,28 @@ impl RaftLogStorage<Types> for LogStore {
     }
 }
 
-fn decode(stored: meta_engine::LogEntry, highest: FeatureLevel) -> StorageResult<Entry> {
-    let subject = ErrorSubject::LogIndex(stored.id.index);
+fn decode(stored: meta_engine::LogEntry, highest: FeatureLevel) -> io::Result<Entry> {
+    let index = stored.id.index;
     let kind = stored.kind;
     let decoded = entry::decode(stored.clone(), highest);
     if !matches!(decoded, Ok(Some(_)))
         && let Some(level) = entry::unreached_level(&stored, highest)
     {
-        return Err(failure(subject, ErrorVerb::Read, meta::Error::Unreached { level, highest }));
+        return Err(failure(meta::Error::Unreached { level, highest }));
     }
     match decoded {
         Ok(Some(entry)) => Ok(entry),
-        Ok(None) => {
-            let message = format!("log entry of kind {kind} is not supported by this release");
-            Err(StorageIOError::new(subject, ErrorVerb::Read, AnyError::error(message)).into())
-        }
-        Err(error) => Err(invalid(subject, ErrorVerb::Read, &error)),
+        Ok(None) => Err(io::Error::other(format!("log entry of kind {kind} is not supported by this release"))),
+        Err(error) => Err(io::Error::other(format!("cannot decode log entry {index}: {error}"))),
     }
 }
 
-/// Converts a metadata error for openraft. Raft stops on such an error, and the node can no longer change metadata.
-pub(crate) fn failure(subject: ErrorSubject<u64>, verb: ErrorVerb, error: impl Into<meta::Error>) -> StorageError<u64> {
-    StorageIOError::new(subject, verb, AnyError::new(&error.into())).into()
+/// Returns the vote in `log`, without I/O. The node has granted no higher vote.
+pub(super) fn stored_vote(log: &MetaLog) -> postcard::Result<Option<Vote>> {
+    log.vote().map(|bytes| postcard::from_bytes(&bytes)).transpose()
 }
 
-pub(crate) fn invalid(subject: ErrorSubject<u64>, verb: ErrorVerb, error: &postcard::Error) -> StorageError<u64> {
-    StorageIOError::new(subject, verb, AnyError::new(error)).into()
+/// Converts a metadata error for openraft. Raft stops on such an error, and the node can no longer change metadata.
+pub(crate) fn failure(error: impl Into<meta::Error>) -> io::Error {
+    io::Error::other(error.into())
 }

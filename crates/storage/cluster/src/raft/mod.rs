@@ -1,13 +1,13 @@
 //! The Raft runtime: implements [`meta::Consensus`] with openraft, on the metadata's own log and state machine.
 //!
 //! If `admission` accepts a command, the caller encodes and queues it. `batcher` combines the queued commands into one
-//! log entry (group commit), and `proposer` timestamps and proposes it. `log_store` appends the entry to the log. Once
-//! it is durable and committed, `state_machine` applies it and the results are returned. `outcome` determines the
-//! outcome of a command that got no result.
+//! batch (group commit). The leader's `merger` combines the batches of all nodes into one log entry, and `proposer`
+//! timestamps and proposes it. `log_store` writes the entry while `append` sends it to the followers. Once it is
+//! durable on a quorum, `state_machine` applies it and the results are returned. `outcome` determines the outcome of a
+//! command that got no result. `pace` limits the batches and read rounds in flight.
 //!
-//! `purge` deletes log entries whose effects are durable in the trees. `append` and `heartbeats` keep the leadership
-//! stable when the disks of the leader or its followers are slow. A single node runs the same code as a group with one
-//! voter.
+//! `purge` deletes log entries whose effects are durable in the trees. `heartbeats` keeps the leadership stable, and
+//! `succession` transfers it. A single node runs the same code as a group with one voter.
 
 mod admission;
 mod append;
@@ -22,9 +22,11 @@ mod golden_tests;
 mod heartbeats;
 mod leader;
 mod log_store;
+mod merger;
 mod network;
 pub(crate) mod offline;
 mod outcome;
+mod pace;
 pub(crate) mod peer_restore;
 mod proposer;
 mod purge;
@@ -32,7 +34,11 @@ mod reader;
 #[cfg(test)]
 mod snapshot_tests;
 mod state_machine;
+mod succession;
 mod transfer;
+mod types;
+mod wire;
 
 pub use consensus::QuorumWait;
 pub(crate) use consensus::RaftConsensus;
+pub(crate) use types::Vote;

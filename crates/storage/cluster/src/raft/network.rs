@@ -1,28 +1,35 @@
 //! Implements openraft's network interface with the RPC layer.
 
-use std::future::Future;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Env, Task};
-use openraft::error::{
-    Fatal, NetworkError, RPCError, RaftError, RemoteError, ReplicationClosed, StreamingError, Timeout, Unreachable,
+use env::Env;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{self, BoxStream};
+use futures_util::{Stream, StreamExt};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{
+    Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption, RaftNetworkFactory,
 };
-use openraft::network::{Backoff, RPCOption, RPCTypes, RaftNetwork, RaftNetworkFactory};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse};
-use openraft::{BasicNode, OptionalSend, Snapshot, Vote};
+use openraft::raft::{SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
+use openraft::{BasicNode, OptionalSend};
+use parking_lot::Mutex;
 use placement::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::append::Appends;
-use super::entry::{StateSnapshot, Types};
+use super::append::{self, Appended, Appends};
+use super::entry::StateSnapshot;
 use super::heartbeats::Heartbeats;
 use super::transfer::Transfer;
+use super::types::{AppendRequest, Snapshot, Types, Vote};
+use super::wire::{self, Ballot, Election, Failure};
 use crate::rpc::{Call, CallError, Method, Peers};
 
-pub(super) type RpcResult<T> = Result<T, RPCError<u64, BasicNode, RaftError<u64>>>;
+pub(super) type RpcResult<T> = Result<T, RPCError<Types>>;
+
+/// Timeout of the calls of an election. A voter syncs its log before it responds.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Backoff before Raft tries an unreachable node again.
 const UNREACHABLE_BACKOFF: Duration = Duration::from_millis(200);
@@ -35,102 +42,123 @@ const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(super) env: Env,
-    pub(super) node: NodeId,
     pub(super) peers: Arc<Peers>,
     pub(super) heartbeats: Arc<Heartbeats>,
 }
 
 /// Sends Raft calls to one node.
-#[derive(Clone)]
-pub(super) struct Link {
-    network: Network,
-    target: NodeId,
-}
-
-/// openraft's connection to one node: a [`Link`] and its AppendEntries call in flight.
-pub(crate) struct Connection {
-    link: Link,
-    appends: Appends,
+pub(crate) struct Link {
+    pub(super) network: Network,
+    pub(super) target: NodeId,
+    /// The current value within [`append::TIMEOUT`].
+    pub(super) append_timeout: Mutex<Duration>,
 }
 
 impl RaftNetworkFactory<Types> for Network {
-    type Network = Connection;
+    type Network = Link;
 
-    async fn new_client(&mut self, target: u64, _node: &BasicNode) -> Connection {
-        Connection { link: Link { network: self.clone(), target: NodeId(target) }, appends: Appends::default() }
+    async fn new_client(&mut self, target: u64, _node: &BasicNode) -> Link {
+        Link { network: self.clone(), target: NodeId(target), append_timeout: Mutex::new(append::TIMEOUT[0]) }
     }
 }
 
 impl Link {
-    pub(super) async fn request<Q: Serialize, A: DeserializeOwned>(
-        &self,
-        method: Method,
-        request: &Q,
-        deadline: Duration,
-    ) -> RpcResult<A> {
-        let Network { env, node, peers, heartbeats } = &self.network;
-        if method == Method::RaftAppend {
-            heartbeats.note_sent(self.target, env.clock.monotonic());
-        }
-        let called = peers.call(self.target, Call::new(method, request, deadline)).await;
-        let response = called.and_then(|response| response.parse::<Result<A, RaftError<u64>>>(self.target));
-        match response {
-            Ok(Ok(response)) => Ok(response),
-            Ok(Err(error)) => Err(RPCError::RemoteError(RemoteError::new(self.target.0, error))),
-            Err(CallError::Expired { .. }) => {
-                let action = if method == Method::RaftVote { RPCTypes::Vote } else { RPCTypes::AppendEntries };
-                let (id, target) = (node.0, self.target.0);
-                Err(RPCError::Timeout(Timeout { action, id, target, timeout: deadline }))
-            }
-            // `Unreachable` makes openraft back off, which also suits a node that does not support the call.
-            Err(error @ (CallError::Unreachable { .. } | CallError::Behind { .. })) => {
-                Err(RPCError::Unreachable(Unreachable::new(&error)))
-            }
-            Err(error) => Err(RPCError::Network(NetworkError::new(&error))),
+    pub(super) async fn request<A: DeserializeOwned>(&self, call: Call) -> RpcResult<A> {
+        let called = self.network.peers.call(self.target, call).await;
+        match called.and_then(|response| response.parse::<Result<A, Failure>>(self.target)) {
+            Ok(response) => response.map_err(|_| unreachable("Raft has stopped on the node")),
+            Err(error @ (CallError::Unreachable { .. } | CallError::Behind { .. })) => Err(unreachable(error)),
+            Err(error) => Err(broken(error)),
         }
     }
 
-    /// Runs `work` in its own task, so that it continues when the caller stops waiting.
-    pub(super) fn begin(&self, work: impl Future<Output = ()> + Send + 'static) -> Task {
-        self.network.env.spawn.task("raft-append", Box::pin(work))
-    }
-
-    /// Returns the network error for a call that failed locally with `reason`.
-    pub(super) fn broken(reason: &'static str) -> RPCError<u64, BasicNode, RaftError<u64>> {
-        RPCError::Network(NetworkError::new(&io::Error::other(reason)))
+    fn election_call(&self, method: Method, request: &impl Serialize) -> Call {
+        let work = ELECTION_TIMEOUT + self.network.heartbeats.election_syncs();
+        Call::new(method, request, self.network.peers.timeout(self.target, work))
     }
 }
 
-impl RaftNetwork<Types> for Connection {
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<Types>,
-        option: RPCOption,
-    ) -> RpcResult<AppendEntriesResponse<u64>> {
-        match request.entries.last().map(|entry| entry.log_id) {
-            Some(last) => self.appends.send(&self.link, request, last).await,
-            None if self.link.network.heartbeats.step_aside() => Err(Link::broken("this leader is stepping down")),
-            // A heartbeat keeps openraft's short timeout, because a late one is useless.
-            None => self.link.request(Method::RaftAppend, &request, option.hard_ttl()).await,
-        }
+/// Returns an error after which openraft backs off.
+pub(super) fn unreachable(reason: impl ToString) -> RPCError<Types> {
+    RPCError::Unreachable(Unreachable::from_string(reason))
+}
+
+/// Returns an error after which openraft retries at once.
+pub(super) fn broken(reason: impl ToString) -> RPCError<Types> {
+    RPCError::Network(NetworkError::from_string(reason))
+}
+
+impl NetStreamAppend<Types> for Link {
+    fn stream_append<'s, S>(
+        &'s mut self,
+        requests: S,
+        _: RPCOption,
+    ) -> BoxFuture<'s, RpcResult<BoxStream<'s, Appended>>>
+    where
+        S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
+    {
+        let appends = Appends::new(self, requests);
+        let responses = stream::unfold(appends, |mut appends| async move { Some((appends.next().await?, appends)) });
+        Box::pin(std::future::ready(Ok(responses.boxed())))
+    }
+}
+
+impl NetVote<Types> for Link {
+    async fn vote(&mut self, request: VoteRequest<Types>, _: RPCOption) -> RpcResult<VoteResponse<Types>> {
+        let ballot = Ballot::from(&request);
+        let call = match request.leadership_transfer_from {
+            Some(leader) => self.election_call(Method::RaftElection, &Election::SuccessorVote { ballot, leader }),
+            None => self.election_call(Method::RaftVote, &ballot),
+        };
+        self.request(call).await
     }
 
-    async fn vote(&mut self, request: VoteRequest<u64>, option: RPCOption) -> RpcResult<VoteResponse<u64>> {
-        self.link.request(Method::RaftVote, &request, option.hard_ttl()).await
+    async fn pre_vote(&mut self, request: VoteRequest<Types>, _: RPCOption) -> RpcResult<VoteResponse<Types>> {
+        // openraft's election timeout is fixed. With slow disks or links, each election would abort the previous one.
+        if self.network.heartbeats.awaits_election(self.network.peers.timeout(self.target, Duration::ZERO)) {
+            return Err(broken("an election is in progress"));
+        }
+        self.network.heartbeats.note_leader_lost();
+        if !wire::is_pipelined(&self.network.peers) {
+            // The node may not support the call, so the election itself decides.
+            return Ok(VoteResponse::new(request.vote, None, true));
+        }
+        self.request(self.election_call(Method::RaftElection, &Election::PreVote(Ballot::from(&request)))).await
     }
+}
+
+impl NetTransferLeader<Types> for Link {
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<Types>,
+        _: RPCOption,
+    ) -> RpcResult<TransferLeaderResponse<Types>> {
+        if !wire::is_pipelined(&self.network.peers) {
+            return Err(unreachable("the feature level has no leadership transfer"));
+        }
+        let transfer = Election::Transfer {
+            leader: *request.from_leader(),
+            successor: *request.to_node_id(),
+            last_log_id: request.last_log_id().copied(),
+        };
+        self.request(self.election_call(Method::RaftElection, &transfer)).await.map(Ok)
+    }
+}
+
+impl NetSnapshot<Types> for Link {
+    type SnapshotData = StateSnapshot;
 
     /// Announces the metadata snapshot to the node repeatedly until it has installed it. Pages fetched before a timeout
     /// are kept.
     async fn full_snapshot(
         &mut self,
-        vote: Vote<u64>,
-        snapshot: Snapshot<Types>,
+        vote: Vote,
+        snapshot: Snapshot,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
-    ) -> Result<SnapshotResponse<u64>, StreamingError<Types, Fatal<u64>>> {
-        let StateSnapshot::Header(header) = *snapshot.snapshot else {
-            let error = io::Error::other("only a snapshot of this node can be sent");
-            return Err(StreamingError::Network(NetworkError::new(&error)));
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        let StateSnapshot::Header(header) = snapshot.snapshot else {
+            return Err(StreamingError::Network(NetworkError::from_string("only a snapshot of this node can be sent")));
         };
         let transfer = Transfer { vote, header };
         let mut cancelled = std::pin::pin!(cancel);
@@ -139,21 +167,24 @@ impl RaftNetwork<Types> for Connection {
             let result = tokio::select! {
                 biased;
                 closed = &mut cancelled => return Err(StreamingError::Closed(closed)),
-                result = self.link.network.peers.call(self.link.target, call) => result,
+                result = self.network.peers.call(self.target, call) => result,
             };
-            match result.and_then(|reply| reply.parse::<Option<SnapshotResponse<u64>>>(self.link.target)) {
+            match result.and_then(|reply| reply.parse::<Option<SnapshotResponse<Types>>>(self.target)) {
                 Ok(Some(response)) => return Ok(response),
                 Ok(None) => {
-                    let error = io::Error::other("the node could not fetch the snapshot");
-                    return Err(StreamingError::Unreachable(Unreachable::new(&error)));
+                    return Err(StreamingError::Unreachable(Unreachable::from_string(
+                        "the node could not fetch the snapshot",
+                    )));
                 }
                 Err(CallError::Expired { .. }) => {}
                 Err(error) => return Err(StreamingError::Unreachable(Unreachable::new(&error))),
             }
         }
     }
+}
 
-    fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(UNREACHABLE_BACKOFF))
+impl NetBackoff<Types> for Link {
+    fn backoff(&self) -> Option<Backoff> {
+        Some(Backoff::new(std::iter::repeat(UNREACHABLE_BACKOFF)))
     }
 }

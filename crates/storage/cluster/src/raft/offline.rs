@@ -4,10 +4,12 @@ use std::ops::Range;
 
 use meta::level::FeatureLevel;
 use meta_engine::{MetaLog, Opened};
-use openraft::{BasicNode, EntryPayload, Membership, Vote};
+use openraft::EntryPayload;
 use tokio::sync::oneshot;
 
 use super::entry::{self, Entry};
+use super::log_store::stored_vote;
+use super::types::{Membership, Vote};
 use crate::error::{Error, Result};
 
 /// The number of log entries that are read at a time while Raft is not running.
@@ -37,14 +39,35 @@ fn indexes(log: &MetaLog) -> Range<u64> {
     state.purged.map_or(0, |id| id.index + 1)..state.last.map_or(0, |id| id.index + 1)
 }
 
+/// Returns the last applied entry if the log lacks it. A committed entry can reach the trees before the local log has
+/// synced it, and so can a state from another node.
+fn applied_beyond_log(opened: &Opened) -> Option<meta_engine::LogId> {
+    opened.engine.applied().filter(|applied| opened.log.state().last < Some(*applied))
+}
+
+/// Makes a log that is older than the trees continue after their last entry. Durable on return.
+///
+/// # Errors
+///
+/// [`Error::Meta`] when no mirror is writable.
+pub(super) async fn align_log(opened: &Opened) -> Result<()> {
+    let Some(applied) = applied_beyond_log(opened) else { return Ok(()) };
+    // Entries from this index on have an earlier term than the committed entry, so they were never committed.
+    if applied.index < indexes(&opened.log).end {
+        opened.log.truncate(applied.index).await?;
+    }
+    Ok(opened.log.purge(applied).await?)
+}
+
 /// Returns the latest membership in the log, whether or not it is committed. Blocks on the disk.
 ///
 /// # Errors
 ///
 /// [`Error::Meta`], [`Error::Consensus`] when the log cannot be read.
-pub(crate) fn effective_membership(opened: &Opened) -> Result<Membership<u64, BasicNode>> {
+pub(crate) fn effective_membership(opened: &Opened) -> Result<Membership> {
     let Range { start: first, mut end } = indexes(&opened.log);
-    while first < end {
+    let is_superseded = applied_beyond_log(opened).is_some();
+    while first < end && !is_superseded {
         let start = end.saturating_sub(STEP).max(first);
         for stored in opened.log.read(start..end)?.into_iter().rev() {
             if let Some(Entry { payload: EntryPayload::Membership(membership), .. }) =
@@ -85,8 +108,8 @@ pub(crate) fn replay(Opened { engine, log }: &Opened) -> Result<()> {
 /// # Errors
 ///
 /// [`Error::Consensus`].
-pub(crate) fn kept_vote(opened: &Opened) -> Result<Option<Vote<u64>>> {
-    opened.log.vote().map(|bytes| postcard::from_bytes(&bytes)).transpose().map_err(unreadable)
+pub(crate) fn kept_vote(opened: &Opened) -> Result<Option<Vote>> {
+    stored_vote(&opened.log).map_err(unreadable)
 }
 
 /// Replaces this node's stored Raft vote. Durable on return.
@@ -94,7 +117,7 @@ pub(crate) fn kept_vote(opened: &Opened) -> Result<Option<Vote<u64>>> {
 /// # Errors
 ///
 /// [`Error::Meta`] when no mirror is writable.
-pub(crate) async fn keep_vote(opened: &Opened, vote: Vote<u64>) -> Result<()> {
+pub(crate) async fn keep_vote(opened: &Opened, vote: Vote) -> Result<()> {
     Ok(opened.log.save_vote(postcard::to_stdvec(&vote).map_err(unreadable)?.into()).await?)
 }
 
@@ -103,11 +126,8 @@ pub(crate) async fn keep_vote(opened: &Opened, vote: Vote<u64>) -> Result<()> {
 /// # Errors
 ///
 /// [`Error::Meta`] when no mirror is writable.
-pub(crate) async fn append_membership(
-    opened: &Opened,
-    vote: Vote<u64>,
-    membership: Membership<u64, BasicNode>,
-) -> Result<()> {
+pub(crate) async fn append_membership(opened: &Opened, vote: Vote, membership: Membership) -> Result<()> {
+    align_log(opened).await?;
     let index = opened.log.state().last.map_or(0, |id| id.index + 1);
     let id = meta_engine::LogId { term: vote.leader_id().term, node: vote.leader_id().node_id, index };
     let entry = Entry { log_id: entry::raft_log_id(id), payload: EntryPayload::Membership(membership) };

@@ -4,7 +4,7 @@
 //!    state machine.
 //! 2. An attempt had no effect if it was not sent, was refused before processing, or was never appended to a log.
 //! 3. An entry that a new leader overwrote may survive in a third log and be committed by a later leader (Ongaro's
-//!    thesis, §3.6.2). So openraft's `ForwardToLeader` proves nothing about an entry that was appended.
+//!    thesis, §3.6.2). The same holds for an entry that the leader has sent, but failed to write to its own log.
 //! 4. After an unknown outcome, the command may be applied at any time: before, between or after later attempts.
 //! 5. Only an idempotent command ([`Command::is_replayable`]) is then proposed again.
 //! 6. Two results of a later attempt are final: success, which the state records, and a refusal that no later state can
@@ -18,12 +18,13 @@ use env::{Bug, CoveragePoint};
 #[cfg(doc)]
 use meta::Command;
 use meta::{Outcome, Refusal};
-use openraft::Raft;
-use openraft::error::{ClientWriteError, RaftError};
+use openraft::errors::{ClientWriteError, RaftError};
 
-use super::entry::{Batch, Types};
+use super::entry::Batch;
+use super::types::Raft;
 
 /// The outcome of a batch that was proposed to the local Raft instance.
+#[derive(Clone)]
 pub(super) enum ProposalOutcome {
     /// The batch was committed, with these results in order.
     Committed(Vec<Outcome>),
@@ -36,13 +37,11 @@ pub(super) enum ProposalOutcome {
 }
 
 /// Proposes `batch` to the local Raft instance, and waits for the outcome.
-pub(super) async fn commit(raft: &Raft<Types>, batch: Batch) -> ProposalOutcome {
-    match raft.client_write(batch.clone()).await {
+pub(super) async fn commit(raft: &Raft, batch: Batch) -> ProposalOutcome {
+    match raft.client_write(batch).await {
         Ok(response) => ProposalOutcome::Committed(response.data.0),
-        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
-            if !batch.was_logged() {
-                return ProposalOutcome::Nothing;
-            }
+        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => ProposalOutcome::Nothing,
+        Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_))) => {
             CoveragePoint::EntryLost.note();
             if Bug::LostEntriesForgotten.is_injected() { ProposalOutcome::Nothing } else { ProposalOutcome::Unknown }
         }

@@ -9,18 +9,18 @@ use std::sync::Arc;
 use env::{Env, UnixMillis};
 use meta::{Command, Outcome, early, query};
 use meta_engine::MetaEngine;
-use openraft::Raft;
 
-use super::entry::{Batch, Types};
+use super::entry::Batch;
 use super::heartbeats::Heartbeats;
 use super::outcome::{self, ProposalOutcome};
+use super::types::{MetricsWatch, Raft};
 use crate::timekeeping::{CONFIRMED_FROM, ERROR_MILLIS, Timekeeper, Times};
 
 /// Proposes batches of commands to Raft while this node is the leader. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Proposer {
     pub(super) env: Env,
-    pub(super) raft: Raft<Types>,
+    pub(super) raft: Raft,
     pub(super) engine: Arc<MetaEngine>,
     pub(super) timekeeper: Arc<Timekeeper>,
     pub(super) heartbeats: Arc<Heartbeats>,
@@ -29,7 +29,7 @@ pub(super) struct Proposer {
 impl Proposer {
     /// Proposes `commands`, each paired with its encoding, as one Raft log entry.
     pub(super) async fn commit(&self, commands: Vec<(Command, Vec<u8>)>) -> ProposalOutcome {
-        if self.heartbeats.step_aside() {
+        if self.heartbeats.steps_aside.is_set() {
             return ProposalOutcome::Nothing;
         }
         let Times { confirmed, date } = self.times();
@@ -55,7 +55,7 @@ impl Proposer {
     /// Returns the current and the confirmed time. At feature level 1, a node uses only its own clock, because release
     /// 0.1 cannot report its clock.
     pub(super) fn times(&self) -> Times {
-        let metrics = self.raft.metrics();
+        let metrics = MetricsWatch::of(&self.raft);
         let is_only_voter = {
             let metrics = metrics.borrow();
             metrics.membership_config.voter_ids().eq([metrics.id])

@@ -1,14 +1,13 @@
 //! Log compaction: purges entries whose effects are durable in the trees.
 
 use meta_engine::Durable;
-use openraft::Raft;
-use openraft::error::Fatal;
+use openraft::errors::Fatal;
 use tokio::sync::watch;
 
-use super::entry::Types;
+use super::types::{Raft, Types};
 
 /// Purges the log after each flush of the engine, until the engine closes or Raft stops.
-pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft<Types>) {
+pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft) {
     loop {
         let now = *durable.borrow_and_update();
         if let Err(error) = purge(now, &raft).await {
@@ -21,7 +20,7 @@ pub(crate) async fn run(mut durable: watch::Receiver<Durable>, raft: Raft<Types>
     }
 }
 
-async fn purge(durable: Durable, raft: &Raft<Types>) -> Result<(), Fatal<u64>> {
+async fn purge(durable: Durable, raft: &Raft) -> Result<(), Fatal<Types>> {
     let Some(purgeable) = durable.purgeable else { return Ok(()) };
     // openraft purges only entries that a snapshot covers. Our snapshot is just a reference to the latest durable root.
     raft.trigger().snapshot().await?;

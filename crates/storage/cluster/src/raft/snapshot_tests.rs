@@ -4,19 +4,30 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use env::{Env, SeededEntropy, SimFiles};
+use futures_util::stream;
 use meta_engine::{MetaConfig, MetaEngine, Opened, PageRequest, PageSource, PagesFuture, SnapshotHeader};
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
-use openraft::{BasicNode, EntryPayload, Membership, RaftLogReader, RaftSnapshotBuilder};
+use openraft::{EntryPayload, RaftSnapshotBuilder};
+use placement::NodeId;
 
 use super::entry::{Entry, StateSnapshot, raft_log_id};
+use super::heartbeats::Heartbeats;
 use super::log_store::{LogStore, Recent};
+use super::offline;
 use super::state_machine::StateMachine;
+use super::types::{Membership, StoredMembership, Vote};
 
 /// A node's storage, as openraft sees it.
 struct Node {
     opened: Opened,
     machine: StateMachine,
     log: LogStore,
+}
+
+impl Node {
+    async fn apply<const N: usize>(&mut self, entries: [Entry; N]) {
+        self.machine.apply(stream::iter(entries.map(|entry| Ok((entry, None))))).await.unwrap();
+    }
 }
 
 async fn node(number: u64) -> Node {
@@ -26,12 +37,14 @@ async fn node(number: u64) -> Node {
     let config = MetaConfig { lineage_id: Some(7), ..MetaConfig::default() };
     let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
     let recent = Recent::default();
-    let log = LogStore::new(env.clone(), opened.log.clone(), recent.clone(), &opened.engine, Arc::default());
+    let heartbeats = Heartbeats::new(env.clock.clone());
+    let log =
+        LogStore::new(env.clone(), NodeId(number), opened.log.clone(), recent.clone(), &opened.engine, heartbeats);
     let machine = StateMachine::new(env, opened.engine.clone(), recent);
     Node { opened, machine, log }
 }
 
-fn entry(index: u64, payload: EntryPayload<super::entry::Types>) -> Entry {
+fn entry(index: u64, payload: EntryPayload<super::entry::Batch, Membership>) -> Entry {
     Entry { log_id: raft_log_id(meta_engine::LogId { term: 1, node: 1, index }), payload }
 }
 
@@ -53,9 +66,9 @@ fn sent(snapshot: &StateSnapshot) -> SnapshotHeader {
 #[tokio::test]
 async fn a_snapshot_is_received_installed_and_the_log_goes_on_behind_it() {
     let (mut leader, mut follower) = (node(1).await, node(2).await);
-    let members = Membership::new(vec![[1, 2].into()], None);
+    let members = Membership::new_with_defaults(vec![[1, 2].into()], []);
     let entries = [entry(1, EntryPayload::Membership(members)), entry(2, EntryPayload::Blank)];
-    leader.machine.apply(entries).await.unwrap();
+    leader.apply(entries).await;
     let built = leader.machine.build_snapshot().await.unwrap();
     let header = sent(&built.snapshot);
 
@@ -83,25 +96,29 @@ async fn a_snapshot_is_received_installed_and_the_log_goes_on_behind_it() {
 }
 
 #[tokio::test]
-async fn entries_whose_first_is_purged_are_not_sent_at_all() {
-    let mut node = node(1).await;
-    let entries = (0..8).map(|index| super::entry::encode(&entry(index, EntryPayload::Blank)).unwrap());
-    node.opened.log.append(entries.collect(), Box::new(|durable| durable.unwrap())).await.unwrap();
-    node.opened.log.purge(meta_engine::LogId { term: 1, node: 1, index: 4 }).await.unwrap();
-    for (start, expected) in [(5, vec![5, 6, 7]), (6, vec![6, 7]), (4, vec![]), (0, vec![]), (8, vec![])] {
-        let sent = node.log.limited_get_log_entries(start, 9).await.unwrap();
-        assert_eq!(sent.iter().map(|entry| entry.log_id.index).collect::<Vec<_>>(), expected, "from {start}");
+async fn a_log_that_is_older_than_the_trees_continues_after_them() {
+    let members = |voter| Membership::new_with_defaults(vec![[voter].into()], []);
+    let applied = meta_engine::LogId { term: 2, node: 2, index: 5 };
+    for logged_count in [3, 6, 9] {
+        let mut node = node(1).await;
+        let logged = |index| super::entry::encode(&entry(index, EntryPayload::Membership(members(1)))).unwrap();
+        node.opened.log.append((0..logged_count).map(logged).collect(), Box::new(drop)).await.unwrap();
+        node.apply([Entry { log_id: raft_log_id(applied), payload: EntryPayload::Membership(members(2)) }]).await;
+        assert_eq!(offline::effective_membership(&node.opened).unwrap(), members(2));
+        offline::append_membership(&node.opened, Vote::new(3, 1), members(3)).await.unwrap();
+        let state = node.opened.log.state();
+        assert_eq!((state.purged, state.last.map(|id| id.index)), (Some(applied), Some(6)));
+        node.opened.engine.close().await;
     }
-    node.opened.engine.close().await;
 }
 
 #[tokio::test]
 async fn a_snapshot_that_was_not_fetched_is_refused() {
     let (mut leader, mut follower) = (node(1).await, node(2).await);
-    leader.machine.apply([entry(1, EntryPayload::Blank)]).await.unwrap();
+    leader.apply([entry(1, EntryPayload::Blank)]).await;
     let built = leader.machine.build_snapshot().await.unwrap();
     assert!(follower.machine.install_snapshot(&built.meta, built.snapshot).await.is_err());
-    let before: openraft::StoredMembership<u64, BasicNode> = Default::default();
+    let before = StoredMembership::default();
     assert_eq!(follower.machine.applied_state().await.unwrap(), (None, before));
     for opened in [leader.opened, follower.opened] {
         opened.engine.close().await;

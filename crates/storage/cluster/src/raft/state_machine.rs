@@ -1,22 +1,20 @@
 //! Implements openraft's state machine on the metadata engine.
 
+use std::io;
 use std::sync::Arc;
 
 use env::{Bug, Env};
+use futures_util::{Stream, TryStreamExt};
 use meta::Command;
 use meta_engine::{Committed, MetaEngine, PageSource, SnapshotHeader};
-use openraft::storage::RaftStateMachine;
-use openraft::{
-    AnyError, BasicNode, EntryPayload, ErrorSubject, ErrorVerb, LogId, OptionalSend, RaftSnapshotBuilder, Snapshot,
-    SnapshotMeta, StorageError, StorageIOError, StoredMembership,
-};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tokio::sync::watch;
 
 use super::backlog::Backlog;
-use super::entry::{self, BatchOutcomes, Entry, StateSnapshot, Types};
-use super::log_store::{Recent, failure, invalid};
-
-type StorageResult<T> = Result<T, StorageError<u64>>;
+use super::entry::{self, BatchOutcomes, Entry, StateSnapshot};
+use super::log_store::{Recent, failure};
+use super::types::{LogId, Snapshot, SnapshotMeta, StoredMembership, Types};
 
 /// The metadata engine behind openraft's state machine interface. Clones share their state.
 #[derive(Clone)]
@@ -52,12 +50,12 @@ impl StateMachine {
         self.progress.documents.subscribe()
     }
 
-    fn membership(&self) -> StorageResult<StoredMembership<u64, BasicNode>> {
+    fn membership(&self) -> io::Result<StoredMembership> {
         let Some(bytes) = self.engine.membership() else { return Ok(StoredMembership::default()) };
-        entry::decode_membership(&bytes).map_err(|error| invalid(ErrorSubject::StateMachine, ErrorVerb::Read, &error))
+        entry::decode_membership(&bytes).map_err(io::Error::other)
     }
 
-    async fn apply_entry(&self, entry: Entry, backlog: Backlog) -> StorageResult<BatchOutcomes> {
+    async fn apply_entry(&self, entry: Entry, backlog: Backlog) -> io::Result<BatchOutcomes> {
         let id = entry::log_id(&entry.log_id);
         match entry.payload {
             EntryPayload::Blank => {
@@ -66,8 +64,7 @@ impl StateMachine {
             }
             EntryPayload::Membership(membership) => {
                 let stored = StoredMembership::new(Some(entry.log_id), membership);
-                let fail = |error| invalid(ErrorSubject::Apply(entry.log_id), ErrorVerb::Write, &error);
-                self.engine.apply_membership(id, entry::encode_membership(&stored).map_err(fail)?);
+                self.engine.apply_membership(id, entry::encode_membership(&stored).map_err(io::Error::other)?);
                 Ok(BatchOutcomes(Vec::new()))
             }
             EntryPayload::Normal(batch) => {
@@ -80,8 +77,7 @@ impl StateMachine {
                 let committed = Committed { stamp, commands: content };
                 let applied = move || engine.apply_committed(id, &committed, &|index| backlog.first_from(index));
                 let outcomes = self.env.blocking(applied).await;
-                let outcomes =
-                    outcomes.map_err(|error| failure(ErrorSubject::Apply(entry.log_id), ErrorVerb::Write, error))?;
+                let outcomes = outcomes.map_err(failure)?;
                 if batch.content().commands.iter().any(Command::sets_document) {
                     self.progress.documents.send_modify(|count| *count += 1);
                 }
@@ -91,11 +87,11 @@ impl StateMachine {
     }
 
     /// Returns the latest durable state as a snapshot. Nothing has to be built, because the engine flushes by itself.
-    async fn snapshot(&self) -> StorageResult<Option<Snapshot<Types>>> {
+    async fn snapshot(&self) -> io::Result<Option<Snapshot>> {
         let header = self.engine.snapshot().await;
-        let header = header.map_err(|error| failure(ErrorSubject::StateMachine, ErrorVerb::Read, error))?;
+        let header = header.map_err(failure)?;
         let Some(header) = header else { return Ok(None) };
-        Ok(Some(Snapshot { meta: meta_of(&header)?, snapshot: Box::new(StateSnapshot::Header(header)) }))
+        Ok(Some(Snapshot { meta: meta_of(&header)?, snapshot: StateSnapshot::Header(header) }))
     }
 
     /// Fetches the missing pages of another node's snapshot from `source`, and returns a snapshot that can be
@@ -107,79 +103,60 @@ impl StateMachine {
     /// # Errors
     ///
     /// As [`MetaEngine::fetch_snapshot`].
-    pub(crate) async fn receive(
-        &self,
-        header: &SnapshotHeader,
-        source: &dyn PageSource,
-    ) -> meta::Result<Snapshot<Types>> {
+    pub(crate) async fn receive(&self, header: &SnapshotHeader, source: &dyn PageSource) -> meta::Result<Snapshot> {
         let unreadable = |_| meta::Error::Inconsistent("a snapshot has an unreadable membership");
         let meta = meta_of(header).map_err(unreadable)?;
         let fetched = self.engine.fetch_snapshot(header, source).await?;
-        Ok(Snapshot { meta, snapshot: Box::new(StateSnapshot::Fetched(fetched)) })
+        Ok(Snapshot { meta, snapshot: StateSnapshot::Fetched(fetched) })
     }
 }
 
 /// Returns openraft's metadata for a snapshot.
-fn meta_of(header: &SnapshotHeader) -> StorageResult<SnapshotMeta<u64, BasicNode>> {
+fn meta_of(header: &SnapshotHeader) -> io::Result<SnapshotMeta> {
     let applied = header.applied();
     let membership = header.membership().map(entry::decode_membership).transpose();
-    let membership = membership.map_err(|error| invalid(ErrorSubject::StateMachine, ErrorVerb::Read, &error))?;
-    Ok(SnapshotMeta {
-        last_log_id: Some(entry::raft_log_id(applied)),
-        last_membership: membership.unwrap_or_default(),
-        snapshot_id: format!("{}-{}", applied.term, applied.index),
-    })
+    let membership = membership.map_err(io::Error::other)?;
+    Ok(SnapshotMeta { last_log_id: Some(entry::raft_log_id(applied)), last_membership: membership.unwrap_or_default() })
 }
 
 impl RaftStateMachine<Types> for StateMachine {
+    type SnapshotData = StateSnapshot;
     type SnapshotBuilder = Self;
 
-    async fn applied_state(&mut self) -> StorageResult<(Option<LogId<u64>>, StoredMembership<u64, BasicNode>)> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         let membership = self.membership()?;
         Ok((self.engine.applied().map(entry::raft_log_id), membership))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<BatchOutcomes>>
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        // The log entries are collected first, because the iterator of a generic caller may not be held across an
-        // await.
-        let entries: Vec<Entry> = entries.into_iter().collect();
-        let mut responses = Vec::with_capacity(entries.len());
+        let (entries, responders): (Vec<Entry>, Vec<_>) = entries.try_collect().await?;
         let backlog = Backlog::new(&entries, self.recent.clone());
-        for entry in entries {
+        for (entry, responder) in entries.into_iter().zip(responders) {
             let index = entry.log_id.index;
-            responses.push(self.apply_entry(entry, backlog.clone()).await?);
+            let outcomes = self.apply_entry(entry, backlog.clone()).await?;
             self.recent.release(index);
             self.progress.applied.send_replace(index);
+            if let Some(responder) = responder {
+                responder.send(outcomes);
+            }
         }
-        Ok(responses)
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<StateSnapshot>> {
-        let error = AnyError::error("chunked snapshot transfer is not supported");
-        Err(StorageIOError::new(ErrorSubject::Snapshot(None), ErrorVerb::Write, error).into())
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta<u64, BasicNode>,
-        snapshot: Box<StateSnapshot>,
-    ) -> StorageResult<()> {
-        let subject = || ErrorSubject::Snapshot(Some(meta.signature()));
-        let StateSnapshot::Fetched(fetched) = *snapshot else {
-            let error = AnyError::error("cannot install a snapshot that was not fetched");
-            return Err(StorageIOError::new(subject(), ErrorVerb::Write, error).into());
+    async fn install_snapshot(&mut self, _: &SnapshotMeta, snapshot: StateSnapshot) -> io::Result<()> {
+        let StateSnapshot::Fetched(fetched) = snapshot else {
+            return Err(io::Error::other("cannot install a snapshot that was not fetched"));
         };
         let index = fetched.header().applied().index;
         let installed = self.engine.install_snapshot(fetched).await;
-        installed.map_err(|error| failure(subject(), ErrorVerb::Write, error))?;
+        installed.map_err(failure)?;
         self.recent.release(index);
         // The log entries that the installed snapshot replaces may have changed anything, so all watchers are notified.
         self.progress.applied.send_replace(index);
@@ -187,21 +164,19 @@ impl RaftStateMachine<Types> for StateMachine {
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Types>>> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         self.snapshot().await
     }
 }
 
 impl RaftSnapshotBuilder<Types> for StateMachine {
-    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Types>> {
+    type SnapshotData = StateSnapshot;
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         if let Some(snapshot) = self.snapshot().await? {
             return Ok(snapshot);
         }
-        self.engine.flush().await.map_err(|error| failure(ErrorSubject::StateMachine, ErrorVerb::Write, error))?;
-        let none = || {
-            let error = AnyError::error("a flush left no durable root");
-            StorageIOError::new(ErrorSubject::StateMachine, ErrorVerb::Read, error)
-        };
-        Ok(self.snapshot().await?.ok_or_else(none)?)
+        self.engine.flush().await.map_err(failure)?;
+        self.snapshot().await?.ok_or_else(|| io::Error::other("a flush left no durable root"))
     }
 }

@@ -8,13 +8,12 @@ use bytes::Bytes;
 use env::CoveragePoint;
 use meta_engine::{MetaEngine, PageRequest, PageSource, PagesFuture, SnapshotHeader};
 use openraft::raft::SnapshotResponse;
-use openraft::{Raft, Vote};
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 
-use super::entry::Types;
 use super::state_machine::StateMachine;
+use super::types::{Raft, Types, Vote};
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
 /// Timeout for fetching one batch of pages of a metadata snapshot.
@@ -23,13 +22,13 @@ const PAGES_DEADLINE: Duration = Duration::from_secs(20);
 /// The announcement of a metadata snapshot by the leader with `vote`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Transfer {
-    pub(super) vote: Vote<u64>,
+    pub(super) vote: Vote,
     pub(super) header: SnapshotHeader,
 }
 
 /// Fetches metadata snapshots from the leader, and serves the pages of this node's own snapshots.
 pub(crate) struct TransferHandler {
-    pub(super) raft: Raft<Types>,
+    pub(super) raft: Raft,
     pub(super) engine: Arc<MetaEngine>,
     pub(super) state_machine: StateMachine,
     pub(super) peers: Arc<Peers>,
@@ -49,7 +48,7 @@ impl TransferHandler {
 
     /// Fetches and installs the announced metadata snapshot, and returns Raft's response. Returns `None` if either step
     /// fails.
-    async fn take_over(&self, from: NodeId, transfer: Transfer) -> Option<SnapshotResponse<u64>> {
+    async fn take_over(&self, from: NodeId, transfer: Transfer) -> Option<SnapshotResponse<Types>> {
         let _turn = self.fetching.lock().await;
         let source = Source { node: from, peers: self.peers.clone() };
         let snapshot = match self.state_machine.receive(&transfer.header, &source).await {

@@ -10,7 +10,7 @@ use env::{Buffer, Buffers};
 
 /// RPC messages in this size range, mostly shards, use a pooled buffer, because fresh memory costs page faults. Larger
 /// messages get memory as their data arrives, not for the size that the sender declares.
-const POOLED_SIZES: RangeInclusive<usize> = 64 << 10..=2 << 20;
+const POOLED_SIZES: RangeInclusive<usize> = 64 << 10..=5 << 20;
 
 /// The buffer for a partly received RPC message.
 pub(super) enum Assembly {

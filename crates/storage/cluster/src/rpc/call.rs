@@ -29,6 +29,12 @@ pub(crate) enum Method {
     Introduce,
     /// Raft's AppendEntries.
     RaftAppend,
+    /// As [`Method::RaftAppend`], while the preceding call is in flight. Used from feature level 8 on.
+    RaftAppendNext,
+    /// Pre-vote and leadership transfer. Used from feature level 8 on.
+    RaftElection,
+    /// Asks whether the node has voted for a later leader. Used from feature level 8 on.
+    RaftConfirm,
     /// Raft's RequestVote.
     RaftVote,
     /// Raft's InstallSnapshot. The pages are fetched with [`Method::Pages`].
@@ -39,6 +45,8 @@ pub(crate) enum Method {
     Propose,
     /// Requests the log index that a linearizable read must see.
     ReadIndex,
+    /// As [`Method::ReadIndex`], with the caller's vote and the leader's commit index. Used from feature level 8 on.
+    ReadPosition,
     /// Requests the header of the latest metadata snapshot. The pages are fetched with [`Method::Pages`].
     Offer,
     /// Fetches pages of the metadata's trees.
@@ -67,6 +75,8 @@ pub(crate) enum Method {
     ShardLookup,
     /// Deletes the shards of some writes. See [`Method::ShardAppend`].
     ShardDelete,
+    /// Returns the positions of shards on a disk. Used from feature level 8 on.
+    ShardPositions,
     /// Runs a speed test of a disk or a link. Not supported by release 0.1.
     Measure,
     /// Prepares or finishes a rotation of the root secret. Not supported by releases up to 0.6.1.
@@ -100,15 +110,19 @@ pub(crate) enum Method {
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 35] = [
+    pub(crate) const ALL: [Self; 40] = [
         Self::Join,
         Self::Introduce,
         Self::RaftAppend,
+        Self::RaftAppendNext,
+        Self::RaftElection,
+        Self::RaftConfirm,
         Self::RaftVote,
         Self::RaftSnapshot,
         Self::Position,
         Self::Propose,
         Self::ReadIndex,
+        Self::ReadPosition,
         Self::Offer,
         Self::Pages,
         Self::Gossip,
@@ -123,6 +137,7 @@ impl Method {
         Self::ShardRead,
         Self::ShardLookup,
         Self::ShardDelete,
+        Self::ShardPositions,
         Self::Measure,
         Self::RootSecret,
         Self::Layouts,
@@ -144,11 +159,15 @@ impl Method {
             Self::Join => "join",
             Self::Introduce => "introduce",
             Self::RaftAppend => "raft/append",
+            Self::RaftAppendNext => "raft/append-next",
+            Self::RaftElection => "raft/election",
+            Self::RaftConfirm => "raft/confirm",
             Self::RaftVote => "raft/vote",
             Self::RaftSnapshot => "raft/snapshot",
             Self::Position => "raft/position",
             Self::Propose => "meta/propose",
             Self::ReadIndex => "meta/read-index",
+            Self::ReadPosition => "meta/read-position",
             Self::Offer => "meta/offer",
             Self::Pages => "meta/pages",
             Self::Gossip => "node/gossip",
@@ -163,6 +182,7 @@ impl Method {
             Self::ShardRead => "shard/read",
             Self::ShardLookup => "shard/lookup",
             Self::ShardDelete => "shard/delete",
+            Self::ShardPositions => "shard/positions",
             Self::Measure => "node/measure",
             Self::RootSecret => "node/root-secret",
             Self::Layouts => "node/layouts",
@@ -198,6 +218,11 @@ impl Method {
         Some((level.parse().ok()?, method))
     }
 
+    /// Returns whether the callee often responds at once, so that the fastest calls take one round trip.
+    pub(super) fn measures_round_trip(self) -> bool {
+        self.class() == Class::Control || matches!(self, Self::RaftAppend | Self::RaftConfirm | Self::ReadPosition)
+    }
+
     /// Returns the method's traffic class.
     pub(crate) fn class(self) -> Class {
         match self {
@@ -205,12 +230,14 @@ impl Method {
             Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata | Self::MetadataDisks => {
                 Class::Control
             }
+            Self::RaftElection => Class::Control,
+            Self::RaftAppendNext | Self::RaftConfirm | Self::ReadPosition => Class::Metadata,
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms | Self::SlowDisks | Self::Space => Class::Metadata,
             Self::Work | Self::RootSecret | Self::MasterKey | Self::Layouts | Self::Activity | Self::Demands => {
                 Class::Metadata
             }
-            Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 => Class::Bulk,
+            Self::Measure | Self::ShardAppendXxh3 | Self::ShardReadXxh3 | Self::ShardPositions => Class::Bulk,
             Self::Offer | Self::Pages | Self::ShardAppend | Self::ShardRead | Self::ShardLookup | Self::ShardDelete => {
                 Class::Bulk
             }

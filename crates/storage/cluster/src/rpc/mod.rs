@@ -19,6 +19,7 @@ mod dialer;
 mod dispatcher;
 mod levels;
 mod peers;
+mod recent_minimum;
 mod resolver;
 mod server;
 #[cfg(test)]
@@ -30,5 +31,6 @@ mod wire;
 pub(crate) use call::{Call, CallError, Handler, HandlerFuture, Method, Response, Transfer};
 pub(crate) use levels::FeatureLevels;
 pub(crate) use peers::{DoorFault, Peers, call_stranger};
+pub(crate) use recent_minimum::RecentMinimum;
 pub(crate) use server::Server;
 pub(crate) use tls::Tls;

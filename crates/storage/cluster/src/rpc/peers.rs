@@ -19,6 +19,7 @@ use super::call::{Call, CallError, Class, Method, Response, Transfer};
 use super::channel::{self, ChannelPool};
 use super::dialer::{Addresses, CONNECT_DEADLINE, Dialer};
 use super::levels::{self, FeatureLevels};
+use super::recent_minimum::RecentMinimum;
 use super::tls::{Protocol, Tls, connect_as_stranger, is_of_another_cluster};
 use super::wire::{self, Pieces};
 
@@ -42,6 +43,7 @@ pub(crate) struct Peers {
     replaced: Mutex<Vec<(Weak<Pool>, Duration)>>,
     /// See [`Peers::see_out`].
     stragglers: Arc<Semaphore>,
+    round_trips: Mutex<BTreeMap<NodeId, RecentMinimum>>,
 }
 
 /// The connections to one node for one class of calls.
@@ -91,6 +93,7 @@ impl Peers {
             dialer,
             pools: Mutex::default(),
             replaced: Mutex::default(),
+            round_trips: Mutex::default(),
             stragglers: Arc::new(Semaphore::new(STRAGGLERS_MAX)),
         }
     }
@@ -131,6 +134,7 @@ impl Peers {
     /// Replaces the peer addresses that come from the list of nodes in the metadata.
     pub(crate) fn set_addresses(&self, addresses: Addresses) {
         self.pools.lock().retain(|(node, _), _| addresses.contains_key(node));
+        self.round_trips.lock().retain(|node, _| addresses.contains_key(node));
         for (node, address) in self.dialer.addresses.load().iter() {
             if addresses.get(node) != Some(address) {
                 self.channels.forget(*node);
@@ -158,6 +162,16 @@ impl Peers {
     /// Returns whether a call of any class to `node` has succeeded after the monotonic `time`.
     pub(crate) fn has_responded_since(&self, node: NodeId, time: Duration) -> bool {
         self.pools.lock().iter().any(|((peer, _), pool)| *peer == node && Some(time) < *pool.responded_at.lock())
+    }
+
+    /// Returns the round trip to `node`, unless the node has not responded recently.
+    pub(crate) fn round_trip(&self, node: NodeId) -> Option<Duration> {
+        self.round_trips.lock().get(&node)?.get(self.env.clock.monotonic())
+    }
+
+    /// Returns the timeout of a call for which `node` may take `work`. It adds the round trips of a new connection.
+    pub(crate) fn timeout(&self, node: NodeId, work: Duration) -> Duration {
+        work + 4 * self.round_trip(node).unwrap_or_default()
     }
 
     /// Returns whether any peer reports that this node was removed from the cluster. Removal is permanent.
@@ -244,6 +258,7 @@ impl Peers {
                 self.connect(node, address).await.inspect_err(|_| self.channels.forget(node)).map_err(unreachable)?
             }
         };
+        let sent_at = call.method.measures_round_trip().then(|| self.env.clock.monotonic());
         let (request, sending) = wire::request(&connection.address, &self.levels, call);
         progress.sent = true;
         let broken = |reason: String| CallError::Broken { node, reason };
@@ -262,6 +277,9 @@ impl Peers {
         wire::check_status(&self.levels, node, response.status(), highest)?;
         let reply = wire::read_response(&self.env, response).await.map_err(broken)?;
         connection.used_at = self.env.clock.monotonic();
+        if let Some(sent_at) = sent_at {
+            self.round_trips.lock().entry(node).or_default().note(sent_at, connection.used_at);
+        }
         pool.keep(connection);
         Ok(reply)
     }

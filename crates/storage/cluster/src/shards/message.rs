@@ -76,7 +76,8 @@ impl ReadChecksum {
     }
 }
 
-/// Looks up shards. The response is `Result<Vec<Option<Entry>>, ShardError>`, in the same order.
+/// Looks up shards. The response is `Result<Vec<Option<Entry>>, ShardError>`, in the same order. A call for
+/// their positions gets `u64` instead of `Entry`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lookup {
     pub(crate) disk: DiskId,
@@ -173,6 +174,7 @@ mod tests {
         samples.add_postcard(1, "delete", &Delete { disk: DiskId(9), writes: vec![1 << 100] });
         let entry = ShardEntry { size: 300, group: 301, intent_epoch: 302, damaged: true };
         samples.add_postcard(1, "found", &Outcome::Ok(vec![Some(Entry::from(entry)), None]));
+        samples.add_postcard(8, "positions", &Outcome::Ok(vec![Some(300_u64), None]));
         samples.add_postcard(1, "done", &Outcome::Ok(()));
         samples.add_postcard(1, "read-or-deleted", &Outcome::Ok(300_u64));
         let errors = golden::variants!(ShardError {

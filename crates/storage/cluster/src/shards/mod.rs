@@ -12,9 +12,11 @@ mod budget;
 mod message;
 mod remote;
 mod serve;
+mod served;
 #[cfg(test)]
 mod tests;
 
 pub use remote::RemoteDisk;
 pub(crate) use remote::RemoteDisks;
 pub(crate) use serve::ShardService;
+pub use served::ServedShards;

@@ -134,17 +134,26 @@ impl RemoteDisk {
 
     /// See [`DiskHandle::lookup`].
     pub(crate) async fn lookup(&self, shards: &[ShardIdentity]) -> Result<Vec<Option<ShardEntry>>, ShardError> {
+        let entries: Vec<Option<Entry>> = self.query_index(Method::ShardLookup, shards).await?;
+        Ok(entries.into_iter().map(|entry| entry.map(ShardEntry::from)).collect())
+    }
+
+    /// Calls `method`, which takes a [`Lookup`] and returns one value for each shard.
+    pub(crate) async fn query_index<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        shards: &[ShardIdentity],
+    ) -> Result<Vec<T>, ShardError> {
         let mut entries = Vec::with_capacity(shards.len());
         for shards in shards.chunks(LOOKUP_MAX) {
             let names = shards.iter().map(|shard| (*shard).into()).collect();
             let head = Lookup { disk: self.disk, shards: names };
-            let response =
-                self.link.call_again(Call::new(Method::ShardLookup, &head, DEADLINE), self.admission).await?;
-            let found: Vec<Option<Entry>> = self.link.outcome(&response)?;
+            let response = self.link.call_again(Call::new(method, &head, DEADLINE), self.admission).await?;
+            let found: Vec<T> = self.link.outcome(&response)?;
             if found.len() != shards.len() {
                 return Err(self.link.unavailable("the response does not match the request"));
             }
-            entries.extend(found.into_iter().map(|entry| entry.map(ShardEntry::from)));
+            entries.extend(found);
         }
         Ok(entries)
     }

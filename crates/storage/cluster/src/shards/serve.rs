@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,6 +19,7 @@ use super::message::{
     Append, DELETE_MAX, Delete, Entry, LOOKUP_MAX, Lookup, Outcome, Read, ReadChecksum, encode_checksums,
     payload_offset,
 };
+use super::served::ServedShards;
 use crate::disks::handle::{self, Destination, ShardError};
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 use crate::topology::{Publisher, Topology};
@@ -39,6 +41,7 @@ const READ_SIZE_MAX: u64 = 64 << 20;
 pub(crate) struct ShardService {
     env: Env,
     publisher: Arc<Publisher>,
+    served: Arc<ServedShards>,
     gates: Mutex<BTreeMap<DiskId, Arc<Semaphore>>>,
 }
 
@@ -47,21 +50,23 @@ type Handled = Option<Response>;
 
 impl ShardService {
     /// The RPC methods that the shard service handles.
-    pub(crate) const METHODS: [Method; 6] = [
+    pub(crate) const METHODS: [Method; 7] = [
         Method::ShardAppend,
         Method::ShardAppendXxh3,
         Method::ShardRead,
         Method::ShardReadXxh3,
         Method::ShardLookup,
+        Method::ShardPositions,
         Method::ShardDelete,
     ];
 
     /// Creates the shard service for the local disks in the topology of `publisher`.
-    pub(crate) fn new(env: Env, publisher: Arc<Publisher>) -> Self {
-        Self { env, publisher, gates: Mutex::default() }
+    pub(crate) fn new(env: Env, publisher: Arc<Publisher>, served: Arc<ServedShards>) -> Self {
+        Self { env, publisher, served, gates: Mutex::default() }
     }
 
     async fn append(&self, hash: BlockHash, head: Append, mut body: Bytes) -> Handled {
+        self.served.appends.fetch_add(1, Ordering::Relaxed);
         let payload = body.split_off(payload_offset(body.len())?);
         let work = async {
             let (disk, _turn) = self.enter(head.disk).await?;
@@ -75,6 +80,7 @@ impl ShardService {
     }
 
     async fn read(&self, checksum: ReadChecksum, head: Read) -> Handled {
+        self.served.reads.fetch_add(1, Ordering::Relaxed);
         let size = head.end.checked_sub(head.start).filter(|size| *size <= READ_SIZE_MAX);
         size?;
         let work = async {
@@ -96,6 +102,18 @@ impl ShardService {
             let (disk, _turn) = self.enter(head.disk).await?;
             let entries = disk.lookup_all(&shards).await?;
             Ok::<_, ShardError>(entries.into_iter().map(|entry| entry.map(Entry::from)).collect::<Vec<_>>())
+        };
+        Some(reply_with(work.await))
+    }
+
+    async fn positions(&self, head: Lookup) -> Handled {
+        if LOOKUP_MAX < head.shards.len() {
+            return None;
+        }
+        let work = async {
+            let shards: Vec<ShardIdentity> = head.shards.into_iter().map(Into::into).collect();
+            let (disk, _turn) = self.enter(head.disk).await?;
+            Ok::<_, ShardError>(disk.positions(&shards).await?)
         };
         Some(reply_with(work.await))
     }
@@ -157,6 +175,7 @@ impl ShardService {
             Method::ShardRead => self.read(ReadChecksum::Crc, call.parse()?).await,
             Method::ShardReadXxh3 => self.read(ReadChecksum::Xxh3, call.parse()?).await,
             Method::ShardLookup => self.lookup(call.parse()?).await,
+            Method::ShardPositions => self.positions(call.parse()?).await,
             Method::ShardDelete => self.delete(call.parse()?).await,
             _ => None,
         }

@@ -55,7 +55,10 @@ impl Pair {
 
         let door = Door::open(env.clone());
         let listening = Listening::start(&door, OWNER).await;
-        listening.server.register(&ShardService::METHODS, Arc::new(ShardService::new(env.clone(), publisher.clone())));
+        listening.server.register(
+            &ShardService::METHODS,
+            Arc::new(ShardService::new(env.clone(), publisher.clone(), Arc::default())),
+        );
         let peers = door.peers(NodeId(1), &[(OWNER, &listening.address)]);
         let handle = RemoteDisks::new(env, peers.clone()).handle(OWNER, DISK);
         Self { disk, handle, peers, publisher, files, listening }
@@ -105,6 +108,8 @@ async fn shards_are_stored_read_looked_up_and_deleted_as_on_a_local_disk() {
     assert_eq!(pair.handle.read(&identity(2), 0..2).await, Err(ShardError::Corrupt), "more than there is");
     assert_eq!(pair.handle.delete_writes(&[2, 5, 99]).await, Ok(2));
     assert_eq!(pair.handle.delete_writes(&[2, 5]).await, Ok(0));
+    let positions = pair.handle.positions(&[2, 3, 4].map(identity)).await.unwrap();
+    assert!(matches!(positions[..], [None, Some(first), Some(second)] if first < second), "{positions:?}");
     assert_eq!(pair.handle.read(&identity(5), 0..1).await, Err(ShardError::NotFound));
     pair.files.flip_bits(Path::new("/disk/extents"), 2_000, 5);
     assert_eq!(pair.handle.read(&identity(4), 0..BLOCK_SIZE as u64).await, Err(ShardError::Corrupt));
@@ -172,6 +177,7 @@ async fn what_arrives_damaged_or_makes_no_sense_is_refused_and_stored_nowhere() 
         Call::new(Method::ShardRead, &Read { disk: DISK, shard: name, start: 2, end: 1 }, DEADLINE),
         Call::new(Method::ShardRead, &Read { disk: DISK, shard: name, start: 0, end: u64::MAX }, DEADLINE),
         Call::new(Method::ShardLookup, &Lookup { disk: DISK, shards: vec![name; 5000] }, DEADLINE),
+        Call::new(Method::ShardPositions, &Lookup { disk: DISK, shards: vec![name; 5000] }, DEADLINE),
         Call::new(Method::ShardDelete, &"nonsense", DEADLINE),
     ] {
         let method = call.method;

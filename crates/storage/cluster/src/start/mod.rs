@@ -269,6 +269,7 @@ impl Parts {
             disk_hook: Arc::default(),
             node_queries: Default::default(),
             compactions: Default::default(),
+            served_shards: Arc::default(),
             speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
             availability_tracker: AvailabilityTracker::default(),

@@ -95,7 +95,7 @@ impl Parts {
         tasks.draining_service("controller", |job, _| controller.run(job, stopping()));
         tasks.draining_service("topology", |job, _| follower.run(job, stopping()));
         if let Some(server) = self.links.server() {
-            let shards = ShardService::new(self.env.clone(), cluster.publisher.clone());
+            let shards = ShardService::new(self.env.clone(), cluster.publisher.clone(), cluster.served_shards.clone());
             server.register(&ShardService::METHODS, Arc::new(shards));
             server.register(&[Method::Gossip], Arc::new(gossip));
             server.register(&[Method::OldestReader], cluster.read_watermarks.clone());

@@ -9,13 +9,13 @@ use std::time::Duration;
 use env::Env;
 use futures_util::future::join_all;
 use meta_engine::Opened;
-use openraft::Vote;
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::epoch::Floor;
 use crate::error::Result;
 use crate::links::Links;
+use crate::raft::Vote;
 use crate::raft::offline::{effective_membership, keep_vote, kept_vote};
 use crate::rpc::{Call, CallError, Handler, HandlerFuture, Method, Response};
 
@@ -61,7 +61,7 @@ impl Position {
 /// Returns the floor of `node` from the positions of all voters, including its own.
 pub(super) fn floor_of<'a>(node: NodeId, positions: impl IntoIterator<Item = &'a Position>) -> Floor {
     let floor = positions.into_iter().map(|position| position.floor).fold(Floor::default(), Floor::and);
-    // A leader resumes its term at a start. With a shorter log, it would give the same IDs to other entries.
+    // A leader of release 0.7 resumes its term at a start. With a shorter log, it would reuse the IDs of entries.
     let (term, leader) = floor.vote;
     Floor { vote: if leader == node.0 { (term + 1, 0) } else { floor.vote }, ..floor }
 }

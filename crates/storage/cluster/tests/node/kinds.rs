@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use cluster::{Cluster, Error};
+use disk::Tuning;
 use meta::level::{CLASSES, HIGHEST};
 
 use crate::machines::{Machines, wait_until};
@@ -42,6 +43,18 @@ async fn a_kind_is_detected_once_and_a_label_outlasts_restarts_and_replacements(
     let node = world.later().open(3).await;
     assert_ne!(disk_at(&node.topology(), 2).to_string(), second);
     assert_eq!([2, 4].map(|number| kind(&node, number)), [Some("nvme".into()), Some("archive".into())]);
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_label_changes_the_tuning_of_a_running_disk() {
+    let world = World::new(90);
+    world.files.set_rotational(&path(1));
+    let node = world.open(1).await;
+    let disk = node.topology().local_disks().next().unwrap().clone();
+    assert_eq!(disk.tuning(), Tuning::HardDisk);
+    node.label_disk(&disk_at(&node.topology(), 1).to_string(), "ssd").await.unwrap();
+    world.wait_for(&node, |_| disk.tuning() == Tuning::Concurrent).await;
     node.close().await.unwrap();
 }
 

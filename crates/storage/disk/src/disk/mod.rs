@@ -8,26 +8,30 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use env::{Env, Work, Worker};
+use env::{Env, Worker};
 use erasure::{FramedShard, ShardIdentity};
+use jobs::Reporter;
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::batch::{Allowance, Job, Task};
+use crate::checkpointer::Checkpointer;
 use crate::commit::Writer;
 use crate::compact::Compactor;
-use crate::config::{DiskConfig, Sizes};
+use crate::config::{DiskConfig, Sizes, Tuning};
 use crate::device::Device;
 use crate::direct_io;
 use crate::health::{Counters, Health};
-use crate::index::{Entry, Limits, RunDirectory};
+use crate::index::{Entry, Limits, Position, RunDirectory};
 use crate::maintenance::{Maintainer, MaintenanceTask, Wakeup};
 use crate::queue::{Queue, QueueLimit};
 use crate::read::readable;
+use crate::readers::Readers;
 use crate::record::{Layout, PAYLOAD_SIZE_MAX};
 use crate::recover::recover;
 use crate::report::{DiskState, InventoryEntry, Recovery, ScrubCursor, ScrubStep, ShardEntry, Stats, Usage};
-use crate::scrub::scrub;
+use crate::schedule::Request;
+use crate::scrub::{contain, scrub};
 use crate::superblock::{self, DiskIdentity, Superblock};
 use crate::{Error, Result};
 
@@ -61,7 +65,6 @@ pub struct Disk {
     device: Arc<Device>,
     writes: Arc<Queue<Job>>,
     write_limit: QueueLimit,
-    reads: Arc<Queue<Work>>,
     read_limit: QueueLimit,
     maintenance: Arc<Queue<MaintenanceTask>>,
     wakeup: Wakeup,
@@ -122,12 +125,13 @@ impl Disk {
             disk_id,
         };
         let limits = Limits { bytes_max: config.index_bytes_max, runs_max: config.index_runs_max };
-        let mut recovered = recover(&run_directory, limits, config.open_files_max)?;
+        let mut recovered = recover(&run_directory, limits, config)?;
         recovered.extents.has_direct_io = config.allows_direct_io && direct_io::is_usable(&*env.files, &directory);
         if watch.is_missed() {
             // Recovery has taken the failed reads for damage. It could not record that.
             return Err(Error::io("open", path, watch.error()));
         }
+        let reporter = Reporter::default();
         let device = Arc::new(Device {
             files: env.files.clone(),
             entropy: env.entropy.clone(),
@@ -139,6 +143,7 @@ impl Disk {
             index: recovered.index,
             extents: recovered.extents,
             extent_log: Mutex::new(recovered.extent_log),
+            readers: Readers::start(env, path, config, reporter.clone()),
             health: Health::new(path.to_path_buf(), watch),
             counters: Counters::default(),
             is_full: false.into(),
@@ -148,7 +153,7 @@ impl Disk {
             deletes_examined: 0.into(),
             demand: Default::default(),
             paddings: Default::default(),
-            reporter: Default::default(),
+            reporter,
             lock: Mutex::new(Some(lock)),
         });
         device.estimate_paddings();
@@ -157,37 +162,35 @@ impl Disk {
             disk = %path.display(), shards = report.shards, scanned = report.records_scanned,
             used_checkpoint = report.used_checkpoint, findings = report.findings.len(), "disk opened"
         );
-        Ok((Self::start(env, device, config, recovered.next_extent, id.device), report))
+        let checkpointer = Checkpointer::new(env.clock.clone(), device.clone(), config, report.records_scanned);
+        Ok((Self::start(env, device, config, checkpointer, recovered.next_extent, id.device), report))
     }
 
-    fn start(env: &Env, device: Arc<Device>, config: &DiskConfig, next_extent: u32, file_system: u64) -> Self {
-        let (writes, reads, maintenance) = (Arc::new(Queue::new()), Arc::new(Queue::new()), Arc::new(Queue::new()));
+    fn start(
+        env: &Env,
+        device: Arc<Device>,
+        config: &DiskConfig,
+        checkpointer: Checkpointer,
+        next_extent: u32,
+        file_system: u64,
+    ) -> Self {
+        let (writes, maintenance) = (Arc::new(Queue::new()), Arc::new(Queue::new()));
         let wakeup = Wakeup::new(maintenance.clone(), config.maintenance);
         let garbage_percent_max = config.garbage_percent_max;
         let compactor =
             Compactor { clock: env.clock.clone(), device: device.clone(), writer: writes.clone(), garbage_percent_max };
-        let maintainer = Maintainer::new(device.clone(), maintenance.clone(), compactor, wakeup.clone(), config);
-        let writer = Writer::new(device.clone(), writes.clone(), wakeup.clone(), next_extent);
+        let maintainer = Maintainer::new(device.clone(), maintenance.clone(), compactor, wakeup.clone(), checkpointer);
+        let writer = Writer::new(env.clock.clone(), device.clone(), writes.clone(), wakeup.clone(), next_extent);
 
         let name = |part: &str| format!("disk-{part} {}", device.path.display());
-        let mut workers = vec![
+        let workers = vec![
             env.spawn.worker(name("writer"), device.reporter.supervise(writer.run())),
             env.spawn.worker(name("maintenance"), device.reporter.supervise(maintainer.run())),
         ];
-        for number in 0..config.reader_count.max(1) {
-            let queue: Arc<Queue<Work>> = reads.clone();
-            let read_on = async move {
-                while let Some(reading) = queue.take().await {
-                    reading.await;
-                }
-            };
-            workers.push(env.spawn.worker(name(&format!("reader-{number}")), device.reporter.supervise(read_on)));
-        }
         Self {
             device,
             writes,
             write_limit: QueueLimit::new(WRITE_QUEUE_JOBS, config.write_queue_bytes),
-            reads,
             read_limit: QueueLimit::new(READ_QUEUE_JOBS, config.read_queue_bytes),
             maintenance,
             wakeup,
@@ -215,6 +218,16 @@ impl Disk {
     /// Returns whether the disk uses direct I/O.
     pub fn has_direct_io(&self) -> bool {
         self.device.extents.has_direct_io
+    }
+
+    /// Adapts the disk to the kind of its device. Does no I/O.
+    pub fn tune(&self, tuning: Tuning) {
+        self.device.readers.tune(tuning);
+    }
+
+    /// Returns the tuning in effect. A device whose reads are too fast for a hard disk is not tuned as one.
+    pub fn tuning(&self) -> Tuning {
+        self.device.readers.tuning()
     }
 
     /// Stores `shard`, replacing any earlier shard with the same identity. Durable on return.
@@ -319,12 +332,21 @@ impl Disk {
     pub async fn read(&self, identity: &ShardIdentity, range: Range<u64>) -> Result<Bytes> {
         self.device.health.require_service()?;
         // Fails early, without a reader thread, if the in-memory index shows that the read cannot succeed.
-        if let Some(known) = self.device.index.known(identity) {
-            readable(identity, known, &range)?;
-        }
+        let mut entry = self.device.index.known(identity).map(|known| readable(identity, known, &range)).transpose()?;
         let identity = *identity;
-        let layout = Layout::shard(usize::try_from(range.end - range.start).unwrap_or(PAYLOAD_SIZE_MAX));
-        self.on_reader(layout.size, move |device| device.read(&identity, &range)).await
+        let size = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX).min(PAYLOAD_SIZE_MAX);
+        let mut permits = self.admit_read(Layout::shard(size).size).await?;
+        if entry.is_none() && self.tuning() == Tuning::HardDisk {
+            let device = self.device.clone();
+            let find = async move { Ok((device.find(&identity)?, permits)) };
+            let (found, kept) = self.run_on_reader(Request::Lookup, Vec::new(), find).await?;
+            permits = kept;
+            entry = Some(readable(&identity, found, &range)?);
+        }
+        let position = entry.map(|entry| Position { offset: entry.position.offset + range.start, ..entry.position });
+        let device = self.device.clone();
+        self.run_on_reader(Request::Read { position, size }, permits, async move { device.read(&identity, &range) })
+            .await
     }
 
     /// Reads a whole shard.
@@ -337,42 +359,45 @@ impl Disk {
         self.read(identity, 0..u64::from(entry.size)).await
     }
 
-    /// Runs `work` on a reader thread, where it may block on I/O. `size` is the memory that it needs, in bytes.
+    /// Waits until the read queue has space for a request of `size` bytes.
+    async fn admit_read(&self, size: usize) -> Result<Vec<OwnedSemaphorePermit>> {
+        self.device.health.require_service()?;
+        self.in_time(self.read_limit.enter(size)).await?
+    }
+
+    /// Runs `query` on a reader thread, where it may block on I/O.
     async fn on_reader<T: Send + 'static>(
         &self,
-        size: usize,
-        work: impl FnOnce(&Device) -> Result<T> + Send + 'static,
+        query: impl FnOnce(&Device) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let device = self.device.clone();
-        self.run_on_reader(size, async move { work(&device) }).await
+        self.run_on_reader(Request::Query, self.admit_read(0).await?, async move { query(&device) }).await
     }
 
-    /// Runs `work` on a reader thread as `on_reader` does, for work that awaits the disk's writer.
-    async fn run_on_reader<T: Send + 'static>(
-        &self,
-        size: usize,
-        work: impl Future<Output = Result<T>> + Send + 'static,
-    ) -> Result<T> {
-        self.device.health.require_service()?;
-        let permits = self.in_time(self.read_limit.enter(size)).await??;
-        let (done, receiver) = oneshot::channel();
-        let reading = Box::pin(async move {
-            let result = if done.is_closed() { Err(Error::Closed) } else { work.await };
-            drop(permits);
-            // A failed send is ignored, because the caller may have stopped waiting for the result.
-            let _ = done.send(result);
-        });
-        self.reads.push(reading).map_err(|_| self.stopped())?;
-        self.outcome(receiver).await
-    }
-
-    /// Runs the short `probe` on the next free reader thread, ahead of the queued reads.
+    /// Runs the short `probe` on a reader thread, ahead of the queued reads.
     async fn before_reads<T: Send + 'static>(&self, probe: fn(&Device) -> Result<T>) -> Result<T> {
         self.device.health.require_service()?;
-        let (device, (done, receiver)) = (self.device.clone(), oneshot::channel());
-        // A failed send is ignored, because the caller may have stopped waiting for the result.
-        let probing = Box::pin(async move { drop(done.send(probe(&device))) });
-        self.reads.push_first(probing).map_err(|_| self.stopped())?;
+        let device = self.device.clone();
+        self.run_on_reader(Request::Probe, Vec::new(), async move { probe(&device) }).await
+    }
+
+    /// Runs `work` on a reader thread, and then releases `permits`. Only a probe runs although its caller is gone.
+    async fn run_on_reader<T: Send + 'static>(
+        &self,
+        request: Request,
+        permits: Vec<OwnedSemaphorePermit>,
+        work: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Result<T> {
+        let (done, receiver) = oneshot::channel();
+        let reading = Box::pin(async move {
+            let result = if done.is_closed() && request != Request::Probe { Err(Error::Closed) } else { work.await };
+            drop(permits);
+            let has_succeeded = result.is_ok();
+            // A failed send is ignored, because the caller may have stopped waiting for the result.
+            let _ = done.send(result);
+            has_succeeded
+        });
+        self.device.readers.push(request, reading);
         self.outcome(receiver).await
     }
 
@@ -391,6 +416,20 @@ impl Disk {
     ///
     /// As [`Disk::lookup`].
     pub async fn lookup_all(&self, identities: &[ShardIdentity]) -> Result<Vec<Option<ShardEntry>>> {
+        Ok(self.find_all(identities).await?.into_iter().map(|entry| entry?.summary()).collect())
+    }
+
+    /// Returns for each of `identities` a number that orders its record among those of the disk.
+    ///
+    /// # Errors
+    ///
+    /// As [`Disk::lookup`].
+    pub async fn positions(&self, identities: &[ShardIdentity]) -> Result<Vec<Option<u64>>> {
+        let number = |it: Entry| it.summary().map(|_| (u64::from(it.position.extent) << 32) + it.position.offset);
+        Ok(self.find_all(identities).await?.into_iter().map(|entry| entry.and_then(number)).collect())
+    }
+
+    async fn find_all(&self, identities: &[ShardIdentity]) -> Result<Vec<Option<Entry>>> {
         let known: Option<Vec<Option<Entry>>> =
             identities.iter().map(|identity| self.device.index.known(identity)).collect();
         let entries = match known {
@@ -398,10 +437,10 @@ impl Disk {
             None => {
                 let identities = identities.to_vec();
                 let find = move |device: &Device| identities.iter().map(|identity| device.find(identity)).collect();
-                self.on_reader(0, find).await?
+                self.on_reader(find).await?
             }
         };
-        Ok(entries.into_iter().map(|entry| entry?.summary()).collect())
+        Ok(entries)
     }
 
     /// Lists up to `limit` shards after `after`, ordered by identity. Successive pages are not a consistent snapshot.
@@ -428,7 +467,7 @@ impl Disk {
         &self,
         query: impl FnOnce(&Device) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        if self.device.index.has_runs() { self.on_reader(0, query).await } else { query(&self.device) }
+        if self.device.index.has_runs() { self.on_reader(query).await } else { query(&self.device) }
     }
 
     /// Returns the number of shards that are known to be damaged and await repair. Does no I/O.
@@ -442,14 +481,21 @@ impl Disk {
     ///
     /// `Failed`, `Closed`, or `Io` if an extent cannot be opened. An unreadable range is a finding, not an error.
     pub async fn scrub_next(&self, cursor: ScrubCursor, budget: u64) -> Result<ScrubStep> {
-        let (device, writes) = (self.device.clone(), self.writes.clone());
-        let step = async move { scrub(&device, &writes, cursor, budget).await };
-        self.run_on_reader(Layout::shard(PAYLOAD_SIZE_MAX).size, step).await
+        let device = self.device.clone();
+        let reading = async move { scrub(&device, cursor, budget) };
+        let (mut step, flaws) = self.run_on_reader(Request::Step, self.admit_read(0).await?, reading).await?;
+        if !flaws.is_empty() {
+            let (device, writes) = (self.device.clone(), self.writes.clone());
+            let containing = async move { contain(&device, &writes, flaws).await };
+            step.findings.extend(self.run_on_reader(Request::Query, self.admit_read(0).await?, containing).await?);
+        }
+        Ok(step)
     }
 
     /// Checks that the disk's directory still exists, and takes the disk out of service otherwise. Call it
-    /// periodically.
+    /// periodically. It also ends the reader threads that were unused since the previous call.
     pub async fn check(&self) -> DiskState {
+        self.device.readers.shrink();
         // The result of the directory check is ignored, because the returned disk state reflects any failure.
         let _ = self.before_reads(Device::check).await;
         self.state()
@@ -503,7 +549,7 @@ impl Disk {
         self.device.health.close();
         self.stop();
         let workers = std::mem::take(&mut *self.workers.lock());
-        for worker in workers {
+        for worker in workers.into_iter().chain(self.device.readers.take_workers()) {
             // A worker of a hung disk ends when its call returns. The lock file stays locked until then.
             self.device.health.watch.unless_missed(worker.join()).await;
         }
@@ -513,7 +559,7 @@ impl Disk {
 
     fn stop(&self) {
         self.writes.abandon();
-        self.reads.abandon();
+        self.device.readers.abandon();
         self.maintenance.abandon();
     }
 }

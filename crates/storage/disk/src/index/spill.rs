@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::Result;
 use crate::checkpoint;
 use crate::extent::Extents;
-use crate::index::entry::{Position, Tally};
+use crate::index::entry::{Key, PACKED_SIZE, Position, Tally};
 use crate::index::list::{self, List};
 use crate::index::map::Entries;
 use crate::index::run::Run;
@@ -18,6 +18,8 @@ use crate::index::{Index, Limits, Spilled};
 
 /// Memory per in-memory index entry, in bytes: 45 bytes of data, plus the B-tree's unused space.
 const ENTRY_COST: usize = 68;
+/// Bytes per extent in the two copies of the run list. A checkpoint needs fewer.
+const LISTED_EXTENT_SIZE: usize = 64;
 /// An index with runs uses `1 / FRESH_SHARE` of its memory for new entries. Most of the rest holds Bloom filters.
 const FRESH_SHARE: usize = 8;
 /// Maximum number of base (non-overlapping) runs in the index, if all are full.
@@ -75,6 +77,14 @@ impl Index {
     /// Returns whether the index has spilled to the disk. It is then persisted as runs instead of a checkpoint.
     pub(crate) fn has_runs(&self) -> bool {
         !self.map.read().runs.is_empty()
+    }
+
+    /// Estimates the bytes that persisting the index writes. A run counts as a full one, which covers its share of the
+    /// merges among small runs.
+    pub(crate) fn persisting_cost(&self) -> u64 {
+        let map = self.map.read();
+        let entries = if map.runs.is_empty() { map.entries.len() } else { self.limits.fresh_max() };
+        (entries * (size_of::<Key>() + PACKED_SIZE) + map.tallies.len() * LISTED_EXTENT_SIZE) as u64
     }
 
     /// Calls `work` while the index is prevented from spilling to the disk. Returns `None` without calling it if the

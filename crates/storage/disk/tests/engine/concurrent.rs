@@ -40,9 +40,9 @@ async fn live(disk: Arc<Disk>, writer: u64, rounds: u64) -> Vec<Option<(u64, usi
     held
 }
 
-/// Returns one configuration with an in-memory index and one with an on-disk index.
+/// Returns one configuration with an in-memory index and a hard disk with an on-disk index.
 fn busy_configs() -> [DiskConfig; 2] {
-    [config(), spilling()].map(|config| DiskConfig {
+    [config(), DiskConfig { tuning: disk::Tuning::HardDisk, ..spilling() }].map(|config| DiskConfig {
         maintenance: Maintenance::Background,
         checkpoint_records_min: 40,
         reader_count: 3,

@@ -9,6 +9,7 @@ mod direct_io;
 mod faults;
 mod golden;
 mod hangs;
+mod hard_disk;
 mod model;
 mod operations;
 mod padding;

@@ -1,12 +1,12 @@
 //! Model-based test that compares the disk with a map under random operations, crashes, I/O errors, bit rot and
 //! compaction.
 
-use disk::{Disk, DiskConfig, DiskState, Finding, ScrubCursor};
-use env::{Failure, SimFiles};
+use disk::{Disk, DiskConfig, DiskState, Finding, ScrubCursor, Tuning};
+use env::{Env, Failure, SimFiles};
 use proptest::prelude::*;
 
 use crate::support::oracle::{Oracle, case_factor};
-use crate::support::{config, formatted, open_as, path, run, spilling};
+use crate::support::{config, formatted, path, run, slow, spilling};
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -67,6 +67,10 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..60)
 }
 
+fn env(files: &SimFiles, config: &DiskConfig) -> Env {
+    if config.tuning == Tuning::HardDisk { slow::env(files) } else { crate::support::env(files) }
+}
+
 /// The state of one test run: the disk and its oracle.
 struct Life {
     config: DiskConfig,
@@ -83,7 +87,7 @@ struct Life {
 impl Life {
     fn new(config: DiskConfig) -> Self {
         let files = formatted(1);
-        let (disk, _) = open_as(&files, &config);
+        let (disk, _) = Disk::open(&env(&files, &config), path(), &config).unwrap();
         Self {
             config,
             files,
@@ -97,10 +101,10 @@ impl Life {
 
     /// Reopens the disk. If an injected failure prevents that, restarts the process and tries again.
     fn reopen(&mut self) {
-        let opened = Disk::open(&crate::support::env(&self.files), path(), &self.config);
+        let opened = Disk::open(&env(&self.files, &self.config), path(), &self.config);
         let (disk, recovery) = opened.unwrap_or_else(|_| {
             self.files = self.files.kill();
-            open_as(&self.files, &self.config)
+            Disk::open(&env(&self.files, &self.config), path(), &self.config).unwrap()
         });
         self.disk = disk;
         self.expect_damage(&recovery.findings);
@@ -216,6 +220,12 @@ proptest! {
     #[test]
     fn a_disk_is_a_map_whatever_happens_to_it(steps in steps(), spills in any::<bool>()) {
         run(async { Life::new(if spills { spilling() } else { config() }).play(&steps).await });
+    }
+
+    #[test]
+    fn a_hard_disk_is_a_map_too(steps in steps(), spills in any::<bool>()) {
+        let config = DiskConfig { tuning: Tuning::HardDisk, ..if spills { spilling() } else { config() } };
+        run(async { Life::new(config).play(&steps).await });
     }
 }
 

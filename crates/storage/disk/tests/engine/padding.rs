@@ -3,25 +3,17 @@
 //! The disk's workers run on the test's thread, so all operations that start together share one batch.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use disk::{Disk, DiskConfig, ScrubCursor};
-use env::{Env, Failure, Files, OpenMode, Pace, SimFiles, SimSpawn};
+use env::{Env, Failure, Files, OpenMode, SimFiles, SimSpawn};
 
+use crate::support::slow::Immediate;
 use crate::support::{extents, formatted, identity, open_as, path, payload, run, shard};
 
 /// The shard that the batch deletes.
 const DELETED: u64 = 99;
 /// The sizes of the shards in the batch. The tombstone follows the second, whose record ends at a multiple of 512.
 const SIZES: [usize; 7] = [100, 1192, 256 << 10, 512 << 10, 5000, (256 << 10) + 8, 1 << 20];
-
-struct Immediate;
-
-impl Pace for Immediate {
-    fn delay(&self, _: &str) -> Option<Duration> {
-        None
-    }
-}
 
 fn config() -> DiskConfig {
     DiskConfig { extent_size_max: 4 << 20, ..crate::support::config() }

@@ -33,6 +33,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod writer;
+mod zero_fill;
 
 pub use entry::{LogEntry, LogId, LogState};
 pub use listing::LogCopy;

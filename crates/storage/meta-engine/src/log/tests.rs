@@ -1,12 +1,13 @@
 //! Tests the log with power failures and with failed, lost or corrupt mirrors.
 
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Failure, SimFiles};
+use env::{Clock, Failure, RealClock, SimFiles, UnixMillis};
 
 use super::*;
 use crate::sim::{block_on, case_factor, directories, env_of, new_files};
@@ -569,4 +570,36 @@ fn purged_segments_are_removed_and_a_purge_beyond_the_end_moves_the_log() {
     let entry = LogEntry { id: LogId { index: 7, ..beyond }, kind: 0, payload: Bytes::new() };
     let refused = block_on(log.append(vec![entry], completion().0));
     assert!(matches!(refused, Err(Error::NotConsecutive { index: 7, .. })));
+}
+
+/// A clock on which every sync is slow.
+struct Hasty(RealClock);
+
+impl Clock for Hasty {
+    fn now(&self) -> UnixMillis {
+        self.0.now()
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.0.monotonic() * 1_000_000
+    }
+
+    fn sleep(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        self.0.sleep(span)
+    }
+}
+
+#[test]
+fn zeros_ahead_of_the_records_harm_none_of_them_in_a_power_cut() {
+    for seed in 0..40 {
+        let (files, directories) = (new_files(1, seed), directories(1));
+        let env = Env { clock: Arc::new(Hasty(RealClock::new())), ..env_of(&files, seed) };
+        let mirrors = Mirrors::open(&env, &directories, 3, None).unwrap();
+        let log = block_on(MetaLog::open(&env, &mirrors, CONFIG)).unwrap();
+        mirrors.in_service()[0].confirm(mirrors.lineage_id()).unwrap();
+        files.fail_call(files.calls() + 40 + seed, Failure::Crash);
+        let (states, acknowledged) = run(&log, Model::default(), 0..80);
+        let (log, _) = open(&files.power_cut(seed), &directories, seed + 1).unwrap();
+        check_is_prefix(&Model::of(&log), &states, acknowledged, &format!("seed {seed}"));
+    }
 }

@@ -11,6 +11,7 @@ use super::record::Sequence;
 use super::scan::SegmentName;
 use super::shared::{Shared, State};
 use super::stream::{Finished, MemberId, Operation};
+use super::zero_fill::ZeroFill;
 use crate::error::{Error, Result};
 use crate::mirror::Mirror;
 
@@ -31,6 +32,7 @@ pub(super) struct Writer {
     mirror: Arc<Mirror>,
     id: MemberId,
     open: Option<OpenSegment>,
+    zero_fill: ZeroFill,
     /// The file system for the calls of every batch. They block for as long as the disk hangs.
     files: Arc<dyn Files>,
     deadline: env::Watch,
@@ -83,7 +85,8 @@ impl Writer {
             drop(env.spawn.task("meta-log-deadline", Box::pin(retire_if_missed)));
         }
         let (name, deadline) = (format!("meta-log {}", mirror.directory().display()), deadline.unwrap_or_default());
-        let writer = Self { shared, mirror, id, open: None, files, deadline: deadline.clone() };
+        let writer =
+            Self { shared, mirror, id, open: None, zero_fill: ZeroFill::default(), files, deadline: deadline.clone() };
         let write = async move {
             let _alive = alive;
             writer.run().await;
@@ -268,11 +271,12 @@ impl Writer {
         })?;
         self.mirror.attempt("sync", &directory, |_| self.files.sync_directory(&directory))?;
         self.open = Some(OpenSegment { name, file, has_unsynced: false });
+        self.zero_fill.begin(size);
         Ok(())
     }
 
     fn write_records(&mut self, offset: u64, writes: &[Operation]) -> Result<Option<Sequence>> {
-        let mut buffers: Vec<&[u8]> = Vec::with_capacity(writes.len());
+        let mut buffers: Vec<&[u8]> = Vec::with_capacity(writes.len() + 1);
         let mut durable = None;
         for write in writes {
             if let Operation::Write { bytes, last, .. } = write {
@@ -280,6 +284,9 @@ impl Writer {
                 durable = Some(*last);
             }
         }
+        let size: u64 = buffers.iter().map(|buffer| buffer.len() as u64).sum();
+        let zeros = self.zero_fill.after(offset..offset + size);
+        buffers.push(&zeros);
         let open = self.open.as_mut().expect("a segment is opened before it is written to");
         open.has_unsynced = true;
         let path = open.name.path(&self.mirror.log_directory());
@@ -294,7 +301,10 @@ impl Writer {
             return Ok(());
         }
         let path = open.name.path(&self.mirror.log_directory());
-        self.mirror.attempt("sync", &path, |_| open.file.sync_data())
+        let started = self.shared.clock.monotonic();
+        self.mirror.attempt("sync", &path, |_| open.file.sync_data())?;
+        self.zero_fill.note_sync(self.shared.clock.monotonic().saturating_sub(started));
+        Ok(())
     }
 
     fn remove_segments(&self, names: &[SegmentName]) -> Result<()> {

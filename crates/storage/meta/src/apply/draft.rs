@@ -9,7 +9,7 @@ use env::{Bug, UnixMillis};
 use super::quota::Growth;
 use super::replica;
 use super::version::Key;
-use crate::command::{Cause, LogStamp, Replica, ResultCounts};
+use crate::command::{Cause, Guard, LogStamp, Replica, ResultCounts};
 use crate::error::{Error, Result};
 use crate::keys;
 use crate::outcome::{ObjectDeleted, Refusal, Reply};
@@ -93,6 +93,8 @@ pub(super) struct Draft<'a> {
     pub(super) cause: Option<&'a Cause>,
     /// The result counts at the command's first proposal, if the command carries them.
     pub(super) counts: Option<ResultCounts>,
+    /// The guard that must hold. It is removed if the command is a replay, whose guard held when it took effect.
+    pub(super) guard: Cell<Option<&'a Guard>>,
     /// The bucket that the command changes, if it is bound to a replication source.
     pub(super) bound: Cell<Option<BucketId>>,
     /// Writes that this command has marked as shared. Kept here because reads do not see pending edits.
@@ -119,6 +121,7 @@ impl<'a> Draft<'a> {
             events: Vec::new(),
             cause: None,
             counts: None,
+            guard: Cell::new(None),
             bound: Cell::new(None),
             shared: BTreeSet::new(),
         })
@@ -320,7 +323,12 @@ impl<'a> Draft<'a> {
     /// Returns the reply to an earlier proposal of the same command, if it is remembered.
     pub(super) fn remembered(&self, result: &ResultKey) -> Decision<Option<Reply>> {
         let record = self.earlier_result(result)?;
-        Ok(record.filter(|_| !Bug::OutcomesForgotten.is_injected()).map(|record| record.reply.into()))
+        Ok(record.filter(|_| !Bug::OutcomesForgotten.is_injected()).map(|record| self.replay(record)))
+    }
+
+    fn replay(&self, record: ResultRecord) -> Reply {
+        self.guard.set(None);
+        record.reply.into()
     }
 
     /// Returns whether all results of puts and deletions after the first `count` are still remembered.
@@ -333,7 +341,7 @@ impl<'a> Draft<'a> {
     pub(super) fn remembered_of(&self, result: &ResultKey, fingerprint: u128) -> Decision<Option<Reply>> {
         let Some(record) = self.earlier_result(result)? else { return Ok(None) };
         if record.fingerprint == Some(fingerprint) {
-            Ok(Some(record.reply.into()))
+            Ok(Some(self.replay(record)))
         } else {
             Err(Refusal::TokenReused.into())
         }

@@ -127,7 +127,9 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
         Command::SetShadow(command) => shadow::set(&mut draft, command),
         Command::DrainShadow(command) => shadow::drain(&mut draft, command),
         Command::Queue(command) => queue::apply(&mut draft, command),
-        Command::Caused(_) | Command::Imported(_) | Command::Counted(_) => unreachable!("the command was unwrapped"),
+        Command::Caused(_) | Command::Imported(_) | Command::Counted(_) | Command::Guarded(_) => {
+            unreachable!("the command was unwrapped")
+        }
         Command::RaiseLevel(command) => internal::raise_level(&mut draft, command),
         Command::TakeSnapshot(command) => snapshot::take(&mut draft, command),
         Command::CopySnapshot(command) => snapshot::copy(&mut draft, command),
@@ -163,16 +165,24 @@ pub fn apply(view: &dyn View, command: &Command, stamp: LogStamp) -> Result<(Out
     let decision = decision.and_then(|reply| quota::settle(&mut draft, command).map(|()| reply));
     let decision = decision.and_then(|reply| shadow::settle(&mut draft, command, &reply).map(|()| reply));
     let decision = decision.and_then(|reply| event::settle(&mut draft, command).map(|()| reply));
+    // The guard is checked last, because only the command can tell whether it is a replay.
+    let guard_holds = draft.guard.get().map_or(Ok(true), |guard| guard.holds(view))?;
     match decision {
+        Err(Stop::Failed(error)) => Err(error),
+        _ if !guard_holds => Ok((Err(Refusal::GuardFailed), Edits::new())),
         Ok(reply) => Ok((Ok(reply), draft.finish())),
         Err(Stop::Refused(refusal)) => Ok((Err(refusal), Edits::new())),
-        Err(Stop::Failed(error)) => Err(error),
     }
 }
 
 /// Returns the command inside any wrappers, and notes their contents in `draft`.
 fn unwrapped<'a>(draft: &mut Draft<'a>, command: &'a Command) -> &'a Command {
     match command {
+        Command::Guarded(guarded) => {
+            draft.guard.set(Some(&guarded.guard));
+            draft.counts = Some(guarded.counted.counts);
+            unwrapped(draft, &guarded.counted.command)
+        }
         Command::Counted(counted) => {
             draft.counts = Some(counted.counts);
             unwrapped(draft, &counted.command)

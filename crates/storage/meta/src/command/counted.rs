@@ -87,7 +87,7 @@ impl Serialize for Counted {
 impl Command {
     /// Returns whether the command can be replayed because its result is remembered.
     pub fn has_remembered_result(&self) -> bool {
-        matches!(self, Self::Counted(_)) || (encoded(self).is_some() && self.is_replayable())
+        matches!(self, Self::Counted(_) | Self::Guarded(_)) || (encoded(self).is_some() && self.is_replayable())
     }
 
     /// Attaches `counts` to a command whose result is remembered, and replaces any that it has. Returns any other
@@ -98,6 +98,10 @@ impl Command {
     pub fn counted_from(self, counts: ResultCounts) -> Self {
         match self {
             Self::Counted(counted) => counted.command.counted_from(counts),
+            Self::Guarded(mut guarded) => {
+                guarded.counted.counts = counts;
+                Self::Guarded(guarded)
+            }
             command if command.has_remembered_result() => Self::Counted(Box::new(Counted { counts, command })),
             command => command,
         }

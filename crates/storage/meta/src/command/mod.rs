@@ -11,6 +11,7 @@ mod class;
 mod copy;
 mod counted;
 mod event;
+mod guarded;
 mod imported;
 mod internal;
 mod object;
@@ -39,6 +40,7 @@ pub use self::class::{ClassChange, DropPool, FreeLayouts, SealPool, SetClass, Se
 pub use self::copy::{CopyDetails, CopyKey, CopyObject, CopyPart};
 pub use self::counted::{Counted, ResultCounts};
 pub use self::event::{Cause, Caused, EVENT_STEP_MAX, ObjectRead, QueueCommand, Transfer};
+pub use self::guarded::{Guard, Guarded, ReadSet};
 pub use self::imported::Imported;
 pub use self::internal::{
     AdvanceIntentEpoch, DocumentState, FreeRetired, IndexHandoffs, PinWrite, RaiseLevel, RepairDone, RepairedStripe,
@@ -225,6 +227,8 @@ pub enum Command {
     IndexHandoffs(IndexHandoffs),
     /// Wraps a command with the limit for its replays. Returns the reply of the wrapped command.
     Counted(Box<Counted>),
+    /// Wraps a counted command with the records that its proposer has read. Returns the reply of the wrapped command.
+    Guarded(Box<Guarded>),
 }
 
 /// The log position and times with which a command is applied. Identical on every replica.

@@ -5,8 +5,8 @@
 
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
 use crate::level::{
-    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, HANDOFF_INDEX, IMPORTED_IDS, LISTENERS, OWN_MANIFESTS, PAIRS,
-    REPLAY_LIMIT, REPLICAS, SHARED_PARTS, SITES, TABLES,
+    BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, GUARDS, HANDOFF_INDEX, IMPORTED_IDS, LISTENERS, OWN_MANIFESTS,
+    PAIRS, REPLAY_LIMIT, REPLICAS, SHARED_PARTS, SITES, TABLES,
 };
 use crate::record::{EventKind, Queue, WriteId};
 use crate::view::BucketId;
@@ -161,6 +161,10 @@ fn properties(command: &Command) -> Properties<'_> {
         C::Counted(it) => {
             let wrapped = properties(&it.command);
             return Properties { level: wrapped.level.max(REPLAY_LIMIT), cause: NoCause, ..wrapped };
+        }
+        C::Guarded(it) => {
+            let wrapped = properties(&it.counted.command);
+            return Properties { level: wrapped.level.max(GUARDS), cause: NoCause, ..wrapped };
         }
 
         // Multipart uploads.

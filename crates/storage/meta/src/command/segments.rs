@@ -32,6 +32,7 @@ impl Command {
             Self::PackBundle(pack) => vec![&mut pack.segment],
             Self::Caused(caused) => caused.command.segments_mut(),
             Self::Counted(counted) => counted.command.segments_mut(),
+            Self::Guarded(guarded) => guarded.counted.command.segments_mut(),
             Self::CreateBucket(_)
             | Self::DeleteBucket(_)
             | Self::DeleteObject(_)

@@ -22,6 +22,7 @@ use meta::{Command, Refusal, level, query};
 
 use self::planner::{Planned, Planner};
 use crate::error::{Error, ProposeError, Result};
+use crate::speculation;
 use crate::store::Store;
 
 /// Maximum number of attempts to set a class while classes or placement tables change concurrently.
@@ -75,6 +76,7 @@ impl StorageClasses<'_> {
 
     /// Returns whether `class` has a pool of its own, as far as this node knows.
     pub fn is_defined(&self, class: StorageClass) -> bool {
+        speculation::note_unguarded_read();
         self.store.cluster().topology().classes().is_defined(class)
     }
 

@@ -70,7 +70,7 @@ mod work_report;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use crate::budget::MemoryBudget;
 use crate::error::Result;
@@ -114,7 +114,7 @@ pub(crate) use unreferenced::remove_scratch_files;
 pub use work_report::{ScrubReport, ShardAuditReport, WorkReport};
 
 /// The memory budget for bodies, divided by this number, gives the separate budget for repair and rewriting. A stripe
-/// that exceeds it is handled alone.
+/// that exceeds it is handled alone. The repaired shards that wait for a hard disk may take as much again.
 const REPAIR_MEMORY_SHARE: usize = 8;
 
 /// The maintenance workers of a node's [`Store`], and their progress. This type starts no task: [`Background`] calls
@@ -163,6 +163,9 @@ impl Maintenance {
             store: store.clone(),
             progress: progress.clone(),
             budget,
+            steps_size_max: repair_size,
+            waiting_bytes: Arc::new(Semaphore::new(repair_size)),
+            decoders: Arc::new(Semaphore::new(store.config().core_count.max(1))),
             stray_deletion,
             rate_limit: RateLimit::new(store.clone()),
         };

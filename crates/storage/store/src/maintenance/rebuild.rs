@@ -15,13 +15,16 @@ use placement::{GroupId, Slot};
 use crate::error::{Error, Result};
 use crate::layout::Layout;
 use crate::maintenance::repair::{RepairProgress, Repaired, Repairer};
-use crate::maintenance::scheduler::{Found, Rank, Schedule, Source, StripeTask};
+use crate::maintenance::scheduler::{Found, Rank, Schedule, Source, StripeTask, WriteBarrier};
 use crate::maintenance::shard_audit::SegmentScan;
 use crate::maintenance::shard_work::{Reason, Tally};
 use crate::maintenance::work_progress::{OpenSlot, RemainingWork};
 use crate::presence::Presence;
 use crate::shards::Stripe;
 use crate::store::Store;
+
+/// The stripes that a search examines at a time. Each search costs round trips, so it must find work for many steps.
+const PAGE_STRIPES_MIN: usize = 4096;
 
 /// Slots that await shards, by placement group and index.
 type OpenSlots = BTreeMap<GroupId, BTreeMap<u8, SlotSeen>>;
@@ -97,7 +100,7 @@ impl SlotScan {
             repairer.stray_deletion.outlast().await;
         }
         let mut segments = SegmentScan::after(store, self.after);
-        let page = if self.has_ended { Vec::new() } else { segments.next_page().await? };
+        let page = if self.has_ended { Vec::new() } else { segments.next_pages(PAGE_STRIPES_MIN).await? };
         let Some(last) = page.last() else {
             // The scan for the first rank counts the remaining work, because it runs after every change.
             if rank == Rank::URGENT && !self.only_verifies {
@@ -182,14 +185,14 @@ async fn rank_of(store: &Store, topology: &Topology, stripe: &Stripe, shards: &B
 }
 
 /// Places the shards of `task` that its slots still lack. Other work may have placed them while the task waited.
-pub(super) async fn fill_stripe(repairer: &Repairer, mut task: StripeTask) -> Repaired {
+pub(super) async fn fill_stripe(repairer: &Repairer, mut task: StripeTask, barrier: Option<WriteBarrier>) -> Repaired {
     let (stripe, topology) = (Stripe::of(&task.segment, task.number), repairer.store.cluster().topology());
     for index in Vec::from_iter(task.shards.keys().copied()) {
         if repairer.store.shards().is_at_own_slot(&topology, &stripe, index).await {
             task.shards.remove(&index);
         }
     }
-    let repaired = repairer.perform(&task).await;
+    let repaired = repairer.perform_in_step(&task, barrier).await;
     if !repaired.is_complete
         && let Err(error) = report_unfilled(repairer, &stripe, &task.shards).await
     {

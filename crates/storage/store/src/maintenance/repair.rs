@@ -5,7 +5,7 @@
 //! disks. The scheduler decides when each stripe is repaired. A separate budget bounds the memory of repairs.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,22 +13,24 @@ use cluster::Topology;
 use env::{Buffers, Bug, CoveragePoint};
 use erasure::{Codec, FramedShard};
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use meta::command::{RepairDone, RepairedStripe, ReportMissing};
 use meta::query::{self, Manifests, RepairEntry};
 use meta::record::{Segment, WriteId};
 use meta::{Command, Refusal, View};
 use placement::Slot;
+use tokio::sync::Semaphore;
 
 use crate::budget::MemoryBudget;
 use crate::error::{Error, ProposeError, Result};
 use crate::layout::Layout;
 use crate::maintenance::orphans::StrayDeletion;
-use crate::maintenance::scheduler::{Found, Rank, RateLimit, Schedule, Source, StripeTask};
+use crate::maintenance::scheduler::{Found, Rank, RateLimit, Schedule, Source, StripeTask, WriteBarrier};
 use crate::maintenance::shard_work::Tally;
 use crate::maintenance::work_progress::WorkProgress;
 use crate::read::stripe_reader::reconstruct;
-use crate::shards::{FaultyStripe, ShardIo, Stripe};
+use crate::shards::{Effort, FaultyStripe, ShardFault, ShardIo, Stripe};
 use crate::store::Store;
 
 /// Entries of the repair index read at a time.
@@ -36,6 +38,9 @@ const PAGE_SIZE: usize = 256;
 
 /// Up to this total size, the shards of a stripe are reconstructed and framed on the reactor, in less than 30 µs.
 const INLINE_SIZE_MAX: usize = 64 << 10;
+
+/// A stripe waits for the others of its step for this multiple of the shard timeout: 2 seconds by default.
+const BARRIER_TIMEOUT_FACTOR: u32 = 40;
 
 /// The result of a repair pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -138,6 +143,12 @@ pub struct Repairer {
     pub(crate) progress: Arc<WorkProgress>,
     /// The memory that repairs may hold.
     pub(crate) budget: MemoryBudget,
+    /// The bytes that the steps of one lane may place.
+    pub(crate) steps_size_max: usize,
+    /// The memory of the shards that have left `budget` and wait for a hard disk, in all lanes.
+    pub(crate) waiting_bytes: Arc<Semaphore>,
+    /// Limits the concurrent reconstructions to the number of cores.
+    pub(crate) decoders: Arc<Semaphore>,
     pub(crate) stray_deletion: StrayDeletion,
     pub(crate) rate_limit: RateLimit,
 }
@@ -263,9 +274,14 @@ impl Repairer {
 
     /// Places the shards of `task` that belong on disks of this node, and adds them to the progress counters.
     pub(crate) async fn perform(&self, task: &StripeTask) -> Repaired {
+        self.perform_in_step(task, None).await
+    }
+
+    /// Works like [`Repairer::perform`]. With a `barrier`, the shards are written together with those of other stripes.
+    pub(crate) async fn perform_in_step(&self, task: &StripeTask, barrier: Option<WriteBarrier>) -> Repaired {
         let StripeTask { segment, number, shards, .. } = task;
         let (lost, mut io) = (self.own_among(segment, *number, &shards.keys().copied().collect()), ShardIo::default());
-        let placed = self.repair_stripe(segment, *number, &lost, &mut io).await.unwrap_or_else(|error| {
+        let placed = self.repair_stripe(segment, *number, &lost, barrier, &mut io).await.unwrap_or_else(|error| {
             // The repair index and the health status show the stripes that wait.
             tracing::debug!(%error, "cannot repair a stripe");
             BTreeSet::new()
@@ -296,12 +312,13 @@ impl Repairer {
         segment: &Segment,
         number: u32,
         lost: &BTreeSet<u8>,
+        barrier: Option<WriteBarrier>,
         io: &mut ShardIo,
     ) -> Result<BTreeSet<u8>> {
         if lost.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let _memory = self.budget.reserve_without_timeout(repair_size(segment, number, lost.len())).await?;
+        let memory = self.budget.reserve_in_order(repair_size(segment, number, lost.len())).await?;
         self.stray_deletion.outlast().await;
         let stripe = Stripe::of(segment, number);
         let size = Layout::of(segment).shard_size(number);
@@ -314,7 +331,7 @@ impl Repairer {
             if self.store.shards().read_at_slot(&stripe, index, size).await.is_ok() {
                 placed.insert(index);
             } else if self.store.shards().can_write_at_slot(&stripe, index) {
-                match self.store.shards().read(&stripe, index, 0..size).await {
+                match self.store.shards().read_with(&stripe, index, 0..size, Effort::Repair).await {
                     Ok(payload) => payloads.push((index, payload)),
                     Err(_) => absent.push(index),
                 }
@@ -325,18 +342,28 @@ impl Repairer {
             true => Vec::new(),
             false => self.gather(&stripe, size, &absent, io).await?,
         };
-        for framed in self.frame_lost(&stripe, size, Sources { payloads, present, absent }).await? {
-            let index = framed.identity().index;
-            let forgets = Bug::RepairedUnrestored.is_injected();
-            if forgets
-                || self.store.shards().place(&stripe, framed, self.store.metadata().writes().epoch()).await.is_ok()
-            {
-                placed.insert(index);
-                io.written_count += 1;
-            }
+        let shards = self.frame_lost(&stripe, size, Sources { payloads, present, absent }).await?;
+        let barrier = barrier.filter(|_| !shards.is_empty());
+        let shards_size = u32::try_from(shards.len() * size).unwrap_or(u32::MAX);
+        let waiting = barrier.as_ref().and_then(|_| self.waiting_bytes.try_acquire_many(shards_size).ok());
+        if let Some(barrier) = barrier.filter(|_| waiting.is_some()) {
+            // The other stripes of the step may need the memory to reach the barrier.
+            drop(memory);
+            let timeout = self.store.config().shard_timeout * BARRIER_TIMEOUT_FACTOR;
+            barrier.wait(self.store.env().clock.as_ref(), timeout).await;
         }
+        let written = join_all(shards.into_iter().map(|framed| self.place(&stripe, framed))).await;
+        io.written_count += written.iter().flatten().count();
+        placed.extend(written.into_iter().flatten());
         self.report_repaired(&stripe, &placed).await?;
         Ok(placed)
+    }
+
+    /// Stores a shard on its slot's disk, and returns its index once it is durable.
+    async fn place(&self, stripe: &Stripe, framed: FramedShard) -> Option<u8> {
+        let (index, epoch) = (framed.identity().index, self.store.metadata().writes().epoch());
+        let forgets = Bug::RepairedUnrestored.is_injected();
+        (forgets || self.store.shards().place(stripe, framed, epoch).await.is_ok()).then_some(index)
     }
 
     /// Reads `k` shards of a stripe other than `absent`. If too few are readable, it searches all disks for the rest,
@@ -345,16 +372,20 @@ impl Repairer {
         let needed = stripe.geometry.data_count();
         let mut sources: Vec<u8> = stripe.indices().filter(|index| !absent.contains(index)).collect();
         self.store.shards().sort_sources(stripe, &mut sources, &(0..size));
-        let mut sources = sources.into_iter();
+        let (mut sources, mut repeated) = (VecDeque::from(sources), BTreeSet::new());
         let mut present: Vec<(u8, Bytes)> = Vec::with_capacity(needed);
         let mut pending = FuturesUnordered::new();
         while present.len() < needed {
             while present.len() + pending.len() < needed {
-                let Some(index) = sources.next() else { break };
-                pending.push(async move { (index, self.store.shards().read(stripe, index, 0..size).await) });
+                let Some(index) = sources.pop_front() else { break };
+                pending.push(async move {
+                    (index, self.store.shards().read_with(stripe, index, 0..size, Effort::Repair).await)
+                });
             }
             match pending.next().await {
                 Some((index, Ok(payload))) => present.push((index, payload)),
+                // The read may only have missed its turn. Another wait is cheaper than a search of all disks.
+                Some((index, Err(ShardFault::Unreachable))) if repeated.insert(index) => sources.push_back(index),
                 Some((_, Err(_))) => {}
                 None => break,
             }
@@ -385,7 +416,11 @@ impl Repairer {
                 .map(|(index, payload)| FramedShard::new(hash, identities.identity(index), payload));
             Ok(framed.collect())
         };
-        if is_short { framed() } else { self.store.env().blocking(framed).await }
+        if is_short {
+            return framed();
+        }
+        let _decoder = self.decoders.acquire().await;
+        self.store.env().blocking(framed).await
     }
 
     async fn report_repaired(&self, stripe: &Stripe, placed: &BTreeSet<u8>) -> Result<()> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use disk::{Disk, Finding, ScrubCursor};
+use disk::{Disk, Finding, ScrubCursor, Tuning};
 use env::{Throttle, UnixMillis};
 use meta::command::{DocumentState, SetDocument};
 use meta::record::WriteId;
@@ -20,6 +20,15 @@ use crate::store::Store;
 
 /// Bytes that a scrub rereads in one step.
 const STEP_SIZE: u64 = 4 << 20;
+
+/// The same for a hard disk, which then spends a sixth of a step on the seek.
+const HARD_DISK_STEP_SIZE: u64 = 8 << 20;
+
+/// The pause after a step on a disk that serves requests, as a multiple of the step's duration.
+const PAUSE_FACTOR: u32 = 3;
+
+/// The longest such pause. The duration of a step includes its time in the disk's queue.
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// Bytes reread between two checkpoints of a scrub's position.
 const BOOKMARK_DISTANCE: u64 = 1 << 30;
@@ -57,7 +66,7 @@ pub(crate) struct Bookmark {
 pub(crate) enum Pace {
     /// The scrub resumes from its checkpoint, at a rate that completes a pass in the configured period.
     Slow,
-    /// The scrub starts from the beginning, unthrottled.
+    /// The scrub starts from the beginning, and pauses only for the requests to its disk.
     Fast,
 }
 
@@ -155,15 +164,20 @@ impl Scrubber {
         }
         let throttle = Throttle::new(self.store.env().clock.clone(), self.rate(disk, pace).await);
         let mut unmarked = 0;
+        let clock = &self.store.env().clock;
+        let mut requests = request_count(disk);
         while let Some(from) = bookmark.cursor {
             self.progress.note_scrub(id, bookmark);
-            let step = match disk.scrub_next(from, STEP_SIZE).await {
+            let size = if disk.tuning() == Tuning::HardDisk { HARD_DISK_STEP_SIZE } else { STEP_SIZE };
+            let started = clock.monotonic();
+            let step = match disk.scrub_next(from, size).await {
                 Ok(step) => step,
                 Err(error) => {
                     tracing::warn!(%error, "scrub stopped before the end of the disk");
                     return Ok(bookmark.progress);
                 }
             };
+            let duration = clock.monotonic().saturating_sub(started);
             bookmark.progress.bytes += step.bytes;
             bookmark.progress.findings += step.findings.len() as u64;
             for finding in step.findings {
@@ -175,7 +189,12 @@ impl Scrubber {
                 self.keep_bookmark(id, bookmark).await?;
                 unmarked = 0;
             }
+            let earlier_requests = std::mem::replace(&mut requests, request_count(disk));
+            let resumes_at = clock.monotonic() + PAUSE_MAX.min(PAUSE_FACTOR * duration);
             throttle.pass(step.bytes).await;
+            if earlier_requests < requests && bookmark.cursor.is_some() {
+                clock.sleep(resumes_at.saturating_sub(clock.monotonic())).await;
+            }
         }
         let found = bookmark.progress;
         bookmark = Bookmark { progress: ScrubProgress::default(), ..bookmark };
@@ -228,6 +247,12 @@ impl Scrubber {
             .report_faulty(&FaultyStripe { write_id: WriteId(shard.write_id), number: shard.stripe, indices })
             .await
     }
+}
+
+/// Returns the number of reads and appends that `disk` has served.
+fn request_count(disk: &Disk) -> u64 {
+    let stats = disk.stats();
+    stats.reads + stats.appends
 }
 
 /// Returns the name of the metadata document that holds a disk's scrub bookmark.

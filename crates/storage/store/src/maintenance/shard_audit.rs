@@ -9,12 +9,12 @@ use std::time::Duration;
 use cluster::Topology;
 use futures_util::FutureExt;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use meta::query;
 use meta::record::{Segment, WriteId};
+use meta::{View, query};
 
 use crate::error::Result;
 use crate::maintenance::repair::Repairer;
-use crate::maintenance::scheduler::{Rank, STRIPES_AT_ONCE, StripeTask};
+use crate::maintenance::scheduler::{Rank, StripeTask};
 use crate::maintenance::work_progress::WorkProgress;
 use crate::presence::Presence;
 use crate::shards::Stripe;
@@ -25,6 +25,9 @@ const PAGE_SIZE: usize = 256;
 
 /// Maximum number of concurrent proposals that report the missing shards found in one page of manifests.
 const REPORTS_AT_ONCE: usize = 64;
+
+/// Maximum number of stripes whose handoff shards an audit moves concurrently.
+const MOVES_AT_ONCE: usize = 8;
 
 /// Minimum interval before an audit is repeated without a known change: an absolute time, and a multiple of the
 /// duration of the last audit.
@@ -55,12 +58,28 @@ impl<'a> SegmentScan<'a> {
 
     /// Returns the next page of manifests from a fresh view, or an empty page at the end.
     pub(crate) async fn next_page(&mut self) -> Result<Vec<Segment>> {
+        self.next_pages(0).await
+    }
+
+    /// Works like [`SegmentScan::next_page`], but adds pages of the same view until they have `stripes_min` stripes.
+    pub(crate) async fn next_pages(&mut self, stripes_min: usize) -> Result<Vec<Segment>> {
         if self.ended {
             return Ok(Vec::new());
         }
         let after = self.after;
-        let page = self.store.metadata().query(move |view| query::segments(view, after, PAGE_SIZE)).await?;
-        self.ended = page.len() < PAGE_SIZE;
+        let read = move |view: &dyn View| {
+            let mut pages: Vec<Segment> = Vec::new();
+            loop {
+                let page = query::segments(view, pages.last().map(|last| last.write_id).or(after), PAGE_SIZE)?;
+                let ended = page.len() < PAGE_SIZE;
+                pages.extend(page);
+                if ended || stripes_min <= pages.iter().map(|segment| segment.slots.len().max(1)).sum() {
+                    return Ok((pages, ended));
+                }
+            }
+        };
+        let (page, ended) = self.store.metadata().query(read).await?;
+        self.ended = ended;
         self.after = page.last().map(|segment| segment.write_id).or(after);
         if let Some(newest) = page.iter().filter_map(Segment::pool).max() {
             self.store.shards().wait_for_pool(newest).await;
@@ -191,7 +210,7 @@ impl ShardAuditor {
                 moves.push(moving.boxed());
             }
         }
-        stream::iter(moves).buffer_unordered(STRIPES_AT_ONCE).collect::<()>().await;
+        stream::iter(moves).buffer_unordered(MOVES_AT_ONCE).collect::<()>().await;
     }
 
     /// Returns those of `writes` that still exist and are not retired.

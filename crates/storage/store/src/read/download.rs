@@ -31,9 +31,8 @@ use crate::error::Result;
 use crate::read::sources::{Portion, Sources};
 use crate::read::stored::{CacheUse, memory_size, read_range};
 
-/// The initial and the maximum read-ahead window of a download, in portions (reads within one stripe).
+/// The initial read-ahead window of a download, in portions (reads within one stripe). The budget sets the maximum.
 const WINDOW_MIN: usize = 2;
-const WINDOW_MAX: usize = 8;
 
 /// One read (portion) for a slow client is as large as the amount that the client consumes in this time.
 const PORTION_TIME: Duration = Duration::from_millis(250);
@@ -45,7 +44,11 @@ const PORTION_SIZE_MIN: usize = 64 * 1024;
 /// A client that consumes more than this in [`PORTION_TIME`] receives whole stripes, unless memory is short.
 const PORTION_SIZE_MAX: usize = 512 * 1024;
 
-/// The buffers of a download that has not been polled for this long can be reclaimed.
+/// The maximum size of one chunk for the connection. A client would appear idle while it receives a much larger one.
+const CHUNK_SIZE_MAX: usize = 512 * 1024;
+
+/// The buffers of a download that has not been polled for this long can be reclaimed. The time applies to each
+/// [`PORTION_SIZE_MAX`] of the shard size, because large shards are on hard disks, where a second read costs far more.
 const IDLE_TIME: Duration = Duration::from_millis(100);
 
 /// The stream of an object's bytes to a client.
@@ -65,6 +68,8 @@ enum Outcome {
 /// The data of one read (portion) of a download, and its memory reservation.
 struct Pieces {
     pieces: VecDeque<Bytes>,
+    /// Whether the first piece holds memory of the share for sent data.
+    is_sending: bool,
     size: u64,
     _reservation: Reservation,
 }
@@ -84,6 +89,8 @@ struct Reader {
     window: usize,
     /// The time at which the client's connection last polled the download.
     requested_at: Duration,
+    /// The time without a poll after which the buffers can be reclaimed.
+    idle_time: Duration,
     /// Whether the client is waiting for a read.
     is_awaited: bool,
     has_begun: bool,
@@ -115,6 +122,7 @@ impl Download {
             ahead: VecDeque::new(),
             window: WINDOW_MIN,
             requested_at: now,
+            idle_time: IDLE_TIME,
             is_awaited: false,
             has_begun: false,
             has_read_tier: false,
@@ -157,7 +165,7 @@ impl Reclaimable for Mutex<Reader> {
     fn reclaim(&self, now: Duration) {
         // A download whose lock is held is active, so its memory is not reclaimed.
         let Some(mut reader) = self.try_lock() else { return };
-        if !reader.is_awaited && reader.requested_at + IDLE_TIME <= now {
+        if !reader.is_awaited && reader.requested_at + reader.idle_time <= now {
             reader.give_up();
         }
     }
@@ -209,8 +217,14 @@ impl Reader {
             return Poll::Pending;
         };
         self.ahead.pop_front();
-        if std::mem::take(&mut self.is_awaited) {
-            self.window = WINDOW_MAX.min(self.window + 1);
+        if std::mem::take(&mut self.is_awaited)
+            && let Ok(Outcome::Read(Pieces { size, .. })) = &outcome
+            && self
+                .store
+                .budget
+                .allows_another(self.window, usize::try_from(*size).expect("a portion fits into memory"))
+        {
+            self.window += 1;
         }
         Poll::Ready(outcome)
     }
@@ -235,9 +249,11 @@ impl Reader {
             return false;
         }
         let budget = self.budget_at(self.next).clone();
-        let size_max =
-            if budget.is_short() { self.portion_size_max.min(PORTION_SIZE_MAX) } else { self.portion_size_max };
-        let portion = self.sources.portion(&(self.next..self.left.end), size_max);
+        let range = self.next..self.left.end;
+        let mut portion = self.sources.portion(&range, self.portion_size_max);
+        if let Some(size_max) = reduced_size(&budget, &portion) {
+            portion = self.sources.portion(&range, self.portion_size_max.min(size_max));
+        }
         let needed = memory_of(&portion);
         let reserved = budget.try_reserve(needed);
         // To avoid deadlock, a download waits for memory only while it holds none.
@@ -245,6 +261,8 @@ impl Reader {
             return false;
         }
         self.next += portion.size;
+        let factor = u64::from(portion.layout.shard_size).min(portion.size) / PORTION_SIZE_MAX as u64;
+        self.idle_time = IDLE_TIME * u32::try_from(factor).expect("less than the shard size").max(1);
         self.has_read_tier |= portion.layout.is_at_tier();
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         let goes_on = reserved.is_some() && self.portion_size_max == usize::MAX;
@@ -264,16 +282,22 @@ impl Reader {
     fn take(&mut self) -> Option<Bytes> {
         let current = self.current.as_mut()?;
         let piece = current.pieces.front_mut().expect("a portion is never empty");
-        let taken = if piece.len() <= PORTION_SIZE_MIN {
-            std::mem::take(piece)
-        } else if let Some(reservation) = self.store.budget.try_send(piece.len()) {
-            Bytes::from_owner(Sent { bytes: std::mem::take(piece), _reservation: reservation })
+        if !current.is_sending
+            && PORTION_SIZE_MIN < piece.len()
+            && let Some(reservation) = self.store.budget.try_send(piece.len())
+        {
+            *piece = Bytes::from_owner(Sent { bytes: std::mem::take(piece), _reservation: reservation });
+            current.is_sending = true;
+        }
+        let taken = if current.is_sending || piece.len() <= PORTION_SIZE_MIN {
+            piece.split_to(piece.len().min(CHUNK_SIZE_MAX))
         } else {
             // Copy the chunk, because a slice would keep the whole buffer in memory until the client consumes it.
             Bytes::copy_from_slice(&piece.split_to(PORTION_SIZE_MIN))
         };
         if piece.is_empty() {
             current.pieces.pop_front();
+            current.is_sending = false;
         }
         self.left.start += taken.len() as u64;
         if current.pieces.is_empty() {
@@ -309,6 +333,19 @@ impl Reader {
     }
 }
 
+/// Returns the size of the read that replaces `portion`, if `budget` cannot afford that now.
+fn reduced_size(budget: &MemoryBudget, portion: &Portion) -> Option<usize> {
+    let layout = &portion.layout;
+    if layout.is_at_tier() {
+        return budget.is_short().then_some(PORTION_SIZE_MAX);
+    }
+    // A node with more memory may have written the stripe.
+    let is_too_large = budget.window_size() < WINDOW_MIN * memory_of(portion);
+    // Each part of a shard costs a hard disk a seek. The shard is read whole if its reconstruction would also fit.
+    let size = (layout.shard_size as usize).min(budget.window_size() / (usize::from(layout.data) + 1));
+    (is_too_large || budget.is_short()).then_some(size.max(PORTION_SIZE_MAX))
+}
+
 /// Returns the bytes of memory that a read needs. During decryption, both ciphertext and plaintext are in memory.
 fn memory_of(portion: &Portion) -> usize {
     let size = usize::try_from(portion.stored.end - portion.stored.start).expect("a portion fits into memory");
@@ -339,7 +376,7 @@ async fn read(store: &BodyStore, portion: Portion, reservation: Reservation) -> 
             tracing::error!(%error, %write_id, offset = stored.start, "cannot decrypt object data");
         })?];
     }
-    Ok(Outcome::Read(Pieces { pieces: pieces.into(), size, _reservation: reservation }))
+    Ok(Outcome::Read(Pieces { pieces: pieces.into(), is_sending: false, size, _reservation: reservation }))
 }
 
 /// Returns the range of `present` with the stripe number and the offsets that `stored` has in `old`, if the bug

@@ -12,6 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::time::Duration;
 
 use bytes::Bytes;
 use env::{Buffer, Buffers, Bug, CoveragePoint};
@@ -29,6 +30,12 @@ use crate::shards::{Effort, ShardFault, Shards, Stripe};
 
 /// Up to this size in bytes, erasure decoding runs on the async reactor, where it takes less than 20 µs.
 const INLINE_DECODE_SIZE_MAX: usize = 64 * 1024;
+
+/// A read of at least this many bytes of a shard is a bulk read. Only shards for hard disks are that large.
+const BULK_SIZE_MIN: usize = 1 << 20;
+
+/// The time after which a bulk read is hedged although its disks keep up with the others.
+const BULK_HEDGE_DELAY: Duration = Duration::from_secs(1);
 
 /// Reads the bytes `range` of `stripe`, and returns them as consecutive pieces.
 ///
@@ -138,6 +145,7 @@ impl<'a> StripeRead<'a> {
         let mut hedge = self.shards.hedge_delay(ranking);
         let mut deadline = self.shards.stripe_deadline();
         let mut is_late = false;
+        let bulk_since = (BULK_SIZE_MIN <= self.span.len()).then(|| self.shards.env().clock.monotonic());
         loop {
             if self.wanted.iter().all(|shard| self.arrived.contains_key(&shard.index)) {
                 return Ok(self.pieces());
@@ -159,7 +167,8 @@ impl<'a> StripeRead<'a> {
                 () = &mut hedge, if self.stripe.indices().any(|index| self.is_spare(index)) => {
                     // If most disks are late, they are probably overloaded, so hedge only after a second delay.
                     let late_together = 1 < self.wanted.len() && self.arrived.len() * 2 < self.wanted.len();
-                    if (!late_together || is_late) && self.hedge() {
+                    let is_queued = bulk_since.is_some_and(|since| self.is_queued(since));
+                    if (!late_together || is_late) && !is_queued && self.hedge() {
                         self.is_bypassing = true;
                     }
                     is_late = true;
@@ -168,6 +177,14 @@ impl<'a> StripeRead<'a> {
                 () = &mut deadline => return Err(self.unavailable()),
             }
         }
+    }
+
+    /// Returns whether a bulk read that began at `since` just waits for its turn at working disks. The hedge delay
+    /// reflects earlier reads of any size, and a needless hedge would cost other disks as much as the read itself.
+    fn is_queued(&self, since: Duration) -> bool {
+        let ranking = self.shards.rank_reads(self.stripe, self.wanted.len());
+        let is_recent = self.shards.env().clock.monotonic() < since + BULK_HEDGE_DELAY;
+        is_recent && !self.running.keys().any(|index| ranking.is_slow(*index))
     }
 
     /// Marks the running reads as slow if the hedge budget allows replacement reads. Returns whether it does.

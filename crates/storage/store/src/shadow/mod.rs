@@ -26,6 +26,7 @@ pub use self::source_bucket::{Connector, History, HistoryPage, SourceBucket, Sou
 pub use self::sweep::{Outcome, Pass, Progress};
 use crate::bucket::{Bucket, ConfigurationKind};
 use crate::error::{Error, Result};
+use crate::speculation;
 use crate::store::Store;
 
 /// The format version of the metadata documents that store a migration's source and progress.
@@ -135,6 +136,7 @@ impl Shadows<'_> {
     /// Connects to the migration source. Returns `None` once the migration has ended.
     async fn source_bucket(self, bucket: &Bucket) -> Result<Option<Arc<dyn SourceBucket>>> {
         let Some(source) = self.source(bucket).await? else { return Ok(None) };
+        speculation::confirm().await?;
         let connector = self.store.shadow_state().connector.get();
         let connector = connector
             .ok_or_else(|| Error::MigrationSource("this process has no client for migration sources".to_owned()))?;

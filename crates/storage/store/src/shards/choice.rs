@@ -123,6 +123,7 @@ impl Shards {
     }
 }
 
-fn is_hard_disk(topology: &Topology, disk: DiskId) -> bool {
+/// Returns whether the detected or assigned kind of `disk` is `hdd`.
+pub(crate) fn is_hard_disk(topology: &Topology, disk: DiskId) -> bool {
     topology.disk_kind(disk) == Some(cluster::HDD)
 }

@@ -2,6 +2,7 @@
 
 mod charge;
 mod choice;
+mod repair_reads;
 mod stripe;
 
 use std::borrow::Cow;
@@ -9,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,6 +25,8 @@ use placement::{DiskId, Epoch, GroupId, PoolId, StripeId};
 use tokio::sync::mpsc;
 
 pub(crate) use self::charge::ShardIo;
+pub(crate) use self::choice::is_hard_disk;
+use self::repair_reads::RepairReads;
 pub(crate) use self::stripe::Stripe;
 use crate::active::ActiveWrite;
 use crate::error::{Error, Result};
@@ -43,6 +47,9 @@ const STRIPE_DEADLINE: Duration = Duration::from_secs(30);
 
 /// Timeout for this node to receive a placement table that another node already has.
 const TABLE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A repair read waits for its turn at a disk for this multiple of the shard timeout: 4 seconds by default.
+const REPAIR_TURN_TIMEOUT_FACTOR: u32 = 80;
 
 /// A future that resolves after a delay.
 pub(crate) type Timer = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -79,6 +86,8 @@ pub(crate) enum Effort {
     /// Calls are sent despite the node's open circuit breaker, unless the node is reported as down or a call has failed
     /// since its last response.
     LastResort,
+    /// As `Normal`, for a read that waits for its turn among the repair reads of its disk.
+    Repair,
 }
 
 impl Effort {
@@ -115,6 +124,8 @@ pub(crate) struct Shards {
     codecs: Mutex<BTreeMap<Geometry, Codec>>,
     reads: Latencies,
     appends: Latencies,
+    repair_reads: RepairReads,
+    client_calls: AtomicU64,
     cache: ShardCache,
     read_hedges: HedgeBudget,
     write_hedges: HedgeBudget,
@@ -140,6 +151,8 @@ impl Shards {
         Self {
             reads: Latencies::new(env.clone(), config.shard_timeout / 2),
             appends: Latencies::new(env.clone(), config.shard_timeout / 2),
+            repair_reads: RepairReads::new(env.clock.clone(), config.shard_timeout * REPAIR_TURN_TIMEOUT_FACTOR),
+            client_calls: AtomicU64::new(0),
             env,
             cluster,
             codecs: Mutex::default(),
@@ -183,6 +196,11 @@ impl Shards {
     /// Returns the latencies of reads and of appends.
     pub(crate) fn latencies(&self) -> [&Latencies; 2] {
         [&self.reads, &self.appends]
+    }
+
+    /// Returns the number of shard reads and appends so far, without those of repair.
+    pub(crate) fn client_call_count(&self) -> u64 {
+        self.client_calls.load(Ordering::Relaxed)
     }
 
     /// Returns the read cache.
@@ -279,6 +297,7 @@ impl Shards {
     ) -> Result<(), AppendFault> {
         let topology = self.cluster.topology();
         let handle = effort.handle(&topology, disk).ok_or(AppendFault::Unavailable)?;
+        self.client_calls.fetch_add(1, Ordering::Relaxed);
         match self.append_measured(disk, &handle, shard, destination).await {
             Ok(()) => Ok(()),
             Err(ShardError::Full) => Err(AppendFault::Full),
@@ -332,7 +351,15 @@ impl Shards {
         for disk in stripe.locations(topology, index) {
             let Some(handle) = effort.handle(topology, disk) else { continue };
             let identity = stripe.identity(index);
-            match self.reads.measure(disk, handle.read(&identity, bytes.start as u64..bytes.end as u64)).await {
+            let read = || self.reads.measure(disk, handle.read(&identity, bytes.start as u64..bytes.end as u64));
+            let result = if effort == Effort::Repair {
+                // The box keeps the futures of client reads small.
+                Box::pin(self.repair_reads.in_turn(disk, bytes.len(), read())).await
+            } else {
+                self.client_calls.fetch_add(1, Ordering::Relaxed);
+                read().await
+            };
+            match result {
                 Ok(payload) => return Ok(payload),
                 Err(ShardError::NotFound) if fault == ShardFault::Unreachable => fault = ShardFault::Absent,
                 Err(ShardError::Corrupt) => fault = ShardFault::Corrupt,
@@ -355,10 +382,10 @@ impl Shards {
         None
     }
 
-    /// Reads a whole shard from its slot's disk only.
+    /// Reads a whole shard from its slot's disk only, as a repair read.
     pub(crate) async fn read_at_slot(&self, stripe: &Stripe, index: u8, size: usize) -> Result<Bytes, ShardFault> {
-        let disk = self.disk_at_slot(stripe, index).ok_or(ShardFault::Unreachable)?;
-        match disk.read(&stripe.identity(index), 0..size as u64).await {
+        let (id, disk) = self.disk_at_slot(stripe, index).ok_or(ShardFault::Unreachable)?;
+        match self.repair_reads.in_turn(id, size, disk.read(&stripe.identity(index), 0..size as u64)).await {
             Ok(payload) => Ok(payload),
             Err(ShardError::NotFound) => Err(ShardFault::Absent),
             Err(ShardError::Corrupt) => Err(ShardFault::Corrupt),
@@ -391,9 +418,10 @@ impl Shards {
         })
     }
 
-    fn disk_at_slot(&self, stripe: &Stripe, index: u8) -> Option<DiskHandle> {
+    fn disk_at_slot(&self, stripe: &Stripe, index: u8) -> Option<(DiskId, DiskHandle)> {
         let topology = self.cluster.topology();
-        topology.disk(stripe.target(&topology, index)?).cloned()
+        let id = stripe.target(&topology, index)?;
+        Some((id, topology.disk(id)?.clone()))
     }
 
     /// Returns the shared stripe parameters for a write to `pool` that starts now.

@@ -123,8 +123,20 @@ impl RemoteTiers<'_> {
     }
 }
 
+/// Returns the bytes that transfers to and from tiers may use, in addition to the `body_size` bytes for bodies.
+pub fn transfer_memory_size(body_size: usize) -> usize {
+    // Small reads have a share of their own.
+    download_memory_size(body_size) / 16 * 17 + upload::memory_size(body_size)
+}
+
+/// Returns the memory for large reads from tiers. Each read takes twice its size, so 2 to 16 of the largest ones fit.
+fn download_memory_size(body_size: usize) -> usize {
+    (body_size / 2).clamp(4 * READ_SIZE_MAX, 32 * READ_SIZE_MAX)
+}
+
 impl Tiers {
     pub(crate) fn new(env: &Env, cluster: Arc<Cluster>, config: &StoreConfig, keys: ObjectKeys) -> Self {
+        let downloads = download_memory_size(config.memory_size_max);
         Self {
             env: env.clone(),
             copy_check: CopyCheck::new(cluster.clone(), config.provenance),
@@ -133,8 +145,8 @@ impl Tiers {
             timeout: config.timeout,
             connector: OnceLock::new(),
             connections: Mutex::default(),
-            budget: MemoryBudget::new(config.memory_size_max, 4 * READ_SIZE_MAX, config.timeout, env.clock.clone()),
-            upload_memory: Semaphore::new(upload::MEMORY_SIZE),
+            budget: MemoryBudget::new(downloads, downloads, config.timeout, env.clock.clone()),
+            upload_memory: Semaphore::new(upload::memory_size(config.memory_size_max)),
             changes: Notify::new(),
         }
     }

@@ -25,8 +25,8 @@ use crate::body_store::BodyStore;
 use crate::error::{Error, Result};
 use crate::read::stored::{CacheUse, read_range};
 
-/// The memory for the objects that one node uploads concurrently, in bytes. Three full objects fit.
-pub(super) const MEMORY_SIZE: usize = 50 << 20;
+/// The memory for uploading one full object, in bytes: its ciphertext, and the buffers of one step.
+const OBJECT_MEMORY_SIZE: usize = 25 << 20;
 
 /// The bytes that are read and encrypted in one step. The value is a multiple of the chunk size.
 const STEP_SIZE: u64 = 4 << 20;
@@ -39,6 +39,11 @@ struct Ciphertext {
     cipher: Arc<SegmentCipher>,
     bytes: Vec<u8>,
     md5: Md5,
+}
+
+/// Returns the memory for concurrent uploads on a node with `body_size` bytes for bodies. One to three objects fit.
+pub(super) fn memory_size(body_size: usize) -> usize {
+    (body_size / 8 * 5).clamp(OBJECT_MEMORY_SIZE, 3 * OBJECT_MEMORY_SIZE)
 }
 
 /// Copies the bytes of `old` to the tier of `pool`, and returns the new layout. It has the id of `write`.
@@ -153,7 +158,8 @@ async fn delete_first(connection: &Connection, objects: Objects, count: u64) -> 
 
 /// Reserves the memory for the upload of the object `number`.
 async fn reserve(store: &BodyStore, objects: Objects, number: u64) -> Result<SemaphorePermit<'_>> {
-    let size = u32::try_from(objects.stored_size(number)).expect("an object is smaller than 4 GiB");
+    let stored = objects.stored_size(number);
+    let size = u32::try_from(stored + 2 * stored.min(STEP_SIZE)).expect("an object is smaller than 4 GiB");
     store.tiers.upload_memory.acquire_many(size).await.map_err(|_| Error::SlowDown)
 }
 

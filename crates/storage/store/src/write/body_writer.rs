@@ -1,7 +1,7 @@
 //! Streams a body into shards: fills one stripe while earlier stripes are hashed, encoded and written.
 //!
-//! Memory is bounded by [`STRIPES_WRITING_MAX`] for each body, and by the store's budget for all bodies. At either
-//! limit the body is not polled, which applies backpressure to the client. `stripe_receiver.rs` receives each stripe.
+//! The store's budget bounds the memory of each body and of all bodies. At either limit the body is not polled, which
+//! applies backpressure to the client. `stripe_receiver.rs` receives each stripe.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -33,8 +33,9 @@ use crate::write::stripe_data::{DataShards, StripeData};
 use crate::write::stripe_receiver::{ReceivedStripe, StripePlan, StripeReceiver};
 use crate::write::stripe_writer::{WrittenStripe, write_stripe};
 
-/// Maximum number of stripes of one body that are written concurrently.
-const STRIPES_WRITING_MAX: usize = 3;
+/// The number of stripes of one body that may be written concurrently under any load. More are written while memory is
+/// plentiful, so that they share syncs and round trips.
+const WINDOW_MIN: usize = 3;
 
 /// A stored body that has the size and digests that the client declared. No record references it yet.
 pub(crate) struct StoredBody {
@@ -91,7 +92,8 @@ pub(crate) async fn store_body(
     }
     let pooled = PooledDigests::new(store, plan.algorithms, body.delegate_sha256());
     let mut reader = BodyReader::new(body, plan.size_max);
-    let mut writer = BodyWriter::new(store, WritePool::choose(store, write, plan.class)?, plan, pooled);
+    let pool = WritePool::choose(store, write, plan.class, plan.expected.size)?;
+    let mut writer = BodyWriter::new(store, pool, plan, pooled);
     let inline = writer.write(&mut reader).await?;
     let trailer = reader.finish().await?;
     let digests = writer.pooled.finish(writer.digests.take().expect("all stripes are hashed")).await?;
@@ -195,7 +197,7 @@ impl<'a> BodyWriter<'a> {
                     self.plan.segment_encryptor.as_ref().map_or(bytes.clone(), |it| it.encrypt_small(&bytes)),
                 ));
             }
-            while self.digests.is_none() || STRIPES_WRITING_MAX <= self.writing {
+            while self.digests.is_none() || !self.has_room(plan.footprint) {
                 self.step().await?;
             }
             match &self.plan.segment_encryptor {
@@ -221,6 +223,11 @@ impl<'a> BodyWriter<'a> {
         // An empty body that must not be inline is a segment without stripes.
         let empty_inline = reader.size() == 0 && 0 < self.plan.inline_size_max;
         Ok(empty_inline.then(Bytes::new))
+    }
+
+    /// Returns whether the window has room for another stripe that needs `footprint` bytes.
+    fn has_room(&self, footprint: usize) -> bool {
+        self.writing < WINDOW_MIN || self.store.budget.allows_another(self.writing, footprint)
     }
 
     /// Returns the memory needed to write a stripe with `size` bytes of the body.

@@ -21,6 +21,7 @@ pub(crate) mod relocate;
 pub mod rename;
 pub(crate) mod retarget;
 pub(crate) mod shard_targets;
+pub(crate) mod shard_unit;
 pub(crate) mod spill;
 pub(crate) mod stripe_data;
 pub(crate) mod stripe_encoder;

@@ -5,7 +5,6 @@ use meta::record::{StorageClass, WriteId};
 use crate::active::ActiveWrite;
 use crate::body_store::BodyStore;
 use crate::error::{Error, Result};
-use crate::layout;
 use crate::shards::WriteTicket;
 use crate::store::Store;
 
@@ -19,11 +18,17 @@ pub(crate) struct WritePool {
 
 impl WritePool {
     /// Chooses the open pool of `class` for `write`, or that of STANDARD if the class is undefined or is a tier.
+    /// `size` is the declared size of the body.
     ///
     /// # Errors
     ///
     /// `Unavailable` if this node lacks the pool's record or placement table.
-    pub(crate) fn choose(store: &BodyStore, write: &ActiveWrite, class: StorageClass) -> Result<Self> {
+    pub(crate) fn choose(
+        store: &BodyStore,
+        write: &ActiveWrite,
+        class: StorageClass,
+        size: Option<u64>,
+    ) -> Result<Self> {
         let cluster = store.shards.cluster();
         let mut id = cluster.topology().classes().put_pool(class);
         // The pool must still be open after the write has registered for it. Otherwise this node may have reported that
@@ -40,8 +45,11 @@ impl WritePool {
         let pool = topology.classes().disk_pool(id).ok_or_else(|| Error::Unavailable {
             reason: format!("pool {id} of the storage class {class} is not a pool of disks"),
         })?;
-        let (ticket, shard_unit) = (store.shards.ticket(write, id)?, layout::shard_unit(store.shard_unit, pool));
-        store.budget.fit(ticket.geometry.shard_count() * shard_unit);
+        let ticket = store.shards.ticket(write, id)?;
+        let units = store.shard_units;
+        // A body within one stripe has the same shards with any unit, so small requests skip the look at all disks.
+        let is_small = size.is_some_and(|size| size <= (ticket.geometry.data_count() * units.base) as u64);
+        let shard_unit = if is_small { units.base } else { units.of(&topology, id) };
         Ok(Self { ticket, shard_unit, is_compressed: pool.is_compressed })
     }
 }

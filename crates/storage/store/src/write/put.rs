@@ -17,6 +17,7 @@ use crate::checksum::{Checksum, ChecksumAlgorithm, ChecksumRequest};
 use crate::condition::Precondition;
 use crate::error::{Error, Result};
 use crate::etag::Etag;
+use crate::speculation;
 use crate::store::Store;
 use crate::version::VersionName;
 use crate::write::body;
@@ -124,6 +125,10 @@ impl Store {
         request: PutRequest,
         body: Box<dyn body::Body>,
     ) -> Result<PreparedPut> {
+        let may_write_shards = request.expected.size.is_none_or(|size| (self.config().inline_size_max as u64) < size);
+        if may_write_shards {
+            speculation::confirm().await?;
+        }
         let encryptor = self.keys().new_encryptor(request.protection.as_ref(), bucket.origin).await?;
         let write = self.metadata().begin_write();
         let algorithm = request.expected.checksum.algorithm().unwrap_or(CHECKSUM_DEFAULT);

@@ -209,7 +209,7 @@ impl<'a> StripeBuffer<'a> {
             Some(chunk) => {
                 let store = self.store;
                 let started = store.env().clock.monotonic();
-                store.budget.limit_stall(Duration::ZERO, self.push(&chunk)).await?;
+                store.budget.limit_stall(Duration::ZERO, self.push(&chunk, size_max)).await?;
                 self.stalled = store.env().clock.monotonic().saturating_sub(started);
             }
             None => self.ended = true,
@@ -217,13 +217,15 @@ impl<'a> StripeBuffer<'a> {
         Ok(())
     }
 
-    async fn push(&mut self, chunk: &[u8]) -> Result<()> {
+    /// Buffers `chunk`. The buffer doubles as necessary, but not beyond the rest of `size_max` bytes.
+    async fn push(&mut self, chunk: &[u8], size_max: usize) -> Result<()> {
         if SPILL_SIZE_MIN <= self.bytes.len() && self.store.budget.is_wanted() {
             self.flush().await?;
         }
         let needed = self.bytes.len() + chunk.len();
         if self.bytes.capacity() < needed {
-            self.grow(needed.max(2 * self.bytes.capacity()), chunk.len()).await?;
+            let useful = self.bytes.len() + size_max - self.size;
+            self.grow(needed.max(useful.min(2 * self.bytes.capacity())), chunk.len()).await?;
         }
         self.bytes.extend_from_slice(chunk);
         self.size += chunk.len();

@@ -13,7 +13,7 @@ use store::multipart::upload::CreateUploadRequest;
 use store::write::append::Append;
 use store::write::copy::{CopyRequest, CopySource};
 use store::write::put::ExpectedBody;
-use store::{PutRequest, ReadConditions, StoreConfig, StreamBody};
+use store::{HardDisks, PutRequest, ReadConditions, StoreConfig, StreamBody};
 use tokio::sync::oneshot;
 
 use crate::node::{Node, bytes, disk_path, held_by};
@@ -113,10 +113,10 @@ async fn a_pool_of_hard_disks_has_larger_shards_and_hands_off_only_to_hard_disks
     set_class(&node, CLASS, DiskRequest { disk_kind: Some(Some("hdd".to_owned())), ..DiskRequest::default() }).await;
     node.lose(&[8]).await;
 
-    let body = bytes(1, 12 * 8 * UNIT);
+    let body = bytes(1, 12 * 16 * UNIT);
     put_in(&node, CLASS, "key", &body).await;
     let sizes: Vec<usize> = all_shards(&node).iter().map(|shard| shard.entry.size as usize).collect();
-    assert_eq!(sizes, [4 * UNIT; 12 * 4], "no shard is missing");
+    assert_eq!(sizes, [8 * UNIT; 12 * 4], "no shard is missing");
     let topology = node.cluster.topology();
     let used = topology.disks().values().filter(|disk| disk.local().is_some_and(|disk| !held_by(disk).is_empty()));
     let used: BTreeSet<_> = used.map(|disk| disk.path.clone()).collect();
@@ -126,7 +126,7 @@ async fn a_pool_of_hard_disks_has_larger_shards_and_hands_off_only_to_hard_disks
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_smallest_memory_budget_serves_copies_to_a_pool_that_is_opened_later() {
-    let config = StoreConfig { memory_size_max: 0, timeout: 100 * Node::config().timeout, ..Node::config() };
+    let config = StoreConfig { memory_size_max: 4 << 20, timeout: 100 * Node::config().timeout, ..Node::config() };
     let node = Node::open_with(SimFiles::new(1), 12, "1+0", config).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
     node.set_profile("8+4").await;
@@ -144,4 +144,57 @@ async fn the_smallest_memory_budget_serves_copies_to_a_pool_that_is_opened_later
     for key in keys {
         assert!(node.get(key).await.unwrap() == body);
     }
+}
+
+/// Opens a node at 4+2, whose first `count` disks of six report that they rotate.
+async fn with_hard_disks(count: usize, config: StoreConfig) -> Node {
+    let files = SimFiles::new(1);
+    (0..count).for_each(|disk| files.set_rotational(&disk_path(disk)));
+    let node = Node::open_with(files, 6, "4+2", config).await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    node
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_shard_size_follows_the_detected_disks_and_the_memory() {
+    let body = bytes(1, 32 * UNIT);
+    for (count, hard_disks, memory_size_max, factor) in [
+        (3, HardDisks::ByKind, 48 << 20, 8),
+        (2, HardDisks::ByKind, 48 << 20, 1),
+        (6, HardDisks::ByClass, 48 << 20, 1),
+        (6, HardDisks::ByKind, 20 << 20, 2),
+    ] {
+        let node = with_hard_disks(count, StoreConfig { hard_disks, memory_size_max, ..Node::config() }).await;
+        node.put("key", body.clone()).await.unwrap();
+        let sizes: BTreeSet<usize> = all_shards(&node).iter().map(|shard| shard.entry.size as usize).collect();
+        assert_eq!(sizes, [factor * UNIT].into(), "{count} {hard_disks:?}");
+        assert!(node.get("key").await.unwrap() == body);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_shards_are_read_around_a_hung_hard_disk() {
+    let node = with_hard_disks(6, StoreConfig { shard_unit: 2 * UNIT, ..Node::config() }).await;
+    let body = bytes(1, 64 * UNIT);
+    node.put("key", body.clone()).await.unwrap();
+    // At least one of three disks has a data shard.
+    for extents in (0..3).map(|disk| disk_path(disk).join("extents")) {
+        node.files.hang(&extents);
+        let read = node.get("key").await;
+        node.files.release(&extents);
+        assert!(read.unwrap() == body);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_stays_in_its_pool_if_a_new_stripe_exceeds_the_memory() {
+    let node = with_hard_disks(0, StoreConfig { memory_size_max: 3 * UNIT, ..Node::config() }).await;
+    node.put("small", bytes(1, UNIT)).await.unwrap();
+    node.put("large", bytes(2, 4 * UNIT)).await.unwrap();
+    let pool = set_class(&node, StorageClass::Standard, erasure("2+2")).await;
+    for _ in 0..3 {
+        node.maintenance.rewriter().run_pass().await.unwrap();
+    }
+    assert_eq!(shards_by_pool(&node)[&pool], 4);
+    assert!(node.get("large").await.unwrap() == bytes(2, 4 * UNIT));
 }

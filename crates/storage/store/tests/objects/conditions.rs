@@ -172,7 +172,7 @@ async fn deleted_keys_are_gone_and_their_bucket_can_follow() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_large_copies_at_once_do_not_wait_for_each_other_for_ever() {
-    let config = StoreConfig { memory_size_max: 1, ..Node::config() };
+    let config = StoreConfig { memory_size_max: 3 << 20, ..Node::config() };
     let node = Node::open_with(SimFiles::new(1), 6, "4+2", config).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
     let body = bytes(6, 3_000_000);

@@ -32,6 +32,7 @@ mod memory;
 mod multipart;
 mod node;
 mod nodes;
+mod rebuild_steps;
 mod removal;
 mod repair;
 mod rewrite;

@@ -14,8 +14,8 @@ use crate::node::{Node, bytes, disk_path};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_upload_in_progress_that_gets_no_memory_is_refused_with_slow_down() {
-    // A limit of 0 selects the smallest memory budget, which holds eight stripes.
-    let config = StoreConfig { memory_size_max: 0, timeout: Duration::from_millis(10), ..Node::config() };
+    // The share for large requests holds eight stripes.
+    let config = StoreConfig { memory_size_max: 6 << 20, timeout: Duration::from_millis(10), ..Node::config() };
     let (stripe_size, footprint) = (4 * config.shard_unit, 6 * config.shard_unit);
     let node = Node::open_with(SimFiles::new(1), 6, "4+2", config).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
@@ -40,9 +40,9 @@ async fn an_upload_in_progress_that_gets_no_memory_is_refused_with_slow_down() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn paused_uploads_leave_their_buffers_to_a_slow_upload() {
-    // Buffers get a quarter of the smallest budget, which is twelve shards.
+    // Buffers get a quarter of the budget, which is twelve shards.
     let count = 4;
-    let config = StoreConfig { memory_size_max: 0, ..Node::config() };
+    let config = StoreConfig { memory_size_max: 3 << 20, ..Node::config() };
     let (unit, footprint) = (config.shard_unit, 6 * config.shard_unit);
     let node = Node::open_with(SimFiles::new(1), 6, "4+2", config).await;
     node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
@@ -74,6 +74,22 @@ async fn paused_uploads_leave_their_buffers_to_a_slow_upload() {
     for number in 0..=count {
         assert!(node.get(&number.to_string()).await.unwrap() == content(number), "upload {number}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lone_upload_submits_many_stripes_before_the_first_is_durable() {
+    let node = Node::start(6, "4+2").await;
+    let unit = Node::config().shard_unit;
+    let extents = || (0..6).map(|disk| disk_path(disk).join("extents"));
+    extents().for_each(|directory| node.files.hang(&directory));
+    let release = async {
+        while node.maintenance.status().memory_used != 8 * 6 * unit {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        extents().for_each(|directory| node.files.release(&directory));
+        Ok(())
+    };
+    tokio::try_join!(node.put("key", bytes(1, 8 * 4 * unit)), release).unwrap();
 }
 
 /// Starts an upload whose body ends when the sender is dropped.

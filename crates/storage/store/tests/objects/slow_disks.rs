@@ -36,10 +36,10 @@ impl Clock for VirtualClock {
 
 /// The delays of the disks' workers, by role and directory.
 #[derive(Default)]
-struct Delays(Mutex<BTreeMap<(&'static str, String), Duration>>);
+pub struct Delays(Mutex<BTreeMap<(&'static str, String), Duration>>);
 
 impl Delays {
-    fn set(&self, role: &'static str, disks: impl IntoIterator<Item = usize>, delay: Duration) {
+    pub fn set(&self, role: &'static str, disks: impl IntoIterator<Item = usize>, delay: Duration) {
         self.0.lock().extend(disks.into_iter().map(|disk| ((role, disk_path(disk).display().to_string()), delay)));
     }
 }
@@ -51,11 +51,16 @@ impl Pace for Delays {
     }
 }
 
-/// Starts a node with some objects on six disks, whose reads take 2 ms.
-async fn start() -> (Node, Arc<Delays>) {
+/// Returns an environment in virtual time, and the delays of its workers.
+pub fn virtual_env() -> (Env, Arc<Delays>) {
     let (clock, delays) = (Arc::new(VirtualClock(Instant::now())), Arc::<Delays>::default());
     let spawn = Arc::new(SimSpawn::new(clock.clone(), delays.clone()));
-    let env = Env { clock, spawn, entropy: Arc::new(SeededEntropy::new(1)), ..Env::real() };
+    (Env { clock, spawn, entropy: Arc::new(SeededEntropy::new(1)), ..Env::real() }, delays)
+}
+
+/// Starts a node with some objects on six disks, whose reads take 2 ms.
+async fn start() -> (Node, Arc<Delays>) {
+    let (env, delays) = virtual_env();
     let config = StoreConfig { shard_timeout: StoreConfig::default().shard_timeout, ..Node::config() };
     let cluster = cluster::ClusterConfig { probe_interval: Duration::from_secs(5), ..Node::cluster_config(6, "4+2") };
     let node = Node::open_configured(env, SimFiles::new(1), cluster, config).await;

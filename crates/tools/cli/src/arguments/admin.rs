@@ -341,7 +341,7 @@ pub(crate) enum RebalanceAction {
 pub(crate) enum ScrubAction {
     /// Show each disk's progress in rereading its data (scrub), the corruption found and the time of the next scrub.
     Status(Watch),
-    /// Reread all disks of all nodes now to detect corruption, from the beginning and at full speed.
+    /// Reread all disks of all nodes now to detect corruption, from the beginning and without a rate limit.
     Start,
 }
 

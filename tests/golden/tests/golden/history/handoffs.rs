@@ -1,7 +1,7 @@
-//! Generates the commands of the handoff index, and adds result counts to other commands.
+//! Generates the commands of the handoff index, and adds result counts and guards to other commands.
 
-use meta::command::{IndexHandoffs, RepairDone, RepairedStripe};
-use meta::{Command, View, query};
+use meta::command::{IndexHandoffs, ReadSet, RepairDone, RepairedStripe};
+use meta::{Command, View, level, query};
 
 use super::writer::{Maker, Writer};
 
@@ -23,11 +23,18 @@ impl Writer {
         Some(Command::RepairDone(RepairDone { write_id: entry.write_id, stripes: [(entry.stripe, repaired)].into() }))
     }
 
-    /// Adds result counts to some of the commands that can have them.
+    /// Adds result counts and guards to some of the commands that can have them.
     pub(super) fn counted(&mut self, view: &dyn View, command: Command) -> Command {
         if view.level() < 8 || !self.once_in(4) {
             return command;
         }
-        command.counted_from(query::result_counts(view).unwrap())
+        let counts = query::result_counts(view).unwrap();
+        if !command.accepts_guard() || !self.once_in(3) {
+            return command.counted_from(counts);
+        }
+        // Every change edits this record, so the guard fails after another change in the same entry.
+        let ((tree, key), mut reads) = (level::PLACE, ReadSet::default());
+        assert!(reads.add(tree, key, view.get(tree, key).unwrap().as_deref()));
+        command.guarded_by(reads.into_guard()).counted_from(counts)
     }
 }

@@ -3,9 +3,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::{BasicNode, RaftMetrics};
+use openraft::errors::Fatal;
 
 use super::{Queues, RaftConsensus, leads_alone};
+use crate::raft::types::RaftMetrics;
 
 /// Interval between checks of the metadata mirrors.
 const MIRRORS_PERIOD: Duration = Duration::from_secs(1);
@@ -16,10 +17,17 @@ impl RaftConsensus {
     /// Returns whether the Raft task, or a task that serves a queue, has ended without reporting an error. After a
     /// panic, the last metrics of the Raft task still show it as running.
     pub(super) fn has_panicked(&self) -> bool {
-        let is_closed = |queues: &Queues| queues.proposals.is_closed() || queues.reads.is_closed();
-        let metrics = self.raft.metrics();
-        let has_ended = metrics.has_changed().is_err() || self.queues.lock().as_ref().is_some_and(is_closed);
-        has_ended && metrics.borrow().running_state.is_ok()
+        let is_closed =
+            |queues: &Queues| queues.proposals.is_closed() || queues.reads.is_closed() || self.merger.is_closed();
+        let mut metrics = self.metrics();
+        let has_ended = metrics.has_ended() || self.queues.lock().as_ref().is_some_and(is_closed);
+        has_ended && matches!(metrics.borrow().running_state, Ok(()) | Err(Fatal::Panicked))
+    }
+
+    /// Returns whether the cluster can commit entries that this node's log does not store. The node still applies them
+    /// until the log's queue is full, so its reads do not reveal the fault.
+    pub(crate) fn is_log_left_behind(&self) -> bool {
+        self.heartbeats.log_hangs() && !leads_alone(&self.metrics().borrow())
     }
 
     /// Waits until the consensus has failed and this node can no longer serve requests, and returns the reason. The
@@ -28,14 +36,13 @@ impl RaftConsensus {
     /// A sole voter continues to serve reads instead, unless a task has panicked: only a restart restores the task. A
     /// diverged (condemned) node stays up for inspection, because it would serve wrong data after a restart.
     pub(crate) async fn failed(&self) -> String {
-        let mut metrics = self.raft.metrics();
-        let is_over = |metrics: &RaftMetrics<u64, BasicNode>| metrics.running_state.is_err() && !leads_alone(metrics);
+        let mut metrics = self.metrics();
+        let failure = |metrics: &RaftMetrics| {
+            metrics.running_state.as_ref().err().filter(|_| !leads_alone(metrics)).map(ToString::to_string)
+        };
         let reason = tokio::select! {
             biased;
-            over = metrics.wait_for(is_over) => match over {
-                Ok(metrics) => metrics.running_state.as_ref().err().map(ToString::to_string),
-                Err(_) => self.has_panicked().then(|| PANICKED.to_owned()),
-            },
+            failure = metrics.find(failure) => failure.or_else(|| self.has_panicked().then(|| PANICKED.to_owned())),
             reason = self.mirrors_or_task_lost() => Some(reason.to_owned()),
             () = self.pages_lost() => {
                 Some("metadata is corrupt in every local copy: a restart restores it from another node".to_owned())
@@ -54,7 +61,7 @@ impl RaftConsensus {
         if self.started_damaged {
             return std::future::pending().await;
         }
-        while !self.engine.is_damaged() || leads_alone(&self.raft.metrics().borrow()) {
+        while !self.engine.is_damaged() || leads_alone(&self.metrics().borrow()) {
             self.env.clock.sleep(MIRRORS_PERIOD).await;
         }
     }
@@ -64,7 +71,7 @@ impl RaftConsensus {
     /// The last mirror can be taken out of service without a failed write. A leader then refuses all commands, so Raft
     /// would never see an error, and the node would stay leader forever.
     async fn mirrors_or_task_lost(&self) -> &'static str {
-        while self.engine.is_writable() || leads_alone(&self.raft.metrics().borrow()) {
+        while self.engine.is_writable() || leads_alone(&self.metrics().borrow()) {
             if self.has_panicked() {
                 return PANICKED;
             }
@@ -78,7 +85,7 @@ impl RaftConsensus {
         loop {
             self.env.clock.sleep(MIRRORS_PERIOD).await;
             let has_stopped = {
-                let metrics = self.raft.metrics();
+                let metrics = self.metrics();
                 let metrics = metrics.borrow();
                 leads_alone(&metrics) && !(self.engine.is_writable() && metrics.running_state.is_ok())
             };

@@ -18,7 +18,7 @@ use jobs::{Group, Jobs, Role};
 use meta::command::RaiseLevel;
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading, level, query};
 use meta_engine::{MetaEngine, Opened};
-use openraft::{BasicNode, Config, LogId, Raft, RaftMetrics, SnapshotPolicy};
+use openraft::{BasicNode, Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -27,18 +27,22 @@ use self::sole_voter::{leads_alone, needs_no_round};
 use super::admission::Admission;
 use super::batcher::{self, Batcher, Proposal};
 use super::confirmation::Confirmation;
-use super::entry::{self, Types};
+use super::entry;
 use super::forward::ConsensusHandler;
-use super::heartbeats::{HeartbeatSender, Heartbeats};
-use super::leader::{self, LeaderWatch};
+use super::heartbeats::{ElectionGuard, Heartbeats};
+use super::leader::LeaderWatch;
 use super::log_store::{LogStore, Recent};
+use super::merger::Merger;
 use super::network::Network;
 use super::offline;
+use super::pace::Pace;
 use super::proposer::Proposer;
 use super::purge;
 use super::reader::{self, Reader, Waiting};
 use super::state_machine::StateMachine;
+use super::succession::Succession;
 use super::transfer::TransferHandler;
+use super::types::{LogId, MetricsWatch, Raft, Types};
 use crate::error::{Error, Result};
 use crate::rpc::{Peers, Server};
 use crate::timekeeping::{Timekeeper, Times};
@@ -51,9 +55,6 @@ const ELECTION_MILLIS: (u64, u64) = (500, 800);
 /// A leader without a quorum acknowledgement for this long reports that it cannot commit.
 const FOLLOWERS_SILENT_MILLIS_MAX: u64 = 3000;
 
-/// How long a leader that steps down waits for a successor: twice the duration of an election.
-const STEP_ASIDE_MAX: Duration = Duration::from_secs(4);
-
 /// Maximum number of log entries in one call to a follower.
 const ENTRIES_PER_CALL_MAX: u64 = 64;
 
@@ -62,8 +63,10 @@ pub(crate) struct RaftConsensus {
     env: Env,
     node: NodeId,
     engine: Arc<MetaEngine>,
-    raft: Raft<Types>,
+    raft: Raft,
     proposer: Proposer,
+    merger: Merger,
+    reader: Arc<Reader>,
     admission: Arc<Admission>,
     state_machine: StateMachine,
     peers: Arc<Peers>,
@@ -72,10 +75,9 @@ pub(crate) struct RaftConsensus {
     condemned: AtomicBool,
     /// Whether some metadata was damaged in every local copy at startup.
     started_damaged: bool,
-    /// The last entry in the log when this node started.
-    inherited: Option<LogId<u64>>,
+    succession: Arc<Succession>,
     /// The log position that a candidate must reach for this node's vote.
-    floor: Option<LogId<u64>>,
+    floor: Option<LogId>,
     heartbeats: Arc<Heartbeats>,
     /// The number of guards that make requests wait indefinitely for a quorum. See [`Self::suspend_timeouts`].
     quorum_waits: Arc<AtomicUsize>,
@@ -112,12 +114,15 @@ impl RaftConsensus {
     ) -> Result<Arc<Self>> {
         let recent = Recent::default();
         let started_damaged = opened.engine.is_damaged();
-        let inherited = opened.log.state().last.filter(|_| !Bug::InheritedIgnored.is_injected());
-        let inherited = inherited.map(entry::raft_log_id);
-        let (log, heartbeats) = (opened.log, Arc::<Heartbeats>::default());
-        let log_store = LogStore::new(env.clone(), log.clone(), recent.clone(), &opened.engine, heartbeats.clone());
+        if let Err(error) = offline::align_log(&opened).await {
+            opened.engine.close().await;
+            return Err(error);
+        }
+        let (log, heartbeats) = (opened.log, Heartbeats::new(env.clock.clone()));
+        let log_store =
+            LogStore::new(env.clone(), node, log.clone(), recent.clone(), &opened.engine, heartbeats.clone());
         let state_machine = StateMachine::new(env.clone(), opened.engine.clone(), recent);
-        let network = Network { env: env.clone(), node, peers: peers.clone(), heartbeats: heartbeats.clone() };
+        let network = Network { env: env.clone(), peers: peers.clone(), heartbeats: heartbeats.clone() };
         let config = Config { enable_elect: floor <= log.state().last, ..config(node)? };
         let raft = Raft::new(node.0, Arc::new(config), network, log_store, state_machine.clone()).await;
         let raft = match raft {
@@ -128,7 +133,7 @@ impl RaftConsensus {
                 let (log, highest) = (log.clone(), opened.engine.highest_level());
                 let reached = env.blocking(move || offline::refuse_unreached(&log, highest)).await;
                 opened.engine.close().await;
-                return Err(reached.err().unwrap_or_else(|| stopped(fatal)));
+                return Err(reached.err().unwrap_or_else(|| refused(fatal)));
             }
         };
 
@@ -139,55 +144,69 @@ impl RaftConsensus {
             timekeeper: Arc::new(Timekeeper::new(env.clock.clone())),
             heartbeats: heartbeats.clone(),
         };
-        let leaders = LeaderWatch::new(raft.metrics(), env.clock.clone());
+        let leaders = LeaderWatch::new(MetricsWatch::of(&raft), heartbeats.clone(), env.clock.clone());
+        let succession = Arc::new(Succession {
+            clock: env.clock.clone(),
+            node,
+            raft: raft.clone(),
+            peers: peers.clone(),
+            heartbeats: heartbeats.clone(),
+            leaders: leaders.clone(),
+            declines_until: Mutex::default(),
+        });
         let (proposals, proposed) = mpsc::channel(batcher::QUEUE_LENGTH);
         let (reads, waiting) = mpsc::channel(reader::QUEUE_LENGTH);
+        let pace = Pace {
+            clock: env.clock.clone(),
+            peers: peers.clone(),
+            metrics: MetricsWatch::of(&raft),
+            heartbeats: heartbeats.clone(),
+        };
+        let (merger, merging) = Merger::new(proposer.clone(), pace.clone());
         let batcher = Batcher {
-            proposer: proposer.clone(),
+            merger: merger.clone(),
+            pace: pace.clone(),
             clock: env.clock.clone(),
             node,
             peers: peers.clone(),
             leaders: leaders.clone(),
         };
-        let reader = Reader {
+        let reader = Arc::new(Reader {
             raft: raft.clone(),
             log: log.clone(),
             node,
             peers: peers.clone(),
-            leaders,
-            heartbeats: heartbeats.clone(),
-            inherited,
+            leaders: leaders.clone(),
+            pace,
             deadline,
             confirmation: Confirmation::default(),
-        };
-        let sender = HeartbeatSender {
-            env: env.clone(),
-            raft: raft.clone(),
-            peers: peers.clone(),
-            heartbeats: heartbeats.clone(),
-            log,
-            floor,
-        };
+        });
+        let guard =
+            ElectionGuard { raft: raft.clone(), peers: peers.clone(), heartbeats: heartbeats.clone(), log, floor };
         let purge = purge::run(opened.engine.durable(), raft.clone());
         let (queue_jobs, raft_jobs) = (jobs.group(), jobs.group());
         queue_jobs.draining_service("raft-batcher", |_, _| batcher.run(proposed));
-        queue_jobs.draining_service("raft-reader", |_, _| reader.run(waiting));
-        raft_jobs.service("raft-leader-log", |_| leader::log_changes(raft.metrics()));
+        queue_jobs.draining_service("raft-reader", |_, _| reader.clone().run(waiting));
+        raft_jobs.service("raft-leader-log", |_| leaders.log_changes());
+        raft_jobs.service("raft-merger", |_| merging);
+        raft_jobs.service("raft-distance", |_| succession.clone().watch_distance());
         raft_jobs.service("raft-purge", |_| purge);
-        raft_jobs.service("raft-heartbeats", |_| sender.run());
+        raft_jobs.service("raft-heartbeats", |_| guard.run());
         let consensus = Arc::new(Self {
             env: env.clone(),
             node,
-            admission: Arc::new(Admission::new(node, opened.engine.clone(), raft.metrics())),
+            admission: Arc::new(Admission::new(node, opened.engine.clone(), MetricsWatch::of(&raft))),
             engine: opened.engine,
             raft,
             proposer,
+            merger,
+            reader,
             state_machine,
             peers,
             deadline,
             condemned: AtomicBool::new(false),
             started_damaged,
-            inherited,
+            succession,
             floor: floor.map(entry::raft_log_id),
             heartbeats,
             quorum_waits: Arc::default(),
@@ -216,7 +235,7 @@ impl RaftConsensus {
         if voters != BTreeSet::from([self.node.0]) {
             return Ok(());
         }
-        self.raft.trigger().elect().await.map_err(stopped)?;
+        self.raft.trigger().elect(false).await.map_err(stopped)?;
         let wait = self.raft.wait(None);
         wait.current_leader(self.node.0, "the only voter elects itself").await.map_err(refused)?;
         // Commit an empty entry in the new term. Once it is applied, all earlier entries are applied too.
@@ -235,11 +254,12 @@ impl RaftConsensus {
         let reads = self.queues.lock().as_ref().map(|queues| queues.reads.downgrade());
         ConsensusHandler {
             raft: self.raft.clone(),
-            proposer: self.proposer.clone(),
+            merger: self.merger.clone(),
+            reader: self.reader.clone(),
             node: self.node,
             engine: self.engine.clone(),
             admission: self.admission.clone(),
-            clock: self.env.clock.clone(),
+            succession: self.succession.clone(),
             heartbeats: self.heartbeats.clone(),
             floor: self.floor,
             reads: reads.expect("called during startup"),
@@ -279,16 +299,20 @@ impl RaftConsensus {
         self.proposer.times()
     }
 
-    /// Gives up leadership by suspending heartbeats, because openraft 0.9 has no leadership transfer. This takes as
-    /// long as a failover, and commands wait meanwhile. The node stays leader if no other is elected.
+    /// Gives up leadership because of a fault of this node. If no voter accepts a transfer, this takes as long as a
+    /// failover, and commands wait meanwhile. The node stays leader if no other is elected.
     pub(crate) async fn step_aside(&self) {
-        let _silence = self.heartbeats.fall_silent();
-        let mut leaders = LeaderWatch::new(self.raft.metrics(), self.env.clock.clone());
-        tokio::select! {
-            biased;
-            () = leaders.deposed(self.node) => {}
-            () = self.env.clock.sleep(STEP_ASIDE_MAX) => tracing::info!("no successor elected: still the leader"),
-        }
+        self.succession.step_aside().await;
+    }
+
+    /// Transfers the leadership, if this node has it and another voter accepts it.
+    pub(crate) async fn hand_over(&self) {
+        self.succession.hand_over().await;
+    }
+
+    /// Declines further leadership transfers, because this node is stopping.
+    pub(crate) fn decline_leadership(&self) {
+        *self.succession.declines_until.lock() = Duration::MAX;
     }
 
     /// Returns a receiver that signals possible changes to a metadata document or the placement table in
@@ -321,29 +345,29 @@ impl RaftConsensus {
     }
 
     /// Returns Raft's metrics, which include the leader, the voters and the replication progress.
-    pub(crate) fn metrics(&self) -> watch::Receiver<RaftMetrics<u64, BasicNode>> {
-        self.raft.metrics()
+    pub(crate) fn metrics(&self) -> MetricsWatch {
+        MetricsWatch::of(&self.raft)
     }
 
     /// Returns whether this node believes that it is the leader.
     pub(crate) fn is_leader(&self) -> bool {
-        self.raft.metrics().borrow().current_leader == Some(self.node.0)
+        self.metrics().borrow().current_leader == Some(self.node.0)
     }
 
     /// Returns whether commands can be committed: Raft is running, and there is a leader with a quorum.
     pub(crate) fn can_commit(&self) -> bool {
-        if self.has_panicked() || (!self.engine.is_writable() && leads_alone(&self.raft.metrics().borrow())) {
+        if self.has_panicked() || (!self.engine.is_writable() && leads_alone(&self.metrics().borrow())) {
             return false;
         }
-        let metrics = self.raft.metrics();
+        let metrics = self.metrics();
         let metrics = metrics.borrow();
         let is_sound = !self.condemned.load(Ordering::Acquire) && metrics.running_state.is_ok();
         is_sound
-            && metrics.current_leader.is_some_and(|leader| {
-                // Check when a quorum last acknowledged this leader: in openraft 0.9, a leader that has lost its quorum
-                // never steps down.
+            && self.heartbeats.leader(&metrics).is_some_and(|leader| {
+                // A leader that has lost its quorum does not step down.
+                #[expect(deprecated, reason = "the replacement is an instant of a clock other than `env`'s")]
                 let silence = metrics.millis_since_quorum_ack;
-                leader != metrics.id || silence.is_some_and(|silence| silence < FOLLOWERS_SILENT_MILLIS_MAX)
+                leader != self.node || silence.is_some_and(|silence| silence < FOLLOWERS_SILENT_MILLIS_MAX)
             })
     }
 
@@ -382,7 +406,7 @@ impl RaftConsensus {
     /// Waits until this node has applied every change that was acknowledged before the call.
     pub(crate) async fn catch_up(&self) -> meta::Result<()> {
         let queues = self.queues()?;
-        if needs_no_round(&self.raft.metrics().borrow(), self.inherited) || Bug::ReadsWithoutRound.is_injected() {
+        if needs_no_round(&self.metrics().borrow()) || Bug::ReadsWithoutRound.is_injected() {
             return Ok(());
         }
         let (sender, receiver) = oneshot::channel();
@@ -390,7 +414,7 @@ impl RaftConsensus {
         queues.reads.try_send(sender).map_err(|_| meta::Error::Overloaded)?;
         let mut applied = self.state_machine.applied();
         let caught_up = async {
-            let index = receiver.await.map_err(|_| meta::Error::Stopping)??;
+            let index = receiver.await.map_err(|_| meta::Error::Stopping)??.index;
             // The channel of the applied index stays open, because the state machine lives as long as `self`.
             let is_seen = |applied: &u64| index <= *applied || Bug::ReadsBeforeApplied.is_injected();
             applied.wait_for(is_seen).await.map_err(|_| meta::Error::Stopping)?;
@@ -447,6 +471,15 @@ fn config(node: NodeId) -> Result<Config> {
         snapshot_policy: SnapshotPolicy::Never,
         // Only the engine's flushes trigger a purge of the log.
         max_in_snapshot_log_to_keep: u64::MAX,
+        // Acknowledged entries replace a heartbeat.
+        heartbeat_min_interval: Some(HEARTBEAT_MILLIS / 2),
+        enable_pre_vote: Some(true),
+        // An election at the start would ignore the floor.
+        enable_leader_restore: Some(false),
+        // A follower can return with a shorter log after the loss of a disk (decision 0072).
+        allow_log_reversion: Some(true),
+        // A voter that cannot apply entries must still log them (decision 0045).
+        enable_unbounded_state_machine_buffer: Some(true),
         ..Config::default()
     };
     config.validate().map_err(|error| Error::Consensus { reason: error.to_string() })
@@ -460,7 +493,7 @@ fn election_millis(node: NodeId) -> u64 {
     ELECTION_MILLIS.0 + (ELECTION_MILLIS.1 - ELECTION_MILLIS.0) * share / RATIO.1
 }
 
-fn stopped(fatal: openraft::error::Fatal<u64>) -> Error {
+fn stopped(fatal: openraft::errors::Fatal<Types>) -> Error {
     Error::Consensus { reason: fatal.to_string() }
 }
 

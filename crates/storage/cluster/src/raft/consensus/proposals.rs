@@ -58,7 +58,7 @@ impl RaftConsensus {
         if !matches!(command, Command::RaiseLevel(_)) && self.engine.view().level() < command.level() {
             return Err(meta::Error::UpgradeUnfinished);
         }
-        if !self.engine.is_writable() && leads_alone(&self.raft.metrics().borrow()) {
+        if !self.engine.is_writable() && leads_alone(&self.metrics().borrow()) {
             return Err(meta::Error::Unavailable);
         }
         if self.admission.is_overloaded() {

@@ -8,10 +8,11 @@ use futures_util::FutureExt;
 use meta::command::{DocumentState, SetDocument};
 use meta::query;
 use meta_engine::{MetaConfig, MetaLog};
-use openraft::Vote;
-use openraft::raft::AppendEntriesRequest;
 
 use super::*;
+use crate::raft::log_store::stored_vote;
+use crate::raft::types::{AppendRequest, Vote};
+use crate::raft::wire::{AppendAnswer, Ballot, Election, Failure};
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 use crate::testing::{CLUSTER, Door, Listening};
 
@@ -31,8 +32,8 @@ struct Lossy {
 
 impl Handler for Lossy {
     fn handle(&self, from: NodeId, call: Call) -> HandlerFuture<'_> {
-        if call.method == Method::RaftAppend && self.loses_entries.load(Ordering::SeqCst) {
-            let request: AppendEntriesRequest<Types> = call.parse().unwrap();
+        if self.loses_entries.load(Ordering::SeqCst) {
+            let request: AppendRequest = call.parse().unwrap();
             if request.prev_log_id.is_some() || !request.entries.is_empty() {
                 return Box::pin(std::future::pending::<Option<Response>>());
             }
@@ -66,6 +67,7 @@ impl Node {
         let config = MetaConfig { lineage_id: Some(CLUSTER), ..MetaConfig::default() };
         let opened = MetaEngine::open(&env, &[PathBuf::from("/disk/meta")], config).await.unwrap();
         let log = opened.log.clone();
+        peers.levels().follow(opened.engine.clone());
         let consensus =
             RaftConsensus::start((&env, &Jobs::new(&env)), opened, node, peers, Duration::from_millis(400), floor)
                 .await
@@ -123,7 +125,7 @@ impl Two {
         let follower = Node::start(&door, disks[1].clone(), SECOND, door.peers(SECOND, &known), two).await;
         let loses_entries = Arc::new(AtomicBool::new(false));
         let lossy = Lossy { consensus: follower.consensus.handler(), loses_entries: loses_entries.clone() };
-        follower.listening.server.register(&[Method::RaftAppend], Arc::new(lossy));
+        follower.listening.server.register(&[Method::RaftAppend, Method::RaftAppendNext], Arc::new(lossy));
         leader.consensus.begin(&addresses[0].1).await.unwrap();
         leader.consensus.add_learner(SECOND, &addresses[1].1).await.unwrap();
         leader.consensus.set_voters([FIRST, SECOND].into()).await.unwrap();
@@ -132,11 +134,12 @@ impl Two {
 }
 
 #[tokio::test]
-async fn a_leader_that_starts_again_in_its_term_does_not_answer_what_was_before() {
+async fn a_leader_that_starts_again_does_not_answer_what_was_before() {
     let Two { door, disks, leader, follower, loses_entries } = Two::start().await;
     leader.set(0, 1).await;
     leader.consensus.engine().flush().await.unwrap();
     leader.set(1, 2).await;
+    assert!(!stored_vote(&leader.log).unwrap().unwrap().is_committed(), "release 0.7 would resume the term");
     let peers = leader.consensus.peers.clone();
     leader.kill().await;
     loses_entries.store(true, Ordering::SeqCst);
@@ -164,12 +167,13 @@ async fn a_leader_that_starts_again_in_its_term_does_not_answer_what_was_before(
 /// A test handler that records the Raft votes with which the other node claims to lead.
 struct Claims {
     consensus: ConsensusHandler,
-    votes: Arc<Mutex<Vec<Vote<u64>>>>,
+    votes: Arc<Mutex<Vec<Vote>>>,
 }
 
 impl Handler for Claims {
     fn handle(&self, from: NodeId, call: Call) -> HandlerFuture<'_> {
-        self.votes.lock().push(call.parse::<AppendEntriesRequest<Types>>().unwrap().vote);
+        // Both kinds of request start with the vote.
+        self.votes.lock().push(call.parse().unwrap());
         self.consensus.handle(from, call)
     }
 }
@@ -188,9 +192,19 @@ async fn a_voter_below_its_floor_neither_stands_nor_votes_for_a_shorter_log() {
     // The pause is longer than the lease of a leader and two election timeouts.
     door.env.clock.sleep(Duration::from_secs(3)).await;
     assert_eq!(follower.log.vote(), before, "the voter has stood for election");
+    let (leader, last_log_id) = (follower.consensus.metrics().borrow().vote, Some(entry::raft_log_id(last)));
+    let ballot = || Ballot { vote: Vote::new(99, FIRST.0), last_log_id };
+    for request in [
+        Election::Candidacy,
+        Election::PreVote(ballot()),
+        Election::Transfer { leader, successor: SECOND.0, last_log_id },
+        Election::SuccessorVote { ballot: ballot(), leader },
+    ] {
+        let call = Call::new(Method::RaftElection, &request, Duration::from_secs(5));
+        assert!(follower.consensus.handler().handle(FIRST, call).await.unwrap().is_refusal);
+    }
     for (candidate, is_refused) in [(last, true), (floor, false)] {
-        let request =
-            openraft::raft::VoteRequest::new(openraft::Vote::new(99, FIRST.0), Some(entry::raft_log_id(candidate)));
+        let request = Ballot { vote: Vote::new(99, FIRST.0), last_log_id: Some(entry::raft_log_id(candidate)) };
         let (handler, call) =
             (follower.consensus.handler(), Call::new(Method::RaftVote, &request, Duration::from_secs(5)));
         assert_eq!(handler.handle(FIRST, call).await.unwrap().is_refusal, is_refused);
@@ -205,29 +219,18 @@ async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_su
     leader.set(0, 1).await;
     let votes = Arc::new(Mutex::new(Vec::new()));
     let claims = Claims { consensus: follower.consensus.handler(), votes: votes.clone() };
-    follower.listening.server.register(&[Method::RaftAppend], Arc::new(claims));
-    let RaftConsensus { raft, peers, heartbeats, env, deadline, .. } = leader.consensus.as_ref();
-    let reader = Reader {
-        confirmation: Confirmation::default(),
-        raft: raft.clone(),
-        log: leader.log.clone(),
-        node: FIRST,
-        peers: peers.clone(),
-        leaders: LeaderWatch::new(raft.metrics(), env.clock.clone()),
-        heartbeats: heartbeats.clone(),
-        inherited: None,
-        deadline: *deadline,
-    };
+    follower.listening.server.register(&[Method::RaftAppend, Method::RaftConfirm], Arc::new(claims));
+    let RaftConsensus { raft, reader, .. } = leader.consensus.as_ref();
     let ((reads, queue), (sender, read)) = (mpsc::channel(1), oneshot::channel());
     reads.try_send(sender).unwrap();
     drop(reads);
     // The ReadIndex round requests the Raft state, and is not polled again until this node follows another leader.
-    let mut round = Box::pin(reader.run(queue));
+    let mut round = Box::pin(reader.clone().run(queue));
     assert!(round.as_mut().now_or_never().is_none());
-    let vote = Vote::new_committed(raft.metrics().borrow().current_term + 1, SECOND.0);
-    let heartbeat = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-    raft.append_entries(heartbeat).await.unwrap();
-    raft.metrics().wait_for(|metrics| vote <= metrics.vote).await.unwrap();
+    let vote = Vote::new_committed(MetricsWatch::of(raft).borrow().current_term + 1, SECOND.0);
+    let heartbeat = AppendRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+    raft.append_entries(heartbeat).await.unwrap().unwrap();
+    MetricsWatch::of(raft).wait_for(|metrics| vote <= metrics.vote).await;
     round.await;
 
     let read = read.await;
@@ -242,15 +245,15 @@ async fn a_leader_that_is_deposed_during_a_read_does_not_send_the_vote_of_its_su
 async fn a_node_confirms_no_vote_but_that_of_a_sender_that_was_elected() {
     let Two { leader, follower, .. } = Two::start().await;
     leader.set(0, 1).await;
-    let elected = leader.consensus.raft.metrics().borrow().vote;
+    let elected = leader.consensus.metrics().borrow().vote;
     let candidate = Vote::new(elected.leader_id.term + 1, SECOND.0);
     for vote in [elected, candidate] {
-        let request = AppendEntriesRequest::<Types> { vote, prev_log_id: None, entries: vec![], leader_commit: None };
+        let request = AppendRequest { vote, prev_log_id: None, entries: vec![], leader_commit: None };
         let call = Call::new(Method::RaftAppend, &request, Duration::from_secs(60));
         assert!(leader.consensus.handler().handle(SECOND, call).await.unwrap().is_refusal, "{vote}");
     }
     leader.set(0, 2).await;
-    assert_eq!(leader.consensus.raft.metrics().borrow().vote, elected);
+    assert_eq!(leader.consensus.metrics().borrow().vote, elected);
     for node in [leader, follower] {
         node.kill().await;
     }
@@ -299,8 +302,8 @@ async fn a_node_whose_disks_take_no_metadata_says_that_it_has_failed() {
 async fn a_node_whose_raft_task_has_panicked_does_not_decide_and_says_that_it_has_failed() {
     let Two { leader, follower, .. } = Two::start().await;
     leader.set(0, 1).await;
-    follower.consensus.raft.external_request(|_| panic!("injected by the test"));
-    while follower.consensus.metrics().has_changed().is_ok() {
+    follower.consensus.raft.external_request(|_| panic!("injected by the test")).await.unwrap();
+    while !follower.consensus.metrics().has_ended() {
         tokio::task::yield_now().await;
     }
     assert!(!follower.consensus.can_commit());
@@ -342,4 +345,95 @@ async fn a_leader_that_nobody_follows_any_more_does_not_say_that_it_decides() {
         clock.sleep(Duration::from_millis(100)).await;
     }
     leader.kill().await;
+}
+
+#[tokio::test]
+async fn a_follower_without_a_leader_keeps_its_term_and_reports_no_quorum() {
+    let Two { leader, follower, .. } = Two::start().await;
+    assert!(follower.consensus.catch_up().await.is_ok() && follower.consensus.can_commit());
+    let before = follower.log.vote();
+    leader.kill().await;
+    while follower.consensus.can_commit() {
+        follower.consensus.env.clock.sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(follower.log.vote(), before);
+    follower.kill().await;
+}
+
+#[tokio::test]
+async fn leadership_is_transferred_without_an_election_timeout_but_not_to_a_stopping_node() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    leader.consensus.decline_leadership();
+    leader.consensus.hand_over().await;
+    assert!(!leader.consensus.is_leader());
+    follower.set(1, 2).await;
+    follower.consensus.hand_over().await;
+    assert!(follower.consensus.is_leader());
+    assert_eq!(leader.get().await.unwrap(), [2]);
+    for node in [leader, follower] {
+        node.kill().await;
+    }
+}
+
+#[tokio::test]
+async fn pipelined_appends_succeed_although_they_arrive_in_reverse_order() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    leader.kill().await;
+    let (vote, last) = (follower.consensus.metrics().borrow().vote, follower.log.state().last.unwrap());
+    let id = |offset: u64| entry::raft_log_id(meta_engine::LogId { index: last.index + offset, ..last });
+    let handler = follower.consensus.handler();
+    let calls = (0..4).rev().map(|offset| {
+        let entries = vec![entry::Entry { log_id: id(offset + 1), payload: openraft::EntryPayload::Blank }];
+        let request = AppendRequest { vote, prev_log_id: Some(id(offset)), entries, leader_commit: None };
+        handler.handle(FIRST, Call::new(Method::RaftAppendNext, &request, Duration::from_secs(5)))
+    });
+    for response in futures_util::future::join_all(calls).await {
+        let answer: std::result::Result<AppendAnswer, Failure> = response.unwrap().parse(SECOND).unwrap();
+        assert!(matches!(answer, Ok(AppendAnswer::Success)), "{answer:?}");
+    }
+    follower.kill().await;
+}
+
+#[tokio::test]
+async fn only_a_voter_without_a_higher_vote_confirms_a_read() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    let elected = leader.consensus.metrics().borrow().vote;
+    // Votes of one term are ordered by node.
+    let higher = Vote::new(elected.leader_id.term, SECOND.0);
+    for (node, granted, confirms) in [(SECOND, elected, true), (SECOND, higher, false), (NodeId(3), elected, false)] {
+        assert_eq!(leader.consensus.reader.confirm_with(node, Some(granted)).await.is_some(), confirms);
+    }
+    assert!(leader.get().await.is_ok());
+    follower.log.save_vote(postcard::to_stdvec(&higher).unwrap().into()).await.unwrap();
+    for node in [&leader, &follower] {
+        assert!(matches!(node.get().await, Err(meta::Error::NoQuorum)));
+    }
+    for node in [leader, follower] {
+        node.kill().await;
+    }
+}
+
+#[tokio::test]
+async fn merged_batches_share_an_entry_and_get_their_own_results() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    let before = leader.log.state().last.unwrap().index;
+    let create = |name: char| {
+        let set = SetDocument { name: name.to_string(), expected: DocumentState::Absent, value: Some(vec![1]) };
+        let command = Command::SetDocument(set);
+        (command.clone(), postcard::to_stdvec(&command).unwrap())
+    };
+    let commits = ["ab", "a", "cbd"].map(|names| leader.consensus.merger.commit(names.chars().map(create).collect()));
+    let expected: [&[bool]; 3] = [&[true, true], &[false], &[true, false, true]];
+    for (outcome, expected) in futures_util::future::join_all(commits).await.into_iter().zip(expected) {
+        let crate::raft::outcome::ProposalOutcome::Committed(results) = outcome else { panic!("not committed") };
+        assert_eq!(results.iter().map(Outcome::is_ok).collect::<Vec<_>>(), expected);
+    }
+    assert_eq!(leader.log.state().last.unwrap().index, before + 1);
+    for node in [leader, follower] {
+        node.kill().await;
+    }
 }

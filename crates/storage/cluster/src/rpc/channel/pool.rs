@@ -10,6 +10,7 @@ use placement::NodeId;
 
 use super::client::{Channel, Pending};
 use super::frame::MESSAGE_SIZE_MAX;
+use super::server::CALLS_MAX;
 use crate::rpc::call::Call;
 use crate::rpc::dialer::Dialer;
 use crate::rpc::levels::FeatureLevels;
@@ -25,6 +26,9 @@ const TRANSFER_SIZE_MAX: usize = MESSAGE_SIZE_MAX / 2;
 /// A channel with this many bytes in flight is busy. Further calls use another one, because one connection is limited
 /// to one core and one network path.
 const BUSY_LOAD: usize = 4 << 20;
+
+/// The least load of a call. A node closes a channel with too many calls, so a channel must be busy before that.
+const CALL_LOAD_MIN: usize = BUSY_LOAD / (CALLS_MAX / 4 * 3);
 
 /// Maximum number of channels to one node for each of the two sizes.
 const CHANNELS_MAX: usize = 8;
@@ -92,7 +96,7 @@ impl ChannelPool {
         // The first channel that is not busy wins, because calls share system calls only on the same channel.
         let pooled = list.iter_mut().min_by_key(|pooled| pooled.channel.load() / BUSY_LOAD)?;
         pooled.used_at = now;
-        Some(pooled.channel.start(call, size, now))
+        Some(pooled.channel.start(call, size.max(CALL_LOAD_MIN), now))
     }
 }
 
@@ -127,6 +131,13 @@ mod tests {
         assert_eq!(loads_after(5, 1 << 20), [4096, 1024]);
         assert_eq!(loads_after(59, 1 << 20), [8192; CHANNELS_MAX]);
         assert_eq!(loads_after(2, SMALL_SIZE_MAX)[..2], [128, 8192]);
+    }
+
+    #[tokio::test]
+    async fn small_calls_move_to_another_channel_before_the_node_would_close_the_first() {
+        let pool = pool();
+        let _calls = Vec::from_iter((0..CALLS_MAX).map(|_| start(&pool, 1).unwrap()));
+        assert_eq!(pool.nodes.lock()[&NODE].channels[0].len(), 2);
     }
 
     #[tokio::test]

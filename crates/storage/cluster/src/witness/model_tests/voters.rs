@@ -1,6 +1,6 @@
 //! The voters of a cluster, of which one at a time returns to an earlier state. Messages are lost, late and repeated.
 //!
-//! As in openraft, votes are ordered by term and node, and a leader resumes its term after a restart.
+//! As in release 0.7, votes are ordered by term and node, and a leader resumes its term after a restart.
 
 use meta_engine::LogId;
 use placement::NodeId;

@@ -1,6 +1,7 @@
 //! A simulated machine with one disk.
 
 pub(crate) mod oracle;
+pub(crate) mod slow;
 
 use std::future::Future;
 use std::path::Path;

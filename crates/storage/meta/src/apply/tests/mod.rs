@@ -8,6 +8,7 @@ mod change;
 mod encryption;
 mod expiry;
 mod fixture;
+mod guard;
 mod handoff;
 mod history;
 mod internal;

@@ -16,7 +16,6 @@ use meta::{Command, Refusal, View, query};
 use super::Packer;
 use crate::active::ActiveWrite;
 use crate::error::{Error, ProposeError, Result};
-use crate::layout::shard_unit;
 use crate::read::compressed::slice;
 use crate::read::member::{checksum, read_live_members};
 use crate::read::stored::{CacheUse, read_range};
@@ -170,7 +169,8 @@ impl Packer {
         let pool = classes.standard_pool();
         let disks = classes.disk_pool(pool).ok_or_else(|| unavailable("the class STANDARD has no pool on disks"))?;
         write.set_pool(pool);
-        let (ticket, unit) = (store.shards().ticket(write, pool)?, shard_unit(store.config().shard_unit, disks));
+        let ticket = store.shards().ticket(write, pool)?;
+        let unit = store.bodies().shard_units.of(&store.cluster().topology(), pool);
         let (size, stripe_size): (usize, _) =
             (pieces.iter().map(Bytes::len).sum(), unit * ticket.geometry.data_count());
         let ranges: Vec<Range<usize>> =

@@ -20,7 +20,6 @@ use super::Rewriter;
 use super::survey::Entry;
 use crate::active::ActiveWrite;
 use crate::error::{Error, ProposeError, Result};
-use crate::layout::shard_unit;
 use crate::maintenance::shard_work::Tally;
 use crate::read::compressed::slice;
 use crate::read::stored::{CacheUse, memory_size, read_range};
@@ -153,7 +152,8 @@ impl Rewriter {
         let shards = self.store().shards();
         // Each stripe is charged when it is copied. The surcharge for seeks on hard disks is charged here.
         self.shared.pacer.wait_for_turn(shards.read_charge(old).saturating_sub(old.size)).await;
-        let shard_size = new_shard_size(old.shard_size, shard_unit(self.store().config().shard_unit, disks));
+        let unit = self.store().bodies().shard_units.of(&shards.cluster().topology(), home);
+        let shard_size = new_shard_size(old.shard_size, unit);
         DiskCopy { rewriter: self, old, ticket: shards.ticket(write, home)?, disks, shard_size, last_step }.run().await
     }
 
@@ -210,6 +210,7 @@ impl Rewriter {
 
 impl DiskCopy<'_> {
     async fn run(&self) -> Result<Segment, Failure> {
+        self.check_memory()?;
         let count = u32::try_from(self.old.size.div_ceil(self.stripe_size())).unwrap_or(u32::MAX);
         // Providers charge for each request, so one read from a tier covers several stripes.
         let step = if self.old.is_at_tier() { (tier::READ_SIZE_MAX / in_memory(self.stripe_size())).max(1) } else { 1 };
@@ -229,6 +230,17 @@ impl DiskCopy<'_> {
             return Err(Error::Unavailable { reason: "a copy differs from its source".to_owned() }.into());
         }
         Ok(new)
+    }
+
+    /// Refuses a stripe that is larger than all memory for bodies. Shards never shrink, so a wider code can make the
+    /// stripes that a larger node wrote too large for this one.
+    fn check_memory(&self) -> Result<()> {
+        let needed = footprint(&self.ticket, in_memory(self.stripe_size().min(self.old.size)), self.disks);
+        if needed <= self.rewriter.store().config().memory_size_max {
+            return Ok(());
+        }
+        let mib = needed.div_ceil(1 << 20);
+        Err(Error::Unavailable { reason: format!("a stripe needs {mib} MiB: raise --memory or --body-memory-mib") })
     }
 
     /// Reads the bytes of the stripes `numbers` of the new layout at once, and writes these stripes.

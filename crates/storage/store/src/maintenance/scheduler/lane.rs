@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::search::{Search, StripeTask};
+use super::step::{Load, StepLimit};
 use crate::maintenance::repair::RepairProgress;
 
 /// The ratio of the rest after a pass to the time that it spent on searching and on stripes that failed.
@@ -39,7 +40,10 @@ pub(super) struct Pass {
     pub(super) searching: Searching,
     /// The stripes that were found and not started. There are at most those of one page.
     pub(super) tasks: VecDeque<StripeTask>,
-    pub(super) running_count: usize,
+    pub(super) running: Load,
+    pub(super) step_limit: StepLimit,
+    /// The time until which the next step saves up the rate. The charges of other lanes do not extend it.
+    pub(super) saves_until: Option<Duration>,
     /// Whether the search continues only after the running stripes have ended.
     pub(super) awaits_tasks: bool,
     pub(super) progress: RepairProgress,
@@ -57,7 +61,9 @@ impl Pass {
             cause,
             searching,
             tasks: VecDeque::new(),
-            running_count: 0,
+            running: Load::default(),
+            step_limit: StepLimit::INITIAL,
+            saves_until: None,
             awaits_tasks: false,
             progress: RepairProgress::default(),
             is_exhaustive: true,
@@ -73,7 +79,7 @@ impl Pass {
     }
 
     fn is_finished(&self) -> bool {
-        matches!(self.searching, Searching::Ended) && self.tasks.is_empty() && self.running_count == 0
+        matches!(self.searching, Searching::Ended) && self.tasks.is_empty() && self.running.stripes == 0
     }
 }
 

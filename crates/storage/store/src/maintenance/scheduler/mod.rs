@@ -5,6 +5,9 @@
 //! decides which changes of the topology need a new search, and [`rate_limit`] paces the I/O. [`audits`]
 //! runs the shard audits, which feed the repair index.
 //!
+//! [`disk_order`] sorts the stripes of a page, and a lane starts them one [`step`] at a time. [`default_rate`] slows
+//! them down while clients use the node.
+//!
 //! Invariants:
 //!
 //! * No stripe is started while a more urgent lane has stripes to start or is searching for them.
@@ -12,19 +15,23 @@
 //! * A lane rests in proportion to the time that it has spent in vain, so failing work leaves time for later lanes.
 
 mod audits;
+mod default_rate;
+mod disk_order;
 mod lane;
 mod outlook;
 mod rate_limit;
 mod schedule;
 mod search;
+mod step;
 
 use jobs::{Group, JobHandle};
 use tokio::sync::{mpsc, watch};
 
 use self::outlook::Outlook;
 pub(super) use self::rate_limit::RateLimit;
-pub(super) use self::schedule::{STRIPES_AT_ONCE, Schedule};
+pub(super) use self::schedule::Schedule;
 pub(super) use self::search::{Found, Rank, Source, StripeTask};
+pub(super) use self::step::WriteBarrier;
 use crate::maintenance::Maintenance;
 use crate::shards::FaultyStripe;
 

@@ -9,26 +9,27 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::default_rate::DefaultRate;
 use crate::store::Store;
-
-/// The default rate limit of a node's repair I/O for each of its disks, and its minimum, in bytes per second.
-const RATE_PER_DISK: u64 = 50 << 20;
-const RATE_MIN: u64 = 200 << 20;
 
 /// The idle time that later work may make up for.
 const BURST: Duration = Duration::from_secs(1);
+
+/// The time for which a step for a hard disk saves up the rate. Its stripes would otherwise be synced one by one.
+pub(super) const STEP_SAVING: Duration = Duration::from_millis(500);
 
 /// A token bucket whose charges can be corrected. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct RateLimit {
     store: Store,
     paid_at: Arc<Mutex<Duration>>,
+    default_rate: Arc<Mutex<DefaultRate>>,
     has_backlog: Arc<AtomicBool>,
 }
 
 impl RateLimit {
     pub(crate) fn new(store: Store) -> Self {
-        Self { store, paid_at: Arc::default(), has_backlog: Arc::default() }
+        Self { store, paid_at: Arc::default(), default_rate: Arc::default(), has_backlog: Arc::default() }
     }
 
     /// Returns the monotonic time from which the next stripe may start.
@@ -59,23 +60,12 @@ impl RateLimit {
         self.has_backlog.store(has_backlog, Ordering::Relaxed);
     }
 
-    fn span_of(&self, bytes: u64) -> Duration {
-        let rate = self.store.config().repair_rate.unwrap_or_else(|| default_rate(self.store.local_disks().len()));
-        Duration::from_micros(bytes.saturating_mul(1_000_000) / rate.max(1))
+    /// Returns the current limit in bytes per second, if there is one.
+    pub(super) fn rate(&self) -> Option<u64> {
+        self.store.config().repair_rate.or_else(|| self.default_rate.lock().current(&self.store))
     }
-}
 
-/// Returns the rate limit of repair I/O for a node with `disk_count` disks, if the operator has set none.
-fn default_rate(disk_count: usize) -> u64 {
-    (disk_count as u64 * RATE_PER_DISK).max(RATE_MIN)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_default_rate_grows_with_the_disks_beyond_the_fourth() {
-        assert_eq!([0, 1, 4, 5, 24].map(|disk_count| default_rate(disk_count) >> 20), [200, 200, 200, 250, 1200]);
+    fn span_of(&self, bytes: u64) -> Duration {
+        Duration::from_micros(self.rate().map_or(0, |rate| bytes.saturating_mul(1_000_000) / rate.max(1)))
     }
 }

@@ -8,18 +8,16 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use meta::record::WriteId;
 
+use super::disk_order;
 use super::lane::{Cause, Lane, Pass, Searching};
+use super::rate_limit::STEP_SAVING;
 use super::search::{Found, Rank, Search, Source, StripeTask};
+use super::step::{Load, WriteBarrier};
 use crate::error::Result;
 use crate::maintenance::Packer;
 use crate::maintenance::rebuild::{self, SlotScan};
 use crate::maintenance::repair::{RepairProgress, Repaired, Repairer};
-use crate::shards::FaultyStripe;
-
-/// Stripes repaired concurrently, memory permitting. Doubling it makes short stripes a quarter cheaper (83 instead of
-/// 114 CPU-s per GiB with objects of 64 KiB, by `cargo bench -p benches --bench repair`). It does not help other
-/// stripes, and it delays reads more.
-pub(crate) const STRIPES_AT_ONCE: usize = 8;
+use crate::shards::{FaultyStripe, is_hard_disk};
 
 /// Interval between routine passes over the repair index and the open slots, and before a failed stripe is retried.
 const REPAIR_PERIOD: Duration = Duration::from_secs(10);
@@ -45,8 +43,18 @@ type StripeId = (WriteId, u32);
 /// The end of an operation that the schedule has started.
 enum Event {
     Searched { lane: LaneId, search: Box<Search>, found: Result<Found>, begun: Duration },
-    Repaired { lane: LaneId, stripe: StripeId, repaired: Repaired, begun: Duration },
+    Repaired(Started, Repaired),
     Recorded(Result<Option<StripeTask>>),
+}
+
+/// A stripe in progress.
+struct Started {
+    lane: LaneId,
+    stripe: StripeId,
+    load: Load,
+    begun: Duration,
+    /// The stripes that were in progress once its step had started.
+    running_count: usize,
 }
 
 /// The lanes of a node, and the operations in progress.
@@ -223,16 +231,21 @@ impl Schedule {
         self.is_in_round |= source == Source::Index;
     }
 
-    /// Starts the stripes of a lane, or else its search. Returns whether later lanes may start work too. Lowers
-    /// `deadline` to the time at which this lane can continue.
-    fn serve(&mut self, id @ (rank, source): LaneId, now: Duration, deadline: &mut Option<Duration>) -> bool {
-        let mut wait_until = |time: Duration| *deadline = Some(deadline.map_or(time, |other| other.min(time)));
+    /// Starts the next step of a lane if it has room, and returns whether it has done so. Passes the time at which the
+    /// rate limit admits the step to `wait_until`.
+    fn start_step(&mut self, id @ (rank, source): LaneId, now: Duration, wait_until: impl FnOnce(Duration)) -> bool {
         // Less urgent stripes do not count, so that slow ones cannot delay this lane.
-        let counts = |other: LaneId| other.0 < rank || other == id || (other.0 == rank && source != Source::Slots);
+        // A rebuild and the other lanes of its rank do not count each other, so that neither starves.
+        let is_rebuild = |source| source == Source::Slots;
+        let counts = |other: LaneId| other.0 < rank || (other.0 == rank && is_rebuild(other.1) == is_rebuild(source));
         let earlier = self.lanes.iter().filter(|(other, _)| counts(**other));
-        let mut running_count: usize = earlier.filter_map(|(_, lane)| Some(lane.pass.as_ref()?.running_count)).sum();
-        let Some(pass) = self.lanes.get_mut(&id).and_then(|lane| lane.pass.as_mut()) else { return true };
-        let (paused, limit) = (self.repairer.store.cluster().paused_work(), &self.repairer.rate_limit);
+        let running =
+            earlier.filter_map(|(_, lane)| Some(lane.pass.as_ref()?.running)).fold(Load::default(), Load::plus);
+        let Some(pass) = self.lanes.get_mut(&id).and_then(|lane| lane.pass.as_mut()) else { return false };
+        let Repairer { store, rate_limit, steps_size_max, .. } = &self.repairer;
+        let (paused, topology) = (store.cluster().paused_work(), store.cluster().topology());
+        let has_limit = rate_limit.rate().is_some();
+        let (barrier, mut step, mut step_load) = (WriteBarrier::default(), Vec::new(), Load::default());
         while let Some(mut task) = pass.tasks.pop_front() {
             let stripe = task.stripe();
             task.shards.retain(|_, reason| !reason.is_paused(paused));
@@ -244,20 +257,49 @@ impl Schedule {
                 pass.progress.waiting_stripes += 1;
                 continue;
             }
-            let is_limited = task.rank != Rank::URGENT;
-            let paid_at = Some(limit.paid_at()).filter(|paid_at| is_limited && now < *paid_at);
-            if paid_at.is_some() || STRIPES_AT_ONCE <= running_count || self.running.contains(&stripe) {
-                paid_at.into_iter().for_each(&mut wait_until);
-                pass.tasks.push_front(task);
-                return false;
+            let is_for_hard_disk = task.targets(&topology).any(|disk| is_hard_disk(&topology, disk));
+            let is_limited = has_limit && task.rank != Rank::URGENT;
+            let mut paid_at = rate_limit.paid_at();
+            if is_limited && is_for_hard_disk && step.is_empty() {
+                paid_at = paid_at.max(*pass.saves_until.get_or_insert(paid_at + STEP_SAVING));
             }
+            let paid_at = Some(paid_at).filter(|paid_at| is_limited && now < *paid_at);
+            // A step begins when no more than one is in progress, and has at least one stripe.
+            let load = if step.is_empty() { running } else { step_load.plus(task.load()) };
+            if paid_at.is_some() || !pass.step_limit.holds(load, *steps_size_max) || self.running.contains(&stripe) {
+                if let Some(paid_at) = paid_at.filter(|_| step.is_empty()) {
+                    wait_until(paid_at);
+                }
+                pass.tasks.push_front(task);
+                break;
+            }
+            let charge = is_limited.then(|| self.repairer.expected_charge(&task));
+            charge.into_iter().for_each(|bytes| rate_limit.charge(bytes));
             self.running.insert(stripe);
-            running_count += 1;
-            pass.running_count += 1;
-            self.operations.push(start_stripe(self.repairer.clone(), id, task, now));
+            pass.saves_until = None;
+            step_load = step_load.plus(task.load());
+            step.push((task, charge, is_for_hard_disk.then(|| barrier.clone())));
+        }
+        pass.running = pass.running.plus(step_load);
+        let running_count = running.stripes + step_load.stripes;
+        for (task, charge, barrier) in step {
+            let started = Started { lane: id, stripe: task.stripe(), load: task.load(), begun: now, running_count };
+            self.operations.push(run_stripe(self.repairer.clone(), started, task, charge, barrier).boxed());
+        }
+        0 < step_load.stripes
+    }
+
+    /// Starts the stripes of a lane, or else its search. Returns whether later lanes may start work too. Lowers
+    /// `deadline` to the time at which this lane can continue.
+    fn serve(&mut self, id: LaneId, now: Duration, deadline: &mut Option<Duration>) -> bool {
+        let mut wait_until = |time: Duration| *deadline = Some(deadline.map_or(time, |other| other.min(time)));
+        while self.start_step(id, now, &mut wait_until) {}
+        let Some(pass) = self.lanes.get_mut(&id).and_then(|lane| lane.pass.as_mut()) else { return true };
+        if !pass.tasks.is_empty() {
+            return false;
         }
         match std::mem::replace(&mut pass.searching, Searching::Reading) {
-            searching @ Searching::Due(..) if pass.awaits_tasks && 0 < pass.running_count => {
+            searching @ Searching::Due(..) if pass.awaits_tasks && 0 < pass.running.stripes => {
                 pass.searching = searching;
                 false
             }
@@ -290,16 +332,17 @@ impl Schedule {
                     }
                 }
             }
-            Event::Repaired { lane, stripe, repaired, begun } => {
+            Event::Repaired(Started { lane, stripe, load, begun, running_count }, repaired) => {
                 self.running.remove(&stripe);
                 self.total.charged_bytes += repaired.charge;
                 let pass = self.pass_of(lane);
-                pass.running_count -= 1;
+                pass.running = pass.running.minus(load);
+                pass.step_limit.record(running_count, now.saturating_sub(begun));
                 if repaired.is_complete {
                     pass.progress.repaired_shards += repaired.placed.len() as u64;
                 } else {
                     pass.progress.waiting_stripes += 1;
-                    pass.overhead += now.saturating_sub(begun) / u32::try_from(pass.running_count + 1).unwrap_or(1);
+                    pass.overhead += now.saturating_sub(begun) / u32::try_from(pass.running.stripes + 1).unwrap_or(1);
                     if self.failed.len() < FAILED_MAX {
                         self.failed.insert((lane.1, stripe), now + REPAIR_PERIOD);
                     }
@@ -318,7 +361,10 @@ impl Schedule {
     }
 
     fn add_found(&mut self, id @ (_, source): LaneId, search: Box<Search>, found: Found) {
+        let topology = self.repairer.store.cluster().topology();
+        let targets: BTreeSet<_> = found.tasks.iter().flat_map(|task| task.targets(&topology)).collect();
         let pass = self.pass_of(id);
+        pass.step_limit.target_count = targets.len();
         pass.tasks.extend(found.tasks);
         pass.progress.gone_stripes += found.gone_stripes;
         pass.is_exhaustive &= found.later.is_empty() && !found.is_paused;
@@ -381,22 +427,26 @@ fn start_search(
 ) -> BoxFuture<'static, Event> {
     Box::pin(async move {
         let is_needless = cause == Cause::Routine && search.is_needless(&repairer).await.unwrap_or(false);
-        let found = if is_needless { Ok(Found::default()) } else { search.next_page(&repairer, lane.0).await };
+        let mut found = if is_needless { Ok(Found::default()) } else { search.next_page(&repairer, lane.0).await };
+        if let Ok(found) = &mut found {
+            disk_order::sort(&repairer.store, &mut found.tasks).await;
+        }
         Event::Searched { lane, search, found, begun }
     })
 }
 
-/// Charges the rate limit for `task`, and returns its operation.
-fn start_stripe(repairer: Repairer, lane: LaneId, task: StripeTask, begun: Duration) -> BoxFuture<'static, Event> {
-    let expected = (task.rank != Rank::URGENT).then(|| repairer.expected_charge(&task));
-    expected.into_iter().for_each(|bytes| repairer.rate_limit.charge(bytes));
-    Box::pin(async move {
-        let stripe = task.stripe();
-        let repaired = match lane.1 {
-            Source::Slots => rebuild::fill_stripe(&repairer, task).await,
-            _ => repairer.perform(&task).await,
-        };
-        expected.into_iter().for_each(|bytes| repairer.rate_limit.correct(bytes, repaired.charge));
-        Event::Repaired { lane, stripe, repaired, begun }
-    })
+/// Performs `task`, and replaces its expected `charge` with the real one.
+async fn run_stripe(
+    repairer: Repairer,
+    started: Started,
+    task: StripeTask,
+    charge: Option<u64>,
+    barrier: Option<WriteBarrier>,
+) -> Event {
+    let repaired = match started.lane.1 {
+        Source::Slots => rebuild::fill_stripe(&repairer, task, barrier).await,
+        _ => repairer.perform_in_step(&task, barrier).await,
+    };
+    charge.into_iter().for_each(|bytes| repairer.rate_limit.correct(bytes, repaired.charge));
+    Event::Repaired(started, repaired)
 }

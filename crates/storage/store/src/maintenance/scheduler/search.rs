@@ -3,14 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cluster::Topology;
 use meta::query::{self, HandoffEntry, RepairEntry};
 use meta::record::{Segment, WriteId};
+use placement::DiskId;
 
+use super::step::Load;
 use crate::error::Result;
+use crate::layout::Layout;
 use crate::maintenance::rebuild::SlotScan;
 use crate::maintenance::repair::Repairer;
 use crate::maintenance::shard_work::Reason;
 use crate::maintenance::{Packer, handoffs};
+use crate::shards::Stripe;
 
 /// The urgency of the work on a stripe. The most urgent rank sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,6 +74,16 @@ impl StripeTask {
     /// Returns the task that places the shards `indices` as a repair.
     pub(crate) fn repair(segment: Arc<Segment>, number: u32, indices: BTreeSet<u8>, rank: Rank) -> Self {
         Self { segment, number, shards: indices.into_iter().map(|index| (index, Reason::Repair)).collect(), rank }
+    }
+
+    pub(super) fn load(&self) -> Load {
+        Load { stripes: 1, size: self.shards.len() * Layout::of(&self.segment).shard_size(self.number) }
+    }
+
+    /// Returns the disks that receive the shards.
+    pub(super) fn targets(&self, topology: &Topology) -> impl Iterator<Item = DiskId> {
+        let stripe = Stripe::of(&self.segment, self.number);
+        self.shards.keys().filter_map(move |index| stripe.target(topology, *index))
     }
 
     pub(super) fn stripe(&self) -> (WriteId, u32) {

@@ -1,0 +1,277 @@
+//! Tests of writes through a node that lacks acknowledged changes (decision 0094).
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::Poll;
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use encryption::{DataKey, EnvelopeConfig, Envelopes, KeyFuture, KeyName, KeyService, MasterKey};
+use futures_util::stream;
+use http::Request;
+use md5::{Digest, Md5};
+use meta::level::{GUARDS, HIGHEST};
+use metrics::{Counter, Gauge, Histogram, Key, KeyName as MetricName, Metadata, Recorder, SharedString, Unit};
+
+use crate::door::{Call, OTHER_ACCESS_KEY, Response};
+use crate::kms;
+use crate::pair::Pair;
+
+const SSE: &str = "x-amz-server-side-encryption";
+const VERSIONING: &str = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+const ENCRYPTION: &str = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>\
+    AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>";
+const RETENTION: &str = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>\
+    <DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+
+/// Counts the read rounds and the repetitions of one request.
+#[derive(Default)]
+struct Counts {
+    rounds: Arc<AtomicU64>,
+    repetitions: Arc<AtomicU64>,
+}
+
+impl Recorder for Counts {
+    fn describe_counter(&self, _: MetricName, _: Option<Unit>, _: SharedString) {}
+
+    fn describe_gauge(&self, _: MetricName, _: Option<Unit>, _: SharedString) {}
+
+    fn describe_histogram(&self, _: MetricName, _: Option<Unit>, _: SharedString) {}
+
+    fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
+        match key.name() {
+            "stonecrop_metadata_reads_total" => Counter::from_arc(self.rounds.clone()),
+            "stonecrop_s3_repeated_requests_total" => Counter::from_arc(self.repetitions.clone()),
+            _ => Counter::noop(),
+        }
+    }
+
+    fn register_gauge(&self, _: &Key, _: &Metadata<'_>) -> Gauge {
+        Gauge::noop()
+    }
+
+    fn register_histogram(&self, _: &Key, _: &Metadata<'_>) -> Histogram {
+        Histogram::noop()
+    }
+}
+
+/// Sends `request` to the follower, which lags until the request starts a read round. Also returns the numbers of read
+/// rounds and of repetitions.
+async fn send(pair: &Pair, request: Request<Body>) -> (Response, [u64; 2]) {
+    let (counts, mut responding) = (Counts::default(), Box::pin(pair.follower.respond(request)));
+    pair.follower.observed.0.lock().clear();
+    let response = std::future::poll_fn(|context| {
+        let polled = metrics::with_local_recorder(&counts, || responding.as_mut().poll(context));
+        if 0 < counts.rounds.load(Ordering::Relaxed) {
+            pair.resume();
+        }
+        polled
+    });
+    let response = tokio::time::timeout(Duration::from_secs(60), response).await.unwrap();
+    assert_eq!(pair.follower.observed.0.lock().len(), 1, "a request has one audit event");
+    (response, [counts.rounds, counts.repetitions].map(|count| count.load(Ordering::Relaxed)))
+}
+
+/// Like [`send`], for a request whose first attempt must be stale.
+async fn send_stale(pair: &Pair, request: Request<Body>) -> Response {
+    let (response, [_, repetitions]) = send(pair, request).await;
+    assert_eq!(repetitions, 1, "{response:?}");
+    response
+}
+
+async fn succeed(call: Call<'_>) {
+    let response = call.send().await;
+    assert!(response.status.is_success(), "{response:?}");
+}
+
+/// Makes the follower lag, and then allows or denies all actions on the objects of `bucket`.
+async fn set_policy_unseen(pair: &Pair, effect: &str) {
+    let scope = r#""Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::bucket/*""#;
+    let policy = format!(r#"{{"Version": "2012-10-17", "Statement": {{"Effect": "{effect}", {scope}}}}}"#);
+    pair.lag().await;
+    succeed(pair.leader.put("/bucket?policy").body(policy)).await;
+}
+
+/// Uploads 4,096 zeros as current SDKs do: without `Content-Length`, in chunks of `size`, and with a trailer.
+fn streamed(call: Call<'_>, size: usize) -> Request<Body> {
+    let call = call
+        .header("x-amz-content-sha256", "STREAMING-UNSIGNED-PAYLOAD-TRAILER")
+        .header("content-encoding", "aws-chunked")
+        .header("x-amz-decoded-content-length", "4096")
+        .header("x-amz-trailer", "x-amz-checksum-crc32");
+    let mut frames = vec![format!("{size:x}\r\n{}\r\n", "\0".repeat(size)); 4096 / size];
+    frames.push("0\r\nx-amz-checksum-crc32:xxwAEQ==\r\n\r\n".to_owned());
+    with_frames(call, frames.into_iter().map(Ok).collect())
+}
+
+fn with_frames(call: Call<'_>, frames: Vec<std::io::Result<String>>) -> Request<Body> {
+    let mut request = call.sign().map(|_| Body::from_stream(stream::iter(frames)));
+    request.headers_mut().remove("content-length");
+    request.headers_mut().insert("transfer-encoding", "chunked".parse().unwrap());
+    request
+}
+
+#[tokio::test]
+async fn a_small_write_needs_no_read_round_despite_unrelated_changes() {
+    let pair = Pair::open(HIGHEST).await;
+    let Pair { leader, follower, .. } = &pair;
+    assert!(leader.store.speculate().is_none(), "the only voter has no round trip to save");
+    kms::unlock(follower, &[]);
+    set_policy_unseen(&pair, "Allow").await;
+    succeed(leader.put("/bucket?versioning").body(VERSIONING)).await;
+    let put = || follower.put("/bucket/key").by_other();
+    let cases = [
+        (put().body(vec![0; 16 << 10]).sign(), 200, 0),
+        (streamed(put(), 1024), 200, 0),
+        (put().header(SSE, "AES256").sign(), 200, 0),
+        (put().anonymously().sign(), 200, 0),
+        (put().header("if-none-match", "*").sign(), 412, 0),
+        (follower.delete("/bucket/key").sign(), 204, 0),
+        (follower.delete("/bucket/key?versionId=null").sign(), 204, 0),
+        (follower.delete("/bucket/key?tagging").sign(), 204, 1),
+        (follower.put("/missing/key").sign(), 404, 1),
+        (streamed(put(), 1), 200, 1),
+    ];
+    for (number, (request, status, rounds)) in cases.into_iter().enumerate() {
+        pair.lag().await;
+        leader.identities.accounts().create(format!("unrelated-{number}"), None, None).await.unwrap();
+        succeed(leader.put(&format!("/unrelated-{number}"))).await;
+        leader.store("key", "concurrent").await;
+        let (response, counts) = send(&pair, request).await;
+        assert_eq!((response.status.as_u16(), counts), (status, [rounds, 0]), "case {number}: {response:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_write_needs_a_read_round_below_the_feature_level() {
+    let pair = Pair::open(GUARDS - 1).await;
+    set_policy_unseen(&pair, "Allow").await;
+    let (response, counts) = send(&pair, pair.follower.put("/bucket/key").by_other().sign()).await;
+    assert_eq!((response.status.as_u16(), counts), (200, [1, 0]));
+}
+
+#[tokio::test]
+async fn a_revoked_key_is_refused_and_a_restored_key_is_accepted() {
+    let pair = Pair::open(HIGHEST).await;
+    set_policy_unseen(&pair, "Allow").await;
+    let (users, id) = (pair.leader.identities.users(), || OTHER_ACCESS_KEY.to_owned());
+    // The follower has the key in its cache at the second revocation, but not at the first.
+    for (number, is_active) in [false, true, false].into_iter().enumerate() {
+        pair.resume();
+        let last_use = pair.follower.identities.last_use(OTHER_ACCESS_KEY).await.unwrap();
+        pair.lag().await;
+        users.set_access_key_active(users.find_key_holder(id()).await.unwrap(), id(), is_active).await.unwrap();
+        let response = send_stale(&pair, pair.follower.put(&format!("/bucket/{number}")).by_other().sign()).await;
+        assert_eq!(response.error(), if is_active { (200, "") } else { (403, "InvalidAccessKeyId") });
+        assert_eq!(pair.follower.identities.last_use(OTHER_ACCESS_KEY).await.unwrap() != last_use, is_active);
+        let event = pair.follower.observed.0.lock().remove(0);
+        assert_eq!((event.requester.is_some(), event.audit.effects.len()), (is_active, usize::from(is_active)));
+    }
+    assert_eq!(pair.leader.keys().await, ["1"]);
+}
+
+/// A remote key service that no request may reach.
+struct UnusedService;
+
+impl KeyService for UnusedService {
+    fn wrap<'a>(&'a self, _: &'a KeyName, _: &'a DataKey, _: &'a [u8]) -> KeyFuture<'a, Vec<u8>> {
+        panic!("a denied request has called the key service");
+    }
+
+    fn unwrap<'a>(&'a self, _: &'a KeyName, _: &'a [u8], _: &'a [u8]) -> KeyFuture<'a, DataKey> {
+        panic!("a denied request has called the key service");
+    }
+
+    fn is_remote(&self) -> bool {
+        true
+    }
+}
+
+#[tokio::test]
+async fn a_new_grant_and_a_new_denial_apply_at_once() {
+    let pair = Pair::open(HIGHEST).await;
+    let Pair { leader, follower, .. } = &pair;
+    let master = MasterKey::generate(follower.env.entropy.as_ref());
+    let config = EnvelopeConfig { master, service: Some(Arc::new(UnusedService)), s3_key: KeyName::parse("key").ok() };
+    follower.store.keys().unlock(Arc::new(Envelopes::new(&follower.env, config)));
+    let put = || follower.put("/bucket/key").by_other().body("denied");
+    let delete = follower.delete("/bucket/key").by_other();
+    for denied in [put(), put().header("if-none-match", "*"), put().header(SSE, "AES256"), delete] {
+        set_policy_unseen(&pair, "Allow").await;
+        assert_eq!(send_stale(&pair, put().body("granted").sign()).await.status, 200);
+        let listed = leader.get("/bucket").send().await;
+        set_policy_unseen(&pair, "Deny").await;
+        assert_eq!(send_stale(&pair, denied.sign()).await.error(), (403, "AccessDenied"));
+        assert_eq!(leader.get("/bucket").send().await.text(), listed.text());
+    }
+    let unread = stream::poll_fn(|_| -> Poll<Option<std::io::Result<Bytes>>> { panic!("`100 Continue` was sent") });
+    let (response, counts) = send(&pair, put().sign().map(|_| Body::from_stream(unread))).await;
+    assert_eq!((response.status.as_u16(), counts), (403, [1, 0]));
+}
+
+#[tokio::test]
+async fn new_defaults_apply_to_the_replayed_body() {
+    let pair = Pair::open(HIGHEST).await;
+    let Pair { leader, follower, .. } = &pair;
+    kms::unlock(follower, &[]);
+    succeed(leader.put("/bucket?versioning").body(VERSIONING)).await;
+    // With chunks of one byte, the first attempt ends in the middle of the body.
+    for size in [1024, 1] {
+        succeed(leader.delete("/bucket?encryption")).await;
+        pair.lag().await;
+        succeed(leader.put("/bucket?encryption").body(ENCRYPTION)).await;
+        assert_eq!(send_stale(&pair, streamed(follower.put("/bucket/key"), size)).await.status, 200);
+        let stored = follower.get("/bucket/key").send().await;
+        assert_eq!((stored.header(SSE), &stored.body[..]), (Some("AES256"), &[0; 4096][..]));
+    }
+    assert_eq!(leader.get("/bucket?versions").send().await.elements("VersionId").len(), 2);
+
+    pair.lag().await;
+    succeed(leader.delete("/bucket?encryption")).await;
+    let broken = vec![Ok("half".to_owned()), Err(std::io::ErrorKind::ConnectionReset.into())];
+    let broken = with_frames(follower.put("/bucket/key").header("x-amz-decoded-content-length", "8"), broken);
+    assert_eq!(send_stale(&pair, broken).await.error(), (400, "IncompleteBody"));
+
+    pair.lag().await;
+    let digest = STANDARD.encode(Md5::digest(RETENTION));
+    succeed(leader.put("/bucket?object-lock").header("content-md5", &digest).body(RETENTION)).await;
+    let without_digest = send_stale(&pair, follower.put("/bucket/key").body("text").sign()).await;
+    assert_eq!(without_digest.error(), (400, "InvalidRequest"));
+    assert_eq!(send(&pair, streamed(follower.put("/bucket/key"), 4096)).await.0.status, 200);
+    assert_eq!(leader.head("/bucket/key").send().await.header("x-amz-object-lock-mode"), Some("COMPLIANCE"));
+}
+
+#[tokio::test]
+async fn a_write_reaches_the_bucket_that_has_the_name_now() {
+    let pair = Pair::open(HIGHEST).await;
+    let Pair { leader, follower, .. } = &pair;
+    for (creation, status) in
+        [(leader.put("/new"), 200), (leader.put("/new"), 200), (leader.put("/new").by_other(), 403)]
+    {
+        pair.lag().await;
+        leader.delete("/new/key").send().await;
+        leader.delete("/new").send().await;
+        succeed(creation).await;
+        assert_eq!(send_stale(&pair, follower.put("/new/key").sign()).await.status, status);
+        assert_eq!(leader.get("/new/key").send().await.status, status);
+    }
+    assert_eq!(leader.get("/new/key").by_other().send().await.status, 404);
+}
+
+#[tokio::test]
+async fn a_speculation_covers_objects_and_scans() {
+    let pair = Pair::open(HIGHEST).await;
+    let store = &pair.follower.store;
+    let bucket = store.buckets().find("bucket").await.unwrap();
+    pair.leader.store("key", "text").await;
+    pair.lag().await;
+    pair.leader.store("key", "replaced").await;
+    let delete = || Box::pin(store.delete_object(&bucket, store::Deletion::of("key")));
+    let after_lookup = async { (store.head_object(&bucket, "key", None).await.unwrap(), delete().await) };
+    assert!(store.speculate().unwrap().run(after_lookup).await.unwrap().is_none());
+    let after_scan = async { (store.buckets().usage(&bucket).await.unwrap(), delete().await) };
+    assert!(store.speculate().unwrap().run(after_scan).await.unwrap().is_none());
+    assert_eq!(pair.leader.keys().await, ["key"]);
+}
