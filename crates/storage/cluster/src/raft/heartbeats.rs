@@ -31,7 +31,7 @@ const AWAKE_MIN: Duration = Duration::from_secs(3);
 const SILENCE_MIN: Duration = Duration::from_millis(500);
 
 /// A leader stops its heartbeats when its log makes no progress for this long, so that another node takes over.
-const WRITE_MAX: Duration = Duration::from_secs(5);
+pub(super) const WRITE_MAX: Duration = Duration::from_secs(5);
 
 /// What this node has observed of the leader and of its own log. Times are on the monotonic clock.
 pub(super) struct Heartbeats {
@@ -47,6 +47,9 @@ pub(super) struct Heartbeats {
     write_latency: Mutex<RecentMinimum>,
     /// When the last write of a vote started and ended.
     vote_write: Mutex<Range<Duration>>,
+    /// Set while this node syncs a vote. It refuses pre-votes meanwhile: a grant could overtake the response with the
+    /// vote, and the candidate would abandon the election that it is about to win.
+    pub(super) syncs_vote: Flag,
     /// Set while this leader proposes nothing, because it is giving up leadership.
     pub(super) steps_aside: Flag,
     /// Set while this leader sends nothing, so that its followers elect another.
@@ -79,6 +82,7 @@ impl Heartbeats {
             written_at: Mutex::default(),
             write_latency: Mutex::default(),
             vote_write: Mutex::default(),
+            syncs_vote: Flag::default(),
             steps_aside: Flag::default(),
             silence: Flag::default(),
         })

@@ -201,6 +201,7 @@ impl RaftLogStorage<Types> for LogStore {
         }
         let encoded = postcard::to_stdvec(vote).map_err(io::Error::other)?;
         let start = self.env.clock.monotonic();
+        let _guard = self.heartbeats.syncs_vote.set();
         self.log.save_vote(encoded.into()).await.map_err(failure)?;
         self.heartbeats.note_vote_written(start);
         Ok(())

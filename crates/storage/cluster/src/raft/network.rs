@@ -15,12 +15,11 @@ use openraft::raft::{SnapshotResponse, TransferLeaderRequest, TransferLeaderResp
 use openraft::{BasicNode, OptionalSend};
 use parking_lot::Mutex;
 use placement::NodeId;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::append::{self, Appended, Appends};
 use super::entry::StateSnapshot;
-use super::heartbeats::Heartbeats;
+use super::heartbeats::{Heartbeats, WRITE_MAX};
 use super::transfer::Transfer;
 use super::types::{AppendRequest, Snapshot, Types, Vote};
 use super::wire::{self, Ballot, Election, Failure};
@@ -28,7 +27,7 @@ use crate::rpc::{Call, CallError, Method, Peers};
 
 pub(super) type RpcResult<T> = Result<T, RPCError<Types>>;
 
-/// Timeout of the calls of an election. A voter syncs its log before it responds.
+/// Timeout of a pre-vote, and of the announcement of a transfer.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Backoff before Raft tries an unreachable node again.
@@ -72,9 +71,8 @@ impl Link {
         }
     }
 
-    fn election_call(&self, method: Method, request: &impl Serialize) -> Call {
-        let work = ELECTION_TIMEOUT + self.network.heartbeats.election_syncs();
-        Call::new(method, request, self.network.peers.timeout(self.target, work))
+    fn election_call(&self, request: &Election) -> Call {
+        Call::new(Method::RaftElection, request, self.network.peers.timeout(self.target, ELECTION_TIMEOUT))
     }
 }
 
@@ -106,9 +104,11 @@ impl NetStreamAppend<Types> for Link {
 impl NetVote<Types> for Link {
     async fn vote(&mut self, request: VoteRequest<Types>, _: RPCOption) -> RpcResult<VoteResponse<Types>> {
         let ballot = Ballot::from(&request);
+        // The voter syncs its log before it responds, and its disk can be much slower than this node's.
+        let timeout = self.network.peers.timeout(self.target, WRITE_MAX + self.network.heartbeats.election_syncs());
         let call = match request.leadership_transfer_from {
-            Some(leader) => self.election_call(Method::RaftElection, &Election::SuccessorVote { ballot, leader }),
-            None => self.election_call(Method::RaftVote, &ballot),
+            Some(leader) => Call::new(Method::RaftElection, &Election::SuccessorVote { ballot, leader }, timeout),
+            None => Call::new(Method::RaftVote, &ballot, timeout),
         };
         self.request(call).await
     }
@@ -123,7 +123,7 @@ impl NetVote<Types> for Link {
             // The node may not support the call, so the election itself decides.
             return Ok(VoteResponse::new(request.vote, None, true));
         }
-        self.request(self.election_call(Method::RaftElection, &Election::PreVote(Ballot::from(&request)))).await
+        self.request(self.election_call(&Election::PreVote(Ballot::from(&request)))).await
     }
 }
 
@@ -141,7 +141,7 @@ impl NetTransferLeader<Types> for Link {
             successor: *request.to_node_id(),
             last_log_id: request.last_log_id().copied(),
         };
-        self.request(self.election_call(Method::RaftElection, &transfer)).await.map(Ok)
+        self.request(self.election_call(&transfer)).await.map(Ok)
     }
 }
 
