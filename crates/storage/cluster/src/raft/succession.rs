@@ -37,6 +37,12 @@ const DISTANCE_MARGIN: Duration = Duration::from_millis(10);
 const DISTANT_CHECKS: u32 = 4;
 const DISTANCE_PERIOD: Duration = Duration::from_secs(5);
 
+/// The longest round trip to a quorum at which openraft accepts proposals without pauses (decision 0092).
+const DISTANCE_MAX: Duration = Duration::from_millis(200);
+
+/// Interval between warnings about a longer round trip.
+const WARNING_PERIOD: Duration = Duration::from_secs(60);
+
 /// Hands the leadership to another voter.
 pub(super) struct Succession {
     pub(super) clock: Arc<dyn Clock>,
@@ -61,6 +67,12 @@ impl Succession {
         quorum_round_trip(&self.peers, &self.leaders.metrics.borrow())
     }
 
+    /// Returns the round trip to a quorum, if this node is the leader and the round trip exceeds [`DISTANCE_MAX`].
+    pub(super) fn excessive_distance(&self) -> Option<Duration> {
+        let is_leader = self.leaders.metrics.borrow().current_leader == Some(self.node.0);
+        self.distance().filter(|distance| is_leader && DISTANCE_MAX < *distance)
+    }
+
     /// Transfers the leadership, if this node has it and another voter accepts it.
     pub(super) async fn hand_over(&self) {
         if let Some((_, successor)) = self.nearest_candidate().await {
@@ -79,8 +91,18 @@ impl Succession {
     /// Transfers the leadership whenever this node stays much farther from a quorum than another voter. Never returns.
     pub(super) async fn watch_distance(self: Arc<Self>) {
         let mut distant_count = 0;
+        let mut next_warning = Duration::ZERO;
         loop {
             self.clock.sleep(DISTANCE_PERIOD).await;
+            let now = self.clock.monotonic();
+            if let Some(round_trip) = self.excessive_distance().filter(|_| next_warning <= now) {
+                tracing::warn!(
+                    ?round_trip,
+                    limit = ?DISTANCE_MAX,
+                    "round trip to a majority of the voters is too long: writes can be delayed or fail"
+                );
+                next_warning = now + WARNING_PERIOD;
+            }
             distant_count = match self.much_nearer_candidate().await {
                 Some(_) if distant_count + 1 < DISTANT_CHECKS => distant_count + 1,
                 Some(successor) => {
