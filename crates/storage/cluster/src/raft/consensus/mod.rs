@@ -502,4 +502,6 @@ fn refused(error: impl std::fmt::Display) -> Error {
 }
 
 #[cfg(test)]
+mod latency_tests;
+#[cfg(test)]
 mod tests;
