@@ -94,6 +94,11 @@ impl RemoteDisk {
         (!is_broken).then(|| Self { admission: Admission::Always, ..self.clone() })
     }
 
+    /// Returns the round trip to the disk's node without queueing delays, unless the node has not responded recently.
+    pub fn round_trip(&self) -> Option<Duration> {
+        self.link.peers.round_trip(self.link.node)
+    }
+
     /// See [`DiskHandle::append`].
     pub(crate) async fn append(&self, shard: Shard, destination: Destination) -> Result<(), ShardError> {
         let Shard { framed, group, epoch, intent_epoch } = shard;

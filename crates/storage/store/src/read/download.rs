@@ -34,6 +34,9 @@ use crate::read::stored::{CacheUse, memory_size, read_range};
 /// The initial read-ahead window of a download, in portions (reads within one stripe). The budget sets the maximum.
 const WINDOW_MIN: usize = 2;
 
+/// The largest window without distant nodes. Further portions would leave the CPU caches before they are sent.
+const NEAR_WINDOW_MAX: usize = 8;
+
 /// One read (portion) for a slow client is as large as the amount that the client consumes in this time.
 const PORTION_TIME: Duration = Duration::from_millis(250);
 
@@ -219,10 +222,8 @@ impl Reader {
         self.ahead.pop_front();
         if std::mem::take(&mut self.is_awaited)
             && let Ok(Outcome::Read(Pieces { size, .. })) = &outcome
-            && self
-                .store
-                .budget
-                .allows_another(self.window, usize::try_from(*size).expect("a portion fits into memory"))
+            && self.store.budget.allows_another(self.window, usize::try_from(*size).expect("a portion is in memory"))
+            && (self.window < NEAR_WINDOW_MAX || self.store.shards.has_distant_disks())
         {
             self.window += 1;
         }
@@ -340,7 +341,7 @@ fn reduced_size(budget: &MemoryBudget, portion: &Portion) -> Option<usize> {
         return budget.is_short().then_some(PORTION_SIZE_MAX);
     }
     // A node with more memory may have written the stripe.
-    let is_too_large = budget.window_size() < WINDOW_MIN * memory_of(portion);
+    let is_too_large = budget.window_size() < memory_of(portion);
     // Each part of a shard costs a hard disk a seek. The shard is read whole if its reconstruction would also fit.
     let size = (layout.shard_size as usize).min(budget.window_size() / (usize::from(layout.data) + 1));
     (is_too_large || budget.is_short()).then_some(size.max(PORTION_SIZE_MAX))
@@ -396,5 +397,27 @@ struct Sent {
 impl AsRef<[u8]> for Sent {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use env::RealClock;
+    use meta::record::WriteId;
+
+    use super::*;
+    use crate::read::sources::tests::plain_layout;
+
+    #[test]
+    fn an_idle_node_reads_whole_stripes_unless_one_exceeds_the_window() {
+        let budget = MemoryBudget::new(48 << 20, 0, Duration::ZERO, Arc::new(RealClock::new()));
+        let reduced = |data: u8, shard_size: usize| {
+            let write_id = WriteId(1);
+            let layout = Arc::new(plain_layout(write_id, 64 << 20, data, shard_size));
+            let size = layout.stripe_size();
+            reduced_size(&budget, &Portion { position: 0, write_id, layout, stored: 0..size, size, decryptor: None })
+        };
+        assert_eq!(reduced(8, 512 << 10), None);
+        assert_eq!(reduced(2, 4 << 20), Some(2 << 20));
     }
 }

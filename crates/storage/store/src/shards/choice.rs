@@ -1,6 +1,8 @@
 //! Chooses the shards to read, and the shard writes to wait for, by the latency of their disks (decision 0079).
 
+use std::collections::BTreeSet;
 use std::ops::Range;
+use std::time::Duration;
 
 use cluster::{Destination, DiskHandle, ShardError, Topology};
 use disk::Shard;
@@ -19,6 +21,9 @@ const RATIO_AMPLIFIED: u32 = 8;
 /// Maximum size of a read probe, in bytes. Probes are outside the memory budget.
 const PROBE_SIZE_MAX: usize = 1 << 20;
 
+/// A node is distant from this round trip on. Below it, the usual stripes in flight cover the latency.
+const DISTANT_ROUND_TRIP_MIN: Duration = Duration::from_millis(2);
+
 /// The smallest failure domain that contains both this node and a disk.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Distance {
@@ -28,6 +33,18 @@ enum Distance {
 }
 
 impl Shards {
+    /// Returns whether some disks are on a distant node. The call visits every disk of the cluster.
+    pub(crate) fn has_distant_disks(&self) -> bool {
+        let topology = self.cluster.topology();
+        let mut nodes = BTreeSet::new();
+        topology.disks().values().any(|member| match member.disk() {
+            Some(DiskHandle::Remote(disk)) => {
+                nodes.insert(member.node) && Some(DISTANT_ROUND_TRIP_MIN) <= disk.round_trip()
+            }
+            Some(DiskHandle::Local(_)) | None => false,
+        })
+    }
+
     /// Compares the disks of a stripe for a read that needs `wanted_count` of its data shards.
     pub(crate) fn rank_reads(&self, stripe: &Stripe, wanted_count: usize) -> Ranking {
         let topology = self.cluster.topology();

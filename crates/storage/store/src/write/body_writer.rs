@@ -33,8 +33,8 @@ use crate::write::stripe_data::{DataShards, StripeData};
 use crate::write::stripe_receiver::{ReceivedStripe, StripePlan, StripeReceiver};
 use crate::write::stripe_writer::{WrittenStripe, write_stripe};
 
-/// The number of stripes of one body that may be written concurrently under any load. More are written while memory is
-/// plentiful, so that they share syncs and round trips.
+/// The number of stripes of one body that may be written concurrently under any load. Hard disks and distant nodes get
+/// more, which share syncs and round trips. On nearby SSDs, more would only queue for MD5 and leave the CPU caches.
 const WINDOW_MIN: usize = 3;
 
 /// A stored body that has the size and digests that the client declared. No record references it yet.
@@ -124,6 +124,7 @@ struct BodyWriter<'a> {
     unit: usize,
     /// Whether the pool compresses stripes. Encrypted stripes are never compressed.
     is_compressed: bool,
+    has_high_latency: bool,
     pooled: PooledDigests,
     /// The other running digests of the body. `None` while a stripe is being hashed.
     digests: Option<BodyDigests>,
@@ -137,7 +138,7 @@ struct BodyWriter<'a> {
 
 impl<'a> BodyWriter<'a> {
     fn new(store: &'a BodyStore, pool: WritePool, plan: &'a BodyPlan<'a>, pooled: PooledDigests) -> Self {
-        let WritePool { ticket, shard_unit: unit, is_compressed } = pool;
+        let WritePool { ticket, shard_unit: unit, is_compressed, has_high_latency } = pool;
         let (plain_unit, unit) = match &plan.segment_encryptor {
             Some(encryptor) => {
                 let plain_unit = SegmentEncryptor::plain_unit(unit);
@@ -152,6 +153,7 @@ impl<'a> BodyWriter<'a> {
             plain_unit,
             unit,
             is_compressed,
+            has_high_latency,
             pooled,
             digests: Some(BodyDigests::new(plan.algorithms)),
             steps: FuturesUnordered::new(),
@@ -227,7 +229,8 @@ impl<'a> BodyWriter<'a> {
 
     /// Returns whether the window has room for another stripe that needs `footprint` bytes.
     fn has_room(&self, footprint: usize) -> bool {
-        self.writing < WINDOW_MIN || self.store.budget.allows_another(self.writing, footprint)
+        self.writing < WINDOW_MIN
+            || (self.has_high_latency && self.store.budget.allows_another(self.writing, footprint))
     }
 
     /// Returns the memory needed to write a stripe with `size` bytes of the body.

@@ -14,6 +14,8 @@ pub(crate) struct WritePool {
     /// Size of the data shards of a full stripe before encryption, in bytes.
     pub(crate) shard_unit: usize,
     pub(crate) is_compressed: bool,
+    /// Whether the stripes wait for hard disks or distant nodes.
+    pub(crate) has_high_latency: bool,
 }
 
 impl WritePool {
@@ -50,7 +52,8 @@ impl WritePool {
         // A body within one stripe has the same shards with any unit, so small requests skip the look at all disks.
         let is_small = size.is_some_and(|size| size <= (ticket.geometry.data_count() * units.base) as u64);
         let shard_unit = if is_small { units.base } else { units.of(&topology, id) };
-        Ok(Self { ticket, shard_unit, is_compressed: pool.is_compressed })
+        let has_high_latency = units.base < shard_unit || (!is_small && store.shards.has_distant_disks());
+        Ok(Self { ticket, shard_unit, is_compressed: pool.is_compressed, has_high_latency })
     }
 }
 

@@ -77,19 +77,29 @@ async fn paused_uploads_leave_their_buffers_to_a_slow_upload() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lone_upload_submits_many_stripes_before_the_first_is_durable() {
-    let node = Node::start(6, "4+2").await;
-    let unit = Node::config().shard_unit;
-    let extents = || (0..6).map(|disk| disk_path(disk).join("extents"));
-    extents().for_each(|directory| node.files.hang(&directory));
-    let release = async {
-        while node.maintenance.status().memory_used != 8 * 6 * unit {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-        extents().for_each(|directory| node.files.release(&directory));
-        Ok(())
-    };
-    tokio::try_join!(node.put("key", bytes(1, 8 * 4 * unit)), release).unwrap();
+async fn a_lone_upload_has_many_stripes_in_flight_only_on_hard_disks() {
+    // On other disks, three stripes are being written, and the fourth has been received.
+    for (hard_disk_count, factor, stripe_count) in [(0, 1, 4), (6, 8, 6)] {
+        let files = SimFiles::new(1);
+        (0..hard_disk_count).for_each(|disk| files.set_rotational(&disk_path(disk)));
+        let node = Node::open_with(files, 6, "4+2", Node::config()).await;
+        node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+        let unit = factor * Node::config().shard_unit;
+        let expected = stripe_count * 6 * unit;
+        let extents = || (0..6).map(|disk| disk_path(disk).join("extents"));
+        extents().for_each(|directory| node.files.hang(&directory));
+        let release = async {
+            while node.maintenance.status().memory_used < expected {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            let used = node.maintenance.status().memory_used;
+            extents().for_each(|directory| node.files.release(&directory));
+            Ok(used)
+        };
+        let outcome = tokio::try_join!(node.put("key", bytes(1, 6 * 4 * unit)), release);
+        assert_eq!(outcome.unwrap().1, expected);
+    }
 }
 
 /// Starts an upload whose body ends when the sender is dropped.
