@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use disk::{Disk, Finding, ScrubCursor, Tuning};
+use disk::{Disk, Finding, ScrubCursor};
 use env::{Throttle, UnixMillis};
 use meta::command::{DocumentState, SetDocument};
 use meta::record::WriteId;
 use meta::{Command, query};
+use placement::DiskId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -168,7 +169,8 @@ impl Scrubber {
         let mut requests = request_count(disk);
         while let Some(from) = bookmark.cursor {
             self.progress.note_scrub(id, bookmark);
-            let size = if disk.tuning() == Tuning::HardDisk { HARD_DISK_STEP_SIZE } else { STEP_SIZE };
+            let is_hard_disk = self.store.config().hard_disks.contains(&self.store.cluster().topology(), DiskId(id));
+            let size = if is_hard_disk { HARD_DISK_STEP_SIZE } else { STEP_SIZE };
             let started = clock.monotonic();
             let step = match disk.scrub_next(from, size).await {
                 Ok(step) => step,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use cluster::{Destination, DiskHandle, ShardError, Topology};
+use cluster::{Destination, DiskHandle, ShardError};
 use disk::Shard;
 use placement::{DiskId, GroupId};
 use tokio::sync::oneshot;
@@ -55,8 +55,10 @@ impl Shards {
             silence: window.silence(now),
             is_hard_disk: false,
         };
-        let of_disk =
-            |disk| Estimate { is_hard_disk: is_hard_disk(&topology, disk), ..self.reads.estimate(disk, of_window) };
+        let of_disk = |disk| Estimate {
+            is_hard_disk: self.hard_disks.contains(&topology, disk),
+            ..self.reads.estimate(disk, of_window)
+        };
         let is_responsive = |disk: &DiskId| topology.disks().get(disk).is_some_and(|disk| disk.is_responsive());
         // The shard of a slot that is being moved can be on either disk.
         let holders = stripe.holders(&topology);
@@ -107,8 +109,10 @@ impl Shards {
         let topology = self.cluster.topology();
         let of_window =
             |window: &Window| Estimate { usual: window.median(), tail: window.maximum(), ..Estimate::default() };
-        let of_disk =
-            |disk| Estimate { is_hard_disk: is_hard_disk(&topology, disk), ..self.appends.estimate(disk, of_window) };
+        let of_disk = |disk| Estimate {
+            is_hard_disk: self.hard_disks.contains(&topology, disk),
+            ..self.appends.estimate(disk, of_window)
+        };
         let slots = topology.group(group).into_iter().flat_map(|row| &row.slots);
         let estimates = slots.map(|slot| slot.write_target().filter(|disk| topology.is_writable(*disk)).map(of_disk));
         Ranking::new(estimates.collect(), quorum, RATIO, self.timeout * 2)
@@ -138,9 +142,4 @@ impl Shards {
         });
         response.await.unwrap_or_else(|_| Err(ShardError::Unavailable { reason: "the write timed out".to_owned() }))
     }
-}
-
-/// Returns whether the detected or assigned kind of `disk` is `hdd`.
-pub(crate) fn is_hard_disk(topology: &Topology, disk: DiskId) -> bool {
-    topology.disk_kind(disk) == Some(cluster::HDD)
 }

@@ -25,7 +25,6 @@ use placement::{DiskId, Epoch, GroupId, PoolId, StripeId};
 use tokio::sync::mpsc;
 
 pub(crate) use self::charge::ShardIo;
-pub(crate) use self::choice::is_hard_disk;
 use self::repair_reads::RepairReads;
 pub(crate) use self::stripe::Stripe;
 use crate::active::ActiveWrite;
@@ -35,6 +34,7 @@ use crate::latency::{Latencies, Ranking};
 use crate::read::shard_cache::ShardCache;
 use crate::store::StoreConfig;
 use crate::write::shard_targets::ShardTargets;
+use crate::write::shard_unit::HardDisks;
 
 /// Minimum hedge delay for reads. Scheduler noise would trigger a shorter one.
 const HEDGE_DELAY_MIN: Duration = Duration::from_millis(20);
@@ -124,6 +124,7 @@ pub(crate) struct Shards {
     codecs: Mutex<BTreeMap<Geometry, Codec>>,
     reads: Latencies,
     appends: Latencies,
+    hard_disks: HardDisks,
     repair_reads: RepairReads,
     client_calls: AtomicU64,
     cache: ShardCache,
@@ -151,6 +152,7 @@ impl Shards {
         Self {
             reads: Latencies::new(env.clone(), config.shard_timeout / 2),
             appends: Latencies::new(env.clone(), config.shard_timeout / 2),
+            hard_disks: config.hard_disks,
             repair_reads: RepairReads::new(env.clock.clone(), config.shard_timeout * REPAIR_TURN_TIMEOUT_FACTOR),
             client_calls: AtomicU64::new(0),
             env,

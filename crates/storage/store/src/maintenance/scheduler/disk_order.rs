@@ -13,7 +13,7 @@ use meta::level;
 use placement::DiskId;
 
 use super::search::{Rank, StripeTask};
-use crate::shards::{Stripe, is_hard_disk};
+use crate::shards::Stripe;
 use crate::store::Store;
 
 /// Positions requested at a time, and the timeout of that request. A sick disk must not stop the search.
@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) async fn sort(store: &Store, tasks: &mut [StripeTask]) {
     let topology = store.cluster().topology();
     let mut sources = BTreeMap::<DiskId, Vec<ShardIdentity>>::new();
-    for (disk, shard) in tasks.iter().filter_map(|task| source_of(&topology, task)) {
+    for (disk, shard) in tasks.iter().filter_map(|task| source_of(store, &topology, task)) {
         sources.entry(disk).or_default().push(shard);
     }
     let asks_other_nodes = level::SHARD_POSITIONS <= store.cluster().consensus().newest().view.level();
@@ -44,13 +44,13 @@ pub(super) async fn sort(store: &Store, tasks: &mut [StripeTask]) {
 }
 
 /// Returns a source of `task` on a hard disk. It prefers local disks, and the same disks for all stripes.
-fn source_of(topology: &Topology, task: &StripeTask) -> Option<(DiskId, ShardIdentity)> {
+fn source_of(store: &Store, topology: &Topology, task: &StripeTask) -> Option<(DiskId, ShardIdentity)> {
     let (stripe, is_copy) = (Stripe::of(&task.segment, task.number), Rank::Handoff <= task.rank);
     let holders = stripe.indices().zip(stripe.holders(topology));
     let sources = holders.filter(|(index, _)| task.shards.contains_key(index) == is_copy);
     let usable = sources.filter_map(|(index, disks)| {
         // The last holder of a slot that is being moved is its old disk.
-        let id = disks.last().filter(|disk| is_hard_disk(topology, *disk))?;
+        let id = disks.last().filter(|disk| store.config().hard_disks.contains(topology, *disk))?;
         let disk = topology.disks().get(&id).filter(|disk| disk.is_responsive())?;
         Some((stripe.is_being_rebuilt(topology, index), disk.local().is_none(), id, index))
     });

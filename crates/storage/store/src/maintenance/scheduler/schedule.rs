@@ -17,7 +17,7 @@ use crate::error::Result;
 use crate::maintenance::Packer;
 use crate::maintenance::rebuild::{self, SlotScan};
 use crate::maintenance::repair::{RepairProgress, Repaired, Repairer};
-use crate::shards::{FaultyStripe, is_hard_disk};
+use crate::shards::FaultyStripe;
 
 /// Interval between routine passes over the repair index and the open slots, and before a failed stripe is retried.
 const REPAIR_PERIOD: Duration = Duration::from_secs(10);
@@ -257,7 +257,8 @@ impl Schedule {
                 pass.progress.waiting_stripes += 1;
                 continue;
             }
-            let is_for_hard_disk = task.targets(&topology).any(|disk| is_hard_disk(&topology, disk));
+            let is_for_hard_disk =
+                task.targets(&topology).any(|disk| store.config().hard_disks.contains(&topology, disk));
             let is_limited = has_limit && task.rank != Rank::URGENT;
             let mut paid_at = rate_limit.paid_at();
             if is_limited && is_for_hard_disk && step.is_empty() {
