@@ -15,10 +15,6 @@ const REGION_SIZE: usize = 32 << 20;
 /// The number of regions that an idle arena keeps.
 const REGIONS_KEPT: usize = 3;
 
-/// The arena shrinks while less than its size divided by this number is lent. A varying load stays above that, and does
-/// not pay for fresh pages again and again.
-const IDLE_SHARE: usize = 32;
-
 /// The position of a piece of memory in the arena.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
@@ -36,14 +32,15 @@ impl Place {
 pub(super) struct Arena {
     /// The free pieces. No two of them are adjacent, and none is empty.
     free: BTreeMap<Place, BytesMut>,
-    lent_size: usize,
+    /// The highest region that has lent a piece since the last call of [`Arena::shrink`].
+    region_used_max: usize,
     region_count: usize,
     region_count_max: usize,
 }
 
 impl Default for Arena {
     fn default() -> Self {
-        Self { free: BTreeMap::new(), lent_size: 0, region_count: 0, region_count_max: 1 }
+        Self { free: BTreeMap::new(), region_used_max: 0, region_count: 0, region_count_max: 1 }
     }
 }
 
@@ -64,13 +61,12 @@ impl Arena {
         if !rest.is_empty() {
             self.free.insert(place.after(size), rest);
         }
-        self.lent_size += size;
+        self.region_used_max = self.region_used_max.max(place.region);
         Some((place, taken))
     }
 
     /// Takes back a lent piece, and joins it with its free neighbours. Joining adjacent pieces copies nothing.
     pub(super) fn give_back(&mut self, place: Place, mut piece: BytesMut) {
-        self.lent_size -= piece.len();
         if let Some(next) = self.free.remove(&place.after(piece.len())) {
             piece.unsplit(next);
         }
@@ -80,11 +76,11 @@ impl Arena {
         }
     }
 
-    /// Removes the last regions while they are free and the arena is almost unused, and returns them.
+    /// Removes the last regions while they are free and have lent nothing since the last call, and returns them.
     pub(super) fn shrink(&mut self) -> Vec<BytesMut> {
         let mut regions = Vec::new();
-        while REGIONS_KEPT < self.region_count
-            && self.lent_size < self.region_count * REGION_SIZE / IDLE_SHARE
+        let kept_count = std::mem::take(&mut self.region_used_max).max(REGIONS_KEPT);
+        while kept_count < self.region_count
             && let Some(last) = self.free.last_entry()
             && (last.key().region, last.get().len()) == (self.region_count, REGION_SIZE)
         {
@@ -120,11 +116,10 @@ mod tests {
         let mut arena = Arena::default();
         arena.raise_limit(8 * REGION_SIZE);
         for _ in 0..2 {
-            let mut lent: Vec<_> = std::iter::from_fn(|| arena.take(REGION_SIZE)).collect();
-            while let Some((place, piece)) = lent.pop() {
-                arena.give_back(place, piece);
-                assert_eq!(arena.shrink().len(), if lent.is_empty() { 8 - REGIONS_KEPT } else { 0 });
-            }
+            let lent: Vec<_> = std::iter::from_fn(|| arena.take(REGION_SIZE)).collect();
+            lent.into_iter().for_each(|(place, piece)| arena.give_back(place, piece));
+            assert!(arena.shrink().is_empty(), "the next burst may follow at once");
+            assert_eq!(arena.shrink().len(), 8 - REGIONS_KEPT);
             assert_eq!(arena.free.len(), REGIONS_KEPT);
         }
     }

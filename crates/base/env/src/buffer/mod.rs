@@ -39,6 +39,13 @@ impl Buffers {
         self.arena.lock().raise_limit(size);
     }
 
+    /// Returns the memory that has been unused since the last call to the system, except for a small reserve. Blocks.
+    pub fn shrink(&self) {
+        let regions = self.arena.lock().shrink();
+        // Unmapping takes long, so it happens outside the lock.
+        drop(regions);
+    }
+
     /// Returns a buffer of `size` bytes whose address is a multiple of [`DIRECT_ALIGNMENT`]. It comes from the
     /// allocator if the pool has no room for it.
     pub fn take(&self, size: usize) -> Buffer {
@@ -86,12 +93,7 @@ impl AsMut<[u8]> for Buffer {
 impl Drop for Buffer {
     fn drop(&mut self) {
         if let Some((pool, place)) = &self.home {
-            let mut arena = pool.arena.lock();
-            arena.give_back(*place, std::mem::take(&mut self.memory));
-            let regions = arena.shrink();
-            drop(arena);
-            // Unmapping takes long, so it happens outside the lock.
-            drop(regions);
+            pool.arena.lock().give_back(*place, std::mem::take(&mut self.memory));
         }
     }
 }

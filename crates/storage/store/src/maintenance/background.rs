@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::Disk;
+use env::Env;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use jobs::{Group, JobHandle, Schedule};
@@ -26,6 +27,9 @@ const LOOKS_PER_EPOCH: u32 = 8;
 /// How often retired segments are freed.
 const FREE_PERIOD: Duration = Duration::from_secs(2);
 
+/// The time for which the buffer pool keeps unused memory. Bursts that are closer together cause no page faults.
+const SHRINK_PERIOD: Duration = Duration::from_secs(30);
+
 /// The running maintenance jobs. Dropping this value does not stop them; call [`Background::stop`].
 pub struct Background {
     group: Group,
@@ -42,6 +46,7 @@ impl Background {
         group.service("scrub", |job| scrub(maintenance.clone(), job));
         group.service("slow-disks", |job| maintenance.clone().watch_latencies(job));
         group.service("discard", |job| discard(maintenance.clone(), job, discarded));
+        group.service("shrink-buffers", |_| shrink_buffers(maintenance.shared.store.env().clone()));
         start_collection(&group, maintenance);
         let schedule = Schedule::every(maintenance.expirer().period()).starting_now().on_leader();
         group.periodic("lifecycle", schedule, maintenance.expirer().clone(), |expirer, pass| {
@@ -148,6 +153,15 @@ async fn scrub_pass(maintenance: Maintenance, job: JobHandle, disk: Arc<Disk>, p
 async fn discard(maintenance: Maintenance, job: JobHandle, mut discarded: mpsc::Receiver<WriteId>) {
     while let Some(write_id) = discarded.recv().await {
         job.report(maintenance.garbage_collector().delete_discarded(write_id).await);
+    }
+}
+
+/// Returns the unused memory of the buffer pool to the system.
+async fn shrink_buffers(env: Env) {
+    loop {
+        env.clock.sleep(SHRINK_PERIOD).await;
+        let buffers = env.buffers.clone();
+        env.blocking(move || buffers.shrink()).await;
     }
 }
 
