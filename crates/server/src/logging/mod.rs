@@ -55,7 +55,7 @@ impl<'a> MakeWriter<'a> for Events {
 
 impl Write for Line<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.push(self.1, bytes.to_vec());
+        self.0.push(self.1, bytes);
         Ok(bytes.len())
     }
 
@@ -93,7 +93,7 @@ pub(crate) fn flush() {
 pub(crate) fn print_error(text: &str) {
     let line = format!("{text}\n");
     match QUEUES.get() {
-        Some(queues) => queues.log.push(Importance::High, line.into()),
+        Some(queues) => queues.log.push(Importance::High, line.as_bytes()),
         // Standard error may be closed.
         None => drop(io::stderr().write_all(line.as_bytes())),
     }
@@ -102,7 +102,7 @@ pub(crate) fn print_error(text: &str) {
 /// Prints a server's banner to standard output. Both streams may be one terminal, so it keeps its place in the log.
 pub(crate) fn print_banner(text: &str) {
     flush();
-    QUEUES.get().inspect(|queues| queues.output.push(Importance::High, format!("{text}\n").into()));
+    QUEUES.get().inspect(|queues| queues.output.push(Importance::High, format!("{text}\n").as_bytes()));
     flush();
 }
 

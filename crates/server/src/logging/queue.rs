@@ -36,14 +36,20 @@ pub(super) struct LineQueue {
 
 #[derive(Default)]
 struct State {
-    lines: VecDeque<Vec<u8>>,
-    /// The total size of `lines`, in bytes.
+    batches: VecDeque<Batch>,
+    /// The total size of the lines in `batches`, in bytes.
     size: usize,
     /// Lines that were dropped since the last report.
     dropped: u64,
     is_writing: bool,
     /// Whether a flush has timed out since the last write ended.
     is_stalled: bool,
+}
+
+/// The lines of one write. Producers fill it, so that the writing thread has no work per line.
+struct Batch {
+    bytes: Vec<u8>,
+    line_count: u64,
 }
 
 impl LineQueue {
@@ -64,14 +70,13 @@ impl LineQueue {
     }
 
     /// Appends `line`, which includes its line feed, or drops it if the queue is full.
-    pub(super) fn push(&self, importance: Importance, line: Vec<u8>) {
+    pub(super) fn push(&self, importance: Importance, line: &[u8]) {
         let size_max = if importance == Importance::High { self.size_max } else { self.size_max / 4 * 3 };
         let mut state = self.state.lock();
         if size_max <= state.size {
             return state.count_dropped(1);
         }
-        state.size += line.len();
-        state.lines.push_back(line);
+        state.append(line);
         drop(state);
         self.has_lines.notify_one();
     }
@@ -80,7 +85,7 @@ impl LineQueue {
     /// an earlier flush timed out.
     pub(super) fn flush(&self, limit: Duration) {
         let mut state = self.state.lock();
-        let is_busy = |state: &mut State| !state.is_stalled && (state.is_writing || !state.lines.is_empty());
+        let is_busy = |state: &mut State| !state.is_stalled && (state.is_writing || !state.batches.is_empty());
         if self.is_idle.wait_while_for(&mut state, is_busy, limit).timed_out() {
             state.is_stalled = true;
         }
@@ -88,10 +93,9 @@ impl LineQueue {
 
     #[expect(clippy::disallowed_methods, reason = "the thread precedes the runtime, and has no other work")]
     fn write_all_to(&self, mut stream: impl Write, report: impl Fn(u64)) {
-        let mut batch = Vec::new();
         let mut state = self.state.lock();
         loop {
-            while state.lines.is_empty() {
+            let Some(Batch { bytes, line_count }) = state.batches.pop_front() else {
                 state.is_writing = false;
                 self.is_idle.notify_all();
                 let idle_since = Instant::now();
@@ -99,10 +103,11 @@ impl LineQueue {
                 if idle_since.elapsed() < BUSY_GAP {
                     MutexGuard::unlocked(&mut state, || std::thread::sleep(GATHERING_TIME));
                 }
-            }
+                continue;
+            };
             state.is_writing = true;
-            let line_count = state.take_batch(&mut batch);
-            let written = MutexGuard::unlocked(&mut state, || write_patiently(&mut stream, &batch));
+            state.size -= bytes.len();
+            let written = MutexGuard::unlocked(&mut state, || write_patiently(&mut stream, &bytes));
             state.is_stalled = false;
             if written.is_err() {
                 state.count_dropped(line_count);
@@ -115,19 +120,19 @@ impl LineQueue {
 }
 
 impl State {
-    /// Replaces the contents of `batch` by the first lines, and returns their number.
-    fn take_batch(&mut self, batch: &mut Vec<u8>) -> u64 {
-        batch.clear();
-        let mut line_count = 0;
-        while let Some(line) = self.lines.front()
-            && (line_count == 0 || batch.len() + line.len() <= BATCH_SIZE_MAX)
+    /// Adds `line` to the last batch if it fits, and otherwise to a new one.
+    fn append(&mut self, line: &[u8]) {
+        self.size += line.len();
+        if let Some(last) = self.batches.back_mut()
+            && last.bytes.len() + line.len() <= BATCH_SIZE_MAX
         {
-            batch.extend_from_slice(line);
-            self.lines.pop_front();
-            line_count += 1;
+            last.bytes.extend_from_slice(line);
+            last.line_count += 1;
+            return;
         }
-        self.size -= batch.len();
-        line_count
+        let mut bytes = Vec::with_capacity(BATCH_SIZE_MAX.max(line.len()));
+        bytes.extend_from_slice(line);
+        self.batches.push_back(Batch { bytes, line_count: 1 });
     }
 
     fn count_dropped(&mut self, line_count: u64) {
@@ -178,7 +183,7 @@ mod tests {
         let stream = Stream::default();
         let queue = LineQueue::start("test", 1 << 20, stream.clone(), drop).unwrap();
         let lines: Vec<String> = (0..5000).map(|number| format!("line {number}\n")).collect();
-        lines.iter().for_each(|line| queue.push(Importance::Routine, line.clone().into()));
+        lines.iter().for_each(|line| queue.push(Importance::Routine, line.as_bytes()));
         queue.flush(LONG);
         assert!(*stream.0.lock() == lines.concat().as_bytes());
     }
@@ -188,8 +193,8 @@ mod tests {
         let (stream, (report, reports)) = (Stream::default(), mpsc::sync_channel(8));
         let queue = LineQueue::start("test", 400, stream.clone(), move |count| report.send(count).unwrap()).unwrap();
         let stall = stream.0.lock();
-        (0..1000).for_each(|_| queue.push(Importance::Routine, b"a request\n".to_vec()));
-        queue.push(Importance::High, b"a warning\n".to_vec());
+        (0..1000).for_each(|_| queue.push(Importance::Routine, b"a request\n"));
+        queue.push(Importance::High, b"a warning\n");
         queue.flush(Duration::from_millis(1));
         // The second flush does not wait for a reader that is known to be stalled.
         queue.flush(LONG);
@@ -201,5 +206,15 @@ mod tests {
         assert!(text.ends_with("a request\na warning\n"), "{text}");
         assert_eq!(text.lines().count() as u64 + dropped, 1001);
         assert!(reports.try_recv().is_err(), "one report");
+    }
+
+    #[test]
+    fn a_batch_has_whole_lines_and_only_a_single_line_exceeds_an_atomic_write() {
+        let mut state = State::default();
+        for size in [4000, 96, 1, 5000, 1] {
+            state.append("x".repeat(size).as_bytes());
+        }
+        let batches: Vec<_> = state.batches.iter().map(|batch| (batch.bytes.len(), batch.line_count)).collect();
+        assert_eq!(batches, [(4096, 2), (1, 1), (5000, 1), (1, 1)]);
     }
 }
