@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use aws_sigv4::sign::v4::generate_signing_key;
 use hmac::{Hmac, KeyInit, Mac};
 use iam::{Credential, SecretKey};
-use parking_lot::Mutex;
+use parking_lot::RwLock;
 use s3_wire::timestamp;
 use sha2::Sha256;
 use zeroize::Zeroizing;
@@ -51,7 +51,7 @@ type CacheKey = (String, Algorithm, String, String, String);
 /// A cache of derived signing keys. It saves four HMAC computations per request.
 #[derive(Default)]
 pub(super) struct SigningKeys {
-    cached: Mutex<BTreeMap<CacheKey, (SecretKey, SigningKey)>>,
+    cached: RwLock<BTreeMap<CacheKey, (SecretKey, SigningKey)>>,
 }
 
 impl SigningKeys {
@@ -63,8 +63,7 @@ impl SigningKeys {
             Algorithm::Hmac => (date.clone(), *algorithm, access_key.clone(), region.clone(), service.clone()),
             Algorithm::Ecdsa => (date.clone(), *algorithm, access_key.clone(), String::new(), String::new()),
         };
-        let mut cached = self.cached.lock();
-        if let Some((secret, key)) = cached.get(&cache_key)
+        if let Some((secret, key)) = self.cached.read().get(&cache_key)
             && *secret == credential.secret_key
         {
             return key.clone();
@@ -73,6 +72,7 @@ impl SigningKeys {
             Algorithm::Hmac => derive(&credential.secret_key, scope),
             Algorithm::Ecdsa => SigningKey::Ecdsa(Arc::new(VerifyingKey::derive(access_key, &credential.secret_key))),
         };
+        let mut cached = self.cached.write();
         if CACHED_MAX <= cached.len() {
             cached.pop_first();
         }
