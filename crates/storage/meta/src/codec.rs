@@ -110,6 +110,21 @@ impl FieldWriter {
         record.into()
     }
 
+    /// Encodes a record whose only known field is number 0. Without unknown fields, `bytes` are copied only once.
+    pub(crate) fn single(kind: u8, bytes: &[u8], unknown: &UnknownFields) -> Bytes {
+        if !unknown.0.is_empty() {
+            let mut fields = Self::new();
+            fields.bytes(0, bytes);
+            return fields.finish(kind, unknown);
+        }
+        let present = 1;
+        let mut record = Vec::with_capacity(12 + bytes.len());
+        record.extend_from_slice(&[kind, VERSION, present]);
+        write_varint(bytes.len() as u64, &mut record);
+        record.extend_from_slice(bytes);
+        record.into()
+    }
+
     /// Merges in the unknown fields from a newer release, whose numbers may be between those of the known fields.
     fn merged(self, unknown: &UnknownFields) -> Self {
         let mut rest = Input(&self.fields);

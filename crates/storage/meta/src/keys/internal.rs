@@ -187,9 +187,7 @@ pub(crate) fn fence(group: GroupId) -> Vec<u8> {
 
 /// Returns the key of the remembered result of a put or a deletion.
 pub(crate) fn write_result(write_id: WriteId) -> Vec<u8> {
-    let mut key = vec![RESULT, 0];
-    key.extend_from_slice(&write_id.0.to_be_bytes());
-    key
+    [&[RESULT, 0][..], &write_id.0.to_be_bytes()].concat()
 }
 
 /// Returns the key of the remembered result of a completed upload.
@@ -202,9 +200,7 @@ pub(crate) fn upload_result(bucket: BucketId, id: UploadId) -> Vec<u8> {
 
 /// Returns the key of a slot in a ring buffer of remembered results. Ring 0 is for writes, and ring 1 for uploads.
 pub(crate) fn result_slot(ring: u8, slot: u32) -> Vec<u8> {
-    let mut key = vec![RESULT_SLOT, ring];
-    key.extend_from_slice(&slot.to_be_bytes());
-    key
+    [&[RESULT_SLOT, ring][..], &slot.to_be_bytes()].concat()
 }
 
 /// Returns the key of a named document, such as the cluster configuration, in the internal tree.

@@ -286,9 +286,7 @@ impl Record for BodyRecord {
     const KIND: u8 = 0x12;
 
     fn encode(&self) -> Bytes {
-        let mut fields = FieldWriter::new();
-        fields.bytes(0, &self.bytes);
-        fields.finish(Self::KIND, &self.unknown)
+        FieldWriter::single(Self::KIND, &self.bytes, &self.unknown)
     }
 
     fn decode(encoded: &Bytes) -> Result<Self, CodecError> {
