@@ -133,6 +133,7 @@ async fn a_small_write_needs_no_read_round_despite_unrelated_changes() {
         (follower.delete("/bucket/key?tagging").sign(), 204, 1),
         (follower.put("/missing/key").sign(), 404, 1),
         (streamed(put(), 1), 200, 1),
+        (put().header("x-amz-storage-class", "GLACIER").sign(), 400, 1),
     ];
     for (number, (request, status, rounds)) in cases.into_iter().enumerate() {
         pair.lag().await;

@@ -1,6 +1,7 @@
 //! Tests PutObject, GetObject, HeadObject, CopyObject, DeleteObject and related behaviour.
 
 use http::StatusCode;
+use store::class::{ClassRequest, Consent, DiskRequest, Profile, StorageClass};
 
 use crate::door::{DOMAIN, Door, Proof, Response};
 
@@ -263,4 +264,20 @@ fn decode(key: &str) -> Vec<u8> {
         }
     }
     decoded
+}
+
+#[tokio::test]
+async fn an_archive_class_is_accepted_only_if_it_is_defined() {
+    let door = Door::open().await;
+    door.store("source", "text").await;
+    let request = ClassRequest::Disks(DiskRequest { profile: Profile::new(1, 1), ..DiskRequest::default() });
+    door.store.classes().set(StorageClass::Glacier, &request, Consent::LowerTolerance).await.unwrap();
+    for (class, expected) in [("GLACIER", (200, "")), ("DEEP_ARCHIVE", (400, "InvalidStorageClass"))] {
+        let copy = door.put("/bucket/key").header("x-amz-copy-source", "/bucket/source");
+        for call in [door.put("/bucket/key"), copy, door.post("/bucket/key?uploads")] {
+            let response = call.header("x-amz-storage-class", class).send().await;
+            assert_eq!(response.error(), expected, "{response:?}");
+            assert!(response.status == 200 || response.text().contains("stonecrop admin class set DEEP_ARCHIVE"));
+        }
+    }
 }

@@ -69,7 +69,7 @@ impl Buckets<'_> {
 }
 
 /// Returns the error for a request that needs a storage class to be defined first.
-pub fn undefined_class(class: StorageClass) -> Error {
+pub(crate) fn undefined_class(class: StorageClass) -> Error {
     let reason = format!(
         "The storage class {class} is not defined on this server. An operator can define it with `stonecrop admin \
          class set {class}`."

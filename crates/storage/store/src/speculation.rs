@@ -187,14 +187,6 @@ pub(crate) async fn confirm() -> Result<()> {
     }
 }
 
-/// Notes that the running request depends on state that no guard covers. An unconfirmed request is then repeated.
-pub(crate) fn note_unguarded_read() {
-    if let Some(speculation) = Speculation::current() {
-        // The error means that the check is over, so there is nothing left to invalidate.
-        let _ = speculation.record(|_| false);
-    }
-}
-
 /// A view that reports its reads to a speculation. A guard covers only lookups, so a scan makes the speculation stale.
 struct RecordedView {
     view: Arc<dyn View>,

@@ -30,6 +30,7 @@ pub(super) async fn copy_object(frontend: &Permitted<'_>, mut request: Request) 
     let found = frontend.store.head_object(&source.bucket, &source.key, source.version).await.ok();
     let annotations = annotation::directive(frontend, &mut request, &source, found.as_ref()).await?;
     let copy = CopyRequest { acl, annotations, ..decode(frontend, &request, &source)? };
+    frontend.store.classes().check_offered(request.found(), copy.storage_class.as_deref()).await?;
     let expected_tags = match copy.replaced_tags {
         None => Some(copied_tags(frontend, &mut request, &source, found.as_ref()).await?),
         Some(_) => None,
@@ -110,7 +111,7 @@ pub(super) fn source_error(error: store::Error) -> Error {
 fn decode(frontend: &Permitted<'_>, request: &Request, source: &CopySource) -> Result<CopyRequest> {
     let headers = &request.headers;
     let replaces = replaces_metadata(request)?;
-    let storage_class = storage_class(headers, request.settings(), |class| frontend.store.classes().is_defined(class))?;
+    let storage_class = storage_class(headers, request.settings())?;
     let checksum_algorithm = checksum::requested_algorithm(headers)?;
     let reencrypts = encryption::is_requested(headers) || source.customer_key.is_some();
     let redirect = metadata::redirect_location(headers)?;

@@ -32,9 +32,7 @@ pub(super) async fn put_object(frontend: &Permitted<'_>, mut request: Request) -
     let put = PutRequest {
         headers: metadata::standard(&request.headers)?,
         user_metadata: metadata::user(&request.headers)?,
-        storage_class: storage_class(&request.headers, request.settings(), |class| {
-            frontend.store.classes().is_defined(class)
-        })?,
+        storage_class: storage_class(&request.headers, request.settings())?,
         tags: tagging::requested(&request.headers)?,
         acl: acl::of_new_object(frontend, &mut request).await?,
         protection: kms::protection(frontend, &request)?,
@@ -44,6 +42,7 @@ pub(super) async fn put_object(frontend: &Permitted<'_>, mut request: Request) -
         replica: if append.is_none() { replica::requested(frontend, &request, Action::ReplicateObject)? } else { None },
     };
     let (bucket, key) = (request.found().clone(), request.key().to_owned());
+    frontend.store.classes().check_offered(&bucket, put.storage_class.as_deref()).await?;
     if let Some(append) = append.as_mut().filter(|_| bucket.versioning.is_none()) {
         let object = frontend.object_if_present(&bucket, &key, None).await?;
         if let Some(object) = &object {

@@ -24,15 +24,14 @@ pub(super) async fn create_multipart_upload(frontend: &Permitted<'_>, mut reques
     let create = CreateUploadRequest {
         headers: metadata::standard(&request.headers)?,
         user_metadata: metadata::user(&request.headers)?,
-        storage_class: storage_class(&request.headers, request.settings(), |class| {
-            frontend.store.classes().is_defined(class)
-        })?,
+        storage_class: storage_class(&request.headers, request.settings())?,
         tags: tagging::requested(&request.headers)?,
         acl: acl::of_new_object(frontend, &mut request).await?,
         protection: kms::protection(frontend, &request)?,
         lock: lock::requested(&request.headers, frontend.env.clock.now())?,
         checksum,
     };
+    frontend.store.classes().check_offered(request.found(), create.storage_class.as_deref()).await?;
     let customer_key = encryption::customer_key(&request.headers)?;
 
     let upload = frontend.store.uploads().create(request.found(), request.key(), create).await?;

@@ -4,7 +4,6 @@ use bucket_config::{BucketEncryption, DefaultStorageClass};
 use encryption::Protection;
 use http::HeaderMap;
 use store::class::StorageClass;
-use store::lifecycle::undefined_class;
 
 use super::Settings;
 use crate::error::{Error, ErrorCode, Result};
@@ -36,20 +35,12 @@ pub(crate) fn protection(headers: &HeaderMap, settings: &Settings) -> Result<Opt
 ///
 /// # Errors
 ///
-/// `InvalidStorageClass` for an unknown class, and for an archive class that is not defined: clients do not read such
-/// objects without a restore, so an operator must choose to offer these classes.
-pub(crate) fn storage_class(
-    headers: &HeaderMap,
-    settings: &Settings,
-    is_defined: impl FnOnce(StorageClass) -> bool,
-) -> Result<Option<String>> {
+/// `InvalidStorageClass` for an unknown class.
+pub(crate) fn storage_class(headers: &HeaderMap, settings: &Settings) -> Result<Option<String>> {
     let class = metadata::storage_class(headers)?.unwrap_or(match settings.storage_class.unwrap_or_default() {
         DefaultStorageClass::Standard => StorageClass::Standard,
         DefaultStorageClass::IntelligentTiering => StorageClass::IntelligentTiering,
     });
-    if class.is_archive() && !is_defined(class) {
-        return Err(undefined_class(class).into());
-    }
     Ok(store::object::class_name(class))
 }
 
@@ -115,24 +106,7 @@ mod tests {
             let settings = Settings { storage_class: default, ..Settings::default() };
             let mut headers = HeaderMap::new();
             header.map(|class| headers.insert(metadata::STORAGE_CLASS, HeaderValue::from_static(class)));
-            assert_eq!(
-                storage_class(&headers, &settings, |_| false).unwrap().as_deref(),
-                expected,
-                "{default:?} {header:?}"
-            );
+            assert_eq!(storage_class(&headers, &settings).unwrap().as_deref(), expected, "{default:?} {header:?}");
         }
-    }
-
-    #[test]
-    fn an_archive_class_is_accepted_only_if_it_is_defined() {
-        let class = |name| {
-            let mut headers = HeaderMap::new();
-            headers.insert(metadata::STORAGE_CLASS, HeaderValue::from_static(name));
-            storage_class(&headers, &Settings::default(), |class| class == StorageClass::Glacier)
-        };
-        assert_eq!(class("GLACIER").unwrap().as_deref(), Some("GLACIER"));
-        let error = class("DEEP_ARCHIVE").unwrap_err();
-        assert_eq!(error.code(), ErrorCode::InvalidStorageClass);
-        assert!(error.message().contains("stonecrop admin class set DEEP_ARCHIVE"), "{}", error.message());
     }
 }

@@ -21,7 +21,9 @@ pub use crate::tier::TierRequest;
 use meta::{Command, Refusal, level, query};
 
 use self::planner::{Planned, Planner};
+use crate::bucket::Bucket;
 use crate::error::{Error, ProposeError, Result};
+use crate::lifecycle::undefined_class;
 use crate::speculation;
 use crate::store::Store;
 
@@ -74,9 +76,27 @@ impl StorageClasses<'_> {
         Err(Error::ConcurrentChange)
     }
 
+    /// Checks that a new object in `bucket` may have the class `name`. `None` is `STANDARD`.
+    ///
+    /// # Errors
+    ///
+    /// `ClassRefused` for an archive class that is not defined. Clients do not read such objects without a restore, so
+    /// an operator must choose to offer these classes.
+    pub async fn check_offered(self, bucket: &Bucket, name: Option<&str>) -> Result<()> {
+        let class = StorageClass::of(name);
+        if !class.is_archive() {
+            return Ok(());
+        }
+        // The topology follows the metadata with a delay, and no guard covers the scan of the classes.
+        speculation::confirm().await?;
+        let metadata = self.store.metadata();
+        let reading = metadata.read_since(bucket.found_at).await?;
+        let classes = metadata.query_on(reading, |view| query::classes(view)).await?;
+        if classes.is_defined(class) { Ok(()) } else { Err(undefined_class(class)) }
+    }
+
     /// Returns whether `class` has a pool of its own, as far as this node knows.
     pub fn is_defined(&self, class: StorageClass) -> bool {
-        speculation::note_unguarded_read();
         self.store.cluster().topology().classes().is_defined(class)
     }
 
