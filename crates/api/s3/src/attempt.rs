@@ -97,7 +97,9 @@ impl Drop for Attempt<'_> {
 
 /// Returns the size of the decoded body, if the headers declare it.
 fn declared_size(headers: &HeaderMap) -> Option<u64> {
-    match headers.get("x-amz-decoded-content-length") {
+    // Only the decoder of `aws-chunked` enforces the decoded length.
+    let is_encoded = headers.get("x-amz-content-sha256").is_some_and(|hash| hash.as_bytes().starts_with(b"STREAMING-"));
+    match headers.get("x-amz-decoded-content-length").filter(|_| is_encoded) {
         Some(size) => size.to_str().ok()?.parse().ok(),
         None if headers.contains_key(TRANSFER_ENCODING) => None,
         None => Some(content_length(headers).ok()?.unwrap_or(0)),

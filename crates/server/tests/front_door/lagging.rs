@@ -96,17 +96,18 @@ async fn set_policy_unseen(pair: &Pair, effect: &str) {
 
 /// Uploads 4,096 zeros as current SDKs do: without `Content-Length`, in chunks of `size`, and with a trailer.
 fn streamed(call: Call<'_>, size: usize) -> Request<Body> {
-    let call = call
-        .header("x-amz-content-sha256", "STREAMING-UNSIGNED-PAYLOAD-TRAILER")
-        .header("content-encoding", "aws-chunked")
-        .header("x-amz-decoded-content-length", "4096")
-        .header("x-amz-trailer", "x-amz-checksum-crc32");
     let mut frames = vec![format!("{size:x}\r\n{}\r\n", "\0".repeat(size)); 4096 / size];
     frames.push("0\r\nx-amz-checksum-crc32:xxwAEQ==\r\n\r\n".to_owned());
     with_frames(call, frames.into_iter().map(Ok).collect())
 }
 
+/// Sends `frames` as the `aws-chunked` encoding of 4,096 bytes.
 fn with_frames(call: Call<'_>, frames: Vec<std::io::Result<String>>) -> Request<Body> {
+    let call = call
+        .header("x-amz-content-sha256", "STREAMING-UNSIGNED-PAYLOAD-TRAILER")
+        .header("content-encoding", "aws-chunked")
+        .header("x-amz-decoded-content-length", "4096")
+        .header("x-amz-trailer", "x-amz-checksum-crc32");
     let mut request = call.sign().map(|_| Body::from_stream(stream::iter(frames)));
     request.headers_mut().remove("content-length");
     request.headers_mut().insert("transfer-encoding", "chunked".parse().unwrap());
@@ -173,6 +174,15 @@ async fn a_revoked_key_is_refused_and_a_restored_key_is_accepted() {
     assert_eq!(pair.leader.keys().await, ["1"]);
 }
 
+#[tokio::test]
+async fn a_large_plain_body_runs_once_despite_a_small_decoded_length() {
+    let pair = Pair::open(HIGHEST).await;
+    set_policy_unseen(&pair, "Deny").await;
+    let put = pair.follower.put("/bucket/key").by_other().header("x-amz-decoded-content-length", "1");
+    let (response, counts) = send(&pair, put.body(vec![0; 32 << 10]).sign()).await;
+    assert_eq!((response.status.as_u16(), counts), (403, [1, 0]));
+}
+
 /// A remote key service that no request may reach.
 struct UnusedService;
 
@@ -231,8 +241,8 @@ async fn new_defaults_apply_to_the_replayed_body() {
 
     pair.lag().await;
     succeed(leader.delete("/bucket?encryption")).await;
-    let broken = vec![Ok("half".to_owned()), Err(std::io::ErrorKind::ConnectionReset.into())];
-    let broken = with_frames(follower.put("/bucket/key").header("x-amz-decoded-content-length", "8"), broken);
+    let broken = vec![Ok("1000\r\nhalf".to_owned()), Err(std::io::ErrorKind::ConnectionReset.into())];
+    let broken = with_frames(follower.put("/bucket/key"), broken);
     assert_eq!(send_stale(&pair, broken).await.error(), (400, "IncompleteBody"));
 
     pair.lag().await;
