@@ -14,7 +14,7 @@ use cluster::{Cluster, ClusterConfig};
 use env::Env;
 use http::{HeaderMap, Request, StatusCode};
 use iam::{AccessKey, Account, Credential, SecretKey};
-use identity::Directory;
+use identity::{Directory, TemporaryCredential};
 use parking_lot::Mutex;
 use replication::Sites;
 use s3::{Config, Frontend, ObservedRequest, Observer};
@@ -102,8 +102,8 @@ pub struct Call<'a> {
     headers: Vec<(String, String)>,
     body: Bytes,
     proof: Proof,
-    access_key: &'static str,
-    secret_key: &'static str,
+    access_key: &'a str,
+    secret_key: &'a str,
 }
 
 impl Door {
@@ -199,7 +199,7 @@ impl Door {
     }
 }
 
-impl Call<'_> {
+impl<'a> Call<'a> {
     pub fn header(mut self, name: &str, value: &str) -> Self {
         if name == "host" {
             self.headers.clear();
@@ -227,6 +227,12 @@ impl Call<'_> {
     pub fn by_other(mut self) -> Self {
         (self.access_key, self.secret_key) = (OTHER_ACCESS_KEY, OTHER_SECRET_KEY);
         self
+    }
+
+    /// Signs with temporary credentials.
+    pub fn by_session(mut self, session: &'a TemporaryCredential) -> Self {
+        (self.access_key, self.secret_key) = (session.access_key.as_str(), session.secret_key.as_str());
+        self.header("x-amz-security-token", &session.token)
     }
 
     /// Does not sign.

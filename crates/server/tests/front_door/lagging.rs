@@ -5,12 +5,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
+use admission::{Measure, RateLimits, Rates, Scope, Subject};
 use axum::body::{Body, Bytes};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use encryption::{DataKey, EnvelopeConfig, Envelopes, KeyFuture, KeyName, KeyService, MasterKey};
 use futures_util::stream;
 use http::Request;
+use identity::SessionRequest;
 use md5::{Digest, Md5};
 use meta::level::{GUARDS, HIGHEST};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName as MetricName, Metadata, Recorder, SharedString, Unit};
@@ -181,6 +183,71 @@ async fn a_large_plain_body_runs_once_despite_a_small_decoded_length() {
     let put = pair.follower.put("/bucket/key").by_other().header("x-amz-decoded-content-length", "1");
     let (response, counts) = send(&pair, put.body(vec![0; 32 << 10]).sign()).await;
     assert_eq!((response.status.as_u16(), counts), (403, [1, 0]));
+}
+
+#[tokio::test]
+async fn an_ended_session_is_refused_and_a_new_session_is_accepted() {
+    let pair = Pair::open(HIGHEST).await;
+    let identities = &pair.leader.identities;
+    let known = identities.find(OTHER_ACCESS_KEY, None).await.unwrap().known;
+    set_policy_unseen(&pair, "Allow").await;
+    pair.lag().await;
+    identities.end_sessions().await.unwrap();
+    let session = identities.begin_session(SessionRequest::own(&known, Duration::from_secs(900))).await.unwrap();
+    assert_eq!(send_stale(&pair, pair.follower.put("/bucket/key").by_session(&session).sign()).await.status, 200);
+
+    pair.lag().await;
+    identities.end_sessions().await.unwrap();
+    let refused = send_stale(&pair, pair.follower.delete("/bucket/key").by_session(&session).sign()).await;
+    assert_eq!(refused.element("Code"), Some("InvalidToken"));
+    assert_eq!(pair.leader.keys().await, ["key"]);
+}
+
+#[tokio::test]
+async fn a_response_follows_the_current_cors_rules() {
+    let pair = Pair::open(HIGHEST).await;
+    for (allowed, expected) in [("http://a.example", Some("http://a.example")), ("http://b.example", None)] {
+        let rule = format!("<AllowedMethod>PUT</AllowedMethod><AllowedOrigin>{allowed}</AllowedOrigin>");
+        let rules = format!("<CORSConfiguration><CORSRule>{rule}</CORSRule></CORSConfiguration>");
+        pair.lag().await;
+        succeed(pair.leader.put("/bucket?cors").body(rules)).await;
+        let put = pair.follower.put("/bucket/key").header("origin", "http://a.example");
+        let response = send_stale(&pair, put.sign()).await;
+        assert_eq!((response.status.as_u16(), response.header("access-control-allow-origin")), (200, expected));
+    }
+}
+
+#[tokio::test]
+async fn a_repeated_request_is_charged_once() {
+    let pair = Pair::open(HIGHEST).await;
+    let rates =
+        Rates::from([Measure::ReadRequests, Measure::WriteRequests, Measure::WriteBytes].map(|it| (it, 1 << 30)));
+    let limit = |scope: Scope, name: &str| (Subject { scope, name: name.to_owned() }, rates.clone());
+    let limiter = pair.follower.frontend.gate.limiter();
+    limiter.enforce(&RateLimits::from([limit(Scope::Key, OTHER_ACCESS_KEY), limit(Scope::Bucket, "bucket")]), 1);
+    succeed(pair.follower.get("/").by_other()).await;
+    let put = |size: usize| pair.follower.put("/bucket/key").by_other().body(vec![0; size]).sign();
+    // Only the second run is authorized, then both runs, and then only the first.
+    set_policy_unseen(&pair, "Allow").await;
+    assert_eq!(send_stale(&pair, put(100)).await.status, 200);
+    pair.lag().await;
+    succeed(pair.leader.put("/bucket?versioning").body(VERSIONING)).await;
+    assert_eq!(send_stale(&pair, put(10)).await.status, 200);
+    set_policy_unseen(&pair, "Deny").await;
+    assert_eq!(send_stale(&pair, put(0)).await.status, 403);
+
+    // Demands are proportional to charges. The first demand is that of the one read.
+    let demands = serde_json::to_value(limiter.divide(1).unwrap()).unwrap();
+    let demands: Vec<(Scope, String, Measure, f64)> = serde_json::from_value(demands).unwrap();
+    let charges = Vec::from_iter(demands.iter().map(|it| (it.0, it.2, (it.3 / demands[0].3).round())));
+    let expected = [
+        (Scope::Key, Measure::ReadRequests, 1.0),
+        (Scope::Key, Measure::WriteRequests, 3.0),
+        (Scope::Key, Measure::WriteBytes, 110.0),
+        (Scope::Bucket, Measure::WriteRequests, 2.0),
+        (Scope::Bucket, Measure::WriteBytes, 110.0),
+    ];
+    assert_eq!(charges, expected);
 }
 
 /// A remote key service that no request may reach.
