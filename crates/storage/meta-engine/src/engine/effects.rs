@@ -6,6 +6,9 @@ use crate::log::LogId;
 
 const CONTEXT: &str = "stonecrop 2026 meta effects v1";
 
+/// The hasher receives pieces of this size, in bytes. BLAKE3 hashes 16 chunks at once only if they are aligned.
+const STEP_SIZE: usize = 16 << 10;
+
 /// A hash chain over the edits of all entries. After one differing edit, two replicas never have equal hashes again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct EffectsHash(pub(super) [u8; 32]);
@@ -18,16 +21,18 @@ impl EffectsHash {
 /// Adds the edits of one log entry to the effects hash chain.
 pub(super) struct EntryEffects {
     hasher: blake3::Hasher,
+    /// The input that the hasher has not received yet.
+    pending: Vec<u8>,
 }
 
 impl EntryEffects {
     pub(super) fn new(before: EffectsHash, id: LogId) -> Self {
-        let mut hasher = blake3::Hasher::new_derive_key(CONTEXT);
-        hasher.update(&before.0);
+        let mut pending = Vec::with_capacity(STEP_SIZE);
+        pending.extend_from_slice(&before.0);
         for number in [id.term, id.node, id.index] {
-            hasher.update(&number.to_le_bytes());
+            pending.extend_from_slice(&number.to_le_bytes());
         }
-        Self { hasher }
+        Self { hasher: blake3::Hasher::new_derive_key(CONTEXT), pending }
     }
 
     pub(super) fn add(&mut self, edit: &Edit) {
@@ -41,15 +46,26 @@ impl EntryEffects {
                 (4, *to, &source, &[])
             }
         };
-        self.hasher.update(&[kind]);
-        self.hasher.update(&tree.encode());
-        self.hasher.update(&(key.len() as u64).to_le_bytes());
-        self.hasher.update(key);
-        self.hasher.update(&(value.len() as u64).to_le_bytes());
-        self.hasher.update(value);
+        self.update(&[kind]);
+        self.update(&tree.encode());
+        self.update(&(key.len() as u64).to_le_bytes());
+        self.update(key);
+        self.update(&(value.len() as u64).to_le_bytes());
+        self.update(value);
     }
 
-    pub(super) fn finish(self) -> EffectsHash {
+    fn update(&mut self, mut bytes: &[u8]) {
+        while let Some((head, rest)) = bytes.split_at_checked(STEP_SIZE - self.pending.len()) {
+            self.pending.extend_from_slice(head);
+            self.hasher.update(&self.pending);
+            self.pending.clear();
+            bytes = rest;
+        }
+        self.pending.extend_from_slice(bytes);
+    }
+
+    pub(super) fn finish(mut self) -> EffectsHash {
+        self.hasher.update(&self.pending);
         EffectsHash(*self.hasher.finalize().as_bytes())
     }
 }
@@ -78,5 +94,17 @@ mod tests {
         effects.add(&Edit::CopyTree { from: tree, to: TreeId::Objects(BucketId(301)) });
         samples.add(3, "copy", effects.finish().0);
         samples.check();
+    }
+
+    #[test]
+    fn steps_do_not_change_the_hash() {
+        let mut effects = EntryEffects::new(EffectsHash::EMPTY, LogId { term: 3, node: 1, index: 300 });
+        let mut input = effects.pending.clone();
+        for size in [STEP_SIZE - input.len(), 0, 1, 3 * STEP_SIZE, 4096] {
+            let bytes: Vec<u8> = (0..251).cycle().take(size).collect();
+            effects.update(&bytes);
+            input.extend(bytes);
+        }
+        assert_eq!(effects.finish().0, blake3::derive_key(CONTEXT, &input));
     }
 }

@@ -88,8 +88,15 @@ fn sum<K, V>(children: &[Child<K, V>]) -> Weight {
     children.iter().fold(Weight::default(), |weight, child| weight.plus(child.weight))
 }
 
-/// The new right sibling of a node, if an insertion split it.
-type Split<K, V> = Option<Child<K, V>>;
+/// The outcome of changing one entry below a node.
+struct Updated<K, V, R> {
+    result: R,
+    /// The entry's weight before the change, or `None` if the entry is new.
+    before: Option<Weight>,
+    after: Weight,
+    /// The new right sibling of the node, if an insertion split it.
+    split: Option<Child<K, V>>,
+}
 
 impl<K: Clone, V> Clone for Node<K, V> {
     fn clone(&self) -> Self {
@@ -139,8 +146,8 @@ impl<K: Ord + Clone, V: Clone + Weigh> PersistentMap<K, V> {
         V: Default,
     {
         let root = self.root.get_or_insert_with(|| Arc::new(Node::Leaf(Vec::new())));
-        let (result, is_new, split) = update_below(root, key, change);
-        self.len += usize::from(is_new);
+        let Updated { result, before, split, .. } = update_below(root, key, change);
+        self.len += usize::from(before.is_none());
         if let Some(right) = split {
             let left = Child::new(right.first.clone(), root.clone());
             *root = Arc::new(Node::Inner(vec![left, right]));
@@ -216,25 +223,34 @@ fn update_below<K: Ord + Clone, V: Clone + Default + Weigh, R>(
     node: &mut Arc<Node<K, V>>,
     key: K,
     change: impl FnOnce(&mut V) -> R,
-) -> (R, bool, Split<K, V>) {
+) -> Updated<K, V, R> {
     match Arc::make_mut(node) {
         Node::Leaf(entries) => match entries.binary_search_by(|entry| entry.0.cmp(&key)) {
-            Ok(position) => (change(&mut Arc::make_mut(&mut entries[position]).1), false, None),
+            Ok(position) => {
+                let value = &mut Arc::make_mut(&mut entries[position]).1;
+                let before = Some(V::weight(value));
+                let result = change(&mut *value);
+                Updated { result, before, after: V::weight(value), split: None }
+            }
             Err(position) => {
                 let mut value = V::default();
                 let result = change(&mut value);
+                let after = value.weight();
                 entries.insert(position, Arc::new((key, value)));
                 let split = split_off(entries).map(|right| {
                     let first = right[0].0.clone();
                     Child::new(first, Arc::new(Node::Leaf(right)))
                 });
-                (result, true, split)
+                Updated { result, before: None, after, split }
             }
         },
         Node::Inner(children) => {
             let position = child_of(children, &key);
-            let (result, is_new, split) = update_below(&mut children[position].node, key, change);
-            children[position].weight = children[position].node.weight();
+            let child = &mut children[position];
+            let Updated { result, before, after, split } = update_below(&mut child.node, key, change);
+            // Weighing the child again would follow a pointer to each of its entries.
+            let moved = split.as_ref().map(|right| right.weight).unwrap_or_default();
+            child.weight = child.weight.plus(after).without(before.unwrap_or_default()).without(moved);
             let split = split.and_then(|right| {
                 children.insert(position + 1, right);
                 split_off(children).map(|right| {
@@ -242,7 +258,7 @@ fn update_below<K: Ord + Clone, V: Clone + Default + Weigh, R>(
                     Child::new(first, Arc::new(Node::Inner(right)))
                 })
             });
-            (result, is_new, split)
+            Updated { result, before, after, split }
         }
     }
 }
