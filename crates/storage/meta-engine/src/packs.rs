@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use env::{File, OpenMode};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use prolly::pack::{Damage, PackFile, PackStorage};
 use prolly::{PackId, SealedPack};
 
@@ -27,7 +27,7 @@ const SKIPPED_READS_PER_MISS: u32 = 32;
 /// The packs of all mirrors.
 pub(crate) struct MirroredPacks {
     mirrors: Arc<Mirrors>,
-    open: Mutex<BTreeMap<(PackId, PathBuf), Arc<dyn File>>>,
+    open: RwLock<BTreeMap<(PackId, PathBuf), Arc<dyn File>>>,
     /// Sealed packs that `take_sealed` has not returned yet.
     sealed: Arc<Mutex<PackList>>,
     /// The number of times that data was found damaged in every mirror's copy.
@@ -126,16 +126,16 @@ impl MirroredPacks {
 
     /// Closes the pack files that are open for reading, because some of them were replaced or removed.
     pub(crate) fn close_files(&self) {
-        self.open.lock().clear();
+        self.open.write().clear();
     }
 
     fn reader(&self, mirror: &Mirror, id: PackId) -> io::Result<Arc<dyn File>> {
         let key = (id, mirror.directory().to_path_buf());
-        if let Some(file) = self.open.lock().get(&key) {
+        if let Some(file) = self.open.read().get(&key) {
             return Ok(file.clone());
         }
         let file = mirror.files().open(&path(mirror, id), OpenMode::Read)?;
-        let mut open = self.open.lock();
+        let mut open = self.open.write();
         if OPEN_FILES_MAX <= open.len() {
             open.clear();
         }
@@ -169,7 +169,7 @@ impl PackStorage for MirroredPacks {
         }
         // Opening a file can wait for a disk. So can the holder of the lock, while it closes a deleted file.
         let key = (pack, self.mirrors.all().first().filter(|mirror| mirror.in_service())?.directory().to_path_buf());
-        let file = self.open.try_lock()?.get(&key).cloned()?;
+        let file = self.open.try_read()?.get(&key).cloned()?;
         let mut bytes = vec![0; length];
         if !file.read_cached_at(&mut bytes, offset) {
             self.skipped_reads.store(SKIPPED_READS_PER_MISS, Ordering::Relaxed);
@@ -187,7 +187,7 @@ impl PackStorage for MirroredPacks {
     }
 
     fn remove(&self, pack: PackId) -> io::Result<()> {
-        self.open.lock().retain(|(id, _), _| *id != pack);
+        self.open.write().retain(|(id, _), _| *id != pack);
         self.sealed.lock().remove(&pack);
         for mirror in self.mirrors.in_service() {
             if let Err(error) = mirror.remove(&path(&mirror, pack)) {
