@@ -169,6 +169,7 @@ impl ConsensusHandler {
 
     async fn elect(&self, request: Election) -> Response {
         match request {
+            Election::PreVote(_) if self.heartbeats.syncs_vote.is_set() => Response::refusal(),
             Election::PreVote(Ballot { vote, last_log_id }) if self.floor <= last_log_id => {
                 wire::response(self.raft.pre_vote(VoteRequest::new(vote, last_log_id)).await)
             }
