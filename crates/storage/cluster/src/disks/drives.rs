@@ -33,6 +33,7 @@ mod tests {
             number,
             drives: drives.iter().map(|drive| (*drive).to_owned()).collect(),
             kind: None,
+            hdd_tuning: disk::Tuning::Concurrent,
         };
         let devices = (0..).map(DiskId).zip(disks.map(device)).collect();
         assert_eq!(drive_numbers(&devices).into_values().collect::<Vec<_>>(), [5, 5, 9, 5, 3, 3, 4]);

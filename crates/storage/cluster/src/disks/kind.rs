@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use disk::Tuning;
-use env::Env;
+use env::{Env, Files, OpenMode};
 use meta::level;
 use placement::DiskId;
 
@@ -22,6 +22,10 @@ pub const HDD: &str = "hdd";
 const ANY: &str = "any";
 /// Maximum length of a disk kind, in bytes.
 const KIND_SIZE_MAX: usize = 32;
+/// The prefixes of the SCSI vendors that hard disks report. Linux reports `ATA` for every SATA drive.
+const DRIVE_VENDORS: [&str; 6] = ["ATA", "HGST", "HITACHI", "SEAGATE", "TOSHIBA", "WD"];
+/// The size of a SCSI vendor, which is padded with spaces.
+const VENDOR_SIZE: usize = 8;
 
 /// Checks that `kind` has 1 to 32 lowercase letters, digits, hyphens or underscores, and is not `any`.
 ///
@@ -42,6 +46,8 @@ pub(crate) struct Device {
     /// The names of the drives below the file system, as far as the kernel reports them.
     pub(super) drives: Vec<String>,
     pub(super) kind: Option<&'static str>,
+    /// The tuning that applies if the disk has the kind [`HDD`].
+    pub(super) hdd_tuning: Tuning,
 }
 
 /// Returns the kind of the device that holds `path`, if the kernel reports it. Blocks.
@@ -55,9 +61,30 @@ fn rotational_kind(drives: &[String]) -> Option<&'static str> {
     (!drives.iter().any(|drive| drive.starts_with("vd"))).then_some(HDD)
 }
 
-/// Returns the tuning for a disk of `kind` on `drives`. An array of hard disks serves several reads at once.
-pub(super) fn tuning(kind: Option<&str>, drives: &[String]) -> Tuning {
-    if kind == Some(HDD) && drives.len() <= 1 { Tuning::HardDisk } else { Tuning::Concurrent }
+/// Returns the tuning for the detected kind of the device that holds `path`. Blocks.
+pub(super) fn detect_tuning(env: &Env, path: &Path) -> Tuning {
+    let is_hdd = detect_kind(env, path) == Some(HDD);
+    if is_hdd { hdd_tuning(&*env.files, &env.files.drives(path)) } else { Tuning::Concurrent }
+}
+
+/// Returns the tuning for a disk of the kind [`HDD`] on `drives`. Arrays, RAID controllers, hypervisors and network
+/// volumes also claim to rotate, but serve several reads at once. Blocks.
+fn hdd_tuning(files: &dyn Files, drives: &[String]) -> Tuning {
+    let has_one_head = match drives {
+        [] => true,
+        // A loop device has no vendor, so its kind decides.
+        [drive] => drive.starts_with("loop") || has_drive_vendor(files, drive),
+        _ => false,
+    };
+    if has_one_head { Tuning::HardDisk } else { Tuning::Concurrent }
+}
+
+fn has_drive_vendor(files: &dyn Files, drive: &str) -> bool {
+    let path = Path::new("/sys/block").join(drive).join("device/vendor");
+    let mut vendor = [0_u8; VENDOR_SIZE];
+    let read = files.open(&path, OpenMode::Read).and_then(|file| file.read_exact_at(&mut vendor, 0));
+    vendor.make_ascii_uppercase();
+    read.is_ok() && DRIVE_VENDORS.iter().any(|name| vendor.starts_with(name.as_bytes()))
 }
 
 /// Adds the device of each open disk that is not in `devices`, and forgets the disks that are no longer open.
@@ -75,7 +102,9 @@ pub(crate) async fn inspect_devices(
         let (env, path) = (env.clone(), disk.path.clone());
         let inspect = move || {
             let number = env.files.directory_id(&path).ok()?.device;
-            Some(Device { number, drives: env.files.drives(&path), kind: detect_kind(&env, &path) })
+            let drives = env.files.drives(&path);
+            let hdd_tuning = hdd_tuning(&*env.files, &drives);
+            Some(Device { number, drives, kind: detect_kind(&env, &path), hdd_tuning })
         };
         // A device that cannot be inspected is tried again in the next call.
         if let Some(Some(device)) = probes.run(&disk.path, inspect).await {
@@ -89,7 +118,8 @@ impl Monitor {
     pub(super) fn tune_disks(&self, topology: &Topology) {
         for (id, device) in &self.devices {
             if let Some(disk) = topology.disks().get(id).and_then(|disk| disk.local()) {
-                disk.tune(tuning(self.disks.kind(*id).or(device.kind), &device.drives));
+                let is_hdd = self.disks.kind(*id).or(device.kind) == Some(HDD);
+                disk.tune(if is_hdd { device.hdd_tuning } else { Tuning::Concurrent });
             }
         }
     }
@@ -114,13 +144,24 @@ mod tests {
 
     #[test]
     fn only_one_physical_rotating_drive_is_tuned_as_a_hard_disk() {
-        let detect = |drives: &[&str]| {
-            let drives: Vec<String> = drives.iter().map(|drive| (*drive).to_owned()).collect();
-            (rotational_kind(&drives), tuning(rotational_kind(&drives), &drives))
+        let files = env::SimFiles::new(1);
+        for (drive, vendor) in [("sda", "ATA"), ("sdb", "Seagate"), ("sdc", "Msft"), ("sdd", "DELL")] {
+            let directory = Path::new("/sys/block").join(drive).join("device");
+            files.create_directories(&directory).unwrap();
+            let file = files.open(&directory.join("vendor"), OpenMode::CreateNew).unwrap();
+            file.write_all_at(&[format!("{vendor:8}\n").as_bytes()], 0).unwrap();
+        }
+        let detect = |drives: &str| {
+            let drives: Vec<String> = drives.split(' ').map(str::to_owned).collect();
+            (rotational_kind(&drives), hdd_tuning(&files, &drives))
         };
-        assert_eq!(detect(&["sda"]), (Some(HDD), Tuning::HardDisk));
-        assert_eq!(detect(&["sda", "sdb"]), (Some(HDD), Tuning::Concurrent));
-        assert_eq!(detect(&["vda"]), (None, Tuning::Concurrent));
+        for drives in ["sda", "sdb", "loop0"] {
+            assert_eq!(detect(drives), (Some(HDD), Tuning::HardDisk), "{drives}");
+        }
+        for drives in ["sda sdb", "sdc", "sdd", "rbd0", "zfs:tank"] {
+            assert_eq!(detect(drives), (Some(HDD), Tuning::Concurrent), "{drives}");
+        }
+        assert_eq!(detect("vda"), (None, Tuning::Concurrent), "release 0.7 has recorded the kind hdd for it");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use disk::{Disk, DiskConfig, DiskIdentity};
 use env::{Env, Watch};
 use placement::DiskId;
 
-use super::kind::{detect_kind, tuning};
+use super::kind::detect_tuning;
 use crate::error::Result;
 
 /// The unit of disk weights, in bytes. It is coarse enough to give disks of the same nominal size the same weight.
@@ -33,7 +33,7 @@ pub(crate) async fn open_known(env: &Env, path: &Path, config: &DiskConfig) -> d
     let opening = env.blocking(move || {
         let (env, path, config) = own;
         // The disk's label is in the metadata, which may not be open yet. The monitor applies it.
-        let tuning = tuning(detect_kind(&env, &path), &env.files.drives(&path));
+        let tuning = detect_tuning(&env, &path);
         Disk::open(&env, &path, &DiskConfig { tuning, ..config })
     });
     let (disk, recovery) = watch.unless_missed(opening).await.ok_or_else(|| not_responding(path, &watch))??;
