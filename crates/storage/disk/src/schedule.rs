@@ -13,8 +13,11 @@ use crate::index::Position;
 /// The mean duration from which reads wait for the device. Faster ones come from the page cache, and further threads
 /// would only add context switches.
 const WAITING_MIN: Duration = Duration::from_micros(80);
-/// The most that one read adds to the mean duration, before weighting. A preempted thread then has little effect.
-const SAMPLE_MAX: Duration = Duration::from_millis(1);
+/// The bytes that a slow core copies and verifies per microsecond. That time does not count toward the mean duration.
+const VERIFYING_RATE_MIN: u64 = 1000;
+/// The most that one read adds to the mean duration, before weighting. A third of the reads must then be slow, so the
+/// preempted threads of a busy machine do not cause more threads.
+const SAMPLE_MAX: Duration = Duration::from_micros(240);
 /// The inverse weight of a sample in the mean duration.
 const SAMPLE_COUNT: u32 = 32;
 /// The bytes in flight that saturate a device: 8 GB/s at a latency of 1 ms.
@@ -168,7 +171,8 @@ impl<T> Schedule<T> {
         self.running_bytes -= running.size;
         self.is_exclusive &= !running.is_alone;
         let Some(duration) = duration else { return };
-        self.mean_duration = (self.mean_duration * (SAMPLE_COUNT - 1) + duration.min(SAMPLE_MAX)) / SAMPLE_COUNT;
+        let waited = duration.saturating_sub(Duration::from_micros(running.size as u64 / VERIFYING_RATE_MIN));
+        self.mean_duration = (self.mean_duration * (SAMPLE_COUNT - 1) + waited.min(SAMPLE_MAX)) / SAMPLE_COUNT;
         if is_large(running.size) {
             self.exempt_reads = self.exempt_reads.saturating_sub(1);
             if running.is_alone {
@@ -248,12 +252,21 @@ mod tests {
 
     #[test]
     fn only_reads_that_wait_for_the_device_get_a_deep_queue() {
-        for (micros, size, depth) in [(20, 4096, 4), (500, 4096, 64), (500, LARGE, 8)] {
+        for (micros, size, depth) in [(20, 4096, 4), (500, 4096, 64), (500, LARGE, 4), (2000, LARGE, 8)] {
             let mut schedule = new(Tuning::Concurrent);
             push(&mut schedule, (0..1000).rev(), size);
             let rounds = [(); 10].map(|()| round(&mut schedule, Some(Duration::from_micros(micros))));
             assert_eq!(rounds[9].len(), depth, "{micros} µs, {size} bytes");
             assert!(rounds.concat().iter().rev().is_sorted(), "the order is that of arrival");
+        }
+    }
+
+    #[test]
+    fn preempted_readers_cause_no_deep_queue() {
+        let mut schedule = new(Tuning::Concurrent);
+        push(&mut schedule, 0..1000, 4096);
+        for micros in [5000, 20, 20, 20, 20, 20, 20, 20].repeat(10) {
+            assert_eq!(round(&mut schedule, Some(Duration::from_micros(micros))).len(), 4);
         }
     }
 
