@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Clock, Failure, RealClock, SimFiles, UnixMillis};
+use env::{Clock, CountedFiles, Failure, RealClock, SimFiles, UnixMillis};
 
 use super::*;
 use crate::sim::{block_on, case_factor, directories, env_of, new_files};
@@ -602,4 +602,20 @@ fn zeros_ahead_of_the_records_harm_none_of_them_in_a_power_cut() {
         let (log, _) = open(&files.power_cut(seed), &directories, seed + 1).unwrap();
         check_is_prefix(&Model::of(&log), &states, acknowledged, &format!("seed {seed}"));
     }
+}
+
+#[test]
+fn an_ssd_with_slow_syncs_gets_no_zeros() {
+    const SEGMENT_SIZE: u64 = 256 << 10;
+    let (files, directories) = (new_files(1, 1), directories(1));
+    files.set_solid_state(Path::new("/disk0"));
+    let counted = CountedFiles::new(Arc::new(files.clone()));
+    let counts = counted.counts();
+    let env = Env { clock: Arc::new(Hasty(RealClock::new())), files: Arc::new(counted), ..env_of(&files, 1) };
+    let mirrors = Mirrors::open(&env, &directories, 3, None).unwrap();
+    let log = block_on(MetaLog::open(&env, &mirrors, LogConfig { segment_size: SEGMENT_SIZE, ..CONFIG })).unwrap();
+    mirrors.in_service()[0].confirm(mirrors.lineage_id()).unwrap();
+    let before = counts.bytes_written();
+    run(&log, Model::default(), 0..160);
+    assert!(counts.bytes_written() - before < SEGMENT_SIZE / 2);
 }

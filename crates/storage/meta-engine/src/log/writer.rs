@@ -271,7 +271,9 @@ impl Writer {
         })?;
         self.mirror.attempt("sync", &directory, |_| self.files.sync_directory(&directory))?;
         self.open = Some(OpenSegment { name, file, has_unsynced: false });
-        self.zero_fill.begin(size);
+        // An SSD has no seeks to save, and its syncs are slow only while it is busy.
+        let is_ssd = self.files.is_rotational(&directory) == Some(false);
+        self.zero_fill.begin(if is_ssd { 0 } else { size });
         Ok(())
     }
 

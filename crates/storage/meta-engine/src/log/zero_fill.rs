@@ -28,7 +28,7 @@ pub(super) struct ZeroFill {
 }
 
 impl ZeroFill {
-    /// Notes a new segment of `size` bytes.
+    /// Notes a new segment, whose first `size` bytes may get zeros.
     pub(super) fn begin(&mut self, size: u64) {
         self.unwritten = 0..size;
     }
