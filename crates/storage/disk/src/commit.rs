@@ -1,6 +1,6 @@
 //! Group commit: one worker writes the queued records as one batch, syncs once, and then acknowledges them all.
 //!
-//! While syncs are slow, the records that arrive during the write join the batch as further parts.
+//! While the syncs of a hard disk are slow, the records that arrive during the write join the batch as further parts.
 //!
 //! Only this worker appends, so the records of a shard appear in the log in queue order. A failed write or sync is
 //! never retried. The extent is sealed at its last synced batch, the jobs of the failed batch return an error, and the
@@ -392,14 +392,17 @@ impl Writer {
         let active = self.active.as_mut().expect("the batch was assembled for the open extent");
         let size = batch.next - batch.start;
         let has_new_blocks = active.zeroed < batch.next;
-        let fills = has_new_blocks && self.sync_cost.favours_zeros(size) && device.readers.tuning() == Tuning::HardDisk;
+        let fills = has_new_blocks && self.sync_cost.favours_zeros(size);
         let filled = if fills { active.fill_zeros(batch.next, device.sizes.margin) } else { Ok(()) };
         let started = self.clock.monotonic();
         let written = filled.and_then(|()| {
             device.counters.syncs.add(1);
             if Bug::DiskSkipsSync.is_injected() { Ok(()) } else { active.file.sync_data() }
         });
-        if has_new_blocks {
+        if device.readers.tuning() == Tuning::Concurrent {
+            // Such a device syncs slowly because of its load, so a wait for further jobs would only add latency.
+            self.sync_cost = SyncCost::default();
+        } else if has_new_blocks {
             self.sync_cost.note(size, self.clock.monotonic().saturating_sub(started));
         }
         // The extent file must still exist: writes to an unlinked file succeed, but the data would be lost at the next

@@ -70,7 +70,7 @@ impl Scanner {
     }
 
     /// Makes the scan read every byte once and in order, instead of skipping payloads. It does not read ahead beyond
-    /// the offset `limit`.
+    /// the offset `limit`, unless the search for the end of a damaged range leads there.
     pub(crate) fn sequential(mut self, limit: u64) -> Self {
         self.window.sequential_limit = Some(limit);
         self
@@ -203,8 +203,8 @@ impl Window {
         assert!(end <= self.size, "range end {end} exceeds the file size {}", self.size);
         if self.held(offset, length).is_none() {
             let ahead = match self.sequential_limit {
-                Some(limit) => limit.min(end + SEQUENTIAL_READ_SIZE),
-                None => offset + SKIPPING_READ_SIZE,
+                Some(limit) if offset < limit => limit.min(end + SEQUENTIAL_READ_SIZE),
+                Some(_) | None => offset + SKIPPING_READ_SIZE,
             };
             self.slide(page_start(offset)..end.max(ahead).next_multiple_of(PAGE_SIZE as u64).min(self.size))?;
         }

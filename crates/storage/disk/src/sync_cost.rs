@@ -1,4 +1,4 @@
-//! [`SyncCost`]: the measured cost of a disk's syncs, and what the writer spends to save one.
+//! [`SyncCost`]: the measured cost of a hard disk's syncs, and what the writer spends to save one.
 
 use std::time::Duration;
 

@@ -43,10 +43,12 @@ async fn write_parts(disk: &Disk) -> [bool; 4] {
 }
 
 #[tokio::test]
-async fn shards_that_arrive_during_a_write_share_its_sync() {
-    let disk = open_warm(&slow::env(&formatted(1)), &config()).await;
-    assert_eq!(write_parts(&disk).await, [true; 4]);
-    assert_eq!(disk.stats().syncs, 3 + 1);
+async fn only_a_hard_disk_delays_a_slow_sync_for_further_shards() {
+    for tuning in [Tuning::HardDisk, Tuning::Concurrent] {
+        let disk = open_warm(&slow::env(&formatted(1)), &DiskConfig { tuning, ..config() }).await;
+        assert_eq!(write_parts(&disk).await, [true; 4]);
+        assert_eq!(disk.stats().syncs == 3 + 1, tuning == Tuning::HardDisk, "{tuning:?}");
+    }
 }
 
 #[tokio::test]
@@ -132,6 +134,21 @@ async fn recovery_scrub_and_compaction_need_few_reads() {
     disk.delete((0..30).map(identity).collect()).await.unwrap();
     assert_eq!(disk.compact().await.unwrap(), 1);
     assert!(reads.swap(0, Ordering::Relaxed) <= 8);
+}
+
+#[tokio::test]
+async fn a_scrub_crosses_damage_beyond_its_budget_with_few_reads() {
+    let files = formatted(1);
+    let (disk, _) = open(&files, &config());
+    disk.append(shard(0, 0, LARGE)).await.unwrap();
+    files.open(&extents(&files)[0], OpenMode::ReadWrite).unwrap().write_all_at(&[&[0xaa; 80]], 4096).unwrap();
+    let reads = Arc::new(AtomicU64::new(0));
+    let counter = reads.clone();
+    files.before_reads(move |path| {
+        counter.fetch_add(path.extension().is_some_and(|it| it == "extent").into(), Ordering::Relaxed);
+    });
+    assert!(!disk.scrub_next(ScrubCursor::default(), 4096).await.unwrap().findings.is_empty());
+    assert!(reads.load(Ordering::Relaxed) <= 10);
 }
 
 #[test]
