@@ -6,7 +6,7 @@ use meta::{Command, Outcome};
 use meta_engine::MetaEngine;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use placement::NodeId;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use tokio::sync::{mpsc, oneshot};
 
 use super::admission::Admission;
@@ -22,9 +22,30 @@ use super::wire::{self, AppendAnswer, Ballot, Election, ReadPosition};
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 
 /// Encoded commands that are forwarded to the leader.
-#[derive(Serialize, Deserialize)]
 pub(super) struct Forwarded {
     pub(super) commands: Vec<Vec<u8>>,
+}
+
+/// Bytes that are encoded in one copy. A `Vec<u8>` has the same encoding, but serde visits each of its bytes.
+struct ByteString<'a>(&'a [u8]);
+
+impl Serialize for ByteString<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(self.0)
+    }
+}
+
+impl Serialize for Forwarded {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.commands.iter().map(|encoded| ByteString(encoded)))
+    }
+}
+
+impl<'de> Deserialize<'de> for Forwarded {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let commands = Vec::<&[u8]>::deserialize(deserializer)?;
+        Ok(Self { commands: commands.into_iter().map(<[u8]>::to_vec).collect() })
+    }
 }
 
 /// The leader's response to forwarded commands.
