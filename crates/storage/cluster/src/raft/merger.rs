@@ -10,13 +10,18 @@ use super::batcher::{BYTES_MAX, COMMANDS_MAX};
 use super::outcome::ProposalOutcome;
 use super::pace::{Pace, Window};
 use super::proposer::Proposer;
+use super::types::MetricsWatch;
 
 /// Maximum number of queued batches. Further ones wait for a place.
 const QUEUE_LENGTH: usize = 256;
 
 /// The queue of batches for the local Raft instance. Clones share it.
 #[derive(Clone)]
-pub(super) struct Merger(mpsc::Sender<Queued>);
+pub(super) struct Merger {
+    queue: mpsc::Sender<Queued>,
+    proposer: Proposer,
+    metrics: MetricsWatch,
+}
 
 struct Queued {
     commands: Vec<(Command, Vec<u8>)>,
@@ -27,13 +32,19 @@ impl Merger {
     /// Returns the queue and the task that serves it.
     pub(super) fn new(proposer: Proposer, pace: Pace) -> (Self, impl Future<Output = ()>) {
         let (sender, queue) = mpsc::channel(QUEUE_LENGTH);
-        (Self(sender), run(proposer, pace, queue))
+        let merger = Self { queue: sender, proposer: proposer.clone(), metrics: pace.metrics.clone() };
+        (merger, run(proposer, pace, queue))
     }
 
     /// Proposes `commands`, each paired with its encoding. They stay together and in order.
     pub(super) async fn commit(&self, commands: Vec<(Command, Vec<u8>)>) -> ProposalOutcome {
+        // A single node has nothing to merge, and saves two task switches.
+        let is_alone = self.metrics.borrow().membership_config.nodes().count() == 1;
+        if is_alone {
+            return self.proposer.commit(commands).await;
+        }
         let (responder, outcome) = oneshot::channel();
-        match self.0.send(Queued { commands, responder }).await {
+        match self.queue.send(Queued { commands, responder }).await {
             Ok(()) => outcome.await.unwrap_or(ProposalOutcome::Unknown),
             Err(_) => ProposalOutcome::Nothing,
         }
@@ -41,7 +52,7 @@ impl Merger {
 
     /// Returns whether the task has ended.
     pub(super) fn is_closed(&self) -> bool {
-        self.0.is_closed()
+        self.queue.is_closed()
     }
 }
 
