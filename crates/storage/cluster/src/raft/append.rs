@@ -10,8 +10,10 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesOrdered;
 use futures_util::{Stream, StreamExt};
 use openraft::raft::{AppendError, AppendResult};
+use tokio::sync::watch;
 
 use super::network::{Link, RpcResult, broken, unreachable};
+use super::outbox::Outbox;
 use super::pace::slot_count;
 use super::types::{AppendRequest, Types};
 use super::wire::{self, AppendAnswer};
@@ -25,9 +27,6 @@ pub(super) const TIMEOUT: [Duration; 2] = [Duration::from_secs(1), Duration::fro
 /// Timeout of a heartbeat. The next one waits for it, and must arrive before the follower starts an election.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(600);
 
-/// How long a new commit index waits for an entry that carries it. A read learns it from the leader's response.
-const COMMIT_DELAY: Duration = Duration::from_millis(5);
-
 /// No further call starts while this many bytes are in flight.
 const BYTES_MAX: usize = 4 << 20;
 
@@ -39,8 +38,9 @@ pub(super) struct Appends<'a, S> {
     link: &'a Link,
     requests: S,
     has_ended: bool,
-    /// A request without entries, which the next request replaces, and the monotonic time at which it is sent.
-    delayed: Option<(AppendRequest, Duration)>,
+    outbox: Outbox,
+    /// Signals the follower's reads.
+    reads: watch::Receiver<Duration>,
     /// The calls in flight. Each resolves to its size in bytes and its response.
     calls: FuturesOrdered<BoxFuture<'a, (usize, Appended)>>,
     bytes: usize,
@@ -48,7 +48,16 @@ pub(super) struct Appends<'a, S> {
 
 impl<'a, S: Stream<Item = AppendRequest> + Unpin> Appends<'a, S> {
     pub(super) fn new(link: &'a Link, requests: S) -> Self {
-        Self { link, requests, has_ended: false, delayed: None, calls: FuturesOrdered::new(), bytes: 0 }
+        let reads = link.network.demand.reads(link.target);
+        Self {
+            link,
+            requests,
+            has_ended: false,
+            outbox: Outbox::default(),
+            reads,
+            calls: FuturesOrdered::new(),
+            bytes: 0,
+        }
     }
 
     /// Sends requests until the oldest call has its response. Returns `None` after the last response.
@@ -56,7 +65,8 @@ impl<'a, S: Stream<Item = AppendRequest> + Unpin> Appends<'a, S> {
         loop {
             let takes_request = !self.has_ended && self.has_slot();
             let clock = &self.link.network.env.clock;
-            let due = self.delayed.as_ref().map(|(_, due)| *due);
+            let due = self.due();
+            let delays_entries = self.outbox.has_entries();
             let delay = async move { clock.sleep(due.unwrap_or_default().saturating_sub(clock.monotonic())).await };
             tokio::select! {
                 biased;
@@ -65,6 +75,7 @@ impl<'a, S: Stream<Item = AppendRequest> + Unpin> Appends<'a, S> {
                     return Some(response);
                 }
                 request = self.requests.next(), if takes_request => self.take(request),
+                Ok(()) = self.reads.changed(), if delays_entries => self.start_if_due(),
                 () = delay, if due.is_some() => self.start_delayed(),
                 else => return None,
             }
@@ -87,17 +98,30 @@ impl<'a, S: Stream<Item = AppendRequest> + Unpin> Appends<'a, S> {
             self.has_ended = true;
             return self.start_delayed();
         };
-        let network = &self.link.network;
-        let due = self.delayed.take().map(|(_, due)| due);
-        if request.entries.is_empty() && wire::is_pipelined(&network.peers) {
-            self.delayed = Some((request, due.unwrap_or_else(|| network.env.clock.monotonic() + COMMIT_DELAY)));
+        self.outbox.push(request, self.now());
+        if wire::is_pipelined(&self.link.network.peers) {
+            self.start_if_due();
         } else {
-            self.start(&request);
+            self.start_delayed();
+        }
+    }
+
+    fn now(&self) -> Duration {
+        self.link.network.env.clock.monotonic()
+    }
+
+    fn due(&self) -> Option<Duration> {
+        self.outbox.due(|| self.link.network.demand.need(self.link.target, self.now()))
+    }
+
+    fn start_if_due(&mut self) {
+        if self.due().is_some_and(|due| due <= self.now()) {
+            self.start_delayed();
         }
     }
 
     fn start_delayed(&mut self) {
-        if let Some((request, _)) = self.delayed.take() {
+        if let Some(request) = self.outbox.take() {
             self.start(&request);
         }
     }

@@ -14,6 +14,7 @@ use super::batcher::{COMMAND_BYTES_MAX, COMMANDS_MAX};
 use super::entry;
 use super::heartbeats::Heartbeats;
 use super::merger::Merger;
+use super::outbox::Demand;
 use super::outcome::ProposalOutcome;
 use super::reader::{Reader, Waiting};
 use super::succession::Succession;
@@ -83,6 +84,7 @@ impl From<Refused> for meta::Error {
 pub(crate) struct ConsensusHandler {
     pub(super) raft: Raft,
     pub(super) merger: Merger,
+    pub(super) demand: Arc<Demand>,
     pub(super) reader: Arc<Reader>,
     pub(super) node: NodeId,
     pub(super) engine: Arc<MetaEngine>,
@@ -211,6 +213,10 @@ impl ConsensusHandler {
     }
 
     async fn respond(&self, from: NodeId, call: Call) -> Option<Response> {
+        if call.method == Method::ReadPosition {
+            // Delayed entries travel while the leadership is confirmed.
+            self.demand.note_read(from, self.reader.pace.clock.monotonic());
+        }
         match call.method {
             Method::RaftAppend | Method::RaftAppendNext => self.append(from, call).await,
             Method::RaftVote => Some(self.vote(call.parse()?, None).await),
