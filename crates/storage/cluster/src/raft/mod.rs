@@ -25,6 +25,7 @@ mod log_store;
 mod merger;
 mod network;
 pub(crate) mod offline;
+mod outbox;
 mod outcome;
 mod pace;
 pub(crate) mod peer_restore;

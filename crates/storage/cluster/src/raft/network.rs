@@ -20,6 +20,7 @@ use serde::de::DeserializeOwned;
 use super::append::{self, Appended, Appends};
 use super::entry::StateSnapshot;
 use super::heartbeats::{Heartbeats, WRITE_MAX};
+use super::outbox::Demand;
 use super::transfer::Transfer;
 use super::types::{AppendRequest, Snapshot, Types, Vote};
 use super::wire::{self, Ballot, Election, Failure};
@@ -43,6 +44,7 @@ pub(crate) struct Network {
     pub(super) env: Env,
     pub(super) peers: Arc<Peers>,
     pub(super) heartbeats: Arc<Heartbeats>,
+    pub(super) demand: Arc<Demand>,
 }
 
 /// Sends Raft calls to one node.

@@ -35,6 +35,7 @@ use super::log_store::{LogStore, Recent};
 use super::merger::Merger;
 use super::network::Network;
 use super::offline;
+use super::outbox::Demand;
 use super::pace::Pace;
 use super::proposer::Proposer;
 use super::purge;
@@ -66,6 +67,7 @@ pub(crate) struct RaftConsensus {
     raft: Raft,
     proposer: Proposer,
     merger: Merger,
+    demand: Arc<Demand>,
     reader: Arc<Reader>,
     admission: Arc<Admission>,
     state_machine: StateMachine,
@@ -122,7 +124,9 @@ impl RaftConsensus {
         let log_store =
             LogStore::new(env.clone(), node, log.clone(), recent.clone(), &opened.engine, heartbeats.clone());
         let state_machine = StateMachine::new(env.clone(), opened.engine.clone(), recent);
-        let network = Network { env: env.clone(), peers: peers.clone(), heartbeats: heartbeats.clone() };
+        let demand = Arc::new(Demand::default());
+        let network =
+            Network { env: env.clone(), peers: peers.clone(), heartbeats: heartbeats.clone(), demand: demand.clone() };
         let config = Config { enable_elect: floor <= log.state().last, ..config(node)? };
         let raft = Raft::new(node.0, Arc::new(config), network, log_store, state_machine.clone()).await;
         let raft = match raft {
@@ -136,6 +140,7 @@ impl RaftConsensus {
                 return Err(reached.err().unwrap_or_else(|| refused(fatal)));
             }
         };
+        demand.follow(MetricsWatch::of(&raft));
 
         let proposer = Proposer {
             env: env.clone(),
@@ -200,6 +205,7 @@ impl RaftConsensus {
             raft,
             proposer,
             merger,
+            demand,
             reader,
             state_machine,
             peers,
@@ -255,6 +261,7 @@ impl RaftConsensus {
         ConsensusHandler {
             raft: self.raft.clone(),
             merger: self.merger.clone(),
+            demand: self.demand.clone(),
             reader: self.reader.clone(),
             node: self.node,
             engine: self.engine.clone(),
