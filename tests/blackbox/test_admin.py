@@ -235,8 +235,9 @@ def test_a_node_may_stop_only_while_the_others_suffice(cluster, operator):
 
 @pytest.mark.nightly
 def test_a_node_of_five_leaves_for_good_and_too_many_may_not(cluster, operator):
-    operator.order("node", "remove", 5)
-    wait_until(lambda: len(operator.ask("info")["nodes"]) == 4, 60, "the node's leave")
+    # The wait must also end at the removed node, which receives no further metadata.
+    Operator(cluster, 5).order("node", "remove", 5, "--wait")
+    assert len(operator.ask("info")["nodes"]) == 4
     assert unread(cluster.client(1)) == []
     with pytest.raises(ClientError) as error:
         cluster.client(5, retries={"total_max_attempts": 1}).get_object(Bucket=BUCKET, Key="object-1")

@@ -116,11 +116,15 @@ impl Cluster {
     ///
     /// [`Error::Meta`](crate::Error::Meta) when the metadata cannot be read.
     pub async fn overview(&self) -> Result<Overview> {
-        let newest = if self.consensus.can_commit() { self.consensus.read().await.ok() } else { None };
+        let is_removed = self.is_removed().await?;
+        let newest = if !is_removed && self.consensus.can_commit() { self.consensus.read().await.ok() } else { None };
         // Without a quorum, another node could not catch up with this one.
         let index = newest.as_ref().map_or(0, |reading| reading.index);
         let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
-        let fleet = Fleet::read(view.as_ref())?;
+        let mut fleet = Fleet::read(view.as_ref())?;
+        if is_removed {
+            fleet.nodes.remove_if_leaving(self.node());
+        }
         let (capacities, disk_reports, usages) =
             tokio::join!(biased; self.capacities(), Watcher::refresh(self, index), self.disk_usages());
         let ((capacity, uploads), spaces) = (capacities.of_objects(self).await, capacities.spaces(self));
@@ -196,6 +200,13 @@ impl Cluster {
             slots_vacant: slots().filter(|slot| matches!(slot, Slot::Vacant)).count(),
             unproven_seconds: (times.confirmed.0 != 0).then(|| times.date.0.saturating_sub(times.confirmed.0) / 1000),
         })
+    }
+
+    /// Returns whether this node has left the cluster. It receives no entry that records this, so it asks its peers.
+    async fn is_removed(&self) -> Result<bool> {
+        let nodes: Nodes = documents::read(self.consensus.engine().view().as_ref(), NODES)?;
+        let is_leaving = nodes.members.get(&self.node().0).is_some_and(|node| node.leaving);
+        Ok(is_leaving && self.links.peers.report_removal().await)
     }
 }
 
