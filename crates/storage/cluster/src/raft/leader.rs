@@ -13,6 +13,9 @@ use super::types::{MetricsWatch, RaftMetrics};
 /// Bounds of the backoff before the leader is tried again. A leadership transfer takes only milliseconds.
 const RETRY_BACKOFF: [Duration; 2] = [Duration::from_millis(4), Duration::from_millis(50)];
 
+/// A shorter time without a leader causes no warning, because every leadership transfer has one.
+const TRANSFER_GRACE: Duration = Duration::from_millis(500);
+
 /// Watches which node is the leader, as far as this node knows. Clones watch and back off independently.
 #[derive(Clone)]
 pub(super) struct LeaderWatch {
@@ -64,7 +67,14 @@ impl LeaderWatch {
             let term = self.metrics.borrow().current_term;
             match leader {
                 Some(leader) => tracing::info!(leader = leader.0, term, "leader elected"),
-                None => tracing::warn!(term, "cluster has no leader"),
+                None => {
+                    let grace = self.expiry(TRANSFER_GRACE);
+                    tokio::select! {
+                        biased;
+                        _ = self.known() => {}
+                        () = grace => tracing::warn!(term, "cluster has no leader"),
+                    }
+                }
             }
             last = leader;
         }
