@@ -51,6 +51,10 @@ const TRANSFERS_PER_DEVICE: usize = 32 << 20;
 /// The memory for transfers that keeps a hard disk busy. Its half for large requests holds 16 of the largest shards.
 const TRANSFERS_PER_HARD_DISK: usize = 128 << 20;
 
+/// The memory for transfers that shards of 2 MiB need: for each disk of a stripe, and for the widest default code.
+const LARGE_SHARDS_PER_DISK: usize = 32 << 20;
+const LARGE_SHARDS_MAX: usize = 12 * LARGE_SHARDS_PER_DISK;
+
 /// Repairs use at most the memory for bodies divided by this number, in addition to it.
 const REPAIR_SHARE: usize = 4;
 
@@ -226,10 +230,24 @@ impl Memory {
         // With all SIMD lanes in use, MD5 is about an eighth of the CPU time of uploads, and SHA-256 up to half.
         config.etag_threads = self.core_count.div_ceil(8);
         config.sha256_threads = self.core_count.div_ceil(2);
-        if self.granted_bodies != self.bounds.bodies {
-            tracing::warn!(mib = bodies >> 20, "lowered --body-memory-mib to fit into the memory limit");
+        for warning in self.warnings(hard_disk_count) {
+            tracing::warn!(body_mib = bodies >> 20, "{warning}");
         }
         tracing::info!(bodies, transfers, hard_disks = hard_disk_count, "memory for bodies");
+    }
+
+    /// Returns what an operator should know about the memory for bodies.
+    fn warnings(self, hard_disk_count: usize) -> impl Iterator<Item = &'static str> {
+        let bodies = self.bodies();
+        let checks = [
+            (self.granted_bodies != self.bounds.bodies, "lowered --body-memory-mib to fit into the memory limit"),
+            (self.available.is_some_and(|size| size < bodies as u64), "--body-memory-mib exceeds the machine's memory"),
+            (
+                bodies < (hard_disk_count * LARGE_SHARDS_PER_DISK).min(LARGE_SHARDS_MAX),
+                "little memory for bodies can make shards small and hard disks slow: set --body-memory-mib 384",
+            ),
+        ];
+        checks.into_iter().filter_map(|(applies, warning)| applies.then_some(warning))
     }
 
     /// Returns the memory budget of a component whose default size is `usual`, in bytes.
@@ -322,6 +340,19 @@ mod tests {
         let limits = memory.limit_clients(Limits::default());
         assert!(limits.query_bytes_max + 2 * limits.archive_bytes_max <= limits.working_bytes_max.unwrap());
         assert!(64 <= limits.connections_max && (8 << 20) <= config.meta.overlay_bytes_min);
+    }
+
+    #[test]
+    fn too_much_and_too_little_memory_for_bodies_cause_a_warning() {
+        let warnings = |all, bodies, hard_disk_count| -> String {
+            Memory::new(MemoryBounds { all, bodies }, machine(8 * GIB, None), 6).warnings(hard_disk_count).collect()
+        };
+        assert_eq!(warnings(None, None, 6), "");
+        assert_eq!(warnings(Some(GIB), None, 0), "");
+        assert!(warnings(Some(GIB), None, 6).contains("hard disks slow"));
+        assert_eq!(warnings(Some(2 * GIB), Some(384 << 20), 6), "");
+        assert!(warnings(Some(GIB), Some(4 << 30), 0).contains("lowered"));
+        assert!(warnings(None, Some(64 << 30), 0).contains("exceeds"));
     }
 
     #[test]
