@@ -17,7 +17,7 @@ SIZE = 20 * GIB
 # The last two options keep the background work of a new file system out of the counters.
 MOUNT_OPTIONS = "loop,noatime,noinit_itable,no_prefetch_block_bitmaps"
 # Some kernels raise the read-ahead when the flag is set, so the order matters.
-QUEUE_SETTINGS = {"rotational": "1", "read_ahead_kb": "128"}
+QUEUE_SETTINGS = {"rotational": "1", "read_ahead_kb": "2560"}
 
 
 class Volume:
