@@ -18,6 +18,7 @@ use crate::health::metadata::MetadataReport;
 use crate::health::status::HealthStatus;
 use crate::health::watcher::Watcher;
 use crate::membership::fleet::Fleet;
+use crate::membership::nodes::{NODES, Nodes};
 use crate::space::DiskUsage;
 use crate::topology::Topology;
 
@@ -124,6 +125,7 @@ impl Cluster {
         let mut fleet = Fleet::read(view.as_ref())?;
         if is_removed {
             fleet.nodes.remove_if_leaving(self.node());
+            fleet.rosters.remove(&self.node());
         }
         let (capacities, disk_reports, usages) =
             tokio::join!(biased; self.capacities(), Watcher::refresh(self, index), self.disk_usages());
@@ -205,7 +207,7 @@ impl Cluster {
     /// Returns whether this node has left the cluster. It receives no entry that records this, so it asks its peers.
     async fn is_removed(&self) -> Result<bool> {
         let nodes: Nodes = documents::read(self.consensus.engine().view().as_ref(), NODES)?;
-        let is_leaving = nodes.members.get(&self.node().0).is_some_and(|node| node.leaving);
+        let is_leaving = nodes.get(self.node()).is_some_and(|node| node.leaving);
         Ok(is_leaving && self.links.peers.report_removal().await)
     }
 }
