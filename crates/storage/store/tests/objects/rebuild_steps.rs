@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use disk::Disk;
 use env::SimFiles;
+use futures_util::future::join_all;
 use store::StoreConfig;
 use store::bucket::NewBucket;
 use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
@@ -63,7 +64,8 @@ async fn stripes_on(disk: &Disk) -> Vec<(u128, u32)> {
 #[tokio::test(start_paused = true)]
 async fn stripes_are_rebuilt_in_the_order_of_their_sources_and_share_syncs() {
     let (node, _) = start(None).await;
-    fill(&node, 120).await;
+    let put = async |number: u64| node.put(&number.to_string(), bytes(number, SMALL_SIZE)).await.unwrap();
+    join_all((0..120).map(put)).await;
     rebuild(&node).await;
     let (source, target) = (stripes_on(&disk(&node, 0)).await, stripes_on(&disk(&node, TARGET)).await);
     // The target may reorder the shards of the two steps in progress.
