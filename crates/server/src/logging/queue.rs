@@ -13,9 +13,12 @@ const BATCH_SIZE_MAX: usize = 4096;
 /// Pause before a write to a full, non-blocking descriptor is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
-/// A line that arrives within this time after a write waits for `GATHERING_TIME`, so that later lines share its write.
-const BUSY_GAP: Duration = Duration::from_micros(500);
-const GATHERING_TIME: Duration = Duration::from_millis(2);
+/// A longer time without lines ends a burst.
+const BURST_GAP: Duration = Duration::from_millis(3);
+
+/// A line waits for this fraction of its burst's duration, up to the maximum, so that later lines need no wakeup.
+const GATHERING_SHARE: u32 = 16;
+const GATHERING_MAX: Duration = Duration::from_millis(20);
 
 /// How readily a line is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +96,7 @@ impl LineQueue {
 
     #[expect(clippy::disallowed_methods, reason = "the thread precedes the runtime, and has no other work")]
     fn write_all_to(&self, mut stream: impl Write, report: impl Fn(u64)) {
+        let mut burst_start = Instant::now();
         let mut state = self.state.lock();
         loop {
             let Some(Batch { bytes, line_count }) = state.batches.pop_front() else {
@@ -100,8 +104,11 @@ impl LineQueue {
                 self.is_idle.notify_all();
                 let idle_since = Instant::now();
                 self.has_lines.wait(&mut state);
-                if idle_since.elapsed() < BUSY_GAP {
-                    MutexGuard::unlocked(&mut state, || std::thread::sleep(GATHERING_TIME));
+                if idle_since.elapsed() < BURST_GAP {
+                    let gathering = (burst_start.elapsed() / GATHERING_SHARE).min(GATHERING_MAX);
+                    MutexGuard::unlocked(&mut state, || std::thread::sleep(gathering));
+                } else {
+                    burst_start = Instant::now();
                 }
                 continue;
             };
