@@ -122,10 +122,10 @@ impl MetadataWatcher {
         voters.len() / 2 < up.count() && self.consensus.can_commit()
     }
 
-    /// Returns whether the log works and a linearizable read succeeds within the timeout.
+    /// Returns whether the log makes progress and a linearizable read succeeds within the timeout.
     async fn probe(&self) -> bool {
         let read = async {
-            while self.consensus.is_log_left_behind() || self.consensus.catch_up().await.is_err() {
+            while self.consensus.is_log_left_behind(2 * PROBE_BACKOFF) || self.consensus.catch_up().await.is_err() {
                 self.env.clock.sleep(PROBE_BACKOFF).await;
             }
         };

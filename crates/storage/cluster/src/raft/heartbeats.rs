@@ -90,13 +90,13 @@ impl Heartbeats {
 
     /// Returns whether this leader must neither send to its followers nor confirm reads.
     pub(super) fn is_silent(&self) -> bool {
-        self.silence.is_set() || self.log_hangs()
+        self.silence.is_set() || self.log_hangs(WRITE_MAX)
     }
 
-    /// Returns whether the log has pending writes and has made no progress for [`WRITE_MAX`].
-    pub(super) fn log_hangs(&self) -> bool {
+    /// Returns whether the log has pending writes and has made no progress for `span`.
+    pub(super) fn log_hangs(&self, span: Duration) -> bool {
         let waits_since = self.writes.lock().front().copied();
-        let hangs = |since: Duration| since.max(*self.written_at.lock()) + WRITE_MAX < self.clock.monotonic();
+        let hangs = |since: Duration| since.max(*self.written_at.lock()) + span < self.clock.monotonic();
         waits_since.is_some_and(hangs)
     }
 

@@ -24,10 +24,10 @@ impl RaftConsensus {
         has_ended && matches!(metrics.borrow().running_state, Ok(()) | Err(Fatal::Panicked))
     }
 
-    /// Returns whether the cluster can commit entries that this node's log does not store. The node still applies them
-    /// until the log's queue is full, so its reads do not reveal the fault.
-    pub(crate) fn is_log_left_behind(&self) -> bool {
-        self.heartbeats.log_hangs() && !leads_alone(&self.metrics().borrow())
+    /// Returns whether this node's log has hung for `span`, in a cluster that can commit without it. The node can still
+    /// apply those entries, so its reads need not reveal the fault.
+    pub(crate) fn is_log_left_behind(&self, span: Duration) -> bool {
+        self.heartbeats.log_hangs(span) && !leads_alone(&self.metrics().borrow())
     }
 
     /// Waits until the consensus has failed and this node can no longer serve requests, and returns the reason. The
