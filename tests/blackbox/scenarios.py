@@ -267,7 +267,7 @@ def unreadable_disks(chaos):
 
 def clock_jumps(chaos):
     """the wall clock of a node jumps two hours ahead, then two behind: it refuses signatures of another time, no more"""
-    library = next(pathlib.Path("/usr/lib").glob("**/faketime/libfaketimeMT.so.1"), None)
+    library = next(pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
     assert library, "this scenario needs faketime"
     node, clock = chaos.follower(), chaos.cluster.directory / "clock"
     clock.write_text("+0")
