@@ -31,7 +31,7 @@ COLUMNS = {}
 
 # A call that looks up credentials, or that runs an S3 operation for a caller.
 ENTERS = re.compile(
-    r"(?:directory(?:\(\))?|backend|frontend|self)\s*\.(?:authenticate\(|perform\(|find\([^;{]*?(?:token|None))"
+    r"(?:directory(?:\(\))?|backend|frontend|self)\s*\.(?:authenticate(?:_in)?\(|perform\(|find\([^;{]*?(?:token|None))"
     r"|find_bearer\(|find_table_credential\(|\.begin_session\(|Request::new\(Operation"
 )
 
@@ -135,7 +135,7 @@ def column(*sources, kind="bucket"):
     return register
 
 
-@column("s3/frontend:dispatch_request", "s3/authenticate:authenticate")
+@column("s3/frontend:serve_operation", "s3/authenticate:authenticate", "s3/authenticate:authenticate_in")
 def get(client):
     return client.reader(client.keys)
 
