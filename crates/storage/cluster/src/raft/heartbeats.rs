@@ -33,7 +33,7 @@ const SILENCE_MIN: Duration = Duration::from_millis(500);
 /// A leader stops its heartbeats when its log makes no progress for this long, so that another node takes over.
 pub(super) const WRITE_MAX: Duration = Duration::from_secs(5);
 
-/// What this node has observed of the leader and of its own log. Times are on the monotonic clock.
+/// This node's observations of the leader and of its own log. Times are on the monotonic clock.
 pub(super) struct Heartbeats {
     clock: Arc<dyn Clock>,
     /// When a message from the leader last arrived.

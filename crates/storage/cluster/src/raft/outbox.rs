@@ -29,7 +29,7 @@ const BUSY_COMMANDS_MIN: usize = 3;
 const COMMANDS_MAX: usize = 128;
 const BYTES_MAX: usize = 512 << 10;
 
-/// What waits for a follower.
+/// The operations that wait for a follower.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Need {
     /// The follower serves reads.

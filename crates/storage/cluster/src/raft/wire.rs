@@ -83,7 +83,7 @@ pub(super) enum Election {
     SuccessorVote { ballot: Ballot, leader: Vote },
 }
 
-/// What a linearizable read must see. It is the response to the call `meta/read-position`.
+/// The log position that a linearizable read must see. It is the response to the call `meta/read-position`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct ReadPosition {
     pub(super) index: u64,
