@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
 
 use super::{Queues, RaftConsensus, leads_alone};
@@ -36,13 +37,9 @@ impl RaftConsensus {
     /// A sole voter continues to serve reads instead, unless a task has panicked: only a restart restores the task. A
     /// diverged (condemned) node stays up for inspection, because it would serve wrong data after a restart.
     pub(crate) async fn failed(&self) -> String {
-        let mut metrics = self.metrics();
-        let failure = |metrics: &RaftMetrics| {
-            metrics.running_state.as_ref().err().filter(|_| !leads_alone(metrics)).map(ToString::to_string)
-        };
         let reason = tokio::select! {
             biased;
-            failure = metrics.find(failure) => failure.or_else(|| self.has_panicked().then(|| PANICKED.to_owned())),
+            failure = self.raft_error() => failure.or_else(|| self.has_panicked().then(|| PANICKED.to_owned())),
             reason = self.mirrors_or_task_lost() => Some(reason.to_owned()),
             () = self.pages_lost() => {
                 Some("metadata is corrupt in every local copy: a restart restores it from another node".to_owned())
@@ -53,6 +50,17 @@ impl RaftConsensus {
             // There is no failure to report: the node is shutting down, or has diverged.
             _ => std::future::pending().await,
         }
+    }
+
+    /// Waits until the Raft task ends, and returns its error unless this node is the sole voter.
+    async fn raft_error(&self) -> Option<String> {
+        // These metrics rarely change, whereas every commit changes the full ones.
+        let mut role = self.raft.server_metrics();
+        while role.changed().await.is_ok() {}
+        let error = |metrics: &RaftMetrics| {
+            metrics.running_state.as_ref().err().filter(|_| !leads_alone(metrics)).map(ToString::to_string)
+        };
+        self.metrics().find(error).await
     }
 
     /// Waits until some metadata is damaged in every local copy, unless this node is the sole voter. Never returns if
