@@ -1,4 +1,4 @@
-//! Exports request telemetry: audit events to a webhook, and spans over OTLP.
+//! Exports request telemetry: audit events to a webhook, spans over OTLP, and log lines as JSON.
 //!
 //! [`Audit`] and [`Traces`] observe the S3 frontend. Each encodes requests into its `buffer`, which a background task
 //! drains. Audit events pass through a `queue` on disk. Spans are sent directly to their [`Destination`].
@@ -10,6 +10,7 @@ mod audit;
 mod buffer;
 mod destination;
 mod event;
+mod log_line;
 mod queue;
 mod span;
 mod traces;
@@ -17,4 +18,5 @@ mod traces;
 pub use audit::{Audit, AuditConfig};
 pub use destination::Destination;
 pub use event::Origin;
+pub use log_line::json_line;
 pub use traces::{Traces, TracesConfig};

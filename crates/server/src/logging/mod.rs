@@ -3,6 +3,7 @@
 //! A server writes its log and its banner through a [`queue`], so a stalled reader blocks neither a request nor the
 //! exit. All other output of a server to standard error must use [`print_error`].
 
+mod json;
 mod queue;
 
 use std::backtrace::{Backtrace, BacktraceStatus};
@@ -17,6 +18,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 
 use crate::config::{self, LogFormat};
+use json::JsonLines;
 use queue::{Importance, LineQueue};
 
 /// Size of a queue, in bytes. It holds about 10,000 lines about requests.
@@ -138,7 +140,7 @@ fn install(
     let builder = tracing_subscriber::fmt().log_internal_errors(false).with_env_filter(filter).with_writer(writer);
     match format {
         LogFormat::Text => builder.with_ansi(has_colours).init(),
-        LogFormat::Json => builder.json().flatten_event(true).with_current_span(false).with_span_list(false).init(),
+        LogFormat::Json => builder.fmt_fields(JsonLines).event_format(JsonLines).init(),
     }
     Ok(())
 }

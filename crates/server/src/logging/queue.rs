@@ -16,7 +16,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(10);
 /// A longer time without lines ends a burst.
 const BURST_GAP: Duration = Duration::from_millis(3);
 
-/// A line waits for this fraction of its burst's duration, up to the maximum, so that later lines need no wakeup.
+/// A line waits for this fraction of its burst's duration, within bounds, so that later lines need no wakeup.
 const GATHERING_SHARE: u32 = 16;
 const GATHERING_MAX: Duration = Duration::from_millis(20);
 
@@ -105,7 +105,7 @@ impl LineQueue {
                 let idle_since = Instant::now();
                 self.has_lines.wait(&mut state);
                 if idle_since.elapsed() < BURST_GAP {
-                    let gathering = (burst_start.elapsed() / GATHERING_SHARE).min(GATHERING_MAX);
+                    let gathering = (burst_start.elapsed() / GATHERING_SHARE).clamp(BURST_GAP, GATHERING_MAX);
                     MutexGuard::unlocked(&mut state, || std::thread::sleep(gathering));
                 } else {
                     burst_start = Instant::now();
