@@ -352,17 +352,14 @@ async fn run_node(
     if !config.is_ephemeral {
         supervisor::ready(&url);
     }
-    wait_for_end(&config, tasks, stack, signals).await
+    wait_for_end(&config, stack, signals).await
 }
 
 /// Waits until the node must stop, and announces the shutdown unless the node restarts.
-async fn wait_for_end(config: &Config, tasks: &mut Tasks, stack: &Stack, signals: &mut Signals) -> anyhow::Result<End> {
-    // Each commit wakes this future. On the main thread, that would cost two context switches.
-    let (cluster, (report, failed)) = (stack.cluster.clone(), tokio::sync::oneshot::channel());
-    tasks.service("node-failure", |_| async move { drop(report.send(cluster.failed().await)) });
+async fn wait_for_end(config: &Config, stack: &Stack, signals: &mut Signals) -> anyhow::Result<End> {
     let end = tokio::select! {
         () = signals.wait_for_end(&stack.maintenance) => Ok(End::Asked),
-        Ok(failure) = failed => Err(failure),
+        failure = stack.cluster.failed() => Err(failure),
         () = stack.cluster.writable_again() => Ok(End::Again),
     };
     tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process immediately");

@@ -68,7 +68,7 @@ impl Node {
     async fn started(&self) -> Vec<&'static str> {
         self.wait_until(|all| {
             let finished = all.iter().filter(|job| job.state == jobs::JobState::Finished).map(|job| job.name);
-            all.iter().any(|job| job.name == "node-failure") && finished.eq(FINISHED)
+            all.iter().any(|job| job.name == "shadow-copy") && finished.eq(FINISHED)
         })
         .await;
         self.jobs.statuses().iter().map(|job| job.name).filter(|name| !FINISHED.contains(name)).collect()
