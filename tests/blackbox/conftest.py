@@ -55,12 +55,26 @@ def pytest_collection_modifyitems(config, items):
         config.hook.pytest_deselected(items=left_out)
 
 
+class BreakingNodes(AllNodes):
+    """A cluster in which any one node may be down, so that only clients that retry at other nodes can succeed."""
+
+    def skip(self, *_, **__):
+        pytest.skip("the test addresses one node, which may be down")
+
+    endpoint = property(skip)
+
+    def spread(self, client):
+        client.generate_presigned_url = client.generate_presigned_post = self.skip
+        return super().spread(client)
+
+
 @pytest.fixture(scope="session")
 def server(request, tmp_path_factory):
     """A six-disk 4+2 server that all client tests share, or all nodes of the cluster that was named."""
     directory = request.config.getoption("cluster")
     if directory:
-        yield AllNodes(Cluster(directory).find(), **(SDK_RETRIES if request.config.getoption("broken") else {}))
+        nodes = Cluster(directory).find()
+        yield BreakingNodes(nodes, **SDK_RETRIES) if request.config.getoption("broken") else AllNodes(nodes)
         return
     shared = Server(tmp_path_factory.mktemp("shared"), disks=6, flags=["--domain", "s3.localhost"]).start()
     yield shared
