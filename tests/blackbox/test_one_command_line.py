@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import sys
 import threading
 import time
@@ -98,6 +99,9 @@ def test_local_keys_are_found_after_the_first_disk_is_replaced(cli, make_server)
     cli("admin", "disk", "add", "1", str(cli.folder / "new"))
     cli("admin", "disk", "drain", old, "--wait")
     assert f"{path} on node 1" in attended(cli, "y", f"admin disk delete {old}", 0)
+    # An open file would prevent an unmount.
+    descriptors = subprocess.run(["find", f"/proc/{server.process.pid}/fd", "-lname", f"{path}/*", "-printf", "%l\n"], capture_output=True)
+    assert descriptors.stdout == b""
     shutil.rmtree(path)
     cli("mb", "after")
     assert "after" in cli("admin", "bucket", "list")

@@ -342,13 +342,13 @@ pub enum Error {
         /// The disk.
         disk: placement::DiskId,
     },
-    /// The disk was removed, but its node has not confirmed that the metadata no longer depends on it.
+    /// The disk was removed, but its node has not confirmed that the disk is closed and no longer a witness.
     #[error(
-        "disk {disk} was removed, but node {} still counts it as a witness of its metadata: repeat the command until \
-         it succeeds before you detach the disk",
+        "disk {disk} was removed, but node {} still uses it: repeat the command until it succeeds before you \
+         detach the disk",
         node.0
     )]
-    StillWitness {
+    NotReleased {
         /// The disk.
         disk: placement::DiskId,
         /// The disk's node.

@@ -102,12 +102,12 @@ impl Cluster {
         Change::Command(command).apply(self, disk).await
     }
 
-    /// Removes a disk as [`DiskCommand::Remove`] does, and waits until it can be detached: until its node no longer
-    /// counts it among the witnesses of its metadata. A node that is down is not waited for.
+    /// Removes a disk as [`DiskCommand::Remove`] does, and waits until it can be detached: until its node has
+    /// closed it, and no longer counts it among the witnesses of its metadata. A node that is down is not waited for.
     ///
     /// # Errors
     ///
-    /// As [`Cluster::command_disk`]. [`Error::StillWitness`] if the wait times out. The disk is then removed
+    /// As [`Cluster::command_disk`]. [`Error::NotReleased`] if the wait times out. The disk is then removed
     /// nevertheless, and another call repeats only the wait.
     pub async fn remove_disk(&self, disk: &str) -> Result<String> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
@@ -115,17 +115,20 @@ impl Cluster {
             Ok((node, id)) => self.command_disk(&id.to_string(), DiskCommand::Remove).await.map(|_| (node, id))?,
             Err(_) => find(&fleet, disk, |_| true)?,
         };
+        let index = self.consensus.read().await?.index;
         let (reports, deadline) = (DiskReports::of(self), self.env.clock.monotonic() + RELEASE_TIMEOUT);
         loop {
-            let is_released = match reports.fetch(node, None).await {
-                Some(report) => report.disks().is_none_or(|report| !report.witnesses.contains(&id)),
+            let is_released = match reports.fetch(node, Some(index)).await {
+                Some(report) => {
+                    report.has_released(id) && report.disks().is_none_or(|report| !report.witnesses.contains(&id))
+                }
                 None => self.availability_tracker.is_down(node),
             };
             if is_released {
                 return Ok(id.to_string());
             }
             if deadline <= self.env.clock.monotonic() {
-                return Err(Error::StillWitness { disk: id, node });
+                return Err(Error::NotReleased { disk: id, node });
             }
             self.env.clock.sleep(RELEASE_INTERVAL).await;
         }

@@ -141,7 +141,7 @@ impl Monitor {
         if self.witnesses.is_read_only() {
             return Ok(());
         }
-        self.forget_removed();
+        self.forget_removed().await;
         self.welcome().await?;
         self.note_desired_states(&documents::read(view.as_ref(), NODES)?);
         if super::relief::is_outgrown(&self.consensus, self.disks.node()) {
@@ -227,14 +227,15 @@ impl Monitor {
         });
     }
 
-    /// Drops removed disks from the topology. Their copies of the metadata become stale.
-    fn forget_removed(&self) {
+    /// Closes the mirrors of removed disks, and then drops the disks from the topology.
+    async fn forget_removed(&mut self) {
         let topology = self.publisher.current();
         let own = topology.disks().iter().filter(|(_, disk)| disk.node == self.disks.node() && disk.local().is_none());
-        let removed: Vec<DiskId> =
-            own.map(|(id, _)| *id).filter(|id| self.disks.desired_state(*id) == DesiredState::Removed).collect();
-        if !removed.is_empty() {
-            self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|id, _| !removed.contains(id)));
+        let removed = own.filter(|(id, _)| self.disks.desired_state(**id) == DesiredState::Removed);
+        let removed: Vec<_> = removed.map(|(id, disk)| (*id, meta_directory(&disk.path))).collect();
+        for (id, mirror) in removed {
+            self.consensus.engine().close_mirror(&mirror).await;
+            self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|other, _| *other != id));
         }
     }
 

@@ -44,7 +44,8 @@ pub(crate) struct DiskReport {
     pub(crate) read_only: Option<String>,
     /// A number for each open disk. The disks that fail together have the same number.
     pub(crate) drives: BTreeMap<DiskId, u64>,
-    /// The draining disks on which the node needs no mirror. Empty unless the request names a log index.
+    /// The draining disks on which the node needs no mirror, and the removed disks that it has closed. Empty unless
+    /// the request names a log index.
     pub(crate) released: BTreeSet<DiskId>,
 }
 
@@ -111,7 +112,10 @@ impl DiskReports {
         }
         let (engine, topology) = (self.consensus.engine(), self.publisher.current());
         let target = mirrors_wanted(self.mirror_count, &topology, &self.consensus);
-        let released = released_disks(self.node, engine, &topology, &Fleet::read(engine.view().as_ref())?, target);
+        let fleet = Fleet::read(engine.view().as_ref())?;
+        let mut released = released_disks(self.node, engine, &topology, &fleet, target);
+        let removed = fleet.all_disks().filter(|(node, _, entry)| *node == self.node && entry.state.is_removed());
+        released.extend(removed.map(|(_, id, _)| id).filter(|id| !topology.disks().contains_key(id)));
         Ok(DiskReport { released, ..self.own() })
     }
 

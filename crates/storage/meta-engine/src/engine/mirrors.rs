@@ -47,6 +47,15 @@ impl MetaEngine {
         self.core.mirrors.retire_at(directory);
     }
 
+    /// Closes the files of the retired mirror in `directory`, so that its file system can be unmounted.
+    pub async fn close_mirror(&self, directory: &Path) {
+        // A stopped writer marks its mirror as retired, which must not happen to the last copy.
+        if self.roomiest_source(directory).is_ok() {
+            self.core.log.stop_retired(directory).await;
+            self.core.storage.close_files();
+        }
+    }
+
     /// Empties `directory`, makes it a mirror, and waits until it is complete. It replaces the previous mirror in that
     /// directory, or otherwise one that has failed.
     ///

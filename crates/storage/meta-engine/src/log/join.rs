@@ -67,6 +67,20 @@ impl MetaLog {
         self.change_and_wait(State::begin_extra_segment).await
     }
 
+    /// Stops the writers of the retired mirrors in `directory`, and waits for their last writes. Such a writer
+    /// otherwise keeps its segment open until the next record.
+    pub(crate) async fn stop_retired(&self, directory: &Path) {
+        let finished = self.shared.state.lock().stream.remove_retired(Path::new(""));
+        finished.announce();
+        self.shared.work.notify_waiters();
+        self.shared.space.notify_waiters();
+        let is_stopped = |mirror: &Mirror| mirror.directory() == directory && !mirror.in_service();
+        let writers: Vec<_> = self.writers.lock().extract_if(.., |writer| is_stopped(&writer.mirror)).collect();
+        for writer in writers {
+            writer.join().await;
+        }
+    }
+
     /// Adds `mirror` to the log's stream of writes at the start of a segment.
     fn begin_joining(&self, mirror: &Arc<Mirror>) -> Result<Joining> {
         let mut state = self.shared.state.lock();

@@ -40,6 +40,7 @@ pub(super) struct Writer {
 
 /// The handle of a running writer.
 pub(super) struct Running {
+    pub(super) mirror: Arc<Mirror>,
     worker: Worker,
     deadline: env::Watch,
 }
@@ -85,13 +86,14 @@ impl Writer {
             drop(env.spawn.task("meta-log-deadline", Box::pin(retire_if_missed)));
         }
         let (name, deadline) = (format!("meta-log {}", mirror.directory().display()), deadline.unwrap_or_default());
+        let zero_fill = ZeroFill::default();
         let writer =
-            Self { shared, mirror, id, open: None, zero_fill: ZeroFill::default(), files, deadline: deadline.clone() };
+            Self { shared, mirror: mirror.clone(), id, open: None, zero_fill, files, deadline: deadline.clone() };
         let write = async move {
             let _alive = alive;
             writer.run().await;
         };
-        Running { worker: env.spawn.worker(name, Box::pin(write)), deadline }
+        Running { mirror, worker: env.spawn.worker(name, Box::pin(write)), deadline }
     }
 
     /// Writes batches until the log is closed or the mirror fails.
