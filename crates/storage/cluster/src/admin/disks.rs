@@ -118,9 +118,13 @@ impl Cluster {
         let index = self.consensus.read().await?.index;
         let (reports, deadline) = (DiskReports::of(self), self.env.clock.monotonic() + RELEASE_TIMEOUT);
         loop {
+            // A disk that is added in the same directory replaces the entry, so the node no longer reports this one.
+            let fleet = Fleet::read(self.consensus.newest().view.as_ref())?;
+            let is_replaced = fleet.all_disks().all(|(_, other, _)| other != id);
             let is_released = match reports.fetch(node, Some(index)).await {
                 Some(report) => {
-                    report.has_released(id) && report.disks().is_none_or(|report| !report.witnesses.contains(&id))
+                    (is_replaced || report.has_released(id))
+                        && report.disks().is_none_or(|report| !report.witnesses.contains(&id))
                 }
                 None => self.availability_tracker.is_down(node),
             };

@@ -234,8 +234,10 @@ impl Monitor {
         let removed = own.filter(|(id, _)| self.disks.desired_state(**id) == DesiredState::Removed);
         let removed: Vec<_> = removed.map(|(id, disk)| (*id, meta_directory(&disk.path))).collect();
         for (id, mirror) in removed {
-            self.consensus.engine().close_mirror(&mirror).await;
-            self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|other, _| *other != id));
+            match self.consensus.engine().close_mirror(&mirror).await {
+                Ok(()) => self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|other, _| *other != id)),
+                Err(error) => tracing::warn!(disk = %id, %error, "cannot close the mirror of a removed disk"),
+            }
         }
     }
 
@@ -243,7 +245,16 @@ impl Monitor {
     async fn welcome(&mut self) -> Result<()> {
         let cluster_disks = self.publisher.current().disks().clone();
         let mut sites = Vec::new();
-        for path in self.directories.clone() {
+        let own = || cluster_disks.values().filter(|disk| disk.node == self.disks.node());
+        let is_any_missing = own().any(|disk| disk.local().is_none());
+        let is_removed = |path: &PathBuf| {
+            own().all(|disk| disk.path != *path)
+                && self.disks.roster().at(path).is_some_and(|(_, entry)| entry.state.is_removed())
+        };
+        // An inspection can make the unmount of a removed disk fail. A missing disk may return in its place, however.
+        let mut directories = self.directories.clone();
+        directories.retain(|path| is_any_missing || !is_removed(path));
+        for path in directories {
             sites.push(self.site(path, &cluster_disks).await);
         }
         for step in reconcile(self.disks.roster(), &sites) {

@@ -47,13 +47,23 @@ impl MetaEngine {
         self.core.mirrors.retire_at(directory);
     }
 
-    /// Closes the files of the retired mirror in `directory`, so that its file system can be unmounted.
-    pub async fn close_mirror(&self, directory: &Path) {
-        // A stopped writer marks its mirror as retired, which must not happen to the last copy.
-        if self.roomiest_source(directory).is_ok() {
-            self.core.log.stop_retired(directory).await;
-            self.core.storage.close_files();
+    /// Forgets the retired mirror in `directory` and closes its files, so that its file system can be unmounted.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] if no other mirror is in service and complete.
+    pub async fn close_mirror(&self, directory: &Path) -> Result<()> {
+        if !self.core.mirrors.in_service().iter().any(|mirror| mirror.has_packs()) {
+            return Err(Error::Unavailable);
         }
+        self.core.log.stop_retired(directory).await?;
+        for mirror in self.core.mirrors.all() {
+            if mirror.directory() == directory && !mirror.in_service() {
+                self.core.mirrors.remove(&mirror);
+            }
+        }
+        self.core.storage.close_files();
+        Ok(())
     }
 
     /// Empties `directory`, makes it a mirror, and waits until it is complete. It replaces the previous mirror in that
@@ -170,6 +180,26 @@ mod tests {
         block_on(opened.engine.close());
         let opened = open(&files, &all[..1], config());
         check_recovered(&opened, replay(&opened).unwrap(), (69, 69), "from the directory that was used again");
+        block_on(opened.engine.close());
+    }
+
+    #[test]
+    fn a_closed_mirror_is_marked_and_forgotten_unless_it_is_the_last() {
+        let (files, all) = (new_files(2, 1), directories(2));
+        let is_marked = |directory: &Path| env::Files::exists(&files, &directory.join("retired")).unwrap();
+        let opened = open(&files, &all, config());
+        run(&opened, 1..31);
+        opened.engine.retire_mirror(&all[0]);
+        block_on(opened.engine.close_mirror(&all[0])).unwrap();
+        assert!(is_marked(&all[0]));
+        assert_eq!(opened.engine.mirrors().into_iter().map(|it| it.directory).collect::<Vec<_>>(), all[1..]);
+        assert_eq!(run(&opened, 31..61), (60, 60));
+        opened.engine.retire_mirror(&all[1]);
+        assert!(matches!(block_on(opened.engine.close_mirror(&all[1])), Err(Error::Unavailable)));
+        block_on(opened.engine.close());
+        assert!(!is_marked(&all[1]));
+        let opened = open(&files, &all[1..], config());
+        check_recovered(&opened, replay(&opened).unwrap(), (60, 60), "from the last mirror");
         block_on(opened.engine.close());
     }
 

@@ -69,8 +69,19 @@ impl MetaLog {
 
     /// Stops the writers of the retired mirrors in `directory`, and waits for their last writes. Such a writer
     /// otherwise keeps its segment open until the next record.
-    pub(crate) async fn stop_retired(&self, directory: &Path) {
-        let finished = self.shared.state.lock().stream.remove_retired(Path::new(""));
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] when no mirror works.
+    pub(crate) async fn stop_retired(&self, directory: &Path) -> Result<()> {
+        let finished = {
+            let mut state = self.shared.state.lock();
+            // A stopped writer marks its mirror as retired, which must not happen to the last copy.
+            if !state.stream.counted_mirrors().any(|mirror| mirror.in_service()) {
+                return Err(Error::Unavailable);
+            }
+            state.stream.remove_retired(Path::new(""))
+        };
         finished.announce();
         self.shared.work.notify_waiters();
         self.shared.space.notify_waiters();
@@ -79,6 +90,7 @@ impl MetaLog {
         for writer in writers {
             writer.join().await;
         }
+        Ok(())
     }
 
     /// Adds `mirror` to the log's stream of writes at the start of a segment.
