@@ -6,6 +6,7 @@
 
 mod faults;
 mod holdings;
+mod runner;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use store::write::put::PutRequest;
 
 use self::faults::{Failure, Impairment};
 use self::holdings::Holdings;
+use self::runner::Runner;
 use super::client::{BUCKET, Client, read, sleep};
 use super::door::Node;
 use super::history::History;
@@ -59,8 +61,9 @@ struct Trial<'a, 'b> {
     rng: Rng,
     /// The bodies of the acknowledged objects, by key.
     objects: BTreeMap<String, Bytes>,
-    /// The number of clients so far. Each needs a name of its own.
-    client_count: usize,
+    runner: Runner,
+    /// The number of requests so far, which makes the keys unique.
+    request_count: usize,
 }
 
 /// The kind of promise that a round requests from a node.
@@ -104,7 +107,8 @@ pub(super) fn run(
     });
     run_steps(sim, &machines, TIMEOUT, |_| ())?;
     let end = sim.elapsed() + simulation.span;
-    let mut trial = Trial { sim, machines, history, rng, objects: BTreeMap::new(), client_count: 0 };
+    let runner = Runner::start(sim);
+    let mut trial = Trial { sim, machines, history, rng, objects: BTreeMap::new(), runner, request_count: 0 };
     while !trial.play_round(end)? {}
     Ok(())
 }
@@ -133,25 +137,17 @@ fn is_complete(machine: &Machine) -> bool {
 
 /// Waits until `holds` returns true, but no longer than [`DEADLINE`].
 async fn wait_until(holds: impl Fn() -> bool) {
-    while !holds() && turmoil::elapsed() < DEADLINE {
+    let deadline = turmoil::elapsed() + DEADLINE;
+    while !holds() && turmoil::elapsed() < deadline {
         sleep(LOOK_PERIOD).await;
     }
 }
 
 impl Trial<'_, '_> {
-    /// Runs `work` as a new client, and returns its result.
+    /// Runs `work` as a client, and returns its result.
     fn play<T: 'static>(&mut self, work: impl Future<Output = T> + 'static) -> Result<T, Violation> {
-        let result = Arc::new(Mutex::new(None));
-        let slot = result.clone();
-        self.client_count += 1;
-        self.sim.client(format!("client-{}", self.client_count), async move {
-            let value = work.await;
-            *slot.lock() = Some(value);
-            Ok(())
-        });
-        run_steps(self.sim, &self.machines, TIMEOUT, |_| ())?;
-        let value = result.lock().take();
-        Ok(value.expect("the client has finished"))
+        self.request_count += 1;
+        self.runner.run(self.sim, &self.machines, work)
     }
 
     fn note(&self, what: &str) {
@@ -218,7 +214,7 @@ impl Trial<'_, '_> {
     /// Writes objects through `machine`. The writes may fail.
     fn write_objects(&mut self, machine: &Arc<Machine>) -> Result<(), Violation> {
         let object = |(number, size): (usize, usize)| {
-            let key = format!("object-{}-{number}", self.client_count);
+            let key = format!("object-{}-{number}", self.request_count);
             let body = Bytes::from_iter(key.bytes().cycle().take(size));
             (key, body)
         };
