@@ -31,6 +31,16 @@ struct Reader<'a> {
     /// For each byte value, whether it is ordinary text that cannot start a special CSV character.
     is_plain: [bool; 256],
     meter: RecordMeter<'a>,
+    line_ends: LineEnds,
+}
+
+/// The unquoted line ends that the reader has seen. Text that has only unexpected ones would be read as one record.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LineEnds {
+    Unknown,
+    /// A line end of this name occurred, but no record delimiter.
+    Unexpected(&'static str),
+    Expected,
 }
 
 /// The kind of delimiter that ends a CSV field.
@@ -52,6 +62,9 @@ pub(super) fn scan(scan: Scan<'_>, format: &CsvInput, sink: &mut Sink<'_>) -> Re
     let header = if format.header == Header::Used { std::mem::take(&mut fields) } else { Fields::default() };
     let columns = Columns::bind(scan, header)?;
     reader.text.enter_range(&format.dialect.record_delimiter)?;
+    if !reader.text.is_at_start() {
+        reader.line_ends = LineEnds::Expected;
+    }
     while reader.find_record()? && reader.text.is_in_range() {
         reader.record(&mut fields)?;
         if sink(Row::Fields(&fields, &columns))?.is_break() {
@@ -110,18 +123,22 @@ impl<'a> Reader<'a> {
         let Dialect { field_delimiter, record_delimiter, quote, escape } = &format.dialect;
         let mut is_plain = [true; 256];
         for first in
-            [field_delimiter, record_delimiter, quote, escape, "\r"].iter().flat_map(|mark| mark.bytes().next())
+            [field_delimiter, record_delimiter, quote, escape, "\r", "\n"].iter().flat_map(|mark| mark.bytes().next())
         {
             is_plain[usize::from(first)] = false;
         }
-        Ok(Self { text: Text::new(scan)?, format, is_plain, meter: scan.session.memory.meter() })
+        let has_lines = record_delimiter.contains(['\r', '\n']) && !field_delimiter.contains(['\r', '\n']);
+        let line_ends = if has_lines { LineEnds::Unknown } else { LineEnds::Expected };
+        Ok(Self { text: Text::new(scan)?, format, is_plain, meter: scan.session.memory.meter(), line_ends })
     }
 
     /// Skips comments and empty lines. Returns whether a record follows.
     fn find_record(&mut self) -> Result<bool> {
         loop {
             if self.text.eat(&self.format.comment)? {
-                self.text.skip_through(&self.format.dialect.record_delimiter)?;
+                while !self.eat_record_delimiter()? && self.text.next_byte()?.is_some() {
+                    self.text.skip(1);
+                }
             } else if !self.eat_record_delimiter()? {
                 return Ok(self.text.next_byte()?.is_some());
             }
@@ -191,6 +208,27 @@ impl<'a> Reader<'a> {
     /// Consumes a record delimiter if one follows. If the delimiter is LF, CR LF is also accepted.
     fn eat_record_delimiter(&mut self) -> Result<bool> {
         let delimiter = &self.format.dialect.record_delimiter;
-        Ok(self.text.eat(delimiter)? || (delimiter == "\n" && self.text.eat("\r\n")?))
+        let is_eaten = self.text.eat(delimiter)? || (delimiter == "\n" && self.text.eat("\r\n")?);
+        if is_eaten {
+            self.line_ends = LineEnds::Expected;
+        } else if self.line_ends != LineEnds::Expected {
+            self.check_line_ends()?;
+        }
+        Ok(is_eaten)
+    }
+
+    /// Notes a line end before the first record delimiter. Fails if the text then ends without a record delimiter.
+    #[cold]
+    fn check_line_ends(&mut self) -> Result<()> {
+        match (self.text.next_byte()?, self.line_ends) {
+            (Some(b'\r'), _) => self.line_ends = LineEnds::Unexpected("CR"),
+            (Some(b'\n'), _) => self.line_ends = LineEnds::Unexpected("LF"),
+            (None, LineEnds::Unexpected(name)) => {
+                let what = format!("the lines end with {name}, so RecordDelimiter must be {name}");
+                return Err(self.text.error(Code::CsvParsingError, &what));
+            }
+            _ => {}
+        }
+        Ok(())
     }
 }

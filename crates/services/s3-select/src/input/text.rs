@@ -77,7 +77,11 @@ impl<'a> Text<'a> {
 
     /// Returns whether a record that starts here is in the scan range. The first record includes the byte order mark.
     pub(super) fn is_in_range(&self) -> bool {
-        self.position < self.range.end || self.position == self.first_position
+        self.position < self.range.end || self.is_at_start()
+    }
+
+    pub(super) fn is_at_start(&self) -> bool {
+        self.position == self.first_position
     }
 
     /// Returns the buffered bytes. There are at least `count`, unless the text ends first.
