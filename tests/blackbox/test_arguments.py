@@ -97,11 +97,17 @@ def test_help_and_version_go_to_standard_output(run):
         (("fsck", "--help"), ["<DISK>...", "--json"]),
         (("bench", "--help"), ["--endpoint", "--concurrency"]),
         (("--version",), ["stonecrop "]),
+        (("version",), ["stonecrop "]),
     ]:
         code, output, errors = run(*words)
         assert (code, errors) == (0, "")
         for text in expected:
             assert text in output, (words, text)
+
+
+def test_the_short_help_of_the_server_has_only_the_common_flags(run):
+    _, output, _ = run("server", "-h")
+    assert "--address" in output and "--help" in output and len(output.splitlines()) < 70
 
 
 def test_secrets_in_the_environment_are_not_shown_by_help(run):

@@ -105,6 +105,10 @@ fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Key(arguments) => keys::run(&arguments),
         Command::Client(command) => dispatch::client(&HOOKS, command),
         Command::Completions { shell } => Ok(manual::print_completions(Cli::described(), shell)),
+        Command::Version => {
+            terminal::print(&Cli::described().render_version());
+            Ok(ExitCode::SUCCESS)
+        }
         Command::Manual { directory } => manual::write(Cli::described(), &directory),
     }
 }

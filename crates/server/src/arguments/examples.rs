@@ -25,6 +25,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("key usage", &["key usage", "key usage photos --json"]),
     ("completions", &["completions bash > /etc/bash_completion.d/stonecrop"]),
     ("manual", &["manual /usr/local/share/man/man1"]),
+    ("version", &["version"]),
 ];
 
 /// Returns the subcommand path and the help examples of every command.

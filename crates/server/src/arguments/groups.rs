@@ -13,7 +13,7 @@ const TOP: Groups = &[
     ("Bucket settings", &["lifecycle", "versioning", "tag", "encryption", "notification", "retention", "legal-hold"]),
     ("Snapshots and versions", &["snapshot", "restore", "versions", "undo", "fork", "merge"]),
     ("Replication, backup and migration", &["replicate", "site", "backup", "import", "digest"]),
-    ("Maintenance", &["reclaim", "key", "fsck", "recover", "bench", "completions", "manual"]),
+    ("Maintenance", &["reclaim", "key", "fsck", "recover", "bench", "completions", "manual", "version"]),
 ];
 
 const ADMIN: Groups = &[

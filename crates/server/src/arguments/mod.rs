@@ -8,6 +8,7 @@ mod key;
 #[cfg(test)]
 mod reference_tests;
 mod server;
+mod synonyms;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -30,7 +31,7 @@ pub(crate) struct Cli {
 impl Cli {
     /// Returns the complete command definition, including examples.
     pub(crate) fn described() -> clap::Command {
-        groups::apply(examples::add(Self::command(), ""))
+        groups::apply(examples::add(synonyms::add(Self::command()), ""))
     }
 
     /// Parses a command line whose first word is the program. Exits the process on a usage error or a request for help.
@@ -74,9 +75,8 @@ pub(crate) enum Command {
     Recover(RecoverArguments),
     /// Manage a running server or cluster: health, users, access keys, disks, nodes and redundancy.
     ///
-    /// Requests are signed with the root credentials. `user`, `group`, `policy` and `key` also accept other credentials
-    /// with IAM permissions. On the server's machine, the command can read the credentials that the first start
-    /// generated.
+    /// The commands require the root credentials, or a key whose policies allow them. On the server's machine, they can
+    /// read the credentials that the first start generated.
     Admin(Box<AdminArguments>),
     /// Get temporary credentials by logging in to the console with OpenID Connect, LDAP or an access key.
     ///
@@ -87,6 +87,8 @@ pub(crate) enum Command {
     Key(KeyArguments),
     #[command(flatten)]
     Client(ClientCommand),
+    /// Print the version of this program.
+    Version,
     /// Print a shell completion script.
     Completions {
         /// Shell for which to print the script.

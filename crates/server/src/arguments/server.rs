@@ -6,6 +6,22 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_pars
 
 use crate::config::{Settings, minio_flags};
 
+/// The flags that `-h` shows. `--help` shows all.
+const COMMON_FLAGS: [&str; 12] = [
+    "config",
+    "address",
+    "admin-address",
+    "erasure",
+    "tls-cert",
+    "tls-key",
+    "node-address",
+    "init",
+    "join",
+    "access-key",
+    "secret-key",
+    "create-bucket",
+];
+
 /// The server arguments from flags and environment variables.
 #[derive(Debug)]
 pub(crate) struct ServerArguments {
@@ -29,7 +45,11 @@ impl Args for ServerArguments {
                     keys as JSON, exits with its parent process, and deletes its data. It ignores settings in \
                     environment variables. See docs/use/testing.md";
         let command = command.arg(Arg::new("ephemeral").long("ephemeral").action(ArgAction::SetTrue).help(help));
-        Settings::augment_args(command.arg(config.value_parser(value_parser!(PathBuf))).arg(ignored))
+        let command = Settings::augment_args(command.arg(config.value_parser(value_parser!(PathBuf))).arg(ignored));
+        command.mut_args(|argument| {
+            let is_rare = argument.get_long().is_some_and(|flag| !COMMON_FLAGS.contains(&flag));
+            argument.hide_short_help(is_rare)
+        })
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -212,7 +212,7 @@ pub(crate) enum AdminCommand {
     /// Show or change storage classes: their redundancy (erasure code), disks, compression and remote tiers.
     #[command(subcommand)]
     Class(ClassAction),
-    /// List, add, replace and delete disks, or take them offline.
+    /// List, add, drain and delete disks, or take them offline.
     ///
     /// To replace a working disk, `add` the new one, `drain` the old one with --wait, and `delete` it. To replace a
     /// failed disk, `add` the new one, and `delete` the old one when `list` shows it as `out`.
