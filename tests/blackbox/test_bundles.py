@@ -49,6 +49,7 @@ def test_older_objects_are_converted_and_deleted_ones_are_reclaimed(make_server)
     objects = fill(s3, "small", range(WIDTH + 4))
     digest = operator("digest", "small")
     wait_until(lambda: "mirror holds 253.9 KiB of 260 small objects" in operator("admin", "info"), what="the count")
+    assert "admin bundle" not in operator("admin", "info") and "has 0 bytes" not in operator("admin", "info")
     assert not operator.overview()["small_objects"]["bundling"]
 
     assert "253.9 KiB of 260 small objects" in operator("admin", "bundle")

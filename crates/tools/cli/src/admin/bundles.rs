@@ -12,7 +12,8 @@ use crate::arguments::AdminArguments;
 use crate::terminal;
 use crate::terminal::quantity::bytes;
 
-const CONVERSION: &str = "`stonecrop admin bundle` moves them into bundles";
+/// The size of unbundled small objects from which a conversion is worth a recommendation.
+const ADVISED_BYTES_MIN: u64 = 16 << 20;
 
 /// Converts the small objects of all buckets, one request after the other. A terminal shows the progress.
 pub(super) async fn convert(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
@@ -46,14 +47,14 @@ fn converted(total: Bodies) -> String {
 pub(super) fn summary(small: SmallObjects) -> String {
     let SmallObjects { bundling, packed_bytes, waiting_bytes, dead_bytes, unbundled } = small;
     if let (false, Some(stored)) = (bundling, unbundled) {
-        return format!("each metadata mirror holds {}; {CONVERSION}\n", amount(stored));
+        return format!("each metadata mirror holds {}\n", advised(stored));
     }
     let (packed, waiting) = (bytes(packed_bytes), bytes(waiting_bytes));
     let dead = if dead_bytes == 0 { String::new() } else { format!("; deleted ones still take {}", bytes(dead_bytes)) };
     let older = match unbundled {
         None => "  older small objects in the metadata are not counted yet\n".to_owned(),
         Some(Bodies { objects: 0, .. }) => String::new(),
-        Some(older) => format!("  each metadata mirror also holds {}; {CONVERSION}\n", amount(older)),
+        Some(older) => format!("  each metadata mirror also holds {}\n", advised(older)),
     };
     format!("small objects have {packed} in bundles, and {waiting} waiting in the metadata{dead}\n{older}")
 }
@@ -81,6 +82,11 @@ pub(super) fn reclaimed(Reclaimed { writes, small_objects, .. }: &Reclaimed) -> 
 /// Returns whether garbage collection had to leave deleted objects behind.
 pub(super) fn has_failed(reclaimed: &Reclaimed) -> bool {
     reclaimed.small_objects.is_some_and(|done| 0 < done.unreadable_bundles)
+}
+
+fn advised(bodies: Bodies) -> String {
+    let is_worthwhile = ADVISED_BYTES_MIN <= bodies.bytes;
+    amount(bodies) + if is_worthwhile { "; `stonecrop admin bundle` moves them into bundles" } else { "" }
 }
 
 fn amount(Bodies { objects, bytes: size }: Bodies) -> String {

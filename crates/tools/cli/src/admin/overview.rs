@@ -76,8 +76,11 @@ fn metadata(nodes: &[Node]) -> Option<String> {
     let spaces = nodes.iter().filter_map(|node| Some((node.metadata?.free_bytes?, node.id, node.metadata?.bytes)));
     let (free, node, size) = spaces.min()?;
     let place = if nodes.len() == 1 { String::new() } else { format!(" on node {node}, which has the least") };
-    let (size, free) = (bytes(size), bytes(free));
-    Some(format!("metadata has {size} on each mirror, plus its log; {free} of space is left for it{place}\n"))
+    let size = match size {
+        0 => "is all in its log".to_owned(),
+        size => format!("has {} on each mirror, plus its log", bytes(size)),
+    };
+    Some(format!("metadata {size}; {} of space is left for it{place}\n", bytes(free)))
 }
 
 /// Formats the line about the `nodes` whose metadata is on hard disks and too large for their memory, if there are any.
