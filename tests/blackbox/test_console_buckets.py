@@ -361,3 +361,24 @@ def test_a_reader_of_rules_gets_no_forms(open_tab, own, s3, bucket):
     tab.follow("CORS rules")
     tab.sees("Allow GET from any origin")
     assert tab.main.locator("button, .button").all_inner_texts() == ["JSON"]
+
+
+def test_emptying_stops_at_a_lock_without_uncovering_a_version(tab, s3):
+    s3.create_bucket(Bucket="emptied", ObjectLockEnabledForBucket=True)
+    held = s3.put_object(Bucket="emptied", Key="a", ObjectLockLegalHoldStatus="ON", ChecksumAlgorithm="CRC32")["VersionId"]
+    # The versions of this key fill more than one step.
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda _: s3.delete_object(Bucket="emptied", Key="a"), range(260)))
+    s3.put_object(Bucket="emptied", Key="b/c")
+    tab.go("settings", bucket="emptied")
+    assert "name of this bucket" in tab.attempt("Empty bucket", {"bucket to empty": "other"})
+    tab.fill({"bucket to empty": "emptied"})
+    tab.press("Empty bucket")
+    tab.sees("Deleted 259 versions. Stopped at “a”")
+    assert [item["Key"] for item in s3.list_objects_v2(Bucket="emptied")["Contents"]] == ["b/c"]
+
+    s3.put_object_legal_hold(Bucket="emptied", Key="a", VersionId=held, LegalHold={"Status": "OFF"})
+    tab.go("settings", bucket="emptied")
+    tab.submit("Empty bucket", {"bucket to empty": "emptied"})
+    tab.sees("Deleted 3 versions.")
+    s3.delete_bucket(Bucket="emptied")

@@ -144,6 +144,7 @@ fn of_bucket(page: &str, form: &str) -> Option<Needs> {
         ("settings", "encryption") => All(&[A::PutEncryptionConfiguration]),
         ("settings", "lock") => All(&[A::PutBucketObjectLockConfiguration]),
         ("settings", "tags") => All(&[A::PutBucketTagging]),
+        ("settings", "delete-all") => All(&[A::ListBucketVersions, A::DeleteObjectVersion]),
         ("settings", "delete") => All(&[A::DeleteBucket]),
         ("lifecycle", _) => All(&[A::PutLifecycleConfiguration]),
         ("cors", _) => All(&[A::PutBucketCors]),

@@ -1,6 +1,7 @@
 //! The routes of the pages for buckets and their snapshots.
 
 use super::{access, changes, document, forks, list, merge, restore, rules, settings, share, time};
+use crate::pages::folder::emptying;
 use crate::pages::{pages, tags};
 
 pages! {
@@ -15,7 +16,7 @@ pages! {
     }
     "settings" => settings::show {
         "choose" => settings::choose, "quota" => settings::limit, "encryption" => settings::encrypt,
-        "lock" => settings::lock, "tags" => tags::save_of_bucket, "delete" => list::delete,
+        "lock" => settings::lock, "tags" => tags::save_of_bucket, "delete-all" => emptying::run, "delete" => list::delete,
     }
     "document" => document::show { "save" => document::save, "delete" => document::delete }
     "lifecycle" => rules::show {

@@ -14,6 +14,7 @@ use super::{document, rules};
 use crate::api::{Parameters, Xml};
 use crate::failure::{Failure, Result, optional};
 use crate::page_request::PageRequest;
+use crate::pages::folder::emptying;
 use crate::pages::object::lock::MODES;
 use crate::pages::{missing, tags};
 use crate::view::{self, form, hint};
@@ -142,6 +143,9 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             // Nothing is billed. The card only lets users remove the header that other accounts must send.
             @if PAYER.get(request).await.is_ok_and(|payer| payer == "Requester") { (PAYER.card(request).await) }
             (documents)
+        }
+        @if request.may_submit("delete-all") && super::snapshot_of(request).is_none() {
+            (card(request, "Empty this bucket", Ok(emptying::fields())))
         }
         @if request.may_submit("delete") { (card(request, "Delete this bucket", Ok(deletion))) }
     };

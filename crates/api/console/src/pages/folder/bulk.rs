@@ -45,20 +45,27 @@ pub(super) struct Bulk<'a> {
     pub(super) change: &'a (dyn Fn(String) -> BoxFuture<'a, Result<Outcome>> + Sync),
 }
 
-struct Progress {
+/// The state that one step passes to the next.
+pub(super) struct Progress {
     after: String,
-    changed: u64,
+    pub(super) changed: u64,
     skipped: u64,
+}
+
+impl Progress {
+    pub(super) fn of(request: &PageRequest) -> Result<Self> {
+        Ok(Self {
+            after: decode(request.field("cursor"))?,
+            changed: request.number("changed")?.unwrap_or(0),
+            skipped: request.number("skipped")?.unwrap_or(0),
+        })
+    }
 }
 
 impl Bulk<'_> {
     /// Runs one step, and responds with the result or with the form for the next step.
     pub(super) async fn run(&self, request: &PageRequest, selection: &Selection) -> Result<Response> {
-        let mut progress = Progress {
-            after: decode(request.field("cursor"))?,
-            changed: request.number("changed")?.unwrap_or(0),
-            skipped: request.number("skipped")?.unwrap_or(0),
-        };
+        let mut progress = Progress::of(request)?;
         let is_finished = self.step(request, selection, &mut progress).await;
         let mut report = format!("{} {}.", self.verb, count(progress.changed, "object"));
         if 0 < progress.skipped {
@@ -115,7 +122,7 @@ impl Bulk<'_> {
     }
 }
 
-fn continuation(request: &PageRequest, progress: &Progress, report: &str) -> Response {
+pub(super) fn continuation(request: &PageRequest, progress: &Progress, report: &str) -> Response {
     let values = [encode(&progress.after).to_string(), progress.changed.to_string(), progress.skipped.to_string()];
     let kept = request.form.pairs().iter().filter(|(name, _)| !PROGRESS_FIELDS.contains(&name.as_str()));
     bucket::page(request).render(html! {

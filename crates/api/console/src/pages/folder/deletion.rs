@@ -11,7 +11,7 @@ use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::pages::object::versions;
 
-const BATCH_SIZE: usize = 64;
+pub(super) const BATCH_SIZE: usize = 64;
 
 pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
     let selection = Selection::of(request)?;

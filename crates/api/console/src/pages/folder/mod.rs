@@ -3,6 +3,7 @@
 pub(super) mod browse;
 mod bulk;
 pub(super) mod deletion;
+pub(super) mod emptying;
 mod entries;
 mod order;
 pub(super) mod search;
