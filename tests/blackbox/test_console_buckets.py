@@ -382,3 +382,18 @@ def test_emptying_stops_at_a_lock_without_uncovering_a_version(tab, s3):
     tab.submit("Empty bucket", {"bucket to empty": "emptied"})
     tab.sees("Deleted 3 versions.")
     s3.delete_bucket(Bucket="emptied")
+
+
+def test_lists_explain_their_entries_and_fit_a_phone(tab, s3, command):
+    s3.create_bucket(Bucket="listed")
+    s3.put_object(Bucket="listed", Key="first.txt")
+    command("fork", "listed", "listed-too")
+    tab.go("buckets", search="listed")
+    assert ["Fork" in row for row in tab.main.locator("tbody tr").all_inner_texts()] == [False, True]
+    tab.go("policies")
+    tab.sees("Administration requires consoleAdmin")
+    tab.go("backups")
+    assert "--with-secrets" in tab.snippet("Back up all buckets")
+    tab.page.set_viewport_size({"width": 375, "height": 667})
+    tab.go("objects", bucket="listed")
+    assert tab.main.get_by_role("link", name="first.txt").bounding_box()["y"] < 420

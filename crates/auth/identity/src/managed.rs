@@ -30,7 +30,7 @@ pub(crate) const AMAZON: [Builtin; 8] = [
     Builtin {
         name: "AdministratorAccess",
         id: "ANPAADMINISTRATORACC",
-        description: "Provides full access to all actions and resources.",
+        description: "Provides full access to buckets, tables and identities. Administration requires consoleAdmin.",
         dialect: Dialect::Amazon,
         document: r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}"#,
     },

@@ -57,6 +57,7 @@ pub(crate) async fn list_buckets(
         let quota = bucket.quota.unwrap_or_default();
         buckets.push(ListedBucket {
             public: if limit.is_some() { (state.is_public)(bucket.name.clone()).await } else { None },
+            fork: bucket.snapshot_of.is_none() && bucket.origin != bucket.id,
             bucket: bucket.name,
             created: bucket.created.0,
             owner: bucket.owner,

@@ -22,7 +22,7 @@ const SERVICES: [Entry; 4] = [
     ("Replication", Icon::SITES, &["replication", "site"]),
     ("Notifications", Icon::BELL, &["notifications"]),
     ("Backups", Icon::ARCHIVE, &["backups"]),
-    ("Shadows", Icon::IMPORT, &["shadows"]),
+    ("Migration", Icon::IMPORT, &["shadows"]),
 ];
 const IDENTITIES: [Entry; 5] = [
     ("Users", Icon::USER, &["users", "user"]),

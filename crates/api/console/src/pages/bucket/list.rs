@@ -56,14 +56,14 @@ pub(crate) fn uploads_text(uploads: Option<IncompleteUploads>) -> Option<String>
     Some(format!("{} in {}", size(uploads.bytes), count(uploads.count, "incomplete upload")))
 }
 
-fn row(ListedBucket { bucket, usage, quota, public, incomplete_uploads, .. }: &ListedBucket) -> Markup {
+fn row(ListedBucket { bucket, usage, quota, public, fork, incomplete_uploads, .. }: &ListedBucket) -> Markup {
     let limit = |used: u64, most: u64, text: String| {
         html! {
             .quota { progress value=(used) max=(most.max(1)) aria-label="Quota used" {} (text) }
         }
     };
     html! {
-        (link(bucket))
+        td { (link(bucket)) @if *fork { small { "Fork" } } }
         td.number {
             (size(usage.bytes))
             @if 1024 <= usage.bytes { small.extra { (count(usage.bytes, "byte")) } }
@@ -80,7 +80,7 @@ fn row(ListedBucket { bucket, usage, quota, public, incomplete_uploads, .. }: &L
 }
 
 fn link(bucket: &str) -> Markup {
-    html! { td { a.entry href=(url("objects", &[("bucket", bucket)])) { (Icon::BUCKET) (bucket) } } }
+    html! { a.entry href=(url("objects", &[("bucket", bucket)])) { (Icon::BUCKET) (bucket) } }
 }
 
 async fn with_names(request: &PageRequest, limit: usize) -> Result<Markup> {
@@ -102,7 +102,9 @@ async fn with_names(request: &PageRequest, limit: usize) -> Result<Markup> {
             }
         });
     };
-    let row = |bucket: &Element| html! { (link(bucket.at("Name"))) td { (date(bucket.at("CreationDate"))) } };
+    let row = |bucket: &Element| {
+        html! { td { (link(bucket.at("Name"))) } td { (date(bucket.at("CreationDate"))) } }
+    };
     let rows: Vec<_> = listed.all("Buckets/Bucket").into_iter().map(row).collect();
     let columns = [Column::Text("Name"), Column::Text("Created")];
     Ok(html! { (table(&columns, &rows, NONE)) (pager(request, Some(listed.at("ContinuationToken")))) })

@@ -12,7 +12,7 @@ use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::policy::{self, template};
 use crate::view::table::{Column, pager, table};
-use crate::view::text::name;
+use crate::view::text::{name, short};
 use crate::view::{Icon, Page, Tone, card, form, hint, url};
 
 /// Maximum number of versions that IAM keeps of a policy.
@@ -81,7 +81,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     let listed = request.api().iam("ListPolicies", &page_of(request)).await?;
     let row = |policy: &Element| {
         html! {
-            td { (link(request, policy.at("Arn"))) }
+            td { (link(request, policy.at("Arn"))) small { (short(policy.at("Description"), 120)) } }
             td.number {
                 @if is_builtin(policy.at("Arn")) { (Tone::Plain.badge("Built in")) }
                 @else { (Tone::Good.badge("Custom")) }

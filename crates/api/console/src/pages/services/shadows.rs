@@ -25,7 +25,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     let Shadows { mut shadows } = request.api().status("shadows").await?;
     shadows.sort_by_key(|shadow| !is_running(shadow));
     let (rows, pager) = paged(request, &shadows, ROWS_SIZE_MAX, row);
-    Ok(Page::new(request, "Shadows").tools(shadow_forms::start_dialog(request)).render(html! {
+    Ok(Page::new(request, "Migration").tools(shadow_forms::start_dialog(request)).render(html! {
         section.card id="shadows" data-live { (table(&COLUMNS, &rows, NONE)) (pager) }
     }))
 }
