@@ -155,6 +155,10 @@ impl PackStorage for MirroredPacks {
         self.mirrors.all().iter().position(is_usable).unwrap_or(0)
     }
 
+    fn is_complete(&self, copy: usize) -> bool {
+        self.mirrors.all().get(copy).is_some_and(|mirror| mirror.in_service() && mirror.has_packs())
+    }
+
     fn read(&self, pack: PackId, copy: usize, offset: u64, length: usize) -> io::Result<Bytes> {
         let mirror = self.mirrors.all().get(copy).cloned().ok_or(io::ErrorKind::NotFound)?;
         let mut bytes = vec![0; length];

@@ -477,6 +477,9 @@ fn scrubbing_finds_and_heals_rot_before_anything_reads_it() {
     let (damaged, lost) = pass();
     assert!(0 < damaged && lost == 0, "{damaged} damaged, {lost} lost of {flips:?}");
     assert_eq!(pass(), (0, 0), "repaired");
+    opened.engine.retire_mirror(&all[0]);
+    files.flip_bits(&all[0].join("packs"), 15, 9);
+    assert_eq!(pass(), (0, 0), "a retired mirror is not damage");
     block_on(opened.engine.close());
 }
 

@@ -61,8 +61,7 @@ impl MetaLog {
     ///
     /// [`Error::Unavailable`] when no mirror works.
     pub(crate) async fn leave_retired(&self) -> Result<()> {
-        let finished = self.shared.state.lock().stream.remove_retired(Path::new(""));
-        finished.announce();
+        self.dismiss_retired()?;
         // A new segment starts with a record. Its acknowledgement covers all earlier records of the same mirrors.
         self.change_and_wait(State::begin_extra_segment).await
     }
@@ -74,6 +73,19 @@ impl MetaLog {
     ///
     /// [`Error::Unavailable`] when no mirror works.
     pub(crate) async fn stop_retired(&self, directory: &Path) -> Result<()> {
+        self.dismiss_retired()?;
+        self.shared.work.notify_waiters();
+        self.shared.space.notify_waiters();
+        let is_stopped = |mirror: &Mirror| mirror.directory() == directory && !mirror.in_service();
+        let writers: Vec<_> = self.writers.lock().extract_if(.., |writer| is_stopped(&writer.mirror)).collect();
+        for writer in writers {
+            writer.join().await;
+        }
+        Ok(())
+    }
+
+    /// Removes the retired mirrors from the log's stream of writes, if another mirror is in service.
+    fn dismiss_retired(&self) -> Result<()> {
         let finished = {
             let mut state = self.shared.state.lock();
             // A stopped writer marks its mirror as retired, which must not happen to the last copy.
@@ -83,13 +95,6 @@ impl MetaLog {
             state.stream.remove_retired(Path::new(""))
         };
         finished.announce();
-        self.shared.work.notify_waiters();
-        self.shared.space.notify_waiters();
-        let is_stopped = |mirror: &Mirror| mirror.directory() == directory && !mirror.in_service();
-        let writers: Vec<_> = self.writers.lock().extract_if(.., |writer| is_stopped(&writer.mirror)).collect();
-        for writer in writers {
-            writer.join().await;
-        }
         Ok(())
     }
 

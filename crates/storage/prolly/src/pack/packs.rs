@@ -246,7 +246,8 @@ impl Packs {
         let mut failure: Option<Error> = None;
         let mut bad = Vec::new();
         let first = self.storage.first_copy();
-        for copy in (first..self.storage.copies()).chain(0..first) {
+        let copy_count = self.storage.copies();
+        for copy in (first..copy_count).chain(0..first) {
             let read = self.storage.read(pack, copy, offset, length);
             match read.map_err(|source| io_error("read", pack, source)).and_then(|bytes| Ok((check(&bytes)?, bytes))) {
                 Ok((value, bytes)) => {
@@ -262,6 +263,10 @@ impl Packs {
                     }
                 }
             }
+        }
+        // The removal of a copy renumbers the others, so the loop may have skipped an intact one.
+        if self.storage.copies() < copy_count {
+            return self.read_checked(piece, check);
         }
         self.report(piece, &bad, None);
         Err(failure.unwrap_or_else(|| io_error("read", pack, io::ErrorKind::NotFound.into())))
@@ -280,7 +285,7 @@ impl Packs {
             }
         }
         self.report(piece, &bad, intact.as_deref());
-        (bad.len(), intact.is_some())
+        (bad.iter().filter(|copy| self.storage.is_complete(**copy)).count(), intact.is_some())
     }
 
     fn report(&self, piece: Piece, copies: &[usize], intact: Option<&[u8]>) {

@@ -16,6 +16,11 @@ pub trait PackStorage: Send + Sync {
         0
     }
 
+    /// Returns whether `copy` should have every pack. A scrub counts damage only in such copies.
+    fn is_complete(&self, _copy: usize) -> bool {
+        true
+    }
+
     /// Reads exactly `length` bytes at `offset` of one copy of a pack.
     ///
     /// # Errors
