@@ -1,10 +1,8 @@
 //! Finds the node's hard disks. The kind `hdd` does not prove one, because virtual drives usually report that they
 //! rotate, whatever stores their data.
 
-use std::path::Path;
-
 use cluster::{Cluster, HDD};
-use env::Env;
+use env::{Env, drive_vendor};
 use store::HardDisks;
 
 /// The prefixes of the kernel's names for virtio, Xen, Ceph and network block devices.
@@ -26,7 +24,11 @@ pub(crate) fn find(env: &Env, cluster: &Cluster) -> (HardDisks, usize) {
     let own = topology.disks().iter().filter(|(_, disk)| disk.local().is_some());
     let devices = own.clone().map(|(id, disk)| Device {
         is_hdd: topology.disk_kind(*id) == Some(HDD),
-        is_virtual: env.files.drives(&disk.path).iter().any(|drive| is_virtual(drive, &vendor_of(drive))),
+        is_virtual: env
+            .files
+            .drives(&disk.path)
+            .iter()
+            .any(|drive| is_virtual(drive, &drive_vendor(&*env.files, drive))),
     });
     let hard_disks = required_evidence(&Vec::from_iter(devices));
     (hard_disks, own.filter(|(id, _)| hard_disks.contains(&topology, **id)).count())
@@ -37,11 +39,6 @@ fn required_evidence(devices: &[Device]) -> HardDisks {
     let has_hdd = devices.iter().any(|device| device.is_hdd);
     let is_doubtful = devices.iter().any(|device| device.is_virtual && (device.is_hdd || !has_hdd));
     if is_doubtful { HardDisks::ByClass } else { HardDisks::ByKind }
-}
-
-#[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
-fn vendor_of(drive: &str) -> String {
-    std::fs::read_to_string(Path::new("/sys/block").join(drive).join("device/vendor")).unwrap_or_default()
 }
 
 fn is_virtual(drive: &str, vendor: &str) -> bool {

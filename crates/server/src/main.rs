@@ -44,8 +44,6 @@ mod service_reports;
 mod signals;
 mod stack;
 mod startup;
-#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
-mod static_glibc;
 mod supervisor;
 mod tasks;
 mod trace;
@@ -65,7 +63,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
-    static_glibc::use_builtin_resolvers();
+    env::linux::use_builtin_resolvers();
     let words: Vec<_> = std::env::args_os().collect();
     let mut is_json = false;
     let outcome = if mc::is_called(&words) {

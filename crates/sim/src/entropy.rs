@@ -3,11 +3,12 @@
 //! tokio (fair wakeups), hash maps (hash keys) and rustls (key generation) all get randomness from the C library's
 //! `getrandom`. This program defines that function itself, so the linker resolves all calls to this version. Threads
 //! without a seed get randomness from the operating system.
+//!
+//! Other systems than Linux have other sources of randomness, so a run does not repeat exactly there.
 
 use std::cell::RefCell;
 
-use env::{Entropy, SeededEntropy};
-use rustix::rand::GetRandomFlags;
+use env::SeededEntropy;
 
 thread_local! {
     static SEEDED: RefCell<Option<SeededEntropy>> = const { RefCell::new(None) };
@@ -37,10 +38,13 @@ pub(crate) fn with_seed<T: Send>(seed: u64, work: impl FnOnce() -> T + Send) -> 
 /// # Safety
 ///
 /// `buffer` must be valid for writes of `length` bytes.
+#[cfg(target_os = "linux")]
 #[expect(unsafe_code, reason = "overriding this symbol is the only way to seed the randomness of dependencies")]
 // SAFETY: this function has the signature and the behaviour that callers expect of the C library's symbol.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {
+    use env::Entropy;
+
     // SAFETY: the caller guarantees that the buffer is valid for writes.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer, length) };
     // Use `try_with`, because the seeded generator is unavailable while the thread's locals are being destroyed.
@@ -48,7 +52,7 @@ unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> is
     if seeded == Ok(true) {
         return isize::try_from(length).unwrap_or(isize::MAX);
     }
-    match rustix::rand::getrandom(bytes, GetRandomFlags::from_bits_retain(flags)) {
+    match env::linux::getrandom(bytes, flags) {
         Ok(count) => isize::try_from(count).unwrap_or(isize::MAX),
         // On failure, callers of `getrandom` retry or use a fallback.
         Err(_) => -1,
@@ -56,6 +60,7 @@ unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> is
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use std::hash::{BuildHasher, RandomState};
 

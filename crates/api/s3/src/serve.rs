@@ -256,5 +256,5 @@ impl Server {
 fn set_socket_options(stream: &TcpStream) -> std::io::Result<()> {
     stream.set_nodelay(true)?;
     env::keep_alive(stream)?;
-    socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_SIZE_MAX)
+    env::limit_unsent(stream, UNSENT_SIZE_MAX)
 }

@@ -6,9 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use rustix::time::{ClockId, clock_gettime};
-
-use crate::kernel_clock;
+use crate::system;
 use crate::task::executor;
 
 /// Milliseconds since 1970-01-01T00:00:00Z.
@@ -92,16 +90,15 @@ impl Clock for RealClock {
     }
 
     fn boot_time(&self) -> Duration {
-        let time = clock_gettime(ClockId::Boottime);
-        Duration::try_from(time).unwrap_or_default()
+        system::current().boot_time()
     }
 
     fn boot_id(&self) -> Option<u128> {
-        kernel_clock::boot_id()
+        system::current().boot_id()
     }
 
     fn kernel_time(&self) -> Option<UnixMillis> {
-        kernel_clock::synchronised()
+        system::current().synchronized_time()
     }
 }
 

@@ -12,13 +12,12 @@ mod clock;
 mod descriptors;
 mod entropy;
 mod file;
-mod kernel_clock;
-mod memory;
 mod net;
 mod probe;
 mod process;
 mod read_ahead;
 mod size;
+mod system;
 mod task;
 mod throttle;
 mod user_files;
@@ -32,12 +31,14 @@ pub use file::{
     Call, CountedFiles, DirectoryId, DirectoryStamp, Failure, File, FileCounts, FileLock, Files, Flip, OpenMode,
     OverlayFiles, RealFiles, SimFiles, Space, Watch, Watchdog,
 };
-pub use memory::{memory_allowed, memory_installed};
-pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive};
+pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive, limit_unsent};
 pub use probe::{Bug, CoveragePoint, Mishap};
-pub use process::{ProcessUsage, parent_command_line};
+pub use process::{ProcessUsage, memory_allowed, memory_installed, parent_command_line};
 pub use read_ahead::{ReadAhead, ReadAheadPool};
 pub use size::size_text;
+pub use system::drive_vendor;
+#[cfg(target_os = "linux")]
+pub use system::linux;
 pub use task::{
     DeferredWork, DeferringSpawn, Pace, Priority, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker,
 };

@@ -66,6 +66,15 @@ pub fn keep_alive(socket: &impl AsFd) -> io::Result<()> {
     Ok(())
 }
 
+/// Limits the unsent bytes that the kernel queues for `socket` to `size`, if the system has such a limit.
+///
+/// # Errors
+///
+/// Any operating system error.
+pub fn limit_unsent(socket: &impl AsFd, size: u32) -> io::Result<()> {
+    crate::system::current().limit_unsent(socket.as_fd(), size)
+}
+
 /// The machine's TCP.
 pub struct RealNet;
 

@@ -7,12 +7,10 @@ use std::path::{Path, PathBuf};
 /// The folders of `crates/`, lowest first. `server` and `sim` are crates themselves.
 const LAYERS: [&str; 9] = ["base", "protocol", "storage", "auth", "services", "api", "tools", "server", "sim"];
 /// The paths that may use `unsafe`. A benchmark opens LMDB, and the simulator replaces functions of the C library.
-const UNSAFE_FOLDERS: [&str; 7] = [
+const UNSAFE_FOLDERS: [&str; 5] = [
     "crates/storage/erasure/src/kernel/",
     "crates/storage/multibuffer/src/kernel/",
-    "crates/base/env/src/file/",
-    "crates/base/env/src/kernel_clock.rs",
-    "crates/server/src/static_glibc.rs",
+    "crates/base/env/src/system/",
     "crates/sim/src/entropy.rs",
     "benches/benches/prolly.rs",
 ];

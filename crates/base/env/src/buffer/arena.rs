@@ -7,7 +7,10 @@ use std::collections::BTreeMap;
 
 use bytes::BytesMut;
 
-use crate::file::huge_pages::{self, HUGE_PAGE_SIZE};
+use crate::system;
+
+/// The size of a transparent huge page on machines with pages of 4 KiB, in bytes.
+const HUGE_PAGE_SIZE: usize = 2 << 20;
 
 /// The size by which the arena grows, in bytes. Memory becomes resident only when it is used.
 const REGION_SIZE: usize = 32 << 20;
@@ -92,7 +95,7 @@ impl Arena {
 
     fn add_region(&mut self) -> (Place, BytesMut) {
         let mut region = aligned(REGION_SIZE, HUGE_PAGE_SIZE);
-        huge_pages::request(&mut region);
+        system::current().request_huge_pages(&mut region);
         self.region_count += 1;
         (Place { region: self.region_count, offset: 0 }, region)
     }

@@ -5,31 +5,32 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, IoSlice};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use bytes::Bytes;
-use rustix::fs::OFlags;
 
 use super::gather::Gather;
 use super::{File, real};
 use crate::buffer::{Buffer, Buffers, DIRECT_ALIGNMENT};
+use crate::system::System;
 
 pub(super) struct DirectFile {
     file: fs::File,
     buffers: Buffers,
+    system: &'static dyn System,
 }
 
 impl DirectFile {
     /// Opens the existing file at `path` with `options` and `O_DIRECT`. Returns `None` if the file system does not
     /// support direct I/O.
-    #[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
-    pub(super) fn open(options: &mut OpenOptions, path: &Path, buffers: &Buffers) -> io::Result<Option<Self>> {
-        match options.custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path) {
-            Ok(file) => Ok(Some(Self { file, buffers: buffers.clone() })),
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(None),
-            Err(error) => Err(error),
-        }
+    pub(super) fn open(
+        system: &'static dyn System,
+        options: &mut OpenOptions,
+        path: &Path,
+        buffers: &Buffers,
+    ) -> io::Result<Option<Self>> {
+        Ok(system.open_direct(options, path)?.map(|file| Self { file, buffers: buffers.clone(), system }))
     }
 
     /// Reads the aligned range that covers `size` bytes at `offset`. Returns the buffer and the position of the
@@ -97,7 +98,7 @@ impl File for DirectFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data()
+        self.system.sync_data(&self.file)
     }
 
     fn size(&self) -> io::Result<u64> {
@@ -109,10 +110,10 @@ impl File for DirectFile {
     }
 
     fn allocate(&self, size: u64) -> io::Result<()> {
-        real::allocate(&self.file, size)
+        self.system.allocate(&self.file, size)
     }
 
     fn drop_cache(&self) {
-        real::drop_cache(&self.file);
+        self.system.drop_cache(&self.file);
     }
 }

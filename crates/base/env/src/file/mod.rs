@@ -4,14 +4,10 @@
 //! [`Files::sync_directory`] on its directory. File contents are durable only after [`File::sync_data`].
 
 mod counted;
-mod detach;
 mod direct;
-mod drives;
 mod gather;
-pub(crate) mod huge_pages;
 mod overlay;
 mod real;
-mod rotational;
 mod sim;
 mod system_files;
 mod watch;
@@ -296,7 +292,7 @@ pub trait File: Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// As `fallocate(2)`; `Unsupported` if the file system cannot preallocate (ramfs, 9p, NFS before 4.2).
+    /// As `fallocate(2)`; `Unsupported` if the file system cannot preallocate (ramfs, 9p, NFS before 4.2, macOS).
     fn allocate(&self, size: u64) -> io::Result<()>;
 
     /// Works like [`File::allocate`], but appends zeros if the file system cannot preallocate. The fallback costs as

@@ -1,40 +1,37 @@
 //! The machine's file system.
 
 use std::fs::{self, OpenOptions};
-use std::io::{self, IoSlice, IoSliceMut};
+use std::io::{self, IoSlice};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{Advice, AtFlags, FallocateFlags, FlockOperation, StatxFlags};
-use rustix::io::ReadWriteFlags;
+use rustix::fs::FlockOperation;
 
-use super::detach::detach;
 use super::direct::DirectFile;
 use super::system_files::is_system_file;
-use super::{DirectoryId, DirectoryStamp, File, FileLock, Files, OpenMode, Space, drives, rotational};
+use super::{DirectoryId, DirectoryStamp, File, FileLock, Files, OpenMode, Space};
 use crate::buffer::Buffers;
+use crate::system::{self, Portable, System};
 
-/// The most buffers one `pwritev(2)` takes (Linux `IOV_MAX`).
+/// The most buffers one `pwritev(2)` takes (`IOV_MAX` on Linux and macOS).
 pub(super) const VECTORED_BUFFERS_MAX: usize = 1024;
 
 /// The size assumed for a file system that reports none, in bytes.
 const UNKNOWN_SIZE: u64 = 1 << 40;
 
-/// The `statfs(2)` magic number of btrfs.
-const BTRFS: rustix::fs::FsWord = 0x9123_683E;
-
 /// Permissions of files we create: other users of the machine can read neither objects nor credentials.
 const OWNER_ONLY: u32 = 0o600;
 
 /// The machine's file system.
-#[derive(Default)]
 pub struct RealFiles {
     buffers: Buffers,
+    system: &'static dyn System,
 }
 
 struct RealFile {
     file: fs::File,
+    system: &'static dyn System,
 }
 
 struct RealFileLock {
@@ -46,51 +43,23 @@ impl FileLock for RealFileLock {}
 impl RealFiles {
     /// Creates a handle to the real file system that uses `buffers` for direct I/O.
     pub fn new(buffers: Buffers) -> Self {
-        Self { buffers }
+        Self { buffers, system: system::current() }
+    }
+
+    /// Creates a handle that makes no Linux-only calls, so that tests on Linux cover the code of other systems.
+    pub fn portable() -> Self {
+        Self { buffers: Buffers::default(), system: &Portable }
+    }
+
+    fn buffered(&self, file: fs::File) -> Arc<dyn File> {
+        Arc::new(RealFile { file, system: self.system })
     }
 }
 
-/// Returns the device of the whole file system if `path` is on btrfs. Each subvolume has its own device number, but all
-/// of them fail together. The mount table has the number of the whole file system.
-fn file_system(path: &Path) -> Option<u64> {
-    if rustix::fs::statfs(path).ok()?.f_type != BTRFS {
-        return None;
+impl Default for RealFiles {
+    fn default() -> Self {
+        Self::new(Buffers::default())
     }
-    let (mounts, id) = mount_of(path)?;
-    mounted_device(&mounts, id)
-}
-
-/// Returns the number of the block device from which the file system that holds `path` was mounted.
-/// Containers and the packaged service have no device files, but they have sysfs.
-#[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
-fn source_device(path: &Path) -> Option<u64> {
-    let (mounts, id) = mount_of(path)?;
-    let source = mounted_source(&mounts, id)?;
-    fs::metadata(source).ok().map(|file| file.rdev()).or_else(|| drives::number_of(Path::new("/sys"), source))
-}
-
-/// Returns the mount table, and the ID of the mount that holds `path`.
-#[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
-fn mount_of(path: &Path) -> Option<(String, u64)> {
-    let found = rustix::fs::statx(rustix::fs::CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok()?;
-    Some((fs::read_to_string("/proc/self/mountinfo").ok()?, found.stx_mnt_id))
-}
-
-/// Returns the fields of mount `id` in `mounts`, which has the format of `proc_pid_mountinfo(5)`.
-fn mount_fields(mounts: &str, id: u64) -> Option<Vec<&str>> {
-    mounts.lines().map(|line| line.split(' ').collect::<Vec<_>>()).find(|fields| fields[0].parse() == Ok(id))
-}
-
-/// Returns the device file from which mount `id` in `mounts` was mounted. It is the second field after the separator.
-fn mounted_source(mounts: &str, id: u64) -> Option<&str> {
-    let source = mount_fields(mounts, id)?.into_iter().skip_while(|field| *field != "-").nth(2)?;
-    source.starts_with("/dev/").then_some(source)
-}
-
-/// Returns the device of mount `id` in `mounts`.
-fn mounted_device(mounts: &str, id: u64) -> Option<u64> {
-    let (major, minor) = mount_fields(mounts, id)?.get(2).copied()?.split_once(':')?;
-    Some(rustix::fs::makedev(major.parse().ok()?, minor.parse().ok()?))
 }
 
 #[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
@@ -114,11 +83,11 @@ impl Files for RealFiles {
         let direct = match mode {
             // A second open enables direct I/O. A single open could create the file, then fail and leave it behind.
             OpenMode::ReadDirect | OpenMode::CreateNewDirect => {
-                DirectFile::open(options.create_new(false), path, &self.buffers)?
+                DirectFile::open(self.system, options.create_new(false), path, &self.buffers)?
             }
             _ => None,
         };
-        Ok(direct.map_or_else(|| -> Arc<dyn File> { Arc::new(RealFile { file }) }, |direct| Arc::new(direct)))
+        Ok(direct.map_or_else(|| self.buffered(file), |direct| Arc::new(direct)))
     }
 
     fn create_directories(&self, path: &Path) -> io::Result<()> {
@@ -126,7 +95,7 @@ impl Files for RealFiles {
     }
 
     fn sync_directory(&self, path: &Path) -> io::Result<()> {
-        match fs::File::open(path)?.sync_all() {
+        match self.system.sync_all(&fs::File::open(path)?) {
             // Linux returns `EINVAL` for file systems without directory sync. That is not an error, because they
             // persist entries by other means.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
@@ -151,11 +120,11 @@ impl Files for RealFiles {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        self.system.remove(path)
     }
 
     fn detach(&self, path: &Path) -> io::Result<Option<Arc<dyn File>>> {
-        Ok(detach(path)?.map(|file| -> Arc<dyn File> { Arc::new(RealFile { file }) }))
+        Ok(self.system.detach(path)?.map(|file| self.buffered(file)))
     }
 
     fn remove_directory(&self, path: &Path) -> io::Result<()> {
@@ -180,34 +149,25 @@ impl Files for RealFiles {
         let own = fs::metadata(path)?;
         let parent = fs::metadata(path.join(".."))?;
         let is_mount_point = own.dev() != parent.dev() || own.ino() == parent.ino();
-        Ok(DirectoryId { device: file_system(path).unwrap_or(own.dev()), is_mount_point })
+        Ok(DirectoryId { device: self.system.file_system(path).unwrap_or(own.dev()), is_mount_point })
     }
 
     fn directory_stamp(&self, path: &Path) -> Option<DirectoryStamp> {
-        let found = rustix::fs::statx(rustix::fs::CWD, path, AtFlags::empty(), StatxFlags::BTIME).ok();
-        let time = found.filter(|found| found.stx_mask & StatxFlags::BTIME.bits() != 0).map(|found| found.stx_btime);
-        let created = time.map(|time| i128::from(time.tv_sec) * 1_000_000_000 + i128::from(time.tv_nsec));
+        let created = self.system.creation_time(path);
         // Some tools that create file systems leave the time at zero.
         Some(DirectoryStamp { inode: fs::metadata(path).ok()?.ino(), created: created.filter(|nanos| *nanos != 0) })
     }
 
     fn is_rotational(&self, path: &Path) -> Option<bool> {
-        let device = fs::metadata(path).ok()?.dev();
-        // A file system that can span devices, such as btrfs, has a device number that belongs to no block device.
-        rotational::of_device(device).or_else(|| rotational::of_device(source_device(path)?))
+        self.system.is_rotational(path)
     }
 
     fn drives(&self, path: &Path) -> Vec<String> {
-        if let Some(pool) = mount_of(path).and_then(|(mounts, id)| drives::zfs_pool(&mount_fields(&mounts, id)?)) {
-            return vec![pool];
-        }
-        let own = fs::metadata(path).ok().and_then(|metadata| drives::of_device(metadata.dev()));
-        own.or_else(|| drives::of_device(source_device(path)?)).unwrap_or_default()
+        self.system.drives(path)
     }
 
     fn mount_depth(&self, path: &Path) -> usize {
-        let root = mount_of(path).and_then(|(mounts, id)| Some((*mount_fields(&mounts, id)?.get(3)?).to_owned()));
-        root.map_or(0, |root| root.split_terminator('/').filter(|name| !name.is_empty()).count())
+        self.system.mount_depth(path)
     }
 
     fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
@@ -231,9 +191,7 @@ impl File for RealFile {
     }
 
     fn read_cached_at(&self, buffer: &mut [u8], offset: u64) -> bool {
-        // A partly cached range gives a short read. File systems without `RWF_NOWAIT` give an error.
-        let size = buffer.len();
-        rustix::io::preadv2(&self.file, &mut [IoSliceMut::new(buffer)], offset, ReadWriteFlags::NOWAIT) == Ok(size)
+        self.system.read_cached_at(&self.file, buffer, offset)
     }
 
     fn write_all_at(&self, buffers: &[&[u8]], mut offset: u64) -> io::Result<()> {
@@ -257,7 +215,7 @@ impl File for RealFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data()
+        self.system.sync_data(&self.file)
     }
 
     fn size(&self) -> io::Result<u64> {
@@ -269,43 +227,10 @@ impl File for RealFile {
     }
 
     fn allocate(&self, size: u64) -> io::Result<()> {
-        allocate(&self.file, size)
+        self.system.allocate(&self.file, size)
     }
 
     fn drop_cache(&self) {
-        drop_cache(&self.file);
-    }
-}
-
-/// Reserves disk blocks for the first `size` bytes of `file`.
-pub(super) fn allocate(file: &fs::File, size: u64) -> io::Result<()> {
-    Ok(rustix::fs::fallocate(file, FallocateFlags::empty(), 0, size)?)
-}
-
-/// Advises the kernel to evict the cached pages of `file`.
-pub(super) fn drop_cache(file: &fs::File) {
-    // A failure to evict cached pages is ignored: the data is already durable, so it costs only memory.
-    let _ = rustix::fs::fadvise(file, 0, None, Advice::DontNeed);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn subvolumes_have_the_device_of_their_file_system() {
-        let mounts = "29 1 0:26 /root / rw shared:1 - btrfs /dev/sda2 rw,subvol=/root\n\
-                      41 29 0:26 /home /home rw shared:20 - btrfs /dev/sda2 rw,subvol=/home\n\
-                      52 29 8:17 / /mnt/disk rw shared:9 - xfs /dev/sdb1 rw\n";
-        assert_eq!(mounted_device(mounts, 29), mounted_device(mounts, 41));
-        assert_eq!(mounted_device(mounts, 52), Some(rustix::fs::makedev(8, 17)));
-        assert_eq!(mounted_device(mounts, 5), None);
-    }
-
-    #[test]
-    fn only_device_files_count_as_the_source_of_a_mount() {
-        let mounts = "29 1 0:26 /root / rw shared:1 master:2 - btrfs /dev/sda2 rw\n\
-                      30 29 0:27 / /mnt rw - nfs4 server:/export rw\n";
-        assert_eq!([29, 30, 31].map(|id| mounted_source(mounts, id)), [Some("/dev/sda2"), None, None]);
+        self.system.drop_cache(&self.file);
     }
 }

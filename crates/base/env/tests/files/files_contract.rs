@@ -7,10 +7,12 @@ use env::{Files, OpenMode, RealFiles, SimFiles};
 
 const MIB: u64 = 1024 * 1024;
 
-/// Runs the test `contract` on the real and the simulated file system, each in an empty directory.
+/// Runs the test `contract` on the native, the portable and the simulated file system, each in an empty directory.
 fn check(contract: fn(&dyn Files, &Path)) {
-    let directory = tempfile::tempdir().unwrap();
-    contract(&RealFiles::default(), &directory.path().canonicalize().unwrap());
+    for files in [RealFiles::default(), RealFiles::portable()] {
+        let directory = tempfile::tempdir().unwrap();
+        contract(&files, &directory.path().canonicalize().unwrap());
+    }
 
     let files = SimFiles::new(1);
     files.create_directories(Path::new("/sim")).unwrap();
@@ -52,6 +54,7 @@ fn reads_return_what_was_written_and_fail_past_the_end() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 #[expect(clippy::disallowed_methods, reason = "asks the kernel directly whether it supports the flag")]
 fn a_read_from_the_kernels_cache_is_whole_or_refused() {
     let directory = tempfile::tempdir().unwrap();
@@ -72,7 +75,7 @@ fn direct_transfers_and_others_see_the_same_bytes() {
         let path = root.join("file");
         let written = files.open(&path, OpenMode::CreateNewDirect).unwrap();
         assert_eq!(kind(files.open(&path, OpenMode::CreateNewDirect)), ErrorKind::AlreadyExists);
-        written.allocate(3 * MIB).unwrap();
+        written.allocate_anyhow(3 * MIB).unwrap();
         let bytes: Vec<u8> = (0..251).cycle().take(2 * 1024 * 1024).collect();
         let cached = files.open(&path, OpenMode::Read).unwrap();
         assert_eq!(cached.read_at(4096, 10).unwrap(), [0; 10][..]);
@@ -128,9 +131,9 @@ fn sizes_change_by_cutting_extending_and_allocating() {
         let mut buffer = [7; 5];
         file.read_exact_at(&mut buffer, 0).unwrap();
         assert_eq!(&buffer, b"abc\0\0");
-        file.allocate(4096).unwrap();
+        file.allocate_anyhow(4096).unwrap();
         assert_eq!(file.size().unwrap(), 4096);
-        file.allocate(10).unwrap();
+        file.allocate_anyhow(10).unwrap();
         assert_eq!(file.size().unwrap(), 4096, "allocation never shrinks");
         file.read_exact_at(&mut buffer, 0).unwrap();
         assert_eq!(&buffer, b"abc\0\0");

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use disk::Tuning;
-use env::{Env, Files, OpenMode};
+use env::{Env, Files};
 use meta::level;
 use placement::DiskId;
 
@@ -24,8 +24,6 @@ const ANY: &str = "any";
 const KIND_SIZE_MAX: usize = 32;
 /// The prefixes of the SCSI vendors that hard disks report. Linux reports `ATA` for every SATA drive.
 const DRIVE_VENDORS: [&str; 6] = ["ATA", "HGST", "HITACHI", "SEAGATE", "TOSHIBA", "WD"];
-/// The size of a SCSI vendor, which is padded with spaces.
-const VENDOR_SIZE: usize = 8;
 
 /// Checks that `kind` has 1 to 32 lowercase letters, digits, hyphens or underscores, and is not `any`.
 ///
@@ -80,11 +78,8 @@ fn hdd_tuning(files: &dyn Files, drives: &[String]) -> Tuning {
 }
 
 fn has_drive_vendor(files: &dyn Files, drive: &str) -> bool {
-    let path = Path::new("/sys/block").join(drive).join("device/vendor");
-    let mut vendor = [0_u8; VENDOR_SIZE];
-    let read = files.open(&path, OpenMode::Read).and_then(|file| file.read_exact_at(&mut vendor, 0));
-    vendor.make_ascii_uppercase();
-    read.is_ok() && DRIVE_VENDORS.iter().any(|name| vendor.starts_with(name.as_bytes()))
+    let vendor = env::drive_vendor(files, drive).to_ascii_uppercase();
+    DRIVE_VENDORS.iter().any(|name| vendor.starts_with(name))
 }
 
 /// Adds the device of each open disk that is not in `devices`, and forgets the disks that are no longer open.
@@ -143,12 +138,13 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn only_one_physical_rotating_drive_is_tuned_as_a_hard_disk() {
         let files = env::SimFiles::new(1);
         for (drive, vendor) in [("sda", "ATA"), ("sdb", "Seagate"), ("sdc", "Msft"), ("sdd", "DELL")] {
             let directory = Path::new("/sys/block").join(drive).join("device");
             files.create_directories(&directory).unwrap();
-            let file = files.open(&directory.join("vendor"), OpenMode::CreateNew).unwrap();
+            let file = files.open(&directory.join("vendor"), env::OpenMode::CreateNew).unwrap();
             file.write_all_at(&[format!("{vendor:8}\n").as_bytes()], 0).unwrap();
         }
         let detect = |drives: &str| {

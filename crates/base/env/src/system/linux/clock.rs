@@ -11,7 +11,7 @@ const ERROR_MICROS_MAX: i64 = 16_000_000;
 /// the system call.
 #[expect(unsafe_code, reason = "neither `rustix` nor `nix` has `adjtimex`, the only source of the clock's error bound")]
 #[allow(clippy::useless_conversion, reason = "the types differ on 32-bit targets")]
-pub(crate) fn synchronised() -> Option<UnixMillis> {
+pub(super) fn synchronised() -> Option<UnixMillis> {
     // SAFETY: `timex` consists of integers, for which zeros are valid.
     let mut clock: libc::timex = unsafe { std::mem::zeroed() };
     // SAFETY: the pointer is to a `timex` of our own, and with `modes` 0 the call only fills it.
@@ -25,7 +25,7 @@ pub(crate) fn synchronised() -> Option<UnixMillis> {
 
 /// Returns the random id that the kernel generates at each boot.
 #[expect(clippy::disallowed_methods, reason = "reads a kernel file, not a data disk")]
-pub(crate) fn boot_id() -> Option<u128> {
+pub(super) fn boot_id() -> Option<u128> {
     let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
     u128::from_str_radix(&text.trim().replace('-', ""), 16).ok()
 }

@@ -12,13 +12,13 @@ const MOUNTS: [(&str, &str); 3] = [
 
 /// Returns the cgroup memory limit of this process in bytes, or `None` if there is none. It is the lowest limit of the
 /// process's own group (its container or service) and all enclosing groups.
-pub fn memory_allowed() -> Option<u64> {
+pub(super) fn memory_allowed() -> Option<u64> {
     allowed(Path::new("/"))
 }
 
 /// Returns the machine's installed memory in bytes, or `None` if the system does not report it.
 #[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
-pub fn memory_installed() -> Option<u64> {
+pub(super) fn memory_installed() -> Option<u64> {
     installed(&fs::read_to_string("/proc/meminfo").ok()?)
 }
 

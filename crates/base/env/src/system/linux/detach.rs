@@ -11,7 +11,7 @@ use std::path::Path;
 /// From `asm-generic/fcntl.h`. The `libc` crate lacks it for glibc.
 const F_SETSIG: libc::c_int = 10;
 
-/// Implements [`super::Files::detach`].
+/// Implements [`crate::Files::detach`].
 #[expect(clippy::disallowed_methods, reason = "this module implements file system access")]
 pub(super) fn detach(path: &Path) -> io::Result<Option<fs::File>> {
     let file = OpenOptions::new().write(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path);

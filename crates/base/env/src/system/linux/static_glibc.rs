@@ -12,7 +12,7 @@ unsafe extern "C" {
 }
 
 /// Restricts host lookups to `/etc/hosts` and DNS, and user lookups to `/etc/passwd`. Call it at the start of `main`.
-pub(crate) fn use_builtin_resolvers() {
+pub fn use_builtin_resolvers() {
     // SAFETY: the declaration is that of <nss.h>, both strings end with NUL, and no lookup is under way.
     unsafe { __nss_configure_lookup(c"hosts".as_ptr(), c"files dns".as_ptr()) };
     // SAFETY: as above.
