@@ -1,4 +1,4 @@
-//! The parts of MinIO's admin protocol that the server and the client share.
+//! The formats of MinIO that the server and the client share: parts of its admin protocol, and [`s2`] compression.
 //!
 //! Requests and responses that carry secrets are encrypted with the caller's secret key as the password. [`encrypt`]
 //! and [`decrypt`] each derive one key, which blocks the thread and takes 64 MiB of memory.
@@ -8,7 +8,8 @@
 mod equivalent;
 mod error;
 mod payload;
+pub mod s2;
 
 pub use equivalent::equivalent;
 pub use error::{Error, Result};
-pub use payload::{decrypt, encrypt};
+pub use payload::{decrypt, decrypt_chunks, encrypt};

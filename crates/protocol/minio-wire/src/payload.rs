@@ -50,6 +50,17 @@ pub fn decrypt(password: &str, payload: &[u8]) -> Result<Zeroizing<Vec<u8>>> {
     Cipher::derive(password, header)?.open(chunks)
 }
 
+/// Decrypts the chunks of a payload whose key is known. MinIO stores its configuration in such chunks.
+///
+/// # Errors
+///
+/// [`Error::Authentication`].
+pub fn decrypt_chunks(key: LessSafeKey, nonce_prefix: [u8; 8], chunks: &[u8]) -> Result<Zeroizing<Vec<u8>>> {
+    let mut nonce = [0; 12];
+    nonce[..8].copy_from_slice(&nonce_prefix);
+    Cipher { key, nonce }.open(chunks)
+}
+
 /// The key and the nonce prefix of one payload.
 struct Cipher {
     key: LessSafeKey,

@@ -4,9 +4,10 @@ use std::io::{self, Read};
 
 use bzip2::bufread::BzDecoder;
 use flate2::bufread::GzDecoder;
+use minio_wire::s2;
 use ruzstd::decoding::{FrameDecoder, StreamingDecoder};
 
-use super::{invalid, s2, unsupported};
+use super::{invalid, unsupported};
 use crate::error::{Error, ErrorCode, Result};
 
 /// The largest window of zstd that is accepted, in bytes, as in MinIO.

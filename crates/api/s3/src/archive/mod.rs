@@ -3,7 +3,6 @@
 mod compression;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
-mod s2;
 #[cfg(test)]
 mod tests;
 

@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use minio_wire::s2;
 use proptest::prelude::*;
 
 use super::*;

@@ -1,16 +1,15 @@
-//! Decodes S2 streams, in which minio-go compresses archives. S2 extends Snappy by larger blocks and repeated offsets.
+//! Decodes S2 streams, in which minio-go compresses archives and MinIO compresses objects. S2 extends Snappy by larger
+//! blocks and repeated offsets.
 //!
 //! The formats are specified in Snappy's `framing_format.txt` and `format_description.txt`, and under "Format
 //! Extensions" in the README of `github.com/klauspost/compress/s2`.
-
-use store::{ChecksumAlgorithm, checksum_of};
 
 /// The maximum decoded size of a block, in bytes.
 const BLOCK_SIZE_MAX: usize = 4 << 20;
 
 /// Appends the decoded `stream` to `output`. Stops after the block with which `output` exceeds `size_max`. Returns
-/// `None` if the stream is corrupt.
-pub(super) fn append(mut stream: &[u8], output: &mut Vec<u8>, size_max: usize) -> Option<()> {
+/// `None` if the stream is corrupt. A stream can be passed in pieces that consist of whole chunks.
+pub fn append(mut stream: &[u8], output: &mut Vec<u8>, size_max: usize) -> Option<()> {
     while !stream.is_empty() && output.len() <= size_max {
         let (kind, size) = (number(&mut stream, 1)?, number(&mut stream, 3)?);
         let mut chunk = stream.split_off(..size)?;
@@ -33,10 +32,14 @@ pub(super) fn append(mut stream: &[u8], output: &mut Vec<u8>, size_max: usize) -
     Some(())
 }
 
-pub(super) fn masked_checksum(bytes: &[u8]) -> u32 {
-    let checksum = checksum_of(ChecksumAlgorithm::Crc32c, bytes);
-    let value = checksum.value().iter().fold(0, |value: u32, byte| value << 8 | u32::from(*byte));
-    value.rotate_right(15).wrapping_add(0xa282_ead8)
+/// Returns the size of the first chunk of `stream` with its header, or `None` if the header is incomplete.
+pub fn chunk_size(stream: &[u8]) -> Option<usize> {
+    Some(4 + number(&mut stream.get(1..)?, 3)?)
+}
+
+/// Returns the checksum that a chunk stores for its decoded `bytes`.
+pub fn masked_checksum(bytes: &[u8]) -> u32 {
+    crc_fast::crc32_iscsi(bytes).rotate_right(15).wrapping_add(0xa282_ead8)
 }
 
 fn append_block(mut block: &[u8], output: &mut Vec<u8>) -> Option<()> {
