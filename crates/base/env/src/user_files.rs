@@ -4,7 +4,7 @@
 //! from the umask, significant modification times, and names of arbitrary bytes. All calls block.
 
 use std::ffi::OsString;
-use std::fs::{self, File, Metadata, OpenOptions, Permissions};
+use std::fs::{self, File, FileType, Metadata, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::Path;
@@ -19,7 +19,7 @@ pub enum FileKind {
     File,
     /// A directory.
     Directory,
-    /// A device, a socket or a pipe.
+    /// A device, a socket, a pipe, or a symbolic link that was not followed.
     Other,
 }
 
@@ -66,6 +66,35 @@ impl UserFiles {
             Ok((entry.file_name(), found.map(|found| stat(&found))))
         };
         fs::read_dir(path)?.map(entry).collect()
+    }
+
+    /// Streams the names and types of the entries of directory `path`, in no particular order. A symbolic link among
+    /// them is [`FileKind::Other`].
+    ///
+    /// # Errors
+    ///
+    /// As `readdir(3)`.
+    pub fn list(self, path: &Path) -> io::Result<impl Iterator<Item = io::Result<(OsString, FileKind)>> + use<>> {
+        Ok(fs::read_dir(path)?.map(|entry| entry.and_then(|entry| Ok((entry.file_name(), kind(entry.file_type()?))))))
+    }
+
+    /// Returns the metadata of `path` itself. A symbolic link is [`FileKind::Other`].
+    ///
+    /// # Errors
+    ///
+    /// As `lstat(2)`.
+    pub fn stat_entry(self, path: &Path) -> io::Result<FileStat> {
+        Ok(stat(&fs::symlink_metadata(path)?))
+    }
+
+    /// Returns the modification time of `path` itself, in nanoseconds since 1970.
+    ///
+    /// # Errors
+    ///
+    /// As `lstat(2)`.
+    pub fn modified_nanos(self, path: &Path) -> io::Result<i128> {
+        let found = fs::symlink_metadata(path)?;
+        Ok(i128::from(found.mtime()) * 1_000_000_000 + i128::from(found.mtime_nsec()))
     }
 
     /// Opens a file to read it.
@@ -133,12 +162,16 @@ impl TryFrom<&File> for FileStat {
     }
 }
 
-fn stat(found: &Metadata) -> FileStat {
-    let kind = match found.file_type() {
+fn kind(found: FileType) -> FileKind {
+    match found {
         kind if kind.is_file() => FileKind::File,
         kind if kind.is_dir() => FileKind::Directory,
         _ => FileKind::Other,
-    };
+    }
+}
+
+fn stat(found: &Metadata) -> FileStat {
+    let kind = kind(found.file_type());
     // Times before 1970 are clamped to 1970.
     let modified = found.modified().ok().and_then(|modified| modified.duration_since(UNIX_EPOCH).ok());
     let modified = modified.map_or(0, |modified| u64::try_from(modified.as_millis()).unwrap_or(u64::MAX));
@@ -165,5 +198,9 @@ mod tests {
         assert_eq!(found[3].map(|found| found.size), Some(4), "of the file behind the link");
         assert_eq!(UserFiles.stat(&folder.join("inner")).unwrap().kind, FileKind::Directory);
         assert!(UserFiles.create_new(&folder.join("file")).is_err());
+
+        let links = UserFiles.list(folder).unwrap().flatten().filter(|(_, kind)| *kind == FileKind::Other);
+        assert_eq!(links.count(), 2);
+        assert_eq!(UserFiles.stat_entry(&folder.join("link")).unwrap().kind, FileKind::Other);
     }
 }
