@@ -85,6 +85,8 @@ impl Entry {
 pub struct ClusterConfig {
     /// The storage directories of this node.
     pub disks: Vec<PathBuf>,
+    /// The subdirectory that becomes the disk when an operator adds a directory. `None` uses the directory itself.
+    pub subdirectory: Option<&'static str>,
     /// The purpose for which the node is started.
     pub purpose: Purpose,
     /// The multi-node settings. `None` for a standalone node.
@@ -141,6 +143,7 @@ impl ClusterConfig {
     pub fn new(disks: Vec<PathBuf>) -> Self {
         Self {
             disks,
+            subdirectory: None,
             purpose: Purpose::Serve,
             node: None,
             profile: None,
@@ -172,7 +175,7 @@ impl ClusterConfig {
     /// # Errors
     ///
     /// [`Error::TooFewDisks`] if the requested parity leaves no disk for a data shard.
-    pub(crate) fn first_profile(&self, disks: usize, nodes: usize) -> Result<Profile> {
+    pub fn first_profile(&self, disks: usize, nodes: usize) -> Result<Profile> {
         let disk_counts = vec![disks / nodes; nodes];
         match (self.profile, self.parity) {
             (Some(profile), _) => Ok(profile),

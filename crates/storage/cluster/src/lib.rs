@@ -74,6 +74,7 @@ pub use copy::{CopyCheck, Provenance};
 pub use disks::cluster_disk::ClusterDisk;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
 pub use disks::history::{DiskErrors, DiskEvent, DiskHistory};
+pub use disks::location::holds_disk;
 pub use disks::metadata_disks::{LocalMetadata, MetadataDisks};
 pub use disks::mirrors::MetadataMirrors;
 pub use disks::recorder::DiskRecorder;

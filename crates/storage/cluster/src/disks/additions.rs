@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::cluster::Cluster;
+use crate::disks::location::locate;
 use crate::disks::monitor::{Monitor, with_timeout};
 use crate::disks::opening::close_disks;
 use crate::disks::relief::{Relief, is_outgrown};
@@ -169,7 +170,11 @@ impl Monitor {
 
     async fn inspect(&mut self, path: &Path) -> Result<Site> {
         let (env, named, start) = (self.env.clone(), path.to_path_buf(), self.witnesses.start());
-        let looked = self.env.blocking(move || look(&env, &resolve(&env, &named), start));
+        let subdirectory = self.config.subdirectory;
+        let looked = self.env.blocking(move || {
+            let directory = locate(env.files.as_ref(), named, subdirectory);
+            look(&env, &resolve(&env, &directory), start)
+        });
         let silent = || disk::Error::Failed { path: path.into(), reason: "the disk is not responding".to_owned() };
         with_timeout(&self.env, looked).await.ok_or_else(silent)?
     }

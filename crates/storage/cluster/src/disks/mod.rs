@@ -12,6 +12,7 @@ mod flags;
 pub(crate) mod handle;
 pub(crate) mod history;
 pub(crate) mod kind;
+pub(crate) mod location;
 pub(crate) mod marker;
 pub(crate) mod metadata_disks;
 pub(crate) mod metadata_scrub;
