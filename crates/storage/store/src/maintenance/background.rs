@@ -38,6 +38,13 @@ pub struct Background {
 impl Background {
     /// Starts all maintenance jobs, in the registry of the store's node.
     pub fn start(maintenance: &Maintenance, queues: Queues) -> Self {
+        let background = Self::start_without_rules(maintenance, queues);
+        background.start_rules(maintenance);
+        background
+    }
+
+    /// Starts the jobs that change nothing that a client can see.
+    pub fn start_without_rules(maintenance: &Maintenance, queues: Queues) -> Self {
         // A job can be cancelled at any await point, so each step must be safe to repeat.
         let group = maintenance.shared.store.cluster().jobs().group();
         let Queues { faults, discarded } = queues;
@@ -48,14 +55,18 @@ impl Background {
         group.service("discard", |job| discard(maintenance.clone(), job, discarded));
         group.service("shrink-buffers", |_| shrink_buffers(maintenance.shared.store.env().clone()));
         start_collection(&group, maintenance);
-        let schedule = Schedule::every(maintenance.expirer().period()).starting_now().on_leader();
-        group.periodic("lifecycle", schedule, maintenance.expirer().clone(), |expirer, pass| {
-            Box::pin(expirer.run_pass(pass))
-        });
-        SnapshotScheduler { store: maintenance.shared.store.clone() }.start(&group);
         maintenance.rewriter().start(&group);
         maintenance.packer().start(&group);
         Self { group }
+    }
+
+    /// Starts the remaining jobs, which apply lifecycle rules and snapshot schedules. Call it only once.
+    pub fn start_rules(&self, maintenance: &Maintenance) {
+        let schedule = Schedule::every(maintenance.expirer().period()).starting_now().on_leader();
+        self.group.periodic("lifecycle", schedule, maintenance.expirer().clone(), |expirer, pass| {
+            Box::pin(expirer.run_pass(pass))
+        });
+        SnapshotScheduler { store: maintenance.shared.store.clone() }.start(&self.group);
     }
 
     /// Cancels the jobs and waits for them to end.
