@@ -83,6 +83,7 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         is_public,
         rotate_root,
         warnings: Arc::new(move || warnings.clone().find().boxed()),
+        notes: Arc::new(Vec::new),
         reports: Arc::new(reports),
         s3_address,
         named_directories: stack.named_directories.clone(),

@@ -54,7 +54,13 @@ impl Startup {
         let (temporary, main) = (server(first)?, server(second)?);
         let (router, shutdown, drained) =
             (watch::Sender::new(None), CancellationToken::new(), CancellationToken::new());
-        let held = s3::hold(env, admin::starting_routes(is_waiting.clone()), router.subscribe(), is_waiting.clone());
+        let held = s3::hold(
+            env,
+            admin::starting_routes(is_waiting.clone()),
+            router.subscribe(),
+            is_waiting.clone(),
+            watch::channel(None).1,
+        );
         let held = admin::refuse_while_waiting(held, is_waiting.clone());
         let (env, stop, guard) = (env.clone(), shutdown.clone(), drained.clone().drop_guard());
         tasks.service(name, |job| async move {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use iam::Network;
+use tokio::sync::watch;
 
 /// Settings of the S3 frontend.
 #[derive(Clone, Debug)]
@@ -41,12 +42,18 @@ pub struct Config {
     pub limits: Limits,
     /// The console to which browsers at the service root are pointed.
     pub console: Option<crate::ConsolePointer>,
+    /// Whether the only client is the server itself. Its requests are not logged, and its reads cause no events.
+    pub is_internal: bool,
+    /// The reason why writes are paused, while they are. Every client can see it. IAM and STS are not paused.
+    pub write_pause: watch::Receiver<Option<String>>,
 }
 
 impl Default for Config {
     fn default() -> Self {
         Self {
             console: None,
+            is_internal: false,
+            write_pause: watch::channel(None).1,
             public_url: None,
             region: "us-east-1".to_owned(),
             any_region: false,

@@ -201,6 +201,7 @@ impl Frontend {
         let known = target.as_ref().ok().cloned();
         let is_root = website.is_none() && matches!(target, Ok(Target::Service));
         let pointer = self.config.console.filter(|_| is_root).and_then(|console| console.page(&head));
+        let found = self.check_write_pause(&head, known.as_ref()).and(found);
         let reply = match (found, website) {
             #[cfg(feature = "tables")]
             (found, None) if iceberg::is_call(self, &head) => {
@@ -248,6 +249,15 @@ impl Frontend {
             operation::allow_cors(self, (&method, &sent), context.settings().as_deref(), headers);
         }
         log.attach(response)
+    }
+
+    /// Refuses a request that may write, while writes are paused.
+    fn check_write_pause(&self, head: &Parts, target: Option<&Target>) -> Result<()> {
+        if head.method.is_safe() || matches!(target, Some(Target::Service)) {
+            return Ok(());
+        }
+        let Some(reason) = self.config.write_pause.borrow().clone() else { return Ok(()) };
+        Err(Error::with_message(ErrorCode::ServiceUnavailable, format!("Please try again later: {reason}.")))
     }
 
     async fn dispatch_request(
@@ -366,6 +376,7 @@ impl Frontend {
         admit::shared(&mut request).await?;
         request.may_list = may_list;
         if let Some(access) = request.access.as_mut().filter(|access| access.bucket.has_consumers) {
+            access.bucket.has_consumers = !self.config.is_internal;
             access.bucket.cause = log.map(|log| Arc::new(log.cause(operation)));
         }
         let visibility = SnapshotVisibility::of(&request);

@@ -80,6 +80,8 @@ pub struct AdminState {
     pub is_public: buckets::PublicReader,
     /// Rotates the root secret.
     pub rotate_root: root::RootRotator,
+    /// Returns remarks for the health status that are not faults.
+    pub notes: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
     /// Returns warnings about failing replication, notification targets and backups.
     pub warnings: Arc<dyn Fn() -> BoxFuture<'static, Vec<String>> + Send + Sync>,
     /// The replication and the backups of all buckets.

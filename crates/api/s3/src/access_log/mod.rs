@@ -57,6 +57,7 @@ pub(crate) struct AccessLog {
     /// The requester, as it appears in server access logs.
     requester: Option<String>,
     operation: &'static str,
+    is_internal: bool,
     is_website: bool,
     is_catalog: bool,
     context: Arc<RequestContext>,
@@ -141,6 +142,7 @@ impl AccessLog {
             access_key: None,
             requester: None,
             operation: UNKNOWN_OPERATION,
+            is_internal: frontend.config.is_internal,
             is_website: false,
             is_catalog: false,
             context: if is_observed { Arc::new(RequestContext::observed()) } else { Arc::default() },
@@ -276,6 +278,9 @@ impl AccessLog {
             turn_around: self.turn_around,
         };
         self.metrics.end(&measured, self.started + elapsed);
+        if self.is_internal {
+            return;
+        }
         self.trace.add(|| self.summary());
         let user_agent = self.head.header("user-agent").and_then(|value| value.to_str().ok());
         tracing::info!(
