@@ -51,6 +51,9 @@ pub(crate) trait System: Sync {
     /// Implements [`crate::memory_installed`].
     fn memory_installed(&self) -> Option<u64>;
 
+    /// Implements [`crate::parent_command_line`].
+    fn parent_command_line(&self) -> Vec<String>;
+
     /// Opens an existing file for direct I/O. Returns `None` if that is not supported.
     fn open_direct(&self, _options: &mut OpenOptions, _path: &Path) -> io::Result<Option<File>> {
         Ok(None)
@@ -125,10 +128,5 @@ pub(crate) trait System: Sync {
     /// Implements [`ProcessUsage::read`].
     fn process_usage(&self) -> Option<ProcessUsage> {
         None
-    }
-
-    /// Implements [`crate::parent_command_line`].
-    fn parent_command_line(&self) -> Vec<String> {
-        Vec::new()
     }
 }
