@@ -11,6 +11,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
 import urllib.error
 import urllib.request
@@ -51,9 +52,11 @@ PORTS_OF_PROCESS = 50
 def own_ports():
     """Ports that no other process of tests uses, again and again, and the socket that keeps them from others."""
     for first in PORTS[::PORTS_OF_PROCESS]:
-        held = socket.socket(socket.AF_UNIX)
+        # Only Linux has abstract socket names.
+        is_linux = sys.platform == "linux"
+        held = socket.socket(socket.AF_UNIX) if is_linux else socket.socket(type=socket.SOCK_DGRAM)
         try:
-            held.bind(f"\0stonecrop-ports-{first}")
+            held.bind(f"\0stonecrop-ports-{first}" if is_linux else ("127.0.0.1", first))
         except OSError:
             held.close()
             continue
@@ -89,6 +92,8 @@ class Server:
         self.admin_port = free_port()
         self.flags = list(flags)
         self.environment = {"STONECROP_ACCESS_KEY": ACCESS_KEY, "STONECROP_SECRET_KEY": SECRET_KEY}
+        if system := os.environ.get("STONECROP_TEST_SYSTEM"):
+            self.environment["STONECROP_TEST_SYSTEM"] = system
         self.environment.update(environment or {})
         self.log_path = self.root / "server.log"
         self.output_path = self.root / "server.out"

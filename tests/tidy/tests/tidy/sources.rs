@@ -124,6 +124,18 @@ fn unsafe_stays_in_its_folders() {
     }
 }
 
+#[test]
+fn only_the_system_module_reads_the_kernel_files_of_linux() {
+    for (name, text) in sources() {
+        if is_product(&name) && !name.starts_with("crates/base/env/src/system/") {
+            let code = text.split("\nmod tests {").next().unwrap_or_default();
+            for word in ["\"/proc/", "\"/sys/", "os::linux"] {
+                assert!(!code.contains(word), "{name} uses {word}, which belongs in env/src/system");
+            }
+        }
+    }
+}
+
 /// Whether a file is part of the product, and not of its tests.
 fn is_product(name: &str) -> bool {
     name.starts_with("crates/") && name.contains("/src/") && !name.contains("test")

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use disk::{Disk, DiskConfig, Error, Maintenance, ScrubCursor};
-use env::Env;
+use env::{Env, RealFiles};
 use tokio::runtime::Runtime;
 
 use crate::support::{CLUSTER, IDENTITY, config, env, formatted, identity, payload, shard, spilling};
@@ -133,30 +133,39 @@ fn a_checkpoint_of_a_busy_disk_and_the_records_after_it_are_all_there_is() {
     }
 }
 
+/// Returns the real file system with the native calls, and with the portable ones.
+fn real_systems() -> [Env; 2] {
+    [Env::real(), Env { files: Arc::new(RealFiles::portable()), ..Env::real() }]
+}
+
 #[test]
 fn the_same_holds_on_the_machines_own_file_system() {
-    for config in busy_configs() {
-        let (directory, runtime) = (tempfile::tempdir().unwrap(), runtime());
-        let path = directory.path().join("disk");
-        Disk::format(&Env::real(), &path, IDENTITY).unwrap();
-        let (disk, held) = work(&runtime, &Env::real(), &path, &config, 40);
-        runtime.block_on(disk.close()).unwrap();
-        check(&runtime, &Env::real(), &path, &config, &held);
+    for env in real_systems() {
+        for config in busy_configs() {
+            let (directory, runtime) = (tempfile::tempdir().unwrap(), runtime());
+            let path = directory.path().join("disk");
+            Disk::format(&env, &path, IDENTITY).unwrap();
+            let (disk, held) = work(&runtime, &env, &path, &config, 40);
+            runtime.block_on(disk.close()).unwrap();
+            check(&runtime, &env, &path, &config, &held);
+        }
     }
 }
 
 #[test]
 fn a_real_directory_removed_under_the_disk_is_noticed() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("disk");
-    Disk::format(&Env::real(), &path, IDENTITY).unwrap();
-    let runtime = runtime();
-    let (disk, _) = Disk::open(&Env::real(), &path, &DiskConfig::new(CLUSTER)).unwrap();
-    runtime.block_on(async {
-        disk.append(shard(1, 1, 100_000)).await.unwrap();
-        directory.close().unwrap();
-        assert!(matches!(disk.read_all(&identity(1)).await, Err(Error::Failed { .. })));
-        assert!(matches!(disk.append(shard(2, 1, 10)).await, Err(Error::Failed { .. })));
-        assert!(matches!(disk.close().await, Err(Error::Failed { .. })));
-    });
+    for env in real_systems() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("disk");
+        Disk::format(&env, &path, IDENTITY).unwrap();
+        let runtime = runtime();
+        let (disk, _) = Disk::open(&env, &path, &DiskConfig::new(CLUSTER)).unwrap();
+        runtime.block_on(async {
+            disk.append(shard(1, 1, 100_000)).await.unwrap();
+            directory.close().unwrap();
+            assert!(matches!(disk.read_all(&identity(1)).await, Err(Error::Failed { .. })));
+            assert!(matches!(disk.append(shard(2, 1, 10)).await, Err(Error::Failed { .. })));
+            assert!(matches!(disk.close().await, Err(Error::Failed { .. })));
+        });
+    }
 }
