@@ -2,13 +2,30 @@
 #   docker build -t stonecrop .
 #   docker run -p 9000:9000 -v disk1:/data/1 -v disk2:/data/2 stonecrop /data/1 /data/2
 # Alternatively, mount one volume at /data and pass `server /data`, as with the MinIO image.
+# The tag `minio` runs as root, for volumes that root owns, such as MinIO's:
+#   docker build -t stonecrop:minio --build-arg USER_ID=0 .
 ARG BASE=debian:bookworm-slim
 
-# scripts/package uses a prebuilt binary and omits this stage.
-FROM rust:1.95-bookworm AS build
+# scripts/package uses a prebuilt binary and omits the two Rust stages.
+# The skeleton is the workspace with empty crates. It stays the same when only their code changes.
+FROM rust:1.95-bookworm AS skeleton
 WORKDIR /source
 COPY . .
+RUN find . ! -type d ! -name Cargo.toml ! -name Cargo.lock ! -name lib.rs ! -name main.rs \
+        ! -path './benches/*.rs' ! -path './tests/*.rs' -delete \
+    && find . -type d -empty -delete \
+    && find . -name '*.rs' -exec truncate --size=0 {} + \
+    && echo 'fn main() {}' > crates/server/src/main.rs
+
+FROM rust:1.95-bookworm AS build
+WORKDIR /source
+# jemalloc refuses pages that are larger than it was built for, and arm64 has up to 64 KiB.
+ARG AARCH64_UNKNOWN_LINUX_GNU_JEMALLOC_SYS_WITH_LG_PAGE=16
+COPY --from=skeleton /source .
 RUN cargo build --release --locked --package stonecrop
+COPY . .
+# Cargo compares modification times, and would otherwise keep the empty crates.
+RUN find crates -name '*.rs' -exec touch {} + && cargo build --release --locked --package stonecrop
 RUN scripts/third-party-notices > THIRD-PARTY-NOTICES
 
 FROM $BASE
@@ -28,7 +45,8 @@ COPY --from=build /source/target/release/stonecrop /usr/local/bin/stonecrop
 COPY LICENSE /usr/share/licenses/stonecrop/
 COPY --from=build /source/THIRD-PARTY-NOTICES /usr/share/licenses/stonecrop/
 # Kubernetes can verify `runAsNonRoot` only for a numeric user.
-USER 10001
+ARG USER_ID=10001
+USER $USER_ID
 # /dev/shm is writable even if the root file system is read-only.
 ENV HOME=/home/stonecrop STONECROP_ADDRESS=0.0.0.0:9000 STONECROP_ADMIN_ADDRESS=0.0.0.0:9001 STONECROP_URL_FILE=/dev/shm/stonecrop.url
 EXPOSE 9000 9001 9002

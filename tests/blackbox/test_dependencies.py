@@ -86,7 +86,7 @@ def test_the_archive_and_the_image_have_the_notices_of_all_linked_crates(tmp_pat
     # A program that ignores its arguments replaces the binary, which takes long to strip and compress.
     stand_in = shutil.which("true")
     # This replacement of podman keeps the build context, which is its last argument.
-    program(tmp_path / "bin/podman", f'for context; do :; done; cp -r "$context" "{tmp_path}/context"')
+    program(tmp_path / "bin/podman", f'for context; do :; done; cp -rT "$context" "{tmp_path}/context"; echo "$*" >> "{tmp_path}/builds"')
     environment = os.environ | {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}"}
     run(ROOT / "scripts/package", "--binary", stand_in, "--output", tmp_path, "archive", "image", env=environment)
     [archive] = tmp_path.glob("*.tar.gz")
@@ -97,6 +97,14 @@ def test_the_archive_and_the_image_have_the_notices_of_all_linked_crates(tmp_pat
     assert all((tmp_path / "context" / source).exists() for source, _ in copies)
     assert ("THIRD-PARTY-NOTICES", f"/usr/{os.path.dirname(NOTICES)}/") in copies
     assert (tmp_path / "context/THIRD-PARTY-NOTICES").read_text() == notices
+    assert re.findall(r"(?m)^FROM .*", (tmp_path / "context/Dockerfile").read_text()) == ["FROM $BASE"]
+    default, as_root = (tmp_path / "builds").read_text().splitlines()
+    assert re.sub(r"--tag \S+", "--build-arg USER_ID=0 --tag stonecrop:minio", default) == as_root
+
+    run("tar", "--extract", "--file", archive, cwd=tmp_path)
+    pages = tmp_path.glob("stonecrop-*/share/doc/**/*.md")
+    links = [page.parent / link for page in pages for link in re.findall(r"]\(([^)#:\s]+)[)#]", page.read_text())]
+    assert links and [link for link in links if not link.exists()] == [], "the packaged manual has broken links"
 
     components, *parts = re.split(r"(?m)^=+\nText \d+\n=+$", notices)
     entries = {entry.split("\n")[0]: entry for entry in components.split("\n\n")}
@@ -108,6 +116,18 @@ def test_the_archive_and_the_image_have_the_notices_of_all_linked_crates(tmp_pat
     for name, version in linked:
         texts = [parts[int(number) - 1] for number in re.findall(r"Text (\d+):", entries[f"{name} {version}"])]
         assert any(grant.search(text) or "Permission is granted to anyone" in text for text in texts), name
+
+
+def test_the_cached_layer_of_the_dockerfile_has_the_dependencies_of_the_binary(tmp_path):
+    for folder in ("crates", "benches", *(manifest.parent.relative_to(ROOT) for manifest in ROOT.glob("tests/*/Cargo.toml"))):
+        shutil.copytree(ROOT / folder, tmp_path / folder)
+    for name in ("Cargo.toml", "Cargo.lock"):
+        shutil.copy(ROOT / name, tmp_path)
+    tree = ["cargo", "tree", "--quiet", "--locked", "--package=stonecrop", "--edges=normal,build", "--format={p} {f}"]
+    whole = run(*tree, cwd=tmp_path)
+    run("sh", "-c", re.search(r"(?s)AS skeleton\n.*?RUN (.*?)\n\n", (ROOT / "Dockerfile").read_text())[1], cwd=tmp_path)
+    assert run(*tree, cwd=tmp_path) == whole
+    assert {path.read_text() for path in tmp_path.rglob("*.rs")} == {"", "fn main() {}\n"}
 
 
 def test_a_package_without_notices_fails_the_check(tmp_path):

@@ -1,11 +1,12 @@
 # A compose file as projects have it for MinIO. scripts/check-packages changes the names of the images, and nothing else.
+# The credentials are those of the volumes in tests/minio-volumes.
 services:
   minio:
     image: minio/minio:latest
     command: server /data --console-address ":9001"
     environment:
-      MINIO_ROOT_USER: minioadmin
-      MINIO_ROOT_PASSWORD: minioadmin
+      MINIO_ROOT_USER: root
+      MINIO_ROOT_PASSWORD: rootsecret
     volumes:
       - objects:/data
     healthcheck:
@@ -21,7 +22,7 @@ services:
         condition: service_healthy
     entrypoint: >
       /bin/sh -ec "
-      until /usr/bin/mc alias set store http://minio:9000 minioadmin minioadmin; do sleep 1; done;
+      until /usr/bin/mc alias set store http://minio:9000 root rootsecret; do sleep 1; done;
       /usr/bin/mc mb --ignore-existing store/assets store/private;
       /usr/bin/mc anonymous set download store/assets;
       [[ -x /usr/bin/docker-entrypoint.sh && -d /root/.minio ]];
