@@ -5,6 +5,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -26,4 +27,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      # The JavaScript SDK needs Node 20 or newer, and Debian 12 has Node 18.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
       - run: .ci/run

@@ -23,4 +23,8 @@ jobs:
           # The upgrade tests build earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
+      # The JavaScript SDK needs Node 20 or newer, and Debian 12 has Node 18.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
       - run: .ci/run nightly
