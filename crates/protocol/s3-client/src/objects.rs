@@ -154,7 +154,20 @@ impl Service {
         if let Some(etag) = etag {
             call = call.with_header("if-match", &format!("\"{etag}\""))?;
         }
-        let download = self.pool.download_adapting(&mut call).await?;
+        let download = match self.pool.download_adapting(&mut call).await {
+            // For an encrypted folder object, MinIO (2025-01-20) compares the condition with the sealed ETag. Listings
+            // and the response have the plain one, so the client evaluates the condition.
+            Err(error) if name.key.ends_with('/') && error.has_code(&["PreconditionFailed"]) => {
+                call.headers.remove("if-match");
+                let download = self.pool.download_adapting(&mut call).await?;
+                let found = download.headers.get("etag").and_then(|found| found.to_str().ok());
+                if found.map(|found| found.trim_matches('"')) != etag {
+                    return Err(error);
+                }
+                download
+            }
+            download => download?,
+        };
         let headers = download.headers.clone();
         Ok((Description::of(content_size(&self.pool, &call.path, &headers).await?, headers), download))
     }
