@@ -35,6 +35,29 @@ pub struct Details {
 }
 
 impl Details {
+    /// Returns the attributes that the version `found` has at the time `now`.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Details::headers`].
+    pub fn new(found: &Description, tags: BTreeMap<String, String>, now: UnixMillis) -> Result<Self> {
+        let header = |name: &str| found.headers.get(name).and_then(|value| value.to_str().ok());
+        let until = header("x-amz-object-lock-retain-until-date").and_then(timestamp::parse_rfc_3339);
+        let until = until.filter(|until| now < *until);
+        let mut attributes = found.attributes();
+        let redirect = "x-amz-website-redirect-location";
+        attributes.extend(header_map([(redirect, header(redirect).map(str::to_owned))])?);
+        let storage_class = header("x-amz-storage-class").filter(|class| STORAGE_CLASSES.contains(class));
+        Ok(Self {
+            attributes,
+            tags,
+            retention: header("x-amz-object-lock-mode").map(str::to_ascii_uppercase).zip(until),
+            is_held: header("x-amz-object-lock-legal-hold").is_some_and(|hold| hold.eq_ignore_ascii_case("ON")),
+            is_encrypted: header("x-amz-server-side-encryption").is_some(),
+            storage_class: storage_class.map(str::to_owned),
+        })
+    }
+
     /// Returns the headers that set these attributes in an upload.
     ///
     /// # Errors
@@ -84,25 +107,11 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn details(&self, name: ObjectName<'_>, found: &Description) -> Result<Details> {
-        let header = |name: &str| found.headers.get(name).and_then(|value| value.to_str().ok());
         let mut tags = BTreeMap::new();
-        if header("x-amz-tagging-count").is_some_and(|count| count != "0") {
+        if found.headers.get("x-amz-tagging-count").is_some_and(|count| count != "0") {
             tags = self.read_tags(name).await?;
         }
-        let until = header("x-amz-object-lock-retain-until-date").and_then(timestamp::parse_rfc_3339);
-        let until = until.filter(|until| self.pool.env().clock.now() < *until);
-        let mut attributes = found.attributes();
-        let redirect = "x-amz-website-redirect-location";
-        attributes.extend(header_map([(redirect, header(redirect).map(str::to_owned))])?);
-        let storage_class = header("x-amz-storage-class").filter(|class| STORAGE_CLASSES.contains(class));
-        Ok(Details {
-            attributes,
-            tags,
-            retention: header("x-amz-object-lock-mode").map(str::to_ascii_uppercase).zip(until),
-            is_held: header("x-amz-object-lock-legal-hold").is_some_and(|hold| hold.eq_ignore_ascii_case("ON")),
-            is_encrypted: header("x-amz-server-side-encryption").is_some(),
-            storage_class: storage_class.map(str::to_owned),
-        })
+        Details::new(found, tags, self.pool.env().clock.now())
     }
 
     /// Returns whether a legal hold or a retention period protects a version. Unlike [`Service::details`], this fails
