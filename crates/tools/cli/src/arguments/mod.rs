@@ -13,6 +13,7 @@ mod limits;
 mod login;
 mod mcp;
 mod probe;
+pub mod ranges;
 pub(crate) mod settings;
 mod shadow;
 mod shell;
