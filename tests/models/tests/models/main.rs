@@ -6,6 +6,7 @@
 //! [`table_merge`] covers their restores and merges. [`master_key`] and [`ca_rotation`] cover the rotations of the
 //! master key and of the certificate authority, with seeded random histories.
 //! [`speculation`] covers a write that is authorized on the state of a lagging node.
+//! [`minio_volume`] covers the conversion, rollback and freeing of a MinIO volume, with seeded random histories.
 //!
 //! Each step names the function that it models. Each model has mutations that disable one rule. The checker must find a
 //! violation for each, which shows that the model can detect errors.
@@ -15,6 +16,7 @@
 mod ca_rotation;
 mod commit;
 mod master_key;
+mod minio_volume;
 mod multipart;
 mod packs;
 mod slot_move;
