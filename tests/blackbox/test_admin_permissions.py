@@ -46,7 +46,8 @@ def test_each_route_requires_its_documented_permission(make_server):
         for action in actions:
             root.grant(user, allow(action))
             assert user.send(method, path).status in (200, 400, 404, 409), (method, path, action)
-    assert reserved == ["/admin/v2/ca-rotation", "/admin/v2/join-tokens", "/admin/v2/master-key", "/admin/v2/root-secret", "/admin/v1/token"]
+    assert reserved == ["/admin/v2/ca-rotation", "/admin/v2/join-tokens", "/admin/v2/master-key", "/admin/v2/minio-volume",
+                        "/admin/v2/minio-volume/free", "/admin/v2/root-secret", "/admin/v1/token"]
 
 
 def test_read_only_operators_change_nothing(root):

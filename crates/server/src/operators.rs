@@ -80,6 +80,7 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         history: Arc::new(admin::History::new(metrics)),
         certificates: certificates::reader(certificates),
         master_keys,
+        minio_volume: None,
         is_public,
         rotate_root,
         warnings: Arc::new(move || warnings.clone().find().boxed()),

@@ -27,6 +27,7 @@ mod start_command;
 mod v1;
 
 pub use api::master_key::{MasterKeyAdmin, MasterKeyError};
+pub use api::minio_volume::MinioVolumeAdmin;
 pub use api::root::RootRotator;
 pub use api::services::ServiceReports;
 pub use api::trace::{TraceQuery, TraceReader, TraceWait};

@@ -23,6 +23,7 @@ pub mod jobs;
 pub mod limits;
 pub mod master_key;
 pub mod metadata;
+pub mod minio_volume;
 pub mod notify;
 pub mod permissions;
 pub mod refusal;

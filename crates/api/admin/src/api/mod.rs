@@ -16,6 +16,7 @@ pub(crate) mod jobs;
 mod limits;
 pub(crate) mod master_key;
 mod metadata;
+pub(crate) mod minio_volume;
 pub(crate) mod nodes;
 mod permissions;
 pub(crate) mod root;
@@ -76,6 +77,8 @@ pub struct AdminState {
     pub certificates: Arc<dyn Fn() -> Vec<admin_wire::activity::Certificate> + Send + Sync>,
     /// Reports and rotates the master key.
     pub master_keys: Arc<dyn master_key::MasterKeyAdmin>,
+    /// Frees the MinIO volume on which this node was started, if there is one.
+    pub minio_volume: Option<Arc<dyn minio_volume::MinioVolumeAdmin>>,
     /// Returns whether a bucket is public.
     pub is_public: buckets::PublicReader,
     /// Rotates the root secret.
@@ -130,6 +133,8 @@ fn documented() -> OpenApiRouter<Guarded<AdminState>> {
         (routes!(metadata::list_doubts), AnyOf(&[Action::AdminServerInfo, Action::AdminConfigUpdate])),
         (routes!(metadata::confirm_metadata), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(metadata::claim_store), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(minio_volume::minio_volume_status), Root),
+        (routes!(minio_volume::free_minio_volume), Root),
         (routes!(nodes::remove_node), AnyOf(&[Action::AdminDecommission])),
         (routes!(nodes::drain_node), AnyOf(&[Action::AdminDecommission])),
         (routes!(nodes::undrain_node), AnyOf(&[Action::AdminDecommission])),

@@ -21,6 +21,7 @@ mod limits;
 mod lost;
 mod master_key;
 mod metadata;
+mod minio_volume;
 mod overview;
 mod parity;
 mod probe;
@@ -102,6 +103,9 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
         }
         if let AdminCommand::RotateMasterKey { file } = &arguments.command {
             return master_key::rotate(&session, arguments, file).await;
+        }
+        if let AdminCommand::FreeMinioVolume(wanted) = arguments.command {
+            return minio_volume::free(&session, arguments, wanted).await;
         }
         if let AdminCommand::RotateCa { keep_cluster_secret, timeout } = arguments.command {
             let wanted = admin_wire::authority::NewCaRotation { keep_cluster_secret };

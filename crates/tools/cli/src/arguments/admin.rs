@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use admin_wire::minio_volume::FreeVolume;
 use clap::{Args, Subcommand, ValueEnum};
 
 use super::{
@@ -53,6 +54,31 @@ pub(crate) struct ReclaimScope {
 impl From<ReclaimArguments> for AdminArguments {
     fn from(ReclaimArguments { connection, json, scope }: ReclaimArguments) -> Self {
         Self { connection, yes: false, json, command: AdminCommand::Reclaim(scope) }
+    }
+}
+
+/// Flags of `stonecrop minio-volume free`.
+#[derive(Debug, Args)]
+pub struct FreeArguments {
+    #[command(flatten)]
+    connection: AdminConnection,
+
+    /// Also delete what only MinIO's files hold: accepted omissions, and the changes before `keep stonecrop`.
+    #[arg(long)]
+    discard_omitted: bool,
+
+    /// Do not prompt for confirmation. A script must pass this flag.
+    #[arg(long, short)]
+    yes: bool,
+
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+impl From<FreeArguments> for AdminArguments {
+    fn from(FreeArguments { connection, discard_omitted, yes, json }: FreeArguments) -> Self {
+        Self { connection, yes, json, command: AdminCommand::FreeMinioVolume(FreeVolume { discard_omitted }) }
     }
 }
 
@@ -140,6 +166,8 @@ pub(crate) enum SpeedtestPart {
 /// The subcommands of `stonecrop admin`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AdminCommand {
+    #[command(skip)]
+    FreeMinioVolume(FreeVolume),
     /// Show the health status, nodes, disks, capacity and background work.
     #[command(alias = "status")]
     Info(Watch),

@@ -22,7 +22,7 @@ mod tables;
 mod targets;
 mod text_file;
 
-pub use admin::{AdminArguments, read_size};
+pub use admin::{AdminArguments, FreeArguments, read_size};
 pub use client::ClientCommand;
 pub use examples::EXAMPLES;
 pub use login::LoginArguments;
