@@ -1,10 +1,11 @@
-//! System files: directory entries that file systems, NAS devices and desktops create automatically.
+//! System files: directory entries that file systems, NAS devices and desktops create automatically, and the
+//! placeholders that keep an empty directory in a repository.
 //!
 //! Some cannot be removed, and others reappear. They do not indicate that a directory is in use, and Stonecrop never
-//! modifies them.
+//! modifies them. Other hidden files still count, because an operator may mark an unmounted mount point with one.
 
 /// The exact names of the system files that directory listings omit, grouped by origin.
-const NAMES: [&str; 37] = [
+const NAMES: [&str; 47] = [
     // Names created by file systems: ext and others, ZFS, NetApp, GPFS and btrfs tools, UFS, GlusterFS, Lustre, disk
     // quotas, fscrypt.
     "lost+found",
@@ -47,6 +48,17 @@ const NAMES: [&str; 37] = [
     "System Volume Information",
     "desktop.ini",
     "Thumbs.db",
+    ".directory",
+    ".localized",
+    // Placeholders and settings of version control and container builds.
+    ".gitkeep",
+    ".gitignore",
+    ".gitattributes",
+    ".hgkeep",
+    ".keep",
+    ".empty",
+    ".placeholder",
+    ".dockerignore",
 ];
 
 /// The name prefixes of system files: a user's trash, deleted files that are still open on NFS and FUSE, and macOS
@@ -64,7 +76,7 @@ mod tests {
 
     #[test]
     fn names_of_systems_are_told_from_names_of_people() {
-        for name in ["lost+found", "@eaDir", ".Trash-1000", ".nfs000000000012", "._photo.jpg", "#recycle"] {
+        for name in ["lost+found", "@eaDir", ".Trash-1000", ".nfs000000000012", "._photo.jpg", "#recycle", ".gitkeep"] {
             assert!(is_system_file(name), "{name}");
         }
         for name in ["", "photo.jpg", "snapshot", ".Trashy", ".hidden", "@eaDir2", "recycle", "lost+found.txt", ".git"]
