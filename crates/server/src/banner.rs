@@ -1,6 +1,7 @@
 //! The startup banner.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use cluster::{Health, HealthStatus};
 use s3_client::shell_word;
@@ -15,6 +16,8 @@ pub(crate) struct Banner<'a> {
     /// The URL of the console, if it is served.
     pub(crate) console: Option<String>,
     pub(crate) has_tls: bool,
+    /// The file with the self-signed certificate that clients must trust.
+    pub(crate) certificate_file: Option<PathBuf>,
     pub(crate) region: &'a str,
     /// Disks and redundancy, as one sentence.
     pub(crate) redundancy: String,
@@ -49,6 +52,15 @@ impl Banner<'_> {
                 .as_ref()
                 .map(|url| format!("Console: {url} (log in with an access key and its secret)\n"))
                 .unwrap_or_default();
+        let trust = self
+            .certificate_file
+            .as_ref()
+            .map_or(String::new(), |file| format!("  export AWS_CA_BUNDLE={}\n", shell_word(&file.to_string_lossy())));
+        let head = if trust.is_empty() || *origin == Origin::Generated {
+            head
+        } else {
+            format!("{head}Clients must trust the self-signed certificate:\n{trust}")
+        };
         let invitation = self.join.map_or(String::new(), |(address, token)| {
             let address = shell_word(address);
             format!(
@@ -68,7 +80,7 @@ Paste these lines into a shell to use the aws CLI or any SDK:
   export AWS_DEFAULT_REGION={}
   export AWS_ACCESS_KEY_ID={}
   export AWS_SECRET_ACCESS_KEY={}
-  aws s3 mb s3://first-bucket
+{trust}  aws s3 mb s3://first-bucket
 ",
                 shell_word(endpoint),
                 shell_word(region),
@@ -106,6 +118,7 @@ mod tests {
             public_url: None,
             console: None,
             has_tls: false,
+            certificate_file: None,
             region: "us-east-1",
             redundancy: "1 disk".to_owned(),
             suggestion: Some("stonecrop admin class set STANDARD --erasure 4+2".to_owned()),

@@ -16,17 +16,21 @@ use oidc::RelyingParty;
 use s3::{ConsolePointer, Frontend, Logins};
 use tokio::net::TcpListener;
 
-use crate::config::{Config, LoginConfig};
+use crate::config::Config;
 
 /// Creates the configured OIDC provider and LDAP directory. The CAs in `authorities` (PEM) are trusted in addition to
 /// the system's.
-pub(crate) fn logins(env: &Env, config: &LoginConfig, authorities: &[u8]) -> anyhow::Result<Logins> {
+pub(crate) fn logins(env: &Env, config: &Config, authorities: &[u8]) -> anyhow::Result<Logins> {
     let provider = |registration| Arc::new(RelyingParty::new(env.clone(), registration, authorities.to_vec()));
     let directory = |config| {
         let roots = if authorities.is_empty() { Roots::of_system() } else { Roots::of_system().with(authorities)? };
         anyhow::Ok(Arc::new(ldap::Directory::new(env.clone(), config, &roots)))
     };
-    Ok(Logins { oidc: config.oidc.clone().map(provider), ldap: config.ldap.clone().map(directory).transpose()? })
+    Ok(Logins {
+        oidc: config.login.oidc.clone().map(provider),
+        ldap: config.login.ldap.clone().map(directory).transpose()?,
+        plain_hosts: config.s3.plain_hosts.clone(),
+    })
 }
 
 /// Returns where the console is served, unless it or the admin address is turned off.
@@ -51,6 +55,7 @@ pub(crate) fn with_console(
         s3_address,
         has_tls: config.tls.is_some(),
         public_url: config.addresses.public_url.clone(),
+        plain_hosts: logins.plain_hosts,
         oidc: logins.oidc,
         has_website_domain: !config.s3.website_domains.is_empty(),
         has_tables: cfg!(feature = "tables"),

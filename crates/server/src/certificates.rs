@@ -1,4 +1,4 @@
-//! The server's TLS certificates. They are read from files and reloaded on change, or issued by an ACME server.
+//! The server's TLS certificates. They are read from files and reloaded on change, generated, or issued by ACME.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use zeroize::Zeroizing;
 use crate::acme::AcmeCertificate;
 use crate::authorities;
 use crate::config::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
+use crate::self_signed::SelfSigned;
 
 /// Interval between reloads of the certificate files. Certificates are normally renewed days before they expire.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -47,6 +48,7 @@ pub(crate) struct KeptCertificates {
 enum Source {
     Files(ReadFiles),
     Acme(AcmeConfig),
+    SelfSigned(SelfSigned),
 }
 
 impl KeptCertificates {
@@ -55,12 +57,16 @@ impl KeptCertificates {
     /// # Errors
     ///
     /// Fails if a file cannot be read or is invalid.
-    pub(crate) fn open(env: &Env, config: &TlsConfig) -> anyhow::Result<Self> {
+    pub(crate) fn open(env: &Env, config: &TlsConfig, disks: &[PathBuf]) -> anyhow::Result<Self> {
         let hangup = signal(SignalKind::hangup()).context("cannot install a signal handler")?;
         let (certificates, source) = match &config.certificates {
             CertificateSource::Files(config) => {
                 let read = read(env.files.as_ref(), config)?;
                 (parse(&read)?, Source::Files(ReadFiles { config: config.clone(), read }))
+            }
+            CertificateSource::SelfSigned(hosts) => {
+                let generated = SelfSigned::open(env, hosts, disks)?;
+                (vec![generated.certificate.clone()], Source::SelfSigned(generated))
             }
             CertificateSource::Acme(config) => {
                 (vec![Certificate::self_signed(&config.domains)?], Source::Acme(config.clone()))
@@ -89,9 +95,26 @@ impl KeptCertificates {
         let Self { shown, source, hangup, .. } = self;
         match source {
             Source::Files(files) => files.follow(env, job, shown, hangup).await,
+            Source::SelfSigned(generated) => {
+                while job.report(generated.store(&env, &shown, &directories).await).is_none() {
+                    env.clock.sleep(PERIOD).await;
+                }
+                std::future::pending::<()>().await;
+            }
             Source::Acme(config) => AcmeCertificate { env, config, shown, directories }.follow(job).await,
         }
     }
+}
+
+/// Stores a self-signed certificate before the node is ready, and returns the file for clients. After a failure,
+/// [`KeptCertificates::follow`] retries and reports the error.
+pub(crate) async fn store_generated(
+    kept: Option<&KeptCertificates>,
+    env: &Env,
+    directories: &[PathBuf],
+) -> Option<PathBuf> {
+    let KeptCertificates { source: Source::SelfSigned(generated), shown, .. } = kept? else { return None };
+    generated.store(env, shown, directories).await.ok()
 }
 
 /// Returns a function through which the admin API lists the current certificates.

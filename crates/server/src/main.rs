@@ -39,6 +39,7 @@ mod operators;
 mod rate_limits;
 mod recover;
 mod secret_file;
+mod self_signed;
 mod serve;
 mod service_reports;
 mod signals;

@@ -183,7 +183,8 @@ async fn run_node(
 ) -> anyhow::Result<End> {
     let Started { tasks, stack } = started;
     keep_metrics(tasks.group(), metrics.clone());
-    let certificates = config.tls.as_ref().map(|tls| KeptCertificates::open(&env, tls)).transpose()?;
+    let certificates =
+        config.tls.as_ref().map(|tls| KeptCertificates::open(&env, tls, &config.cluster.disks)).transpose()?;
     let authorities = authorities::read(env.files.as_ref(), config.tls.as_ref().map(|tls| &tls.certificates))?;
     let acceptor = certificates.as_ref().map(|certificates| certificates.acceptor(&env)).transpose()?;
     // Bind first, so that a port conflict fails before a long recovery. Requests wait until the server is ready.
@@ -231,7 +232,7 @@ async fn run_node(
     let flushing = tasks.group();
     let observers =
         observers::start(&env, flushing, &config.observers, &stack.cluster, &directories, &authorities).await?;
-    let logins = browser::logins(&env, &config.login, &authorities)?;
+    let logins = browser::logins(&env, &config, &authorities)?;
     let migration_sources = MigrationSources::install(
         &env,
         &stack.store,
@@ -312,6 +313,7 @@ async fn run_node(
             public_url: config.addresses.public_url.as_deref(),
             console,
             has_tls: acceptor.is_some(),
+            certificate_file: crate::certificates::store_generated(certificates.as_ref(), &env, &directories).await,
             region: &config.s3.region,
             redundancy: redundancy(&stack.cluster.health(), &stack.cluster.health_status().with_warnings(warnings)),
             suggestion: stack.store.classes().suggested_command(),

@@ -87,12 +87,18 @@ addEventListener("submit", async (event) => {
   form.ariaBusy = null;
 });
 
+/** Copies the text of `element`, and returns whether that worked. Pages on plain HTTP have no clipboard API. */
+async function copy(element) {
+  if (navigator.clipboard) return navigator.clipboard.writeText(element.textContent).then(() => true, () => false);
+  getSelection().selectAllChildren(element);
+  return document.execCommand("copy");
+}
+
 addEventListener("click", async ({ target }) => {
   if (target.matches("[data-all]")) {
     for (const box of target.form.querySelectorAll("td [type=checkbox]")) box.checked = target.checked;
   } else if (target.matches("[data-copy]")) {
-    await navigator.clipboard.writeText(target.closest("figure").querySelector("pre").textContent);
-    target.textContent = "Copied";
+    target.textContent = (await copy(target.closest("figure").querySelector("pre"))) ? "Copied" : "Not copied";
     await sleep(2000);
     target.textContent = "Copy";
   }

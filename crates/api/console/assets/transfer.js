@@ -20,7 +20,9 @@ function storage(use) {
 }
 
 async function checksum(blob) {
-  const digest = await crypto.subtle.digest("SHA-256", await blob.arrayBuffer());
+  const digest = crypto.subtle
+    ? await crypto.subtle.digest("SHA-256", await blob.arrayBuffer())
+    : await (await import("./sha256.js")).sha256(blob);
   return btoa(String.fromCharCode(...new Uint8Array(digest)));
 }
 

@@ -38,6 +38,8 @@ pub struct Config {
     pub s3_address: SocketAddr,
     /// Whether the S3 listener uses TLS.
     pub has_tls: bool,
+    /// The hosts under which the console is served without TLS.
+    pub plain_hosts: https::PlainHosts,
     /// The public S3 URL, if it differs from the listen address.
     pub public_url: Option<String>,
     /// The OpenID Connect provider that users may log in with.

@@ -40,17 +40,24 @@ pub(crate) fn allow_media(request: &PageRequest, mut response: Response) -> Resp
 }
 
 /// Rejects browsers that would send secrets unencrypted over a network. The check uses the `Host` header, because a
-/// container's port mapping makes a local peer look remote, and a proxy makes a remote peer look local.
+/// container's port mapping makes a local peer look remote, and a proxy makes a remote peer look local. The header also
+/// reveals DNS rebinding.
 pub(crate) fn check_transport(request: &PageRequest) -> Result<()> {
     let host = request.header("host");
     if host.is_empty() || !host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte)) {
         return Err(Failure::invalid("The Host header is missing or invalid."));
     }
-    if request.browser.is_secure || https::is_loopback(host) {
+    if request.browser.is_secure || request.console.config.plain_hosts.allows(host) {
         return Ok(());
     }
-    let message = "Logging in from another machine needs TLS. Start the server with --tls-cert or --tls-acme, list \
-                   your HTTPS proxy in --trusted-proxies, or use a tunnel: ssh -L 9001:127.0.0.1:9001 SERVER";
+    let name = request.host_and_port().0.trim_matches(['[', ']']);
+    let message = format!(
+        "Logging in from another machine needs TLS, or your consent to plain HTTP. To generate a certificate for the \
+         console and S3, start the server with --tls-self-signed {name} (STONECROP_TLS_SELF_SIGNED={name}). To send \
+         secrets unencrypted over a network that you trust, start it with --plain-http-host {name} \
+         (STONECROP_PLAIN_HTTP_HOST={name}). You can also use --tls-cert or --tls-acme, list your HTTPS proxy in \
+         --trusted-proxies, or open a tunnel: ssh -L 9001:127.0.0.1:9001 SERVER"
+    );
     Err(Failure::new(StatusCode::FORBIDDEN, message))
 }
 

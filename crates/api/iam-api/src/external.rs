@@ -34,6 +34,8 @@ pub struct Logins {
     pub oidc: Option<Arc<RelyingParty>>,
     /// An LDAP directory.
     pub ldap: Option<Arc<ldap::Directory>>,
+    /// The hosts under which passwords are accepted without TLS.
+    pub plain_hosts: https::PlainHosts,
 }
 
 /// An authenticated OIDC or LDAP user.
@@ -151,9 +153,11 @@ async fn verify(api: &IamApi, provider: &RelyingParty, text: &str, access_token:
 /// Handles AssumeRoleWithLDAPIdentity. The request is unsigned, and the password authenticates the caller.
 pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Result<()> {
     let directory = call.api.logins.ldap.as_ref().ok_or_else(|| CallError::bad_value("LDAP is not configured."))?;
-    let is_local = call.headers.get(HOST).and_then(|host| host.to_str().ok()).is_some_and(https::is_loopback);
-    if !call.is_secure && !is_local {
-        return Err(CallError::denied("Passwords are accepted only over TLS or on a loopback address."));
+    let host = call.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    if !call.is_secure && !call.api.logins.plain_hosts.allows(host) {
+        return Err(CallError::denied(
+            "Passwords are accepted only over TLS, on a loopback address, or for a --plain-http-host.",
+        ));
     }
     let password = call.parameters.text("LDAPPassword").unwrap_or_default();
     let user = directory.authenticate(call.parameters.required("LDAPUsername")?, &password).await?;

@@ -26,6 +26,8 @@ pub struct Config {
     pub version_2_signatures: Version2,
     /// Whether identity providers may use private addresses and plain HTTP.
     pub private_issuers: bool,
+    /// The hosts under which logins are accepted without TLS.
+    pub plain_hosts: https::PlainHosts,
     /// Whether an overloaded node queues the requests of its busiest keys.
     pub fair_queuing: bool,
     /// CA certificates (PEM) that are trusted for identity providers, in addition to the system's.
@@ -63,6 +65,7 @@ impl Default for Config {
             cors_origins: Vec::new(),
             version_2_signatures: Version2::Refused,
             private_issuers: false,
+            plain_hosts: https::PlainHosts::default(),
             fair_queuing: true,
             authorities: Vec::new(),
             lifecycle_day: Duration::from_secs(24 * 3600),

@@ -8,6 +8,7 @@ use http::header::{AUTHORIZATION, CONTENT_LENGTH};
 use http::request::Parts;
 use http::uri::Authority;
 use http::{HeaderValue, Method, StatusCode};
+use https::PlainHosts;
 
 use crate::response::Response;
 
@@ -36,7 +37,7 @@ pub struct ConsolePointer {
 impl ConsolePointer {
     /// Returns the page for a request to the service root, if it is a browser's unsigned navigation. `Accept` alone
     /// does not identify one: Java's HTTP client also asks for HTML.
-    pub(crate) fn page(self, head: &Parts) -> Option<String> {
+    pub(crate) fn page(self, head: &Parts, plain_hosts: &PlainHosts) -> Option<String> {
         let header = |name: &str| head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let is_plain =
             head.method == Method::GET && head.uri.query().is_none() && !head.headers.contains_key(AUTHORIZATION);
@@ -47,11 +48,11 @@ impl ConsolePointer {
         }
         let authority: Authority = header("host").parse().ok()?;
         let is_text = authority.host().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte));
-        is_text.then(|| format!("{START}<p>{}</p></main></html>", self.directions(authority.host())))
+        is_text.then(|| format!("{START}<p>{}</p></main></html>", self.directions(authority.host(), plain_hosts)))
     }
 
     /// Explains how to get from `host` to the console. The address of another network is not revealed.
-    fn directions(self, host: &str) -> String {
+    fn directions(self, host: &str, plain_hosts: &PlainHosts) -> String {
         let (ip, port) = (self.address.ip(), self.address.port());
         let link = |authority: String| {
             let url = format!("{}://{authority}/console/", if self.has_tls { "https" } else { "http" });
@@ -59,14 +60,16 @@ impl ConsolePointer {
         };
         let is_local = https::is_loopback(host);
         let listens_there = ip.is_unspecified() || (ip == self.s3_ip && ip.is_loopback() == is_local);
-        if listens_there && (is_local || self.has_tls) {
+        if listens_there && (self.has_tls || plain_hosts.allows(host)) {
             format!("The web console is at {}.", link(format!("{host}:{port}")))
         } else if ip.is_loopback() && is_local {
             format!("The web console is at {}.", link(self.address.to_string()))
         } else if ip.is_loopback() || ip.is_unspecified() {
             format!(
                 "The web console is on the server's admin port. Unless a proxy publishes it, open a tunnel with \
-                 <code>ssh -L {port}:localhost:{port} {host}</code>, and go to {}.",
+                 <code>ssh -L {port}:localhost:{port} {host}</code>, and go to {}. For direct access, start the \
+                 server with <code>--admin-address :{port}</code>, and with a certificate \
+                 (<code>--tls-self-signed</code>) or <code>--plain-http-host</code>.",
                 link(format!("localhost:{port}"))
             )
         } else {

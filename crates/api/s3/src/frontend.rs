@@ -200,7 +200,8 @@ impl Frontend {
         let span = tracing::info_span!("request", request_id, bucket, operation = tracing::field::Empty);
         let known = target.as_ref().ok().cloned();
         let is_root = website.is_none() && matches!(target, Ok(Target::Service));
-        let pointer = self.config.console.filter(|_| is_root).and_then(|console| console.page(&head));
+        let pointer =
+            self.config.console.filter(|_| is_root).and_then(|console| console.page(&head, &self.config.plain_hosts));
         let found = self.check_write_pause(&head, known.as_ref()).and(found);
         let reply = match (found, website) {
             #[cfg(feature = "tables")]

@@ -2,10 +2,11 @@
 
 use std::io;
 
-use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use rcgen::{CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair};
 use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::CertifiedKey;
+use zeroize::Zeroizing;
 
 use crate::certificates::Certificate;
 use crate::pem::invalid;
@@ -18,6 +19,21 @@ impl Certificate {
     /// [`io::ErrorKind::InvalidData`] if a name is invalid.
     pub fn self_signed(names: &[String]) -> io::Result<Self> {
         sign(CertificateParams::new(names).map_err(invalid)?)
+    }
+
+    /// Generates a self-signed certificate for `names`, and returns it as PEM, followed by its private key. It is not a
+    /// CA, so a client that trusts it trusts no other name. It is valid from 1975 to 4096.
+    ///
+    /// # Errors
+    ///
+    /// [`io::ErrorKind::InvalidData`] if a name is invalid.
+    pub fn self_signed_pem(common_name: &str, names: &[String]) -> io::Result<Zeroizing<String>> {
+        let mut params = CertificateParams::new(names).map_err(invalid)?;
+        params.distinguished_name.push(DnType::CommonName, common_name);
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        let key = KeyPair::generate().map_err(invalid)?;
+        let certificate = params.self_signed(&key).map_err(invalid)?.pem();
+        Ok(Zeroizing::new(certificate + Zeroizing::new(key.serialize_pem()).as_str()))
     }
 
     /// Generates the TLS-ALPN-01 challenge certificate for `name`. `digest` is the SHA-256 of the key authorization

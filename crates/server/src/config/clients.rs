@@ -5,6 +5,7 @@ use clap::builder::FalseyValueParser;
 use iam::Network;
 use s3::Version2;
 use serde::Deserialize;
+use tokio_rustls::rustls::pki_types::ServerName;
 
 use super::Error;
 
@@ -45,6 +46,13 @@ pub(super) struct ClientSettings {
     #[arg(long, env = "STONECROP_PRIVATE_ISSUERS")]
     private_issuers: bool,
 
+    /// Accept logins over plain HTTP for this host name or IP address of the server, such as `nas.local`.
+    ///
+    /// The console, the Iceberg catalog's OAuth login and LDAP logins otherwise need TLS or a loopback address. Secrets
+    /// then cross the network unencrypted. Repeat the flag, or separate several hosts with commas.
+    #[arg(long, value_name = "HOST", env = "STONECROP_PLAIN_HTTP_HOST", value_delimiter = ',')]
+    plain_http_host: Option<Vec<String>>,
+
     /// Trust the proxies at these IP addresses or ranges, such as 10.0.0.0/8.
     ///
     /// A trusted proxy can report the client's address, the host and the use of TLS in `Forwarded`, `X-Forwarded-For`
@@ -77,6 +85,9 @@ impl ClientSettings {
         s3.cors_origins = origins(&self.cors_allow_origin.unwrap_or_default());
         s3.fair_queuing = self.fair_queuing.unwrap_or(true);
         s3.private_issuers = self.private_issuers;
+        let takes = "--plain-http-host takes names or IP addresses without a port or a wildcard, such as nas.local";
+        let hosts = self.plain_http_host.iter().flatten().filter(|host| !host.is_empty());
+        s3.plain_hosts = https::PlainHosts(hosts.map(|host| check_host(takes, host)).collect::<Result<_, _>>()?);
         s3.trusted_proxies = check_proxies(self.trusted_proxies.unwrap_or_default())?;
         Ok(())
     }
@@ -102,6 +113,15 @@ fn check_domain(takes: &'static str, value: String) -> Result<String, Error> {
     };
     let valid = value.len() <= 253 && value.split('.').all(is_label);
     if valid { Ok(value.to_ascii_lowercase()) } else { Err(Error::value(takes, value)) }
+}
+
+/// Validates a host name or an IP address. A name may have underscores, as those of Compose services do.
+pub(super) fn check_host(takes: &'static str, value: &str) -> Result<String, Error> {
+    let host = value.trim().trim_matches(['[', ']']).to_ascii_lowercase();
+    // `true` and `off` are valid names, but show that the setting was mistaken for a switch.
+    let is_switch = ["true", "false", "on", "off", "yes", "no"].contains(&host.as_str());
+    let is_valid = !is_switch && !host.ends_with('.') && ServerName::try_from(host.as_str()).is_ok();
+    if is_valid { Ok(host) } else { Err(Error::value(takes, value)) }
 }
 
 fn check_proxies(values: Vec<String>) -> Result<Vec<Network>, Error> {

@@ -8,7 +8,12 @@ use instant_acme::LetsEncrypt;
 use serde::Deserialize;
 
 use super::Error;
-use super::clients::check_domains;
+use super::clients::{check_domains, check_host};
+
+const SEVERAL_SOURCES: Error = Error::Together(
+    "several certificate sources are set: choose one of --certs-dir, --tls-cert with --tls-key, --tls-self-signed, or \
+     --tls-acme",
+);
 
 #[derive(Debug, Default, Args, Deserialize)]
 #[command(next_help_heading = "TLS")]
@@ -33,6 +38,13 @@ pub(super) struct TlsSettings {
     /// default directory.
     #[arg(long, value_name = "DIR", env = "STONECROP_CERTS_DIR")]
     certs_dir: Option<PathBuf>,
+
+    /// Serve HTTPS with a generated certificate for this host name or IP address, such as `nas.local`.
+    ///
+    /// The certificate also covers `localhost`, and is kept across restarts. Clients must trust the file
+    /// `self-signed.crt` of a storage directory. Repeat the flag, or separate several hosts with commas.
+    #[arg(long, value_name = "HOST", env = "STONECROP_TLS_SELF_SIGNED", value_delimiter = ',')]
+    tls_self_signed: Option<Vec<String>>,
 
     /// Accept client certificates signed by the CAs (PEM) in this file for AssumeRoleWithCertificate.
     ///
@@ -72,6 +84,8 @@ pub(crate) enum CertificateSource {
     Files(CertificateFiles),
     /// An ACME server.
     Acme(AcmeConfig),
+    /// The server generates a certificate for these hosts.
+    SelfSigned(Vec<String>),
 }
 
 /// The location of the certificate files.
@@ -96,8 +110,11 @@ impl TlsSettings {
     /// Selects MinIO's default certificate directory, if it has a certificate and no setting names one. Returns that
     /// directory.
     pub(super) fn use_those_of_minio(&mut self, home: &Path, files: &dyn Files) -> Option<PathBuf> {
-        let is_named =
-            self.tls_cert.is_some() || self.tls_key.is_some() || self.certs_dir.is_some() || self.tls_acme.is_some();
+        let is_named = self.tls_cert.is_some()
+            || self.tls_key.is_some()
+            || self.certs_dir.is_some()
+            || self.tls_acme.is_some()
+            || self.tls_self_signed.is_some();
         let directory = home.join(".minio/certs");
         // An inaccessible certificate directory counts as absent: MinIO cannot have used it under this user either.
         if is_named || !files.exists(&directory.join("public.crt")).unwrap_or(false) {
@@ -111,7 +128,12 @@ impl TlsSettings {
     pub(super) fn check(mut self) -> Result<Option<TlsConfig>, Error> {
         let client_authorities = self.tls_client_ca.take();
         self.certs_dir.take_if(|directory| directory.as_os_str() == "off");
-        match self.check_source()? {
+        let source = match (self.tls_self_signed.take(), self.check_source()?) {
+            (None, source) => source,
+            (Some(hosts), None) => Some(CertificateSource::SelfSigned(check_self_signed(&hosts)?)),
+            (Some(_), Some(_)) => return Err(SEVERAL_SOURCES),
+        };
+        match source {
             None if client_authorities.is_some() => Err(Error::Together(
                 "--tls-client-ca needs a server certificate: set --tls-cert, --certs-dir or --tls-acme",
             )),
@@ -134,10 +156,17 @@ impl TlsSettings {
             (Some(certificate), Some(key), None, None) => files(CertificateFiles::Pair { certificate, key }),
             (None, None, Some(directory), None) => files(CertificateFiles::Directory(directory)),
             (_, _, None, None) => Err(Error::Together("TLS needs both --tls-cert and --tls-key")),
-            _ => Err(Error::Together(
-                "several certificate sources are set: choose one of --certs-dir, --tls-cert with --tls-key, or \
-                 --tls-acme",
-            )),
+            _ => Err(SEVERAL_SOURCES),
         }
     }
+}
+
+/// Returns the names of a generated certificate: `hosts`, and the loopback addresses for local commands.
+fn check_self_signed(hosts: &[String]) -> Result<Vec<String>, Error> {
+    let takes = "--tls-self-signed takes names or IP addresses without a port, such as nas.local or *.nas.local";
+    let check = |host: &str| match host.trim().strip_prefix("*.").filter(|domain| domain.contains('.')) {
+        Some(domain) => check_host(takes, domain).map(|domain| format!("*.{domain}")),
+        None => check_host(takes, host),
+    };
+    hosts.iter().map(String::as_str).chain(["localhost", "127.0.0.1", "::1"]).map(check).collect()
 }

@@ -80,10 +80,11 @@ async fn issue(
     if head.method != Method::POST {
         return Err(invalid("a token request must be a POST").into());
     }
-    if !remote.is_secure && !is_local(head)? {
-        return Err(
-            invalid("tokens are issued only over TLS or on a loopback address; sign the requests instead").into()
-        );
+    let is_listed = single(&head.headers, "host")?.is_some_and(|host| frontend.config.plain_hosts.contains(host));
+    if !remote.is_secure && !is_listed && !is_local(head)? {
+        let message = "tokens are issued only over TLS or on a loopback address; sign the requests instead, or start \
+                       the server with --tls-self-signed HOST or --plain-http-host HOST";
+        return Err(invalid(message).into());
     }
     let mut body = frontend.body(body, Payload::Unsigned, &head.headers, log.received())?;
     let body = body.read_whole(&frontend.iceberg.unverified_bodies, FORM_SIZE_MAX).await?;

@@ -50,7 +50,7 @@ fn a_file_that_is_too_large_is_refused_and_not_truncated() {
 
 #[test]
 fn wrong_settings_are_refused_by_name() {
-    let cases: [(&[&str], &str, &str); 34] = [
+    let cases: [(&[&str], &str, &str); 39] = [
         (&[], "", "no storage directory"),
         (&["a", "./a"], "", "given twice"),
         (&["a", "--erasure", "4"], "", "--erasure"),
@@ -79,6 +79,11 @@ fn wrong_settings_are_refused_by_name() {
         (&["a", "--sse-s3-key", "k"], "", "--sse-s3-key"),
         (&["a", "--body-memory-mib", "1"], "", "--body-memory-mib"),
         (&["a", "--trusted-proxies", "10.0.0.1,proxy"], "", "--trusted-proxies takes IP addresses"),
+        (&["a", "--plain-http-host", "*"], "", "--plain-http-host takes"),
+        (&["a", "--plain-http-host", "nas:9001"], "", "without a port"),
+        (&["a", "--tls-self-signed", "true"], "", "--tls-self-signed takes"),
+        (&["a", "--tls-self-signed", "https://nas"], "", "--tls-self-signed takes"),
+        (&["a", "--tls-self-signed", "nas", "--certs-dir", "c"], "", "choose one"),
         (&["a", "--tls-client-ca", "c"], "", "--tls-client-ca needs"),
         (&["a", "--tls-acme", "a b"], "", "--tls-acme takes a DNS name"),
         (&["a", "--tls-acme", "a", "--certs-dir", "c"], "", "choose one"),

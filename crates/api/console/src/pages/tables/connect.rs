@@ -15,7 +15,7 @@ struct Warehouse<'a> {
     alias: String,
     uri: String,
     region: &'a str,
-    /// The host and port, if clients must sign their requests. OAuth requires TLS or a loopback address.
+    /// The host and port, if clients must sign their requests. The server then refuses OAuth without TLS.
     signed_host: Option<&'a str>,
 }
 
@@ -27,7 +27,7 @@ pub(super) fn settings(request: &PageRequest) -> Markup {
         alias: alias(bucket),
         uri: format!("{endpoint}/_iceberg"),
         region: &request.console.config.region,
-        signed_host: endpoint.strip_prefix("http://").filter(|host| !https::is_loopback(host)),
+        signed_host: endpoint.strip_prefix("http://").filter(|host| !request.console.config.plain_hosts.allows(host)),
     };
     html! {
         .stack {
