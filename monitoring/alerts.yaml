@@ -17,7 +17,9 @@ groups:
           summary: Some or all writes fail
           description: "`stonecrop admin info` lists the missing and the full disks and nodes."
       - alert: StonecropAtRisk
-        expr: max by (job) (stonecrop_verdict) == 2 and max by (job) (stonecrop_disks_in_service) > 1
+        expr: >-
+          max by (job) (stonecrop_verdict) == 2
+          and (max by (job) (stonecrop_disks_in_service) > 1 or max by (job) (stonecrop_redundant_volumes) == 1)
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -103,6 +103,7 @@ def test_a_store_with_fewer_disks_than_a_write_needs_says_so(make_server):
 def test_directories_on_one_file_system_are_one_disk(make_server):
     server = make_server(disks=6).start()
     said = "AT RISK: 6 directories are on 1 file system and count as 1 disk. Does not tolerate the loss of a disk."
+    said += " If RAID, ZFS or a cloud provider protects the volumes, start each node with `--redundant-volumes`."
     assert said in server.output()
     seen = info(admin_url(server))
     assert seen["verdict"]["sentence"] == said

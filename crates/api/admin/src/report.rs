@@ -68,6 +68,7 @@ fn verdict(health_status: cluster::HealthStatus) -> Verdict {
         reads: health_status.tolerance.reads.filter(|_| health_status.state < HealthState::Unavailable).map(losses),
         writes: health_status.tolerance.writes.map(losses),
         tolerance_unknown: !health_status.is_tolerance_known,
+        redundant_volumes: health_status.has_redundant_volumes,
         missing: health_status.missing,
         warnings: health_status.warnings,
     }

@@ -102,6 +102,10 @@ pub struct Verdict {
     /// reported by releases up to 0.7.
     #[serde(default)]
     pub tolerance_unknown: bool,
+    /// Whether all nodes were started with `--redundant-volumes`. The declaration is not verified, and does not change
+    /// `reads` or `writes`. Not reported by releases up to 0.7.
+    #[serde(default)]
+    pub redundant_volumes: bool,
 }
 
 words! {

@@ -62,6 +62,13 @@ pub(super) struct BasicSettings {
     #[arg(long, value_name = "K+M", env = "STONECROP_ERASURE")]
     erasure: Option<String>,
 
+    /// Declare that every storage directory of this node is on a redundant volume: RAID, ZFS or a cloud disk.
+    ///
+    /// An intact store without redundancy of its own then reports HEALTHY instead of AT RISK. The server cannot verify
+    /// the declaration, and stores data as before. Set it on all nodes. See docs/operate/planning.md.
+    #[arg(long, env = "STONECROP_REDUNDANT_VOLUMES")]
+    redundant_volumes: bool,
+
     /// Start from this copy of the metadata, although the present disks cannot prove that it is current.
     ///
     /// A server that waits for disks, or serves only reads, prints the IDs. Changes that only the missing disks have
@@ -110,6 +117,7 @@ impl BasicSettings {
     pub(super) fn check(self, cluster: &mut ClusterConfig, files: &dyn Files) -> Result<Addresses, Error> {
         cluster.disks = check_disks(expand(self.disks.unwrap_or_default(), files)?, files)?;
         cluster.allows_direct_io = !self.no_direct_io;
+        cluster.has_redundant_volumes = self.redundant_volumes;
         let addresses = Addresses {
             s3: check_address(self.address)?,
             admin: check_admin_address(self.admin_address)?,

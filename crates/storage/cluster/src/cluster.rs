@@ -72,6 +72,7 @@ pub struct Cluster {
     pub(crate) leaving: watch::Sender<bool>,
     pub(crate) env: Env,
     pub(crate) mirror_count: usize,
+    pub(crate) has_redundant_volumes: bool,
     pub(crate) log_segment_bytes: u64,
     pub(crate) has_new_disks: bool,
     pub(crate) stopping: watch::Sender<bool>,

@@ -120,6 +120,8 @@ pub struct ClusterConfig {
     pub disk_index_bytes: usize,
     /// Whether the disks use direct I/O where it works.
     pub allows_direct_io: bool,
+    /// Whether the operator declares that each disk of this node is redundant itself. Only the health status uses it.
+    pub has_redundant_volumes: bool,
     /// The settings that determine when disks compact and checkpoint.
     pub maintenance: Maintenance,
     /// The time without requests after which a disk or the metadata is compacted more thoroughly.
@@ -159,6 +161,7 @@ impl ClusterConfig {
             disk_queue_bytes: 64 << 20,
             disk_index_bytes: 128 << 20,
             allows_direct_io: true,
+            has_redundant_volumes: false,
             maintenance: Maintenance::Background,
             idle_time: Duration::from_secs(30),
             meta: MetaConfig::default(),

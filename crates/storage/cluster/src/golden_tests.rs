@@ -123,6 +123,7 @@ fn golden_plain_calls() {
         read_only: Some("reason".to_owned()),
         drives: [(DiskId(9), 300)].into(),
         released: [DiskId(8)].into(),
+        has_redundant_volumes: true,
     };
     samples.add_postcard(8, "metadata-disks-answer", &disks);
     let report = MetadataReport {

@@ -95,6 +95,12 @@ const HEALTH: &[Metric] = &[
     ),
     (
         Gauge,
+        "stonecrop_redundant_volumes",
+        &[],
+        "1 if all nodes declare their volumes redundant. The declaration is not verified.",
+    ),
+    (
+        Gauge,
         "stonecrop_disks_may_fail",
         &[],
         "Number of further disks that can fail, in the worst case, while all objects remain readable.",

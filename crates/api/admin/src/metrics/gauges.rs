@@ -14,6 +14,7 @@ pub(super) fn set_all(seen: &Observation) {
     set("stonecrop_warnings", health_status.warnings.len() as u64);
     set("stonecrop_writable", u64::from(health_status.tolerance.writes.is_some()));
     set("stonecrop_tolerance_known", u64::from(health_status.is_tolerance_known));
+    set("stonecrop_redundant_volumes", u64::from(health_status.has_redundant_volumes));
     let Losses { disks, nodes, racks } = health_status.tolerance.reads.unwrap_or_default();
     set("stonecrop_disks_may_fail", disks as u64);
     set("stonecrop_nodes_may_fail", nodes as u64);

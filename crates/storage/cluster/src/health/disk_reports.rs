@@ -47,6 +47,8 @@ pub(crate) struct DiskReport {
     /// The draining disks on which the node needs no mirror, and the removed disks that it has closed. Empty unless
     /// the request names a log index.
     pub(crate) released: BTreeSet<DiskId>,
+    /// Whether the operator has declared the volumes of the node redundant.
+    pub(crate) has_redundant_volumes: bool,
 }
 
 /// The known state of a node that responds.
@@ -80,6 +82,7 @@ pub(crate) struct DiskReports {
     tracker: AvailabilityTracker,
     /// The configured number of mirrors.
     mirror_count: usize,
+    has_redundant_volumes: bool,
 }
 
 impl DiskReports {
@@ -93,6 +96,7 @@ impl DiskReports {
             peers: cluster.links.peers.clone(),
             tracker: cluster.availability_tracker.clone(),
             mirror_count: cluster.mirror_count,
+            has_redundant_volumes: cluster.has_redundant_volumes,
         }
     }
 
@@ -101,7 +105,14 @@ impl DiskReports {
         let topology = self.publisher.current();
         let MetadataDisks { witnesses, mirrors, read_only } =
             metadata_disks(self.consensus.engine(), &topology, &self.witnesses);
-        DiskReport { witnesses, mirrors, read_only, drives: self.tracker.own_drives(&topology), released: [].into() }
+        DiskReport {
+            witnesses,
+            mirrors,
+            read_only,
+            drives: self.tracker.own_drives(&topology),
+            released: [].into(),
+            has_redundant_volumes: self.has_redundant_volumes,
+        }
     }
 
     /// Returns this node's report. With an `index`, it has the released disks as of that log index or a later one.

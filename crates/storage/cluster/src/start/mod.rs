@@ -284,6 +284,7 @@ impl Parts {
             links: self.links.clone(),
             env: self.env.clone(),
             mirror_count: self.config.meta.mirror_count,
+            has_redundant_volumes: self.config.has_redundant_volumes,
             log_segment_bytes: self.config.meta.log_segment_bytes,
             has_new_disks: !admitted.is_empty(),
             stopping: watch::Sender::new(false),

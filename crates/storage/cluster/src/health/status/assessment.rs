@@ -61,6 +61,12 @@ impl Evidence {
         Tolerances { standard: of_pool(standard, StorageClass::Standard, PoolState::Open), others: others.collect() }
     }
 
+    /// Returns whether the loss of a disk would be tolerated if no metadata mirror were missing.
+    pub(super) fn tolerates_disk_with_all_mirrors(&self) -> bool {
+        let tolerances = self.clone().with_mirror_count(self.mirror_count).tolerances();
+        tolerances.weakest(|pool| pool.expected).reads.is_some_and(|losses| 0 < losses.disks)
+    }
+
     /// Computes how many further failures a new pool would tolerate, given its `planned` first table.
     pub(crate) fn tolerance_of(&self, planned: &Table) -> FaultTolerance {
         let holders = planned.disks();

@@ -130,6 +130,12 @@ impl Evidence {
         self.availability.reports.get(&node)?.disks()
     }
 
+    /// Returns whether every node reports that its volumes are declared redundant.
+    pub(super) fn has_redundant_volumes(&self) -> bool {
+        let mut nodes = self.availability.racks.keys().chain([&self.metadata.node]);
+        nodes.all(|node| self.report(*node).is_some_and(|report| report.has_redundant_volumes))
+    }
+
     fn sole_voter(&self) -> Option<NodeId> {
         self.voters.first().copied().filter(|_| self.voters.len() == 1)
     }

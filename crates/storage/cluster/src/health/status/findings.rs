@@ -9,7 +9,7 @@ use placement::{DiskId, NodeId, Slot};
 use super::evidence::Evidence;
 use super::metadata::NO_SPACE;
 use super::tolerances::{PoolTolerance, Tolerances};
-use super::words::{BEING_REBUILT, NAMED_MAX, NO_PARITY, count, since};
+use super::words::{BEING_REBUILT, NAMED_MAX, NO_PARITY, NO_REPAIR, count, since};
 use crate::disks::cluster_disk::ClusterDisk;
 
 /// The requests that fail on a read-only node. Health checks are anonymous, so the phrase omits the remedy.
@@ -135,7 +135,7 @@ impl Evidence {
     /// Returns remarks on the configuration that are not faults.
     pub(super) fn notes(&self) -> Vec<String> {
         if self.topology.standard_table().profile().parity() == 0 {
-            return vec![NO_PARITY.to_owned()];
+            return vec![if self.has_redundant_volumes() { NO_REPAIR } else { NO_PARITY }.to_owned()];
         }
         let uncounted = "shards on handoff disks are not counted until the upgrade is finished";
         let uncounted = self.availability.stripes.lacks_handoff_index.then(|| uncounted.to_owned());

@@ -21,7 +21,7 @@ use placement::{FaultTolerance, Losses};
 pub(crate) use evidence::Evidence;
 pub use findings::too_few;
 pub use unreadable::UnreadableObjects;
-use words::{BEING_REBUILT, WAITING_FOR_REPAIR, first_of, outlook, outlook_of_new};
+use words::{BEING_REBUILT, DECLARED, UNDECLARED, WAITING_FOR_REPAIR, first_of, outlook, outlook_of_new};
 
 /// The health state of the cluster, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,6 +89,10 @@ pub struct HealthStatus {
     pub is_stalled: bool,
     /// Whether some objects lack more shards than their parity. `tolerance` refers to the other objects.
     pub has_unreadable: bool,
+    /// Whether the operator has declared the volumes of all nodes redundant. `tolerance` does not depend on it.
+    pub has_redundant_volumes: bool,
+    /// Whether nothing is missing, and yet the loss of a disk is not tolerated. A declaration lifts only this risk.
+    relies_on_volumes: bool,
     /// Whether a quorum of voters is available.
     has_quorum: bool,
     /// Why the metadata is read-only, with the remedy. Anonymous health checks must not show it.
@@ -117,8 +121,15 @@ impl HealthStatus {
         let (nodes, racks) = (evidence.node_count(), evidence.rack_count());
         let of_new = outlook_of_new(standard, nodes, racks).filter(|_| standard.reads != tolerance.reads);
         let outlook = [outlook(tolerance, !missing.is_empty(), nodes, racks), of_new.unwrap_or_default()].join(" ");
+        let state = health_state(evidence, expected, missing.is_empty());
+        let is_intact = missing.is_empty() && !evidence.has_unreadable();
+        let relies_on_volumes =
+            state == HealthState::AtRisk && is_intact && !evidence.tolerates_disk_with_all_mirrors();
+        let has_redundant_volumes = evidence.has_redundant_volumes();
         Self {
-            state: health_state(evidence, expected, missing.is_empty()),
+            state: if relies_on_volumes && has_redundant_volumes { HealthState::Healthy } else { state },
+            has_redundant_volumes,
+            relies_on_volumes,
             outlook: if is_tolerance_known { outlook.trim() } else { "The fault tolerance is unknown." }.to_owned(),
             missing,
             warnings: Vec::new(),
@@ -159,7 +170,9 @@ impl HealthStatus {
     pub fn with_waiting_stripes(mut self, stripes: u64) -> Self {
         if 0 < stripes && !self.missing.iter().any(|phrase| phrase == WAITING_FOR_REPAIR) {
             self.missing.push(WAITING_FOR_REPAIR.to_owned());
-            self.state = self.state.max(HealthState::Degraded);
+            self.state =
+                self.state.max(if self.relies_on_volumes { HealthState::AtRisk } else { HealthState::Degraded });
+            self.relies_on_volumes = false;
         }
         self
     }
@@ -182,6 +195,7 @@ impl HealthStatus {
         self.shortfall = self.shortfall.filter(|_| self.tolerance.reads.is_some());
         self.tolerance.reads = self.tolerance.reads.map(|_| Losses::default());
         self.outlook.clear();
+        self.relies_on_volumes = false;
         self
     }
 
@@ -220,7 +234,13 @@ impl HealthStatus {
             [self.unreadable.clone(), missing, shortfall, warnings, self.rewriting.clone(), self.notes.join(", ")];
         let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
         let findings = if parts.is_empty() { String::new() } else { format!("{}. ", parts.join("; ")) };
-        format!("{}: {findings}{}", self.state.title(), self.outlook).trim_end().to_owned()
+        let outlook = match (self.has_redundant_volumes, self.relies_on_volumes) {
+            (true, true) => format!("{DECLARED} Does not tolerate the loss of a whole volume."),
+            (true, false) if self.state == HealthState::Healthy => format!("{} {DECLARED}", self.outlook),
+            (false, true) if self.tolerance_of_new.is_none() => format!("{} {UNDECLARED}", self.outlook),
+            _ => self.outlook.clone(),
+        };
+        format!("{}: {findings}{outlook}", self.state.title()).trim_end().to_owned()
     }
 }
 

@@ -137,7 +137,8 @@ fn file_systems_on_one_drive_count_as_one_disk() {
     evidence.availability.drives = first_disks(6).into_iter().map(|disk| (disk, 0)).collect();
     assert_eq!(
         HealthStatus::of(&evidence).sentence(),
-        "AT RISK: 6 directories are on 1 drive and count as 1 disk. Does not tolerate the loss of a disk."
+        "AT RISK: 6 directories are on 1 drive and count as 1 disk. Does not tolerate the loss of a disk. \
+         If RAID, ZFS or a cloud provider protects the volumes, start each node with `--redundant-volumes`."
     );
 }
 
@@ -281,12 +282,14 @@ fn the_health_status_says_what_is_missing_and_what_may_fail_next() {
         ),
         (
             Scene { per_file_system: 6, ..Scene::new((4, 2), 6, 6) },
-            "AT RISK: 6 directories are on 1 file system and count as 1 disk. Does not tolerate the loss of a disk.",
+            "AT RISK: 6 directories are on 1 file system and count as 1 disk. Does not tolerate the loss of a disk. \
+             If RAID, ZFS or a cloud provider protects the volumes, start each node with `--redundant-volumes`.",
         ),
         (
             Scene::new((1, 0), 1, 1),
             "AT RISK: objects have no parity (with K+M disks, `stonecrop admin class set STANDARD --erasure K+M` adds \
-             parity). Does not tolerate the loss of a disk.",
+             parity). Does not tolerate the loss of a disk. \
+             If RAID, ZFS or a cloud provider protects the volumes, start each node with `--redundant-volumes`.",
         ),
     ];
     for (scene, expected) in cases {
@@ -422,4 +425,37 @@ fn a_stalled_voter_is_not_relied_on() {
     assert_eq!([&[][..], &[4], &[2]].map(tolerated_nodes), [1, 1, 0]);
     let without = |node| with_metadata_faults(&[2], &[]).without_node(NodeId(node)).shortfall();
     assert!(without(3).is_some_and(|shortfall| shortfall.contains("no quorum")) && without(2).is_none());
+}
+
+/// Returns the status of `scene` if its first `node_count` nodes declare their volumes, and have `mirrors` mirrors.
+fn declared(scene: &Scene, node_count: u64, mirrors: usize) -> HealthStatus {
+    let mut evidence = scene.evidence();
+    for node in (1..=node_count).map(NodeId) {
+        let mut report = DiskReport { has_redundant_volumes: true, ..scene.report(node) };
+        report.mirrors = report.mirrors.into_iter().take(mirrors).collect();
+        evidence.availability.reports.insert(node, NodeReport::Disks(Arc::new(report)));
+    }
+    HealthStatus::of(&evidence)
+}
+
+#[test]
+fn declared_volumes_are_healthy_and_keep_their_figures() {
+    let status = declared(&Scene::new((1, 0), 1, 1), 1, 3);
+    assert_eq!((status.state, status.tolerance.reads), (HealthState::Healthy, Some(Losses::default())));
+    assert!(status.sentence().contains(DECLARED));
+    assert_eq!(declared(&Scene::new((1, 0), 3, 1), 3, 3).state, HealthState::Healthy);
+    assert_eq!(declared(&Scene::new((1, 0), 3, 1), 2, 3).state, HealthState::AtRisk);
+}
+
+#[test]
+fn a_declaration_hides_no_damage() {
+    let six = || Scene::new((4, 2), 6, 6);
+    for status in [
+        declared(&Scene { absent: vec![0, 1], ..six() }, 1, 3),
+        declared(&Scene { absent: vec![0], per_file_system: 6, ..six() }, 1, 3),
+        declared(&Scene { per_file_system: 6, ..six() }, 1, 3).with_waiting_stripes(1),
+        declared(&six(), 1, 1),
+    ] {
+        assert!(HealthState::AtRisk <= status.state && !status.sentence().contains(DECLARED), "{status:?}");
+    }
 }

@@ -17,6 +17,16 @@ pub(super) const WAITING_FOR_REPAIR: &str = "some objects are waiting for repair
 pub(super) const NO_PARITY: &str =
     "objects have no parity (with K+M disks, `stonecrop admin class set STANDARD --erasure K+M` adds parity)";
 
+/// The remark that replaces [`NO_PARITY`] on volumes that are declared redundant.
+pub(super) const NO_REPAIR: &str = "objects have no parity, so corruption is detected but not repaired";
+
+/// The sentence in the health status for volumes that are declared redundant.
+pub(super) const DECLARED: &str = "The volumes are declared redundant, which Stonecrop cannot verify.";
+
+/// The sentence in the health status of an intact store that tolerates no loss, and has no declaration.
+pub(super) const UNDECLARED: &str =
+    "If RAID, ZFS or a cloud provider protects the volumes, start each node with `--redundant-volumes`.";
+
 /// Formats a count: `1 disk`, `2 disks`.
 pub(super) fn count(number: usize, what: &str) -> String {
     if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }
