@@ -44,7 +44,7 @@ def test_a_bucket_is_replicated_paused_and_promoted(sites, open_tab):
     tab = open_tab(here).log_in()
     tab.go("bucket-replication", bucket="photos")
     tab.press("Add a site")
-    assert "not its console" in tab.attempt("Add", {"Site name": "tokyo", "S3 address": f"http://127.0.0.1:{there.admin_port}"} | KEYS)
+    assert "address of the console" in tab.attempt("Add", {"Site name": "tokyo", "S3 address": f"http://127.0.0.1:{there.admin_port}"} | KEYS)
     assert "Signature" in tab.attempt("Add", {"Site name": "tokyo", "S3 address": there.endpoint} | KEYS | {"Secret key": "wrong"})
     tab.page.get_by_text("More options").click()
     tab.submit("Add", KEYS | {"Seconds between": "1"})

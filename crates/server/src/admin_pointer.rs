@@ -1,10 +1,16 @@
-//! Answers the probe with which the command line finds the admin address (`cli::discovery`).
+//! Answers the probe with which the command line finds the admin address (`cli::discovery`). Also tells S3 clients
+//! that they have reached the admin address.
 
 use axum::Router;
-use axum::middleware::map_response;
-use axum::response::Response;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn, map_response};
+use axum::response::{IntoResponse, Response};
 use cli::discovery::{ADMIN_PORT_HEADER, CLUSTER_HEADER, PROBE};
-use http::{HeaderValue, Uri};
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{HeaderValue, StatusCode, Uri};
+
+const WRONG_PORT: &str = "This is the address of the console and the admin API. Send S3 requests to the S3 address, \
+                          which has port 9000 by default.";
 
 /// Makes the health routes of the S3 listener report the cluster and the admin port.
 pub(crate) fn of_s3(routes: Router, cluster_id: u128, admin_port: Option<u16>) -> Router {
@@ -15,6 +21,24 @@ pub(crate) fn of_s3(routes: Router, cluster_id: u128, admin_port: Option<u16>) -
 /// Makes the health routes of the admin listener report the cluster. Half of the id suffices to tell clusters apart.
 pub(crate) fn of_admin(routes: Router, cluster_id: u128) -> Router {
     with_header(routes, CLUSTER_HEADER, HeaderValue::from((cluster_id >> 64) as u64))
+}
+
+/// Explains the empty 404 responses of the admin listener. A signed request gets an S3 error with the status 400,
+/// because clients take 404 for a missing object. The command line relies on 404 for unknown routes of the admin API.
+pub(crate) fn explain_wrong_port(routes: Router) -> Router {
+    async fn explain(request: Request, next: Next) -> Response {
+        let is_admin = request.uri().path().starts_with("/admin/v");
+        let is_signed = request.headers().get(AUTHORIZATION).is_some_and(|value| value.as_bytes().starts_with(b"AWS"))
+            || request.uri().query().is_some_and(|query| query.contains("Signature="));
+        let response = next.run(request).await;
+        if is_admin || response.status() != StatusCode::NOT_FOUND || response.headers().contains_key(CONTENT_TYPE) {
+            return response;
+        }
+        let status = if is_signed { StatusCode::BAD_REQUEST } else { StatusCode::NOT_FOUND };
+        let body = format!("<Error><Code>InvalidRequest</Code><Message>{WRONG_PORT}</Message></Error>\n");
+        (status, [(CONTENT_TYPE, "application/xml")], body).into_response()
+    }
+    routes.layer(from_fn(explain))
 }
 
 fn with_header(routes: Router, name: &'static str, value: HeaderValue) -> Router {

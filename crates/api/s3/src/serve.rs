@@ -90,8 +90,16 @@ async fn accept(
     let permits_all = u32::try_from(limits.connections_max).unwrap_or(u32::MAX);
     let pauses = Arc::new(Semaphore::new(limits.pauses_max));
     let read_ahead = ReadAheadPool::new(env.buffers.clone());
-    let server =
-        Arc::new(Server { env: env.clone(), acceptor, read_ahead, router, limits, pauses, shutdown: shutdown.clone() });
+    let server = Arc::new(Server {
+        env: env.clone(),
+        acceptor,
+        read_ahead,
+        router,
+        limits,
+        pauses,
+        shutdown: shutdown.clone(),
+        has_warned: AtomicBool::new(false),
+    });
     loop {
         // At the connection limit, new connections wait in the kernel's listen queue.
         let permit = tokio::select! {
@@ -157,9 +165,24 @@ struct Server {
     /// One permit for each client that may stop reading its response indefinitely.
     pauses: Arc<Semaphore>,
     shutdown: CancellationToken,
+    /// Whether a client with the wrong URL scheme has been logged.
+    has_warned: AtomicBool,
 }
 
 impl Server {
+    /// Logs a client that uses the wrong URL scheme. Only the first is a warning, so that nobody can flood the log.
+    fn log_wrong_scheme(&self, remote: SocketAddr) {
+        let message = match self.acceptor {
+            Some(_) => "a client sent plain HTTP to a TLS port: its URL must start with https://",
+            None => "a client sent TLS to a plain HTTP port: its URL must start with http://",
+        };
+        if self.has_warned.swap(true, Ordering::Relaxed) {
+            tracing::debug!(%remote, "{message}");
+        } else {
+            tracing::warn!(%remote, "{message}");
+        }
+    }
+
     /// Prepares a new connection for requests, including the TLS handshake if TLS is enabled.
     async fn greet(&self, stream: TcpStream) -> io::Result<Wire> {
         let guard =
@@ -192,6 +215,7 @@ impl Server {
         }
         let io = match self.greet(stream).await {
             Ok(io) => io,
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => return self.log_wrong_scheme(remote),
             Err(error) => return tracing::debug!(%error, %remote, "TLS connection not established"),
         };
         let tls = match &io {
@@ -239,10 +263,14 @@ impl Server {
             Pin::new(&mut connection).poll(context)
         })
         .await;
+        let parts = connection.into_parts();
         if let Err(error) = ended {
+            if error.is_parse() && peer.tls.is_none() && parts.read_buf.starts_with(&[tls::HANDSHAKE, 3]) {
+                self.log_wrong_scheme(remote);
+            }
             tracing::debug!(%error, %remote, "connection ended early");
         }
-        match connection.into_parts().io.into_inner() {
+        match parts.io.into_inner() {
             io if unread.load(Ordering::Relaxed) => linger(io, &*self.env.clock, &self.shutdown).await,
             Either::Left(_) => {}
             // Send a TLS `close_notify`, without which the client may treat the response as truncated. An error is

@@ -17,7 +17,7 @@ use crate::connection::{StallGuard, linger};
 pub(crate) type Wire = Either<StallGuard, TlsStream<ReadAhead<StallGuard>>>;
 
 /// The first byte of a TLS handshake (RFC 8446 §5.1). No HTTP request starts with it.
-const HANDSHAKE: u8 = 22;
+pub(crate) const HANDSHAKE: u8 = 22;
 
 /// The response body for a client that uses plain HTTP on the TLS port. SDKs display the message.
 const HTTPS_ONLY: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>InvalidRequest</Code>\
@@ -35,7 +35,8 @@ pub(crate) fn client_certificate(wire: &Wire) -> Option<ClientCertificate> {
 ///
 /// # Errors
 ///
-/// Fails if the client disconnects, uses plain HTTP, or accepts none of the server's certificates and ciphers.
+/// Fails if the client disconnects, or accepts none of the server's certificates and ciphers. Plain HTTP fails with
+/// [`io::ErrorKind::Unsupported`].
 pub(crate) async fn greet(
     acceptor: &TlsAcceptor,
     stream: TcpStream,
@@ -62,7 +63,7 @@ pub(crate) async fn greet(
             let response = format!("{head}\r\nContent-Length: {}\r\n\r\n{HTTPS_ONLY}", HTTPS_ONLY.len());
             stream.write_all(response.as_bytes()).await?;
             linger(stream, clock, shutdown).await;
-            Err(io::Error::new(io::ErrorKind::InvalidData, "the client sent plain HTTP"))
+            Err(io::Error::new(io::ErrorKind::Unsupported, "the client sent plain HTTP"))
         }
     }
 }

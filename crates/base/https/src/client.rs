@@ -134,9 +134,15 @@ impl Client {
         let dial = service_fn(move |server: Uri| client.clone().open_socket(server));
         let names = Arc::new(DefaultServerNameResolver::default());
         let opening = HttpsConnector::new(dial, self.tls.clone(), false, names).oneshot(server.clone());
-        Box::pin(opening.map_err(|error| match error.downcast() {
-            Ok(error) => *error,
-            Err(error) => io::Error::other(error),
+        Box::pin(opening.map_err(|error| {
+            let error = error.downcast::<io::Error>().map_or_else(io::Error::other, |error| *error);
+            match tls_error(&error) {
+                Some(rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType)) => io::Error::new(
+                    error.kind(),
+                    "the server does not use TLS on this port: check the port, or use http://",
+                ),
+                _ => error,
+            }
         }))
     }
 
@@ -177,16 +183,21 @@ impl Client {
 
 /// Returns whether a connection failed because the server's certificate did not pass validation.
 pub fn is_untrusted(error: &io::Error) -> bool {
+    matches!(tls_error(error), Some(rustls::Error::InvalidCertificate(_)))
+}
+
+/// Returns the TLS error among the causes of `error`.
+fn tls_error(error: &io::Error) -> Option<&rustls::Error> {
     let mut cause: Option<&(dyn std::error::Error + 'static)> = error.get_ref().map(|inner| inner as _);
     while let Some(error) = cause {
-        if matches!(error.downcast_ref(), Some(rustls::Error::InvalidCertificate(_))) {
-            return true;
+        if let Some(error) = error.downcast_ref() {
+            return Some(error);
         }
         // `io::Error::source` skips the wrapped error, so `get_ref` is needed to reach it.
         let wrapped = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
         cause = wrapped.map(|inner| inner as _).or_else(|| error.source());
     }
-    false
+    None
 }
 
 /// The transport of a connection: a socket, with or without TLS.

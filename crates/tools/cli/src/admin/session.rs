@@ -141,6 +141,10 @@ impl Session {
 /// Converts the error of a request to the admin address `url`.
 pub(super) fn failure(url: &str, error: Error) -> anyhow::Error {
     match error {
+        // Both listeners refuse plain HTTP with an S3 error.
+        Error::Refused { body, .. } if is_s3(&body) && body.contains("accepts only HTTPS") => {
+            anyhow::anyhow!("the server at {url} accepts only HTTPS: use a URL that starts with https://")
+        }
         Error::Refused { body, .. } if is_s3(&body) => S3Address { url: url.to_owned() }.into(),
         Error::Refused { status, body, .. } => {
             let code = serde_json::from_str::<Refusal>(&body).ok().map(|refusal| refusal.code);

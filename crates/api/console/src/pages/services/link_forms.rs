@@ -19,9 +19,8 @@ const MODES: [(&str, &str); 4] = [
     ("two-way last-writer-wins", "Two-way, last writer wins"),
 ];
 /// Parts of the server's messages, such as advice for the command line, and their equivalents in the console.
-const ADVICE: [(&str, &str); 5] = [
+const ADVICE: [(&str, &str); 4] = [
     ("404 Not Found (NotFound)", "404 Not Found. Check that this is the site's S3 address, and not its console"),
-    ("received corrupt message of type InvalidContentType", "the site does not use TLS on this port"),
     ("run `stonecrop replicate BUCKET SITE --overwrite`", "start the replication with “Overwrite the target”"),
     ("pass --last-writer-wins", "choose “Two-way, last writer wins”"),
     ("add it with `stonecrop site create`", "the root user must add it first"),
