@@ -5,6 +5,9 @@ use std::path::PathBuf;
 
 use s3_client::{Refusal, count, printable};
 
+const BUCKET_NAME_RULE: &str = "a bucket name has 3 to 63 lowercase letters, digits, dots and dashes, starts and ends \
+                                with a letter or digit, and is neither an IP address nor reserved by S3";
+
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -17,6 +20,12 @@ pub(crate) enum Error {
         printable(.name)
     )]
     NoPlace {
+        /// The given name.
+        name: String,
+    },
+    /// The name of a new bucket is invalid. Choose another.
+    #[error("{} is not a valid bucket name: {}", printable(.name), BUCKET_NAME_RULE)]
+    BucketName {
         /// The given name.
         name: String,
     },
@@ -268,6 +277,7 @@ impl Error {
             self,
             Self::Usage(_)
                 | Self::NoPlace { .. }
+                | Self::BucketName { .. }
                 | Self::NoAliasOrBucket { .. }
                 | Self::AliasName { .. }
                 | Self::NoCredentials { .. }
@@ -317,6 +327,9 @@ fn explain(place: &str, error: &s3_client::Error) -> String {
             )
         }
         "AccessDenied" | "Forbidden" => format!("{place}: access denied"),
+        "InvalidBucketName" if message.starts_with("The specified bucket is not valid") => {
+            format!("{place}: {BUCKET_NAME_RULE} (InvalidBucketName)")
+        }
         "BucketAlreadyOwnedByYou" => format!("{place}: the bucket already exists"),
         "BucketNotEmpty" if !message.contains("snapshots") => {
             format!("{place}: the bucket is not empty: pass --force to delete its contents")

@@ -101,6 +101,9 @@ impl Remote {
             Err(Error::NoPlace { .. }) if services.may_be_bucket(text) => {
                 Ok(Self::new(services.main()?, "s3://".to_owned(), text))
             }
+            Err(Error::NoPlace { name }) if !services.is_mc() && !text.trim_end_matches('/').contains('/') => {
+                Err(Error::BucketName { name })
+            }
             parsed => parsed,
         }
     }
