@@ -132,7 +132,7 @@ def test_no_flag_variable_file_or_request_leads_to_another_store(spawn, make_ser
         process = spawn(*flags)
         assert process.wait(60) == 2 and "--ephemeral cannot be used with" in process.stderr.read()
     process = spawn("--access-key", "abc")
-    assert process.wait(60) == 2 and "pass both --access-key and --secret-key" in process.stderr.read()
+    assert process.wait(60) == 2 and "set both --access-key and --secret-key" in process.stderr.read()
     process = spawn("--access-key", "abc", "--secret-key", "x")
     assert process.wait(60) == 2 and "--access-key and --secret-key cannot be used" in process.stderr.read()
     settings = {"DISKS": disk, "CONFIG": "server.toml", "JOIN": node, "URL_FILE": "url", "LOG_FORMAT": "invalid", "ACCES_KEY": "a"}

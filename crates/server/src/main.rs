@@ -66,16 +66,20 @@ fn main() -> ExitCode {
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
     env::linux::use_builtin_resolvers();
     let words: Vec<_> = std::env::args_os().collect();
+    if let Some(warning) = config::origins::line_end_warning() {
+        logging::print_error(&format!("stonecrop: {warning}"));
+    }
     let mut is_json = false;
+    let mut remark = None;
     let outcome = if mc::is_called(&words) {
         mc::run(&HOOKS, words)
     } else {
         let words = config::minio_flags::translate(arguments::without_image(words));
         is_json = arguments::wants_json(&words);
-        run(Cli::read(&words))
+        run(Cli::read(&words)).inspect_err(|error| remark = config::origins::remark(&describe(error), &words))
     };
     let code = outcome.unwrap_or_else(|error| {
-        let message = describe(&error);
+        let message = describe(&error) + &remark.map(|remark| format!(" ({remark})")).unwrap_or_default();
         if is_json {
             terminal::print_json_error(message.trim_end());
         }

@@ -48,6 +48,11 @@ impl Cli {
                 let reason = text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
                 cli::terminal::print_json_error(&Vec::from_iter(reason.lines().map(str::trim)).join(" "));
             }
+            let reason = error.to_string();
+            let remark = crate::config::origins::remark(reason.lines().next().unwrap_or_default(), words);
+            if let Some(remark) = remark.filter(|_| error.use_stderr()) {
+                crate::logging::print_error(&format!("stonecrop: {remark}"));
+            }
             error.exit()
         })
     }

@@ -164,6 +164,11 @@ fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, E
     if let Some(path) = disks.iter().find(is_unexpanded) {
         return Err(Error::Tilde { path: path.clone() });
     }
+    // A line ending in a path would create an empty store next to the intended one.
+    let has_line_end = |path: &&PathBuf| path.to_string_lossy().contains('\r') && !files.exists(path).unwrap_or(false);
+    if let Some(path) = disks.iter().find(has_line_end) {
+        return Err(Error::value("a storage directory must not contain a carriage return (CRLF line endings)", path));
+    }
     let mut seen = BTreeSet::new();
     match disks.iter().find(|path| !seen.insert(without_dots(path))) {
         Some(path) => Err(Error::RepeatedDisk { path: path.clone() }),

@@ -51,12 +51,8 @@ impl Config {
         settings.basic.make_ephemeral(disk.clone());
         // A line per request would soon fill a pipe that the parent does not read.
         settings.log.log.get_or_insert_with(|| "warn,openraft=off".to_owned());
-        let mut config = settings.check(files).map_err(|error| match error {
-            // An ephemeral server ignores the variables that these errors name.
-            Error::IncompleteKeyPair => Error::IncompleteKeyFlags,
-            Error::KeyPair { reason } => Error::KeyFlags { reason },
-            error => error,
-        })?;
+        settings.root.names = super::origins::key_names(&arguments.given, |_| false).unwrap_or_default();
+        let mut config = settings.check(files)?;
         // The check expands ranges such as `{1...2}`, which are literal text in TMPDIR.
         config.cluster.disks = vec![disk];
         Ok(Self { is_ephemeral: true, ..config })

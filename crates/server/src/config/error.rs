@@ -56,10 +56,8 @@ pub(crate) enum Error {
     /// A file that a setting names cannot be read.
     #[error("{0:#}")]
     File(anyhow::Error),
-    #[error("the root credentials are incomplete: set both STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY, or neither")]
-    IncompleteKeyPair,
-    #[error("the root credentials are incomplete: pass both --access-key and --secret-key, or neither")]
-    IncompleteKeyFlags,
+    #[error("the root credentials are incomplete: set both {names}, or neither")]
+    IncompleteKeyPair { names: String },
     /// A MinIO setting requests a protection that this server cannot apply.
     #[error("{name} requests protection that this server would not apply: {remedy}. Then unset {name}")]
     UnappliedProtection { name: String, remedy: &'static str },
@@ -68,10 +66,8 @@ pub(crate) enum Error {
     UnappliedAudit { name: String, reason: String },
     #[error("{path:?} starts with ~ or $, which only a shell expands: write the full path, or put ./ before it")]
     Tilde { path: PathBuf },
-    #[error("STONECROP_ACCESS_KEY and STONECROP_SECRET_KEY cannot be used: the {reason}")]
-    KeyPair { reason: iam::Error },
-    #[error("--access-key and --secret-key cannot be used: the {reason}")]
-    KeyFlags { reason: iam::Error },
+    #[error("{names} cannot be used: the {reason}")]
+    KeyPair { names: String, reason: iam::Error },
 }
 
 impl Error {

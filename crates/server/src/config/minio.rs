@@ -106,13 +106,10 @@ pub(super) fn fill(
     let mut line = Vec::new();
     let is_of_minio =
         |name: &str| name.strip_prefix("MINIO_").is_some_and(|rest| !super::variables::is_of_kubernetes(rest));
-    let has = |name: &str| variables.get(name).is_some_and(|value| !value.is_empty());
     let has_expiry =
         is_set("upload_expiry") || variables.get(UPLOAD_EXPIRY).is_some_and(|value| span_of_go(value, "").is_some());
-    let uses_former = FORMER.iter().all(|(name, _)| has(name))
-        && !KNOWN.iter().any(|(name, setting)| CREDENTIALS.contains(setting) && has(name));
     for (name, value) in variables.iter().filter(|(name, value)| is_of_minio(name) && !value.is_empty()) {
-        match KNOWN.iter().chain(FORMER.iter().filter(|_| uses_former)).find(|(known, _)| known == name) {
+        match in_effect(variables).iter().find(|(known, _)| known == name) {
             // Split the list of buckets at commas too, as Bitnami's MinIO image does.
             Some((_, "create_bucket")) => line.insert(0, format!("--create-bucket={}", value.replace(',', " "))),
             Some((_, "disks")) => line.extend(value.split_whitespace().map(str::to_owned)),
@@ -161,6 +158,20 @@ pub(super) fn fill(
     found.give_credentials = CREDENTIALS.iter().any(|id| given.contains_id(id));
     settings.update_from_arg_matches(&given)?;
     Ok(found)
+}
+
+/// Returns the supported variables that `variables` sets, each with its setting.
+fn in_effect(variables: &BTreeMap<String, String>) -> Vec<(&'static str, &'static str)> {
+    let has = |name: &str| variables.get(name).is_some_and(|value| !value.is_empty());
+    let uses_former = FORMER.iter().all(|(name, _)| has(name))
+        && !KNOWN.iter().any(|(name, setting)| CREDENTIALS.contains(setting) && has(name));
+    KNOWN.into_iter().chain(FORMER.into_iter().filter(|_| uses_former)).filter(|(name, _)| has(name)).collect()
+}
+
+/// Returns the one of MinIO's `variables` that gives the setting `id`.
+pub(super) fn variable_of(variables: &BTreeMap<String, String>, id: &str) -> Option<&'static str> {
+    let own = in_effect(variables).into_iter().find(|(_, setting)| *setting == id).map(|(name, _)| name);
+    names_flag(variables, id).then_some(FLAGS).or(own)
 }
 
 /// Converts a duration in the syntax of Go, such as `1.5h`, to whole seconds. MinIO reads zero as its `default`. Days

@@ -27,6 +27,7 @@ mod minio_services;
 mod minio_targets;
 mod nodes;
 mod observers;
+pub(crate) mod origins;
 mod packaged;
 mod ranges;
 mod root;
@@ -173,6 +174,8 @@ impl Settings {
         minio_protection::check(&environment, |id| is_set(id) || in_options(id))?;
         let mut minio = minio::fill(&mut settings, &environment, is_set)?;
         minio_services::fill(&mut settings, &environment, |id| is_set(id) || in_options(id), files, &mut minio)?;
+        let key_names = origins::key_names(&arguments.given, |id| filed.contains(id));
+        settings.root.names = key_names.or_else(|| origins::minio_key_names(&environment)).unwrap_or_default();
         minio.unknown.extend(arguments.ignored_flags.clone());
         minio.certificates = std::env::home_dir().and_then(|home| settings.tls.use_those_of_minio(&home, files));
         Ok((settings, minio))
@@ -206,7 +209,7 @@ impl Settings {
         self.background.check(&mut store, &mut s3)?;
         let root = self.root.check(files)?;
         if root.lone_secret.is_some() && cluster.disks.iter().all(|disk| matches!(files.exists(disk), Ok(false))) {
-            return Err(Error::IncompleteKeyPair);
+            return Err(Error::IncompleteKeyPair { names: root.names });
         }
         let targets = self.targets.check(&mut s3)?;
         let plan = self.first_start.check(files, s3.lifecycle_day)?;

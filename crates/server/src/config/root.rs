@@ -44,6 +44,11 @@ pub(super) struct RootSettings {
     /// Read the previous root secret key from this file, unless --previous-secret-key is set.
     #[arg(long, value_name = "FILE", env = "STONECROP_PREVIOUS_SECRET_KEY_FILE")]
     previous_secret_key_file: Option<PathBuf>,
+
+    /// See [`RootConfig::names`].
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(super) names: String,
 }
 
 /// The configured root credentials.
@@ -55,6 +60,8 @@ pub(crate) struct RootConfig {
     pub(crate) lone_secret: Option<SecretKey>,
     /// The previous root secret, under which the secrets of other users are still sealed.
     pub(crate) previous_secret: Option<SecretKey>,
+    /// The names under which the user has set the two keys, for error messages.
+    pub(crate) names: String,
 }
 
 /// Root credentials.
@@ -73,7 +80,7 @@ impl KeyPair {
 
 impl RootSettings {
     pub(super) fn check(self, files: &dyn Files) -> Result<RootConfig, Error> {
-        let unusable = |reason| Error::KeyPair { reason };
+        let unusable = |reason| Error::KeyPair { names: self.names.clone(), reason };
         let access_key = secret(files, self.access_key, self.access_key_file)?;
         let secret_key = secret(files, self.secret_key, self.secret_key_file)?;
         let previous_secret_key = secret(files, self.previous_secret_key, self.previous_secret_key_file)?;
@@ -82,9 +89,10 @@ impl RootSettings {
             (Some(access_key), Some(secret_key)) => {
                 (Some(KeyPair::parse(&access_key, &secret_key).map_err(unusable)?), None)
             }
-            (Some(_), None) => return Err(Error::IncompleteKeyPair),
+            (Some(_), None) => return Err(Error::IncompleteKeyPair { names: self.names.clone() }),
         };
+        let unusable = |reason| Error::KeyPair { names: "--previous-secret-key".to_owned(), reason };
         let previous_secret = previous_secret_key.as_deref().map(SecretKey::parse).transpose().map_err(unusable)?;
-        Ok(RootConfig { credentials, lone_secret, previous_secret })
+        Ok(RootConfig { credentials, lone_secret, previous_secret, names: self.names })
     }
 }

@@ -166,7 +166,7 @@ fn configured(config: &Config, stored: &Stored<KeyPair>) -> Result<Option<KeyPai
         .current(&ROOT)
         .or(stored.copies.first())
         .filter(|_| !is_superseded)
-        .ok_or(config::Error::IncompleteKeyPair)?;
+        .ok_or_else(|| config::Error::IncompleteKeyPair { names: config.root.names.clone() })?;
     Ok(Some(KeyPair { access_key: stored.access_key.clone(), secret_key }))
 }
 
