@@ -17,7 +17,7 @@ use crate::{arn, tags};
 
 const WHAT: &str = "policy";
 pub(crate) const NAME_LENGTH_MAX: usize = 128;
-const POLICIES_MAX: usize = 1500;
+pub(crate) const POLICIES_MAX: usize = 1500;
 const VERSIONS_MAX: usize = 5;
 
 /// A managed policy.

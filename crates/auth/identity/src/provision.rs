@@ -112,7 +112,7 @@ impl NewIdentity {
     }
 
     /// Returns the key that identifies this provisioning entry in the provisioning state.
-    fn entry(&self) -> String {
+    pub fn entry(&self) -> String {
         match self {
             Self::Policy { name, .. } => format!("policy {}", fold(name)),
             Self::Group(name) => format!("group {}", fold(name)),
@@ -194,7 +194,7 @@ struct Report {
 }
 
 /// The current state in the store of an entry of the provisioning plan.
-enum Found {
+pub(crate) enum Found {
     /// The user or group that the provisioning entry belongs to does not exist.
     NoHolder,
     /// The entry of the provisioning plan does not exist in the store.
@@ -206,12 +206,12 @@ enum Found {
 /// A provisioning entry with its random and time-dependent values, generated in advance because the transaction may be
 /// retried.
 #[derive(Clone)]
-struct Prepared {
-    wanted: NewIdentity,
+pub(crate) struct Prepared {
+    pub(crate) wanted: NewIdentity,
     /// The digest of the requested value.
-    value: String,
+    pub(crate) value: String,
     id: String,
-    now: u64,
+    pub(crate) now: u64,
     key: Option<(KeyRecord, Arc<Seals>)>,
 }
 
@@ -271,18 +271,24 @@ impl Directory {
     }
 
     async fn prepare(&self, wanted: &NewIdentity) -> Result<Prepared> {
+        let seals = if matches!(wanted, NewIdentity::Key { .. }) { Some(self.documents.seals().await?) } else { None };
+        Ok(self.prepare_with(wanted, seals.as_ref()))
+    }
+
+    /// Prepares an entry. A key needs `seals`.
+    pub(crate) fn prepare_with(&self, wanted: &NewIdentity, seals: Option<&Arc<Seals>>) -> Prepared {
         let (documents, now) = (&self.documents, self.documents.now());
         let (prefix, value, key) = match wanted {
             NewIdentity::Policy { text, .. } => ("ANPA", policy_value(text), None),
             NewIdentity::Group(_) => ("AGPA", THERE.to_owned(), None),
             NewIdentity::Key { user, access_key, secret_key } => {
-                let (seals, id) = (documents.seals().await?, access_key.as_str());
+                let (seals, id) = (seals.expect("a key is prepared with seals").clone(), access_key.as_str());
                 let record = access_key::seal(&seals, documents.env.entropy.as_ref(), id, secret_key.expose(), now);
                 ("", key_value(&seals, user, &record), Some((record, seals)))
             }
             _ => ("AIDA", THERE.to_owned(), None),
         };
-        Ok(Prepared { wanted: wanted.clone(), value, id: documents.random_id(prefix), now, key })
+        Prepared { wanted: wanted.clone(), value, id: documents.random_id(prefix), now, key }
     }
 }
 
@@ -436,7 +442,7 @@ fn apply(
     Ok(Some("was not updated: it was changed outside the plan"))
 }
 
-fn find(transaction: &Transaction<'_>, account: &str, prepared: &Prepared) -> Result<Found> {
+pub(crate) fn find(transaction: &Transaction<'_>, account: &str, prepared: &Prepared) -> Result<Found> {
     let there = |is_there: bool| if is_there { Found::Value(THERE.to_owned()) } else { Found::Nothing };
     Ok(match &prepared.wanted {
         NewIdentity::Policy { name, .. } => {
@@ -470,7 +476,7 @@ fn find(transaction: &Transaction<'_>, account: &str, prepared: &Prepared) -> Re
     })
 }
 
-fn make(transaction: &mut Transaction<'_>, account: &str, prepared: &Prepared) -> Result<()> {
+pub(crate) fn make(transaction: &mut Transaction<'_>, account: &str, prepared: &Prepared) -> Result<()> {
     let Prepared { wanted, id, now, key, .. } = prepared;
     let (id, created) = (id.clone(), *now);
     match wanted {

@@ -136,7 +136,7 @@ impl fmt::Display for Grant {
 
 /// Returns the current ARN of an attachment. A policy with the name of a built-in policy of MinIO takes over its
 /// attachments (`put_policy`).
-fn attached_arn(
+pub(crate) fn attached_arn(
     transaction: &Transaction<'_>,
     account: &str,
     holder: &(HolderKind, String),

@@ -156,6 +156,11 @@ impl<'a> Transaction<'a> {
         self.changes.insert(name, None);
     }
 
+    /// Forgets the writes of this transaction.
+    pub(crate) fn discard(&mut self) {
+        self.changes.clear();
+    }
+
     /// Reads the identity record `name` of an account.
     pub(crate) fn find<R: Record>(&self, account: &str, name: &str) -> Result<Option<R>> {
         self.read(&record::document_name::<R>(account, name))

@@ -1,0 +1,91 @@
+//! [`Claim`]: the record of one entry of the plans that were applied to a running store (decision 0102).
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::Result;
+use crate::provision_state::ProvisionState;
+use crate::record;
+
+/// The plans that list an entry, and the proof that one of them created it. It never contains a secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Claim {
+    /// The name of the entry, as in [`ProvisionState::entry`].
+    pub entry: String,
+    /// The plans that have listed the entry, and have not pruned it since. A claim without plans is not stored.
+    pub plans: BTreeSet<String>,
+    /// The incarnations of the entry that a plan has created. There are two while a value is being replaced.
+    pub marks: BTreeSet<String>,
+}
+
+/// One application of a plan to a running store.
+#[derive(Clone, Debug, Default)]
+pub struct PlanRun {
+    /// The name of the plan.
+    pub name: String,
+    /// Whether to delete the entries that the plan has created and no longer lists.
+    pub prunes: bool,
+    /// Whether to accept a file that has no entry in common with the plan of this name.
+    pub replaces: bool,
+    /// Whether to report the changes without making them.
+    pub is_dry: bool,
+}
+
+/// The effect of a [`PlanRun`] on an entry. The texts are reasons.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PlanEffect {
+    /// The entry is created.
+    Create,
+    /// The entry gets the plan's value.
+    Update,
+    /// The entry is deleted.
+    Delete,
+    /// The entry has left the plan, and is meant to stay in the store.
+    Keep(String),
+    /// The entry differs from the plan after the run.
+    Differ(String),
+    /// The entry cannot be applied, so the run changes nothing.
+    Refuse(String),
+}
+
+impl Claim {
+    /// The common start of the names of all claims.
+    pub const PREFIX: &str = "applied/";
+
+    /// Returns the name of the document that stores the claim of `entry`.
+    pub fn document_name(entry: &str) -> String {
+        format!("{}{}", Self::PREFIX, ProvisionState::digest(entry))
+    }
+
+    /// Decides on an entry that the plan no longer lists. `mark` is its current incarnation, and `startup` is its
+    /// record of startup provisioning. Returns `None` if there is nothing to do or to report.
+    pub fn judge_unlisted(&self, run: &PlanRun, mark: Option<&str>, startup: &ProvisionState) -> Option<PlanEffect> {
+        let mark = mark?;
+        Some(PlanEffect::Keep(if !run.prunes {
+            "the file no longer lists it, and --prune is not set".to_owned()
+        } else if let Some(other) = self.plans.iter().find(|plan| **plan != run.name) {
+            format!("the plan {other} lists it")
+        } else if startup.latest().is_some() {
+            "a startup plan has declared it".to_owned()
+        } else if !self.marks.contains(mark) {
+            "it was created or replaced outside the plan".to_owned()
+        } else {
+            return Some(PlanEffect::Delete);
+        }))
+    }
+
+    /// Serializes the claim as a metadata document.
+    pub fn encode(&self) -> Vec<u8> {
+        record::encode(self)
+    }
+
+    /// Parses the claim in the document `name`.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Damaged`](crate::Error::Damaged).
+    pub fn decode(name: &str, bytes: &[u8]) -> Result<Self> {
+        record::decode(name, bytes)
+    }
+}
