@@ -6,7 +6,7 @@ use store::class::Profile;
 use store::snapshot::Schedule;
 use store::tier::TierAddress;
 
-use crate::config::KeyPair;
+use crate::config::{KeyPair, read_plan_secrets};
 use crate::credentials::ROOT;
 use crate::keyring::master_fingerprint;
 use crate::keys::MASTER;
@@ -20,6 +20,7 @@ pub(crate) static HOOKS: ServerHooks = ServerHooks {
     generate_master_key: |env| (MASTER.encode)(&(MASTER.generate)(env)),
     decode_master_key: |bytes| (MASTER.decode)(bytes).map(|key| (key.encode().to_string(), master_fingerprint(&key))),
     parse_retention,
+    read_plan_secrets,
     check_erasure: |text| text.parse::<Profile>().map(drop).map_err(|error| error.to_string()),
     check_disk_kind: |kind| cluster::check_disk_kind(kind).map_err(|error| error.to_string()),
     check_tier_url: |url| TierAddress::parse(url).map(drop).map_err(|error| error.to_string()),

@@ -36,7 +36,13 @@ pub(crate) struct Services<'a> {
 }
 
 /// Returns the state of the admin API of a node that serves S3 at `s3_address`.
-pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_address: SocketAddr) -> AdminState {
+pub(crate) fn state(
+    env: &Env,
+    stack: &Stack,
+    config: &Config,
+    services: Services<'_>,
+    s3_address: SocketAddr,
+) -> AdminState {
     let Services {
         frontend,
         sites,
@@ -69,6 +75,7 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         async move { frontend.is_public(&bucket).await }.boxed()
     });
     AdminState {
+        env: env.clone(),
         cluster,
         store,
         migration_sources,
@@ -82,6 +89,10 @@ pub(crate) fn state(stack: &Stack, config: &Config, services: Services<'_>, s3_a
         master_keys,
         minio_volume: None,
         is_public,
+        plan_conventions: provision::Conventions {
+            read_size: cli::arguments::read_size,
+            lifecycle_day: config.s3.lifecycle_day,
+        },
         rotate_root,
         warnings: Arc::new(move || warnings.clone().find().boxed()),
         notes: Arc::new(Vec::new),

@@ -277,7 +277,7 @@ async fn run_node(
         metrics: metrics.clone(),
         certificates: certificates.as_ref(),
     };
-    let state = operators::state(stack, &config, services, address);
+    let state = operators::state(&env, stack, &config, services, address);
     let commands = operators::routes(&frontend, state.clone());
     let console = console.filter(|_| !config.minio.disable_console);
     let commands = match console {

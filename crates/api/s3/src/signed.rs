@@ -28,6 +28,9 @@ use crate::trace::TracedRequest;
 /// An imported MinIO policy of 32 KiB must fit as a JSON string.
 const BODY_SIZE_MAX: usize = 64 * 1024;
 
+/// The same limit for the cluster's root user, who can send provisioning files.
+const ROOT_BODY_SIZE_MAX: usize = 2 << 20;
+
 /// Requires requests to `routes` to be signed like S3 requests (SigV4, service `s3`). Only the request head is
 /// verified, not the body. The routes must authorize the signer, which is the request extension `Arc<Known>`.
 pub fn signed(frontend: Arc<Frontend>, routes: Router) -> Router {
@@ -70,7 +73,8 @@ async fn read_signed(frontend: &Frontend, head: &mut Parts, body: Body) -> Resul
     }
     let mut body = frontend.body(body, payload, &head.headers, Arc::default())?;
     body.charge_to(&known.principal);
-    let whole = body.read_whole(&frontend.buffered_bodies, BODY_SIZE_MAX).await?;
+    let size_max = if known.is_cluster_root() { ROOT_BODY_SIZE_MAX } else { BODY_SIZE_MAX };
+    let whole = body.read_whole(&frontend.buffered_bodies, size_max).await?;
     Ok(Bytes::copy_from_slice(&whole))
 }
 

@@ -16,7 +16,7 @@ const ENTRY_SIZE: usize = 40;
 /// The fields of admin requests whose values are recorded. A denylist would miss the secrets that new routes add.
 const FIELDS: &str = "accessKey active boundary bytes claim compress count directory disabled disk_kind dry_run \
     erasure expiration expires groupStatus ids kind members name newExpiration newName newStatus objects paused quota \
-    rate read_bytes read_requests size status survive_rack write_bytes write_requests";
+    prune rate read_bytes read_requests replace size status survive_rack write_bytes write_requests";
 
 /// The fields whose values are objects with further [`FIELDS`].
 const WRAPPERS: [&str; 5] = ["identity", "user", "group", "key", "pace"];

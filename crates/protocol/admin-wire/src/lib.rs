@@ -26,6 +26,7 @@ pub mod metadata;
 pub mod minio_volume;
 pub mod notify;
 pub mod permissions;
+pub mod plans;
 pub mod refusal;
 pub mod root;
 pub mod services;

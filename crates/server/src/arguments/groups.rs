@@ -18,7 +18,7 @@ const TOP: Groups = &[
 
 const ADMIN: Groups = &[
     ("Status", &["info", "activity", "trace"]),
-    ("Users and access", &["user", "key", "policy", "group", "account", "limit", "rotate-root-secret"]),
+    ("Users and access", &["user", "key", "policy", "group", "account", "limit", "apply", "rotate-root-secret"]),
     (
         "Disks, nodes and redundancy",
         &["disk", "node", "class", "metadata", "token", "rotate-ca", "safe-to-stop", "upgrade"],

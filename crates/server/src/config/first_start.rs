@@ -1,12 +1,13 @@
 //! Provisioning settings: the buckets and identities to create at the first start.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use cli::arguments::read_size;
-use env::{Files, OpenMode};
-use provision::{Conventions, Plan};
+use cli::arguments::{read_size, read_text};
+use env::{Env, Files, OpenMode};
+use provision::{Conventions, Plan, SecretSource};
 use serde::Deserialize;
 
 use super::Error;
@@ -57,5 +58,34 @@ fn read(path: &Path, files: &dyn Files, conventions: &Conventions) -> Result<Pla
     let mut bytes = vec![0; size];
     file.read_exact_at(&mut bytes, 0).map_err(read_error)?;
     let name = path.to_string_lossy();
-    Plan::read(&name, &bytes, conventions).map_err(|faults| Error::Plan { path: path.to_owned(), faults })
+    Plan::read(&name, &bytes, conventions, &mut |source| read_secret(files, path, source))
+        .map_err(|faults| Error::Plan { path: path.to_owned(), faults })
+}
+
+/// Validates the `content` of the provisioning file at `path` for a client, and returns the secrets that it refers to.
+pub(crate) fn read_plan_secrets(env: &Env, path: &Path, content: &str) -> anyhow::Result<BTreeMap<String, String>> {
+    // The server parses the file again, with its own length of a day.
+    let conventions = Conventions { read_size, lifecycle_day: Duration::from_secs(24 * 3600) };
+    let mut secrets = BTreeMap::new();
+    let plan = Plan::read(&path.to_string_lossy(), content.as_bytes(), &conventions, &mut |source| {
+        let secret = read_secret(env.files.as_ref(), path, source)?;
+        secrets.insert(source.to_string(), secret.clone());
+        Ok(secret)
+    });
+    plan.map_err(|faults| Error::Plan { path: path.to_owned(), faults })?;
+    Ok(secrets)
+}
+
+/// Reads a secret of the provisioning file at `plan`. A relative path starts at the directory of that file.
+fn read_secret(files: &dyn Files, plan: &Path, source: SecretSource<'_>) -> Result<String, String> {
+    match source {
+        SecretSource::File(path) => {
+            let text = read_text(files, &plan.parent().unwrap_or(plan).join(path));
+            text.map(|text| text.as_str().to_owned()).map_err(|error| format!("{error:#}"))
+        }
+        // The name is not quoted, because a shell may have replaced it with the secret.
+        SecretSource::Variable(name) => std::env::var_os(name)
+            .and_then(|value| value.into_string().ok())
+            .ok_or_else(|| "the variable is not set".to_owned()),
+    }
 }

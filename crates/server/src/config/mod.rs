@@ -63,6 +63,7 @@ use tls::TlsSettings;
 pub(crate) use basic::Addresses;
 pub(crate) use encryption::{KeyServiceConfig, KeysConfig};
 pub(crate) use error::Error;
+pub(crate) use first_start::read_plan_secrets;
 pub(crate) use log::LogFormat;
 pub(crate) use login::LoginConfig;
 pub(crate) use minio::MinioVariables;

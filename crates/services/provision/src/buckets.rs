@@ -18,7 +18,7 @@ use crate::limits::Limits;
 use crate::notes::Notes;
 use crate::once::{Attempt, Found, Place, Start, give};
 use crate::plan::Plan;
-use crate::settings::{Setting, allows_everyone, kind};
+use crate::settings::{Setting, allows_everyone, kind, value_in};
 
 impl Plan {
     /// Applies the changes of the provisioning plan, and revokes the grants that it has dropped. Returns a warning for
@@ -105,7 +105,7 @@ impl Plan {
 }
 
 /// An entry of a provisioning plan: a bucket, or one of its settings.
-struct Entry<'a> {
+pub(crate) struct Entry<'a> {
     bucket: &'a str,
     goal: Goal<'a>,
 }
@@ -150,15 +150,15 @@ impl Entry<'_> {
 }
 
 /// The value that stands for an existing bucket when the bucket itself is the provisioned entry.
-const THERE: &str = "there";
+pub(crate) const THERE: &str = "there";
 
-struct Buckets<'a> {
-    notes: Notes<'a>,
-    store: &'a Store,
+pub(crate) struct Buckets<'a> {
+    pub(crate) notes: Notes<'a>,
+    pub(crate) store: &'a Store,
 }
 
 impl Buckets<'_> {
-    async fn bucket(&self, name: &str) -> Result<Option<Bucket>> {
+    pub(crate) async fn bucket(&self, name: &str) -> Result<Option<Bucket>> {
         match self.store.buckets().find(name).await {
             Ok(bucket) => Ok(Some(bucket)),
             Err(store::Error::NoSuchBucket) => Ok(None),
@@ -205,7 +205,7 @@ impl Buckets<'_> {
                 let document = self.store.buckets().configuration(&bucket, kind).await?;
                 document.map(|document| String::from_utf8_lossy(&document).into_owned())
             }
-            None => setting.and_then(|setting| setting.value_of(&bucket)),
+            None => setting.and_then(|setting| value_in(&bucket, setting.name())),
         };
         let stamp = stamp(&bucket);
         let is_untouched = begun.is_some_and(|begun| begun.stamp == stamp);
@@ -213,7 +213,7 @@ impl Buckets<'_> {
     }
 
     /// Applies a setting that the caller has found to be safe to set on `bucket`.
-    async fn set_setting(&self, bucket: &Bucket, setting: &Setting) -> Result<Attempt> {
+    pub(crate) async fn set_setting(&self, bucket: &Bucket, setting: &Setting) -> Result<Attempt> {
         let buckets = self.store.buckets();
         let outcome = match setting {
             Setting::Versioning(versioning) => buckets.set_versioning(bucket, *versioning).await,
@@ -248,7 +248,7 @@ impl Buckets<'_> {
     }
 
     /// Returns whether the bucket's public access block forbids public policies.
-    async fn is_closed(&self, bucket: &Bucket) -> Result<bool> {
+    pub(crate) async fn is_closed(&self, bucket: &Bucket) -> Result<bool> {
         let block = self.store.buckets().configuration(bucket, kind::<PublicAccessBlock>()).await?;
         let block = block.map(|block| PublicAccessBlock::parse(&block, &bucket.name));
         // An unreadable public access block is assumed to forbid public policies.
@@ -257,7 +257,7 @@ impl Buckets<'_> {
 }
 
 /// Returns whether a flag can have declared `policy`.
-fn is_canned(policy: &str, bucket: &str) -> bool {
+pub(crate) fn is_canned(policy: &str, bucket: &str) -> bool {
     let mut all = ["download", "upload", "public"].into_iter().filter_map(|access| canned::policy(access, bucket)?);
     all.any(|text| Setting::policy(text.as_bytes(), bucket).is_ok_and(|setting| setting.value() == policy))
 }
@@ -267,7 +267,7 @@ fn stamp(bucket: &Bucket) -> String {
     format!("{}.{}", bucket.id.0, bucket.configured.bits())
 }
 
-fn attempt(outcome: store::Result<()>) -> Result<Attempt> {
+pub(crate) fn attempt(outcome: store::Result<()>) -> Result<Attempt> {
     use store::Error as E;
     match outcome {
         Ok(()) => Ok(Attempt::Done),

@@ -16,7 +16,10 @@
 //! 5. An entry whose bucket or user no longer exists is recorded as applied. A rate limit is tried again instead.
 //! 6. A bucket entry or a rate limit is first recorded as started, with a stamp that detects changes. After a crash,
 //!    a missing entry is created only if the stamp is unchanged.
+//!
+//! These rules hold at startup. [`Plan::apply`] changes a running store by the rules of decision 0102.
 
+mod apply;
 mod buckets;
 mod canned;
 mod error;
@@ -30,6 +33,7 @@ mod short;
 mod tree;
 mod xml;
 
+pub use apply::Applied;
 pub use error::{Error, Result};
 pub use faults::{Fault, Faults};
-pub use plan::{Conventions, Format, Plan};
+pub use plan::{Conventions, Format, Plan, SecretSource};

@@ -8,6 +8,10 @@ use crate::error::Result;
 use crate::notes::Notes;
 use crate::once::{Attempt, Found, Place, Start, give};
 
+/// The names of the scopes in files and in entries.
+pub(crate) const SCOPES: [(&str, Scope); 3] =
+    [("key", Scope::Key), ("account", Scope::Account), ("bucket", Scope::Bucket)];
+
 /// The rate limits that a provisioning file declares for one subject. There is at least one rate.
 #[derive(Clone, Debug)]
 pub(crate) struct PlannedLimit {
@@ -19,17 +23,18 @@ pub(crate) struct PlannedLimit {
 
 impl PlannedLimit {
     fn note_name(&self) -> String {
-        let scope = match self.subject.scope {
-            Scope::Key => "key",
-            Scope::Account => "account",
-            Scope::Bucket => "bucket",
-        };
-        ProvisionState::document_name(&format!("limit {scope} {}", self.subject.name))
+        ProvisionState::document_name(&entry(&self.subject))
     }
 }
 
+/// Returns the name of the entry that holds the limits of `subject`.
+pub(crate) fn entry(subject: &Subject) -> String {
+    let (scope, _) = SCOPES.into_iter().find(|(_, scope)| *scope == subject.scope).expect("all scopes are listed");
+    format!("limit {scope} {}", subject.name)
+}
+
 /// Returns the value of an entry, or `None` if the subject has no limits.
-fn value(rates: &Rates) -> Option<String> {
+pub(crate) fn value(rates: &Rates) -> Option<String> {
     let text = serde_json::to_string(rates).expect("measures are string keys");
     (!rates.is_empty()).then(|| ProvisionState::digest(&text))
 }
@@ -47,7 +52,7 @@ impl Limits<'_> {
         Ok(reason.map(|reason| format!("the rate limit on line {} of the plan was not set: {reason}", limit.line)))
     }
 
-    async fn exists(&self, Subject { scope, name }: &Subject) -> Result<bool> {
+    pub(crate) async fn exists(&self, Subject { scope, name }: &Subject) -> Result<bool> {
         match scope {
             Scope::Key if name == self.directory.root_key().as_str() => Ok(true),
             Scope::Key => match self.directory.users().find_key_holder(name.clone()).await {

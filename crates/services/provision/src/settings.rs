@@ -124,19 +124,13 @@ impl Setting {
 
     /// Returns the name of the bucket setting among the entries of a provisioning plan.
     pub(crate) fn name(&self) -> &'static str {
-        let names = [
-            (kind::<BucketPolicy>(), "policy"),
-            (kind::<Tags>(), "tags"),
-            (kind::<BucketEncryption>(), "encryption"),
-            (kind::<Cors>(), "cors"),
-        ];
         match self {
             Self::Versioning(_) => "versioning",
             Self::Lock(_) => "object_lock",
             Self::Quota(_) => "quota",
             Self::Lifecycle(..) => "lifecycle",
             Self::Configuration { kind, .. } => {
-                names.iter().find(|(own, _)| own == kind).map_or("configuration", |(_, name)| name)
+                configurations().into_iter().find(|(own, _)| own == kind).map_or("configuration", |(_, name)| name)
             }
         }
     }
@@ -151,16 +145,31 @@ impl Setting {
             Self::Configuration { document, .. } => String::from_utf8_lossy(document).into_owned(),
         }
     }
+}
 
-    /// Returns the current value of this setting in `bucket`. Returns `None` for configuration documents.
-    pub(crate) fn value_of(&self, bucket: &Bucket) -> Option<String> {
-        match self {
-            Self::Versioning(_) => bucket.versioning.map(|versioning| versioning_text(versioning).to_owned()),
-            Self::Lock(_) => bucket.lock.as_ref().map(lock_text),
-            Self::Quota(_) => bucket.quota.as_ref().map(quota_text),
-            Self::Lifecycle(..) | Self::Configuration { .. } => None,
-        }
+/// Returns the current value of the setting `name` in `bucket`. Returns `None` for configuration documents.
+pub(crate) fn value_in(bucket: &Bucket, name: &str) -> Option<String> {
+    match name {
+        "versioning" => bucket.versioning.map(|versioning| versioning_text(versioning).to_owned()),
+        "object_lock" => bucket.lock.as_ref().map(lock_text),
+        "quota" => bucket.quota.as_ref().map(quota_text),
+        _ => None,
     }
+}
+
+/// Returns the kind of the setting `name`, if it is stored as a configuration document.
+pub(crate) fn kind_named(name: &str) -> Option<ConfigurationKind> {
+    configurations().into_iter().find(|(_, own)| *own == name).map(|(kind, _)| kind)
+}
+
+fn configurations() -> [(ConfigurationKind, &'static str); 5] {
+    [
+        (kind::<BucketPolicy>(), "policy"),
+        (kind::<Tags>(), "tags"),
+        (kind::<BucketEncryption>(), "encryption"),
+        (kind::<Lifecycle>(), "lifecycle"),
+        (kind::<Cors>(), "cors"),
+    ]
 }
 
 /// Returns the kind that identifies the configuration `D` in the metadata.

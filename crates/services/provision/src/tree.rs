@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Span};
-use serde::de::IgnoredAny;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -130,7 +129,8 @@ fn toml_value(value: &Spanned<DeValue<'_>>, text: &str, lines: &mut Lines<'_>) -
 }
 
 fn read_json(text: &str) -> Result<Node, Faults> {
-    if let Err(error) = serde_json::from_str::<IgnoredAny>(text) {
+    // Unlike `IgnoredAny`, `Value` limits the nesting and rejects unpaired surrogates.
+    if let Err(error) = serde_json::from_str::<serde_json::Value>(text) {
         let place = format!(" at line {} column {}", error.line(), error.column());
         return Err(Faults::one(error.line(), error.to_string().trim_end_matches(&place).to_owned()));
     }
@@ -314,6 +314,8 @@ mod tests {
             assert!(said.starts_with(expected), "{text}: {said}");
         }
         assert!(Node::read(&"[".repeat(100_000), Format::Yaml).is_err());
+        assert!(Node::read(&("[".repeat(100_000) + &"]".repeat(100_000)), Format::Json).is_err());
+        assert!(Node::read(r#"{"a": "\ud800"}"#, Format::Json).is_err());
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! [`ServerHooks`]: the formats and rules that the commands share with the server.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use env::{Env, UnixMillis};
@@ -14,6 +15,9 @@ pub type SyntaxCheck = fn(&str) -> Result<(), String>;
 
 /// Takes the content of a master key's file, and returns the key in Base64 and its fingerprint.
 pub(crate) type MasterKeyDecoder = fn(&[u8]) -> Option<(String, String)>;
+
+/// Takes the path and the content of a provisioning file, and returns secrets by their source.
+pub(crate) type PlanReader = fn(&Env, &Path, &str) -> anyhow::Result<BTreeMap<String, String>>;
 
 /// The formats and rules that the server's crates define. The binary passes them in, so that this crate does not depend
 /// on the storage crates.
@@ -32,6 +36,8 @@ pub struct ServerHooks {
     pub decode_master_key: MasterKeyDecoder,
     /// Parses the rules of `backup prune`, which are those of a snapshot schedule without locks.
     pub parse_retention: fn(&str) -> Option<Retention>,
+    /// Validates a provisioning file, and reads the secrets that it refers to on this machine.
+    pub read_plan_secrets: PlanReader,
     /// Checks an erasure code, such as `4+2`.
     pub check_erasure: SyntaxCheck,
     /// Checks the kind of a disk.

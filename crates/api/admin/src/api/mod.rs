@@ -19,6 +19,7 @@ mod metadata;
 pub(crate) mod minio_volume;
 pub(crate) mod nodes;
 mod permissions;
+mod plans;
 pub(crate) mod root;
 mod sent;
 pub(crate) mod services;
@@ -55,6 +56,8 @@ pub(crate) use sent::Sent;
 /// The components that the admin API queries and changes.
 #[derive(Clone)]
 pub struct AdminState {
+    /// The clock and the tasks of this node.
+    pub env: env::Env,
     /// Nodes and disks.
     pub cluster: Arc<Cluster>,
     /// Buckets.
@@ -81,6 +84,8 @@ pub struct AdminState {
     pub minio_volume: Option<Arc<dyn minio_volume::MinioVolumeAdmin>>,
     /// Returns whether a bucket is public.
     pub is_public: buckets::PublicReader,
+    /// The settings with which provisioning files are parsed.
+    pub plan_conventions: provision::Conventions,
     /// Rotates the root secret.
     pub rotate_root: root::RootRotator,
     /// Returns remarks for the health status that are not faults.
@@ -165,6 +170,7 @@ fn documented() -> OpenApiRouter<Guarded<AdminState>> {
         (routes!(accounts::create_account), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(accounts::remove_account), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(permissions::own_permissions), Signature),
+        (routes!(plans::apply_plan), Root),
         (routes!(root::rotate_root_secret), Root),
         (routes!(buckets::list_buckets), AnyOf(&[Action::AdminDataUsageInfo])),
         (routes!(buckets::bucket_quota), AnyOf(&[Action::AdminGetBucketQuota])),

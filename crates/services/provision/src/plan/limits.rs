@@ -5,11 +5,10 @@ use iam::AccessKey;
 use s3_wire::is_valid_bucket_name;
 
 use super::{Reader, Table};
-use crate::limits::PlannedLimit;
+use crate::limits::{PlannedLimit, SCOPES};
 use crate::settings::text;
 use crate::tree::Node;
 
-const SCOPES: [(&str, Scope); 3] = [("key", Scope::Key), ("account", Scope::Account), ("bucket", Scope::Bucket)];
 const MEASURES: [(&str, Measure); 4] = [
     ("read_requests", Measure::ReadRequests),
     ("write_requests", Measure::WriteRequests),

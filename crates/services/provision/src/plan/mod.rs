@@ -1,6 +1,7 @@
 //! [`Plan`]: the buckets, identities and rate limits that a provisioning file and the bucket flags declare.
 
 mod limits;
+mod secret;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,6 +16,8 @@ use crate::limits::PlannedLimit;
 use crate::settings::{self, Setting, text};
 use crate::short;
 use crate::tree::{Node, Value};
+pub use secret::SecretSource;
+use secret::Secrets;
 
 /// The format of a provisioning file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +48,10 @@ pub struct Plan {
     /// Each bucket appears once.
     pub(crate) buckets: Vec<PlannedBucket>,
     pub(crate) limits: Vec<PlannedLimit>,
+    /// The buckets with `versioning: false` or `object_lock: false`, each with that key.
+    pub(crate) switched_off: Vec<(String, &'static str)>,
+    /// The faults that only [`Plan::apply`] refuses, because servers of earlier releases start with them.
+    pub(crate) ambiguities: Faults,
 }
 
 #[derive(Clone, Debug)]
@@ -91,12 +98,13 @@ impl Format {
 }
 
 impl Plan {
-    /// Parses and validates the content of the file called `name`.
+    /// Parses and validates the content of the file called `name`. `secrets` returns each secret that the file
+    /// refers to, or why it is unavailable.
     ///
     /// # Errors
     ///
     /// Returns all validation errors.
-    pub fn read(name: &str, bytes: &[u8], conventions: &Conventions) -> Result<Self, Faults> {
+    pub fn read(name: &str, bytes: &[u8], conventions: &Conventions, secrets: Secrets<'_>) -> Result<Self, Faults> {
         let Some(content) = read_text(bytes) else {
             let good = std::str::from_utf8(bytes).map_or_else(|error| error.valid_up_to(), str::len);
             let line = bytes[..good].iter().filter(|byte| **byte == b'\n').count() + 1;
@@ -109,8 +117,12 @@ impl Plan {
             return Err(Faults::one(1, "the file is empty"));
         }
         let tree = Node::read(&content, Format::of(name, &content))?;
-        let mut reader =
-            Reader { conventions, faults: Faults::default(), plan: Self { has_file: true, ..Self::default() } };
+        let mut reader = Reader {
+            conventions,
+            secrets: &mut *secrets,
+            faults: Faults::default(),
+            plan: Self { has_file: true, ..Self::default() },
+        };
         reader.read(&tree);
         reader.faults.or(reader.plan)
     }
@@ -140,6 +152,7 @@ impl Plan {
 /// Builds a provisioning plan from the syntax tree of a file.
 struct Reader<'a> {
     conventions: &'a Conventions,
+    secrets: Secrets<'a>,
     faults: Faults,
     plan: Plan,
 }
@@ -160,6 +173,7 @@ impl<'a> Table<'a> {
 impl Reader<'_> {
     fn read(&mut self, tree: &Node) {
         if matches!(tree.value, Value::Empty) {
+            self.plan.ambiguities.add(1, "the file is empty");
             return;
         }
         let known = ["policies", "groups", "users", "buckets", "limits", "dialect"];
@@ -188,10 +202,13 @@ impl Reader<'_> {
         name: &str,
         mut read: impl FnMut(&mut Self, &Node) -> Option<String>,
     ) -> BTreeSet<String> {
-        let mut names = BTreeSet::new();
+        let (mut names, mut folded) = (BTreeSet::new(), BTreeSet::new());
         for item in self.items(table, name) {
-            if let Some(found) = read(self, item).filter(|found| !names.insert(found.clone())) {
+            let Some(found) = read(self, item) else { continue };
+            if !names.insert(found.clone()) {
                 self.faults.add(item.line, format!("`{found}` appears twice"));
+            } else if !folded.insert(found.to_lowercase()) {
+                self.plan.ambiguities.add(item.line, format!("`{found}` appears twice: names ignore letter case"));
             }
         }
         names
@@ -215,6 +232,10 @@ impl Reader<'_> {
             members.iter().map(|(key, node)| (key.trim().to_lowercase().replace('-', "_"), node)).collect();
         for (key, node) in members.iter().filter(|(key, _)| !known.contains(&key.as_str())) {
             self.faults.add(node.line, format!("unknown key `{key}`, expected one of `{}`", known.join("`, `")));
+        }
+        let mut seen = BTreeSet::new();
+        for (key, node) in members.iter().filter(|(key, _)| !seen.insert(key.clone())) {
+            self.plan.ambiguities.add(node.line, format!("`{key}` appears twice"));
         }
         Some(Table { line: node.line, members })
     }
@@ -301,8 +322,9 @@ impl Reader<'_> {
     }
 
     fn key(&mut self, node: &Node, user: &str) {
-        let Some(table) = self.table(node, "an access key", &["access_key", "secret_key"]) else { return };
-        let (access_key, secret_key) = (self.required(&table, "access_key"), self.required(&table, "secret_key"));
+        let known = [&["access_key"][..], &secret::KEYS[..]].concat();
+        let Some(table) = self.table(node, "an access key", &known) else { return };
+        let (access_key, secret_key) = (self.required(&table, "access_key"), self.secret(&table));
         let Some((access_key, secret_key)) = access_key.zip(secret_key) else { return };
         // Errors quote neither the access key nor the secret key. If the two were swapped, the secret would appear in
         // the log.
@@ -345,6 +367,7 @@ impl Reader<'_> {
         let mut settings = Vec::new();
         for (key, node) in settings::NAMES.iter().filter_map(|key| Some((*key, table.get(key)?))) {
             match Setting::read(key, node, &name, self.conventions, self.plan.identities.dialect) {
+                Ok(None) if key != "access" => self.plan.switched_off.push((name.clone(), key)),
                 Ok(setting) => settings.extend(setting),
                 Err(message) => self.faults.add(node.line, format!("{key}: {message}")),
             }

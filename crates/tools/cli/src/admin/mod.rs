@@ -5,6 +5,7 @@
 
 mod access_keys;
 mod activity;
+mod apply;
 mod authority;
 mod buckets;
 mod bundles;
@@ -97,6 +98,9 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
         if let AdminCommand::RotateRootSecret { file, delete_other_keys, end_sessions } = &arguments.command {
             let others = if *delete_other_keys { root_secret::OtherKeys::Delete } else { root_secret::OtherKeys::Keep };
             return root_secret::rotate(session, arguments, file, others, *end_sessions).await;
+        }
+        if let AdminCommand::Apply(wanted) = &arguments.command {
+            return apply::run(&session, arguments, wanted).await;
         }
         if let AdminCommand::Notify(action) = &arguments.command {
             return targets::run(&session, arguments, action).await;

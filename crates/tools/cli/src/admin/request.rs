@@ -86,6 +86,7 @@ impl Request {
             AdminCommand::Speedtest(_)
             | AdminCommand::Probe(_)
             | AdminCommand::RotateMasterKey { .. }
+            | AdminCommand::Apply(_)
             | AdminCommand::FreeMinioVolume(_)
             | AdminCommand::Notify(_)
             | AdminCommand::Identity(_)

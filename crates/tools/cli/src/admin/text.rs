@@ -32,6 +32,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         | AdminCommand::Speedtest(_)
         | AdminCommand::Probe(_)
         | AdminCommand::RotateMasterKey { .. }
+        | AdminCommand::Apply(_)
         | AdminCommand::FreeMinioVolume(_)
         | AdminCommand::Notify(_)
         | AdminCommand::Identity(_)

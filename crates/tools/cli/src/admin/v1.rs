@@ -35,6 +35,7 @@ pub(super) fn of(command: &AdminCommand) -> Request {
         AdminCommand::Speedtest(_)
         | AdminCommand::Probe(_)
         | AdminCommand::RotateMasterKey { .. }
+        | AdminCommand::Apply(_)
         | AdminCommand::FreeMinioVolume(_)
         | AdminCommand::Notify(_)
         | AdminCommand::Identity(_)

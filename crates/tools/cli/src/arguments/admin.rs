@@ -106,6 +106,29 @@ pub(crate) struct Wait {
     pub(crate) wait: bool,
 }
 
+/// Flags of `stonecrop admin apply`.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct ApplyArguments {
+    /// Provisioning file in TOML, JSON or YAML, or `-` for standard input.
+    pub(crate) plan: PathBuf,
+
+    /// Record the plan's entries under this name [default: the file's name without its extension].
+    #[arg(long, value_name = "NAME")]
+    pub(crate) name: Option<String>,
+
+    /// Print the changes without making them. The exit code is 1 if there are any.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+
+    /// Delete the entries that this plan has created and no longer lists. Buckets and objects are never deleted.
+    #[arg(long)]
+    pub(crate) prune: bool,
+
+    /// Accept a file that has no entry in common with the recorded plan of the same name.
+    #[arg(long)]
+    pub(crate) replace: bool,
+}
+
 /// Flags of `stonecrop admin trace`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TraceArguments {
@@ -210,6 +233,11 @@ pub(crate) enum AdminCommand {
         /// The file is your backup of the key. Use a new file for each rotation, and the same file to resume one.
         file: PathBuf,
     },
+    /// Create or update the buckets, users, policies and limits of a provisioning file.
+    ///
+    /// The command needs the root credentials. The exit code is 0 only if the store matches the plan. See
+    /// docs/operate/provisioning.md.
+    Apply(ApplyArguments),
     /// Manage accounts. Each account has its own buckets, root user and users.
     #[command(subcommand)]
     Account(AccountAction),

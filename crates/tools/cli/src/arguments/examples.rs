@@ -20,6 +20,7 @@ pub const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin account create", &["admin account create lab --email lab@example.com"]),
     ("admin account list", &["admin account list"]),
     ("admin account delete", &["admin account delete lab"]),
+    ("admin apply", &["admin apply web.yaml", "admin apply web.yaml --prune --dry-run"]),
     ("admin master-key", &["admin master-key"]),
     ("admin rotate-master-key", &["admin rotate-master-key new-master-key.toml"]),
     ("admin limit", &["admin limit status", "admin limit set --key AKIA... --read-requests 500"]),

@@ -31,8 +31,9 @@ pub use text_file::read_text;
 
 pub(crate) use access_keys::{AccessKeyAction, KeySettings};
 pub(crate) use admin::{
-    AccountAction, AdminCommand, BucketAction, HealAction, MetadataAction, RebalanceAction, ReclaimScope, ScrubAction,
-    SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait, Watch,
+    AccountAction, AdminCommand, ApplyArguments, BucketAction, HealAction, MetadataAction, RebalanceAction,
+    ReclaimScope, ScrubAction, SpeedtestArguments, SpeedtestPart, TableAction, TraceArguments, UpgradeAction, Wait,
+    Watch,
 };
 pub(crate) use bench::{BenchArguments, BenchOperation, BenchPayload};
 pub(crate) use classes::{ClassAction, ClassChange, ClassSettings, Survive};

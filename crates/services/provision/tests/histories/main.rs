@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
+mod applied;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,7 +68,7 @@ fn file(choices: Choices) -> Value {
 
 fn read(file: &Value) -> Plan {
     let conventions = Conventions { read_size: |_| Ok(0), lifecycle_day: Duration::from_secs(1) };
-    Plan::read("plan.json", file.to_string().as_bytes(), &conventions).unwrap()
+    Plan::read("plan.json", file.to_string().as_bytes(), &conventions, &mut |source| Err(source.to_string())).unwrap()
 }
 
 fn account() -> String {
