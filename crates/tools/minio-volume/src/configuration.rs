@@ -1,0 +1,136 @@
+//! Reads the JSON objects below `.minio.sys/config`, and finds the omissions in `config.json`.
+//!
+//! An object that MinIO wrote while it had a key is the byte 1, the size of a header as a little-endian `u32`, the
+//! header in JSON, and encrypted chunks.
+
+use std::collections::BTreeMap;
+
+use ring::aead::{AES_256_GCM, CHACHA20_POLY1305};
+use serde_json::Value;
+
+use crate::static_key::{KeyError, SealedKey, Secret, StaticKey, binary};
+use crate::{Error, Finding, FindingKind, Result, SYSTEM_DIRECTORY, Volume};
+
+/// The prefixes of the subsystems that connect MinIO to another service, and what they configure.
+const SERVICES: [(&str, &str); 7] = [
+    ("audit_", "audit target"),
+    ("etcd", "external identity store"),
+    ("identity_", "identity provider"),
+    ("lambda_", "object transformation"),
+    ("logger_", "log target"),
+    ("notify_", "notification target"),
+    ("policy_", "authorization service"),
+];
+/// The settings that enable a service whose `enable` is empty.
+const ADDRESSES: [&str; 5] = ["config_url", "endpoint", "endpoints", "server_addr", "url"];
+
+impl Volume {
+    /// Reads a JSON object of `.minio.sys`. Returns `None` if it is absent, and null if it is unreadable.
+    pub(crate) fn system_json(&self, name: &str) -> Result<Option<Value>> {
+        match self.system_object(name) {
+            Err(Error::Unreadable { .. }) => Ok(Some(Value::Null)),
+            read => read?.map(|bytes| decode(name, &bytes, self.static_key()).map_err(Error::Key)).transpose(),
+        }
+    }
+}
+
+/// Returns the settings of `config.json` that affect access or deliver events. No finding contains their values.
+pub(crate) fn omissions(configuration: &Value) -> Vec<Finding> {
+    let Some(subsystems) = configuration.as_object() else {
+        return vec![Finding::new(FindingKind::Setting, "config.json", "the server configuration is unreadable")];
+    };
+    let mut findings = Vec::new();
+    for (subsystem, targets) in subsystems {
+        for (target, settings) in targets.as_object().into_iter().flatten() {
+            let suffix = if target == "_" { String::new() } else { format!(":{target}") };
+            let finding = |text| Finding::new(FindingKind::Setting, format!("config.json {subsystem}{suffix}"), text);
+            findings.extend(omission(subsystem, settings.as_array().map_or(&[], Vec::as_slice)).map(finding));
+        }
+    }
+    findings
+}
+
+fn omission(subsystem: &str, settings: &[Value]) -> Option<String> {
+    let value = |key: &str| settings.iter().find(|pair| pair["key"] == key)?["value"].as_str();
+    let is_set = |key: &str| value(key).is_some_and(|value| !value.is_empty());
+    let is_off =
+        |key| value(key).is_some_and(|it| ["off", "false", "f", "0", "disabled"].contains(&&*it.to_lowercase()));
+    if subsystem == "api" && is_off("root_access") {
+        return Some("the root user cannot be disabled: give it a long random secret key".to_owned());
+    }
+    let (_, service) = SERVICES.iter().find(|(prefix, _)| subsystem.starts_with(prefix))?;
+    let is_enabled = !is_off("enable") && (is_set("enable") || ADDRESSES.into_iter().any(is_set));
+    is_enabled.then(|| format!("the {service} in MinIO's stored configuration is not converted"))
+}
+
+/// Decrypts and parses the object `name`. Returns null if it is malformed.
+fn decode(name: &str, bytes: &[u8], key: Option<&StaticKey>) -> std::result::Result<Value, KeyError> {
+    let path = format!("{SYSTEM_DIRECTORY}/{name}");
+    let Some((header, sealed, chunks)) = split(bytes) else {
+        // A payload of the admin protocol has its algorithm here. JSON cannot contain these bytes.
+        if matches!(bytes.get(32), Some(0..=2)) {
+            return Err(KeyError::Unsupported { path, form: "the root credentials, as in early releases of MinIO" });
+        }
+        return Ok(serde_json::from_slice(bytes).unwrap_or_default());
+    };
+    let unseal = |path| {
+        let name = header["keyid"].as_str().unwrap_or_default();
+        SealedKey { bucket: SYSTEM_DIRECTORY, path, name, context: BTreeMap::new(), bytes: &sealed }.unseal(key)
+    };
+    match unseal(&path) {
+        Err(_) if unseal(name).is_ok() => {
+            Err(KeyError::Unsupported { path, form: "the key context of early releases of MinIO" })
+        }
+        data_key => Ok(open(&data_key?, &header, chunks).unwrap_or_default()),
+    }
+}
+
+/// Returns the header, the sealed data key and the chunks of an encrypted object.
+fn split(bytes: &[u8]) -> Option<(Value, Vec<u8>, &[u8])> {
+    let (size, rest) = bytes.strip_prefix(&[1])?.split_first_chunk()?;
+    let (header, chunks) = rest.split_at_checked(u32::from_le_bytes(*size).try_into().ok()?)?;
+    let header: Value = serde_json::from_slice(header).ok()?;
+    let sealed = binary(&header["kmskey"])?;
+    Some((header, sealed, chunks))
+}
+
+fn open(data_key: &Secret, header: &Value, chunks: &[u8]) -> Option<Value> {
+    let cipher = data_key.cipher(match header["algorithm"].as_str()? {
+        "AES-256-GCM" => &AES_256_GCM,
+        "ChaCha20-Poly1305" => &CHACHA20_POLY1305,
+        _ => return None,
+    });
+    serde_json::from_slice(&minio_wire::decrypt_chunks(cipher, binary(&header["nonce"])?, chunks).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_enabled_services_and_a_disabled_root_user_are_omissions() {
+        let service = |enable, key, value| json!([{"key": "enable", "value": enable}, {"key": key, "value": value}]);
+        let found = omissions(&json!({
+            "api": {"_": [{"key": "root_access", "value": "off"}]},
+            "cache": {"_": null},
+            "compression": {"_": service("on", "extensions", ".txt")},
+            "identity_ldap": {"_": service("", "server_addr", "")},
+            "identity_openid": {"_": service("", "config_url", "private")},
+            "notify_amqp": {"one": service("on", "url", "private"), "two": service("off", "url", "private")},
+        }));
+        let subjects = Vec::from_iter(found.iter().map(|finding| &finding.subject));
+        assert_eq!(subjects, ["config.json api", "config.json identity_openid", "config.json notify_amqp:one"]);
+        assert!(found.iter().all(|finding| finding.kind.is_omission() && !finding.detail.contains("private")));
+        assert_eq!(omissions(&Value::Null).len(), 1);
+    }
+
+    #[test]
+    fn other_forms_of_encryption_are_refused_by_name() {
+        let refusal = |bytes: &[u8]| decode("config/config.json", bytes, None).unwrap_err().to_string();
+        assert!(refusal(&[0; 80]).contains("the root credentials"));
+        assert!(refusal(b"\x01\x11\0\0\0{\"kmskey\":\"AAAA\"}").contains("a key of KES"));
+        assert_eq!(decode("config/config.json", b"{\"cut", None), Ok(Value::Null));
+    }
+}

@@ -1,0 +1,149 @@
+//! [`Format`] and [`Drives`]: groups directories into erasure sets and pools by their `format.json`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use env::UserFiles;
+use serde::Deserialize;
+
+use crate::{Error, Finding, FindingKind, Result, files};
+
+/// The directory of a drive in which MinIO keeps its own objects.
+pub const SYSTEM_DIRECTORY: &str = ".minio.sys";
+const FORMAT_SIZE_MAX: u64 = 4 << 20;
+
+/// The content of a drive's `format.json`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct Format {
+    /// The name of the format: `xl`, `xl-single`, `fs`, or `stonecrop` after MinIO's files were freed.
+    pub format: String,
+    /// The ID of the deployment.
+    #[serde(default)]
+    pub id: String,
+    #[serde(default)]
+    xl: Membership,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+struct Membership {
+    version: String,
+    this: String,
+    /// The sets of the drive's pool.
+    sets: Vec<Vec<String>>,
+}
+
+/// The drives of one deployment. Each set has a read quorum.
+#[derive(Debug)]
+pub(crate) struct Drives {
+    pub(crate) deployment: String,
+    /// The formatted drives, in an order that does not depend on their paths. Other types hold indices into this list.
+    pub(crate) paths: Vec<PathBuf>,
+    pub(crate) sets: Vec<Set>,
+    pub(crate) pool_count: usize,
+    pub(crate) findings: Vec<Finding>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Set {
+    /// The number of drives, including the missing ones.
+    pub(crate) drive_count: usize,
+    pub(crate) present: Vec<usize>,
+    /// The present drives that are not healing. Only these prove that a version is absent.
+    pub(crate) complete: Vec<usize>,
+}
+
+impl Format {
+    /// Reads the format of `drive`. Returns `None` if the file is absent or damaged.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`] if the file cannot be read for another reason.
+    pub fn read(drive: &Path) -> Result<Option<Self>> {
+        let path = drive.join(SYSTEM_DIRECTORY).join("format.json");
+        let mut bytes = Vec::new();
+        let read = UserFiles.open(&path).and_then(|file| file.take(FORMAT_SIZE_MAX).read_to_end(&mut bytes));
+        Ok(files::unless_damaged(&path, read)?.and_then(|_| serde_json::from_slice(&bytes).ok()))
+    }
+
+    fn check(&self, drive: &Path) -> Result<()> {
+        let Membership { version, this, sets } = &self.xl;
+        let is_member = sets.iter().flatten().filter(|id| *id == this).count() == 1;
+        let format = match self.format.as_str() {
+            "stonecrop" => return Err(Error::Freed { path: drive.to_owned() }),
+            "xl" | "xl-single" if version != "3" => format!("xl version {version}"),
+            "xl" | "xl-single" if !is_member => "xl without a set for the drive".to_owned(),
+            "xl" | "xl-single" => return Ok(()),
+            other => other.to_owned(),
+        };
+        Err(Error::Unsupported { path: drive.to_owned(), format })
+    }
+}
+
+impl Drives {
+    pub(crate) fn open(paths: &[PathBuf]) -> Result<Self> {
+        let mut findings = Vec::new();
+        let mut formats = BTreeMap::<String, (&PathBuf, Format)>::new();
+        for path in paths {
+            let Some(format) = Format::read(path)? else {
+                findings.push(note(path.display(), "the directory has no valid format.json, and is not read"));
+                continue;
+            };
+            format.check(path)?;
+            if let Some((one, _)) = formats.values().find(|(_, known)| known.id != format.id) {
+                return Err(Error::TwoDeployments { one: one.into(), other: path.clone() });
+            }
+            if let Some((one, _)) = formats.insert(format.xl.this.clone(), (path, format)) {
+                return Err(Error::DriveTwice { one: one.clone(), other: path.clone() });
+            }
+        }
+        let (_, first) = formats.values().next().ok_or_else(|| Error::NoVolume { paths: paths.to_vec() })?;
+        let deployment = first.id.clone();
+        let pools = BTreeSet::from_iter(formats.values().map(|(_, format)| &format.xl.sets));
+        let mut drives = Self { deployment, paths: Vec::new(), sets: Vec::new(), pool_count: pools.len(), findings };
+        for ids in pools.into_iter().flatten() {
+            drives.add_set(ids, &formats)?;
+        }
+        Ok(drives)
+    }
+
+    fn add_set(&mut self, ids: &[String], formats: &BTreeMap<String, (&PathBuf, Format)>) -> Result<()> {
+        let mut set = Set { drive_count: ids.len(), ..Set::default() };
+        for id in ids {
+            let Some((path, _)) = formats.get(id) else {
+                self.findings.push(note(id, "the drive with this ID is missing"));
+                continue;
+            };
+            if files::kind(&path.join(SYSTEM_DIRECTORY).join("buckets/.healing.bin"))?.is_some() {
+                self.findings.push(note(path.display(), "MinIO has not finished healing the drive"));
+            } else {
+                set.complete.push(self.paths.len());
+            }
+            set.present.push(self.paths.len());
+            self.paths.push(path.into());
+        }
+        if set.complete.len() < set.half() {
+            let found = set.complete.iter().map(|drive| self.paths[*drive].clone()).collect();
+            return Err(Error::BelowQuorum { drive_count: set.drive_count, found });
+        }
+        self.sets.push(set);
+        Ok(())
+    }
+}
+
+impl Set {
+    /// Returns the smallest read quorum.
+    pub(crate) fn half(&self) -> usize {
+        self.drive_count.div_ceil(2)
+    }
+
+    /// Returns the smallest write quorum.
+    pub(crate) fn majority(&self) -> usize {
+        self.drive_count / 2 + 1
+    }
+}
+
+fn note(drive: impl ToString, detail: &str) -> Finding {
+    Finding::new(FindingKind::Drive, drive.to_string(), detail)
+}

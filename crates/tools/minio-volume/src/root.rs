@@ -1,0 +1,88 @@
+//! Decides which entries at the top of the drives are buckets.
+
+use std::collections::BTreeMap;
+
+use env::FileKind;
+
+use crate::drives::Set;
+use crate::{Bucket, Error, Finding, FindingKind, Result, SYSTEM_DIRECTORY, Volume, files};
+
+/// Returns whether MinIO creates buckets with this name.
+pub fn is_bucket_name(name: &str) -> bool {
+    let is_label = |label: &str| !label.is_empty() && label.trim_matches('-') == label;
+    let is_lower_case = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-'));
+    (3..=63).contains(&name.len()) && is_lower_case && name.split('.').all(is_label)
+}
+
+impl Volume {
+    /// Returns the buckets with their settings, in the order of their names.
+    ///
+    /// # Errors
+    ///
+    /// If a drive cannot be listed, a bucket is a symbolic link, or its settings have an unsupported format.
+    pub fn buckets(&self) -> Result<Vec<Bucket>> {
+        self.read_root(&mut Vec::new())
+    }
+
+    /// Returns the buckets, and adds a finding for each other entry.
+    pub(crate) fn read_root(&self, findings: &mut Vec<Finding>) -> Result<Vec<Bucket>> {
+        let mut buckets = Vec::new();
+        for (name, drives) in self.list_root()? {
+            let may_exist = |set: &Set| {
+                let absent_count = set.complete.iter().filter(|drive| !drives.contains(drive)).count();
+                let present_count = set.present.iter().filter(|drive| drives.contains(drive)).count();
+                set.half() <= present_count || set.majority() <= set.drive_count - absent_count
+            };
+            let (kind, detail) = match (self.drives.sets.iter().any(may_exist), is_bucket_name(&name)) {
+                (true, true) => {
+                    buckets.push(self.bucket(&name)?);
+                    continue;
+                }
+                (false, true) if !drives.is_empty() => (FindingKind::Leftover, "too few drives have this bucket"),
+                (true, false) if self.has_objects(&name)? => {
+                    (FindingKind::Difference, "the directory holds objects, but its name is not a valid bucket name")
+                }
+                _ => (FindingKind::Foreign, "the entry is not a bucket, and is not copied"),
+            };
+            findings.push(Finding::new(kind, name, detail));
+        }
+        Ok(buckets)
+    }
+
+    /// Returns each name with the drives on which it is a directory.
+    fn list_root(&self) -> Result<BTreeMap<String, Vec<usize>>> {
+        let mut names = BTreeMap::<_, Vec<_>>::new();
+        for (drive, path) in self.drives().iter().enumerate() {
+            for entry in files::list(path)? {
+                let (name, kind) = entry?;
+                let settings = path.join(SYSTEM_DIRECTORY).join("buckets").join(&name);
+                if kind == FileKind::Other && is_bucket_name(&name) && files::kind(&settings)?.is_some() {
+                    return Err(Error::LinkedBucket { path: path.join(name) });
+                }
+                if name != SYSTEM_DIRECTORY && name != "lost+found" && !name.starts_with(".stonecrop") {
+                    names.entry(name).or_default().extend((kind == FileKind::Directory).then_some(drive));
+                }
+            }
+        }
+        Ok(names)
+    }
+
+    /// Returns whether a directory that was created by hand served as a bucket. The snapshots and recycle bins of file
+    /// servers, such as `.zfs` and `#recycle`, did not.
+    fn has_objects(&self, name: &str) -> Result<bool> {
+        if !is_bucket_name(&name.to_ascii_lowercase().replace(['_', ':'], "-")) {
+            return Ok(false);
+        }
+        let first = self.keys(name).find(|key| !key.as_ref().is_ok_and(|key| key.hashes.is_empty()));
+        Ok(first.transpose()?.is_some())
+    }
+
+    fn bucket(&self, name: &str) -> Result<Bucket> {
+        match self.system_object(&format!("buckets/{name}/.metadata.bin")) {
+            Ok(Some(bytes)) => Ok(Bucket::decode(name, &bytes)),
+            Ok(None) => Ok(Bucket::new(name)),
+            Err(Error::Unreadable { .. }) => Ok(Bucket::decode(name, &[])),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! [`Volume`]: the drives of one MinIO deployment.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::drives::Drives;
+use crate::msgpack::Value;
+use crate::{Body, Error, Finding, FindingKind, Key, Keys, Result, SYSTEM_DIRECTORY, StaticKey, Version};
+
+const SYSTEM_OBJECT_SIZE_MAX: u64 = 64 << 20;
+
+/// A MinIO deployment whose sets all have a read quorum. Clones are cheap. All calls block.
+#[derive(Clone, Debug)]
+pub struct Volume {
+    pub(crate) drives: Arc<Drives>,
+    static_key: Option<StaticKey>,
+}
+
+impl Volume {
+    /// Opens the drives at `paths`, in any order. A directory without `format.json` counts as a failed drive.
+    ///
+    /// # Errors
+    ///
+    /// If the directories are not one whole deployment in a supported format. The message has the remedy.
+    pub fn open(paths: &[PathBuf], static_key: Option<StaticKey>) -> Result<Self> {
+        let volume = Self { drives: Arc::new(Drives::open(paths)?), static_key };
+        volume.check_pools()?;
+        Ok(volume)
+    }
+
+    /// Returns the directories that are formatted drives.
+    pub fn drives(&self) -> &[PathBuf] {
+        &self.drives.paths
+    }
+
+    /// Returns the ID of the deployment.
+    pub fn deployment(&self) -> &str {
+        &self.drives.deployment
+    }
+
+    /// Returns the keys of one of [`Self::buckets`], in byte order.
+    pub fn keys(&self, bucket: &str) -> Keys {
+        Keys::new(self, bucket, "")
+    }
+
+    /// Reads one key, whose name [`Self::keys`] has returned.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`], [`Error::Unsupported`] or [`Error::Key`], as in the walk.
+    pub fn key(&self, bucket: &str, name: &str) -> Result<Key> {
+        Keys::new(self, bucket, name).step().expect("a walk visits its start")
+    }
+
+    /// Returns the client's bytes of one of this volume's versions. A delete marker has none.
+    pub fn read(&self, version: &Version) -> Body {
+        Body::new(self.drives.clone(), version)
+    }
+
+    pub(crate) fn static_key(&self) -> Option<&StaticKey> {
+        self.static_key.as_ref()
+    }
+
+    /// Returns the keys of MinIO's own objects in the directory `prefix`.
+    pub(crate) fn system_keys(&self, prefix: &str) -> Keys {
+        Keys::new(self, SYSTEM_DIRECTORY, prefix.trim_end_matches('/'))
+    }
+
+    /// Returns one of MinIO's own objects, or `None` if it does not exist. A lost one is [`Error::Unreadable`].
+    pub(crate) fn system_object(&self, name: &str) -> Result<Option<Vec<u8>>> {
+        let key = self.key(SYSTEM_DIRECTORY, name)?;
+        if key.findings.iter().any(|finding| finding.kind.is_omission()) {
+            return Err(Error::Unreadable { reason: "too few drives have an intact copy" });
+        }
+        let Some(version) = key.versions.last().filter(|version| !version.is_marker) else { return Ok(None) };
+        if SYSTEM_OBJECT_SIZE_MAX < version.size {
+            return Err(Error::Unreadable { reason: "the file is larger than 64 MiB" });
+        }
+        self.read(version).into_bytes().map(Some)
+    }
+
+    /// Compares the number of pools with `pool.bin`. Returns a finding if that is impossible.
+    pub(crate) fn check_pools(&self) -> Result<Option<Finding>> {
+        let (kind, state) = match self.system_object("pool.bin").map(|found| found.map(|bytes| pools(&bytes))) {
+            Ok(Some(Some(expected))) if expected.len() == self.drives.pool_count => return Ok(None),
+            Ok(Some(Some(expected))) => return Err(Error::Pools { expected, found_count: self.drives.pool_count }),
+            Ok(None) => (FindingKind::Drive, "absent"),
+            Ok(Some(None)) | Err(Error::Unreadable { .. }) => (FindingKind::Lost, "unreadable"),
+            Err(error) => return Err(error),
+        };
+        // A deployment of one drive cannot be expanded.
+        let is_single = self.drives.sets.iter().all(|set| set.drive_count == 1);
+        let detail = format!("the list of pools is {state}, so an omitted pool cannot be detected");
+        Ok((!is_single).then(|| Finding::new(kind, ".minio.sys/pool.bin", detail)))
+    }
+}
+
+/// Returns MinIO's argument for each pool.
+fn pools(file: &[u8]) -> Option<Vec<String>> {
+    let pools = Value::decode(&mut file.get(4..)?)?.get("pls")?.items()?;
+    pools.map(|pool| Some(pool.get("cl")?.text()?.to_owned())).collect()
+}
