@@ -234,3 +234,10 @@ def test_the_root_user_is_recognized_in_a_profile(old, new, old_bucket, tmp_path
     source = {"STONECROP_SOURCE_ACCESS_KEY": "", "STONECROP_SOURCE_SECRET_KEY": "", "STONECROP_SOURCE_PROFILE": "old"}
     run(new, "import", f"{old.endpoint}/{old_bucket}", "--iam", tmp_path / "iam.zip", AWS_CONFIG_FILE=str(tmp_path / "config"), **source)
     assert is_allowed(client_of(new, "of-profile").head_bucket, Bucket=old_bucket)
+
+
+def test_a_folder_object_is_copied_although_minio_refuses_its_listed_etag(old, new, old_bucket):
+    old.client().put_object(Bucket=old_bucket, Key="reports/", ServerSideEncryption="AES256")
+    with Gateway(old) as source:
+        source.rule = lambda it: refusal(412, "PreconditionFailed") if "if-match" in it.headers else None
+        assert imported(new, source, "--bucket", old_bucket, "--verify")[1]["copied"] == 1

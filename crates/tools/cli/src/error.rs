@@ -111,6 +111,15 @@ pub(crate) enum Error {
         /// Why the key cannot be used as a path.
         reason: &'static str,
     },
+    /// A MinIO volume cannot be read. The message has the remedy.
+    #[error(transparent)]
+    Volume(#[from] minio_volume::Error),
+    /// MinIO has run on a volume during its import. Stop MinIO, and retry.
+    #[error("MinIO has used the volume during the import: stop MinIO and repeat the command, or import from its URL")]
+    VolumeInUse,
+    /// A conversion cannot resume. Start it again with an empty store.
+    #[error(transparent)]
+    Stale(#[from] crate::StaleTarget),
     /// The source was modified during the copy. Retry.
     #[error("{} was modified during the copy", printable(.name))]
     Changed {

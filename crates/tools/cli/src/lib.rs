@@ -23,7 +23,7 @@
 //! * A file or object appears complete or not at all, even if the command is killed.
 //! * No key can escape the folder that it is copied into.
 //! * Only `arguments`, `dispatch`, `mc` and `admin` read the environment of the process.
-//! * This crate does not depend on the storage crates, so it compiles in parallel with them.
+//! * This crate depends on no storage crate except `erasure`, so it compiles in parallel with them.
 
 pub mod arguments;
 pub mod dispatch;
@@ -45,6 +45,7 @@ mod hooks;
 pub mod manual;
 pub mod terminal;
 
+pub use commands::import::{Conversion, ConversionProgress, Outcome, StaleTarget, convert};
 pub use hooks::{Retention, ServerHooks, SyntaxCheck};
 
 use error::{Error, Result};

@@ -33,6 +33,18 @@ pub struct Survey {
 pub(crate) struct Fingerprint(blake3::Hasher);
 
 impl Volume {
+    /// Returns the findings that belong to no bucket and no identity.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Self::buckets`].
+    pub fn findings(&self) -> Result<Vec<Finding>> {
+        let mut findings = [self.drives.findings.clone(), self.uploads()?].concat();
+        findings.extend(self.check_pools()?);
+        self.read_root(&mut findings)?;
+        Ok(findings)
+    }
+
     /// Reads all records and unseals all keys. After each directory, `observe` gets the totals and the new findings.
     ///
     /// # Errors
@@ -49,9 +61,8 @@ impl Volume {
         let identities = self.identities()?;
         identities.files.iter().for_each(|(name, file)| fingerprint.add(&[b"identities", name.as_bytes(), file]));
         fingerprint.add_omitted(&identities.findings);
-        let mut findings = [identities.findings, self.drives.findings.clone(), self.uploads()?].concat();
-        findings.extend(self.check_pools()?);
-        let buckets = self.read_root(&mut findings)?;
+        let findings = [identities.findings, self.findings()?].concat();
+        let buckets = self.buckets()?;
         report(&mut survey, &findings)?;
 
         for bucket in buckets {

@@ -167,7 +167,15 @@ pub const EXAMPLES: &[(&str, &[&str])] = &[
     ("rm", &["rm s3://photos/holiday.jpg", "rm --recursive --dry-run s3://photos/2025/"]),
     ("sync", &["sync ./pictures s3://photos", "sync --delete s3://photos ./pictures"]),
     ("mirror", &["mirror --watch ./pictures s3://photos", "mirror --overwrite old new"]),
-    ("import", &["import http://old:9000 --verify", "import old --bucket photos --follow", "import old --dry-run"]),
+    (
+        "import",
+        &[
+            "import http://old:9000 --verify",
+            "import old --bucket photos --follow",
+            "import old --dry-run",
+            "import /mnt/disk{1...4} --verify",
+        ],
+    ),
     ("cat", &["cat s3://logs/today.log"]),
     ("put", &["put dump.sql s3://backups/dump.sql", "put s3://backups/stream"]),
     ("head", &["head -n 5 s3://logs/today.log"]),

@@ -52,6 +52,11 @@ impl Shell {
 }
 
 impl Services {
+    /// Returns an environment variable, unless it is empty.
+    pub(crate) fn variable(&self, name: &str) -> Option<&str> {
+        self.client_config.variable(name)
+    }
+
     fn at_address(&self, url: &str) -> Result<Alias> {
         let variable = |name| self.client_config.variable(&format!("STONECROP_SOURCE_{name}")).map(str::to_owned);
         let keys =

@@ -13,6 +13,7 @@ mod local;
 mod options;
 mod partial;
 mod replica;
+mod sequence;
 mod source;
 mod stream;
 mod upload;
@@ -30,6 +31,7 @@ use crate::terminal::progress::Progress;
 pub(crate) use folder::Folder;
 pub(crate) use local::resolved;
 pub(crate) use options::{PART_SIZE_MAX, RateLimit, TransferOptions};
+pub(crate) use sequence::{Sequence, abort_uploads};
 pub(crate) use source::headers_of;
 
 /// The multipart threshold and the minimum part size, in bytes.

@@ -263,7 +263,7 @@ fn is_hopeless(error: &Error) -> bool {
 
 /// Completes a multipart upload. A retry after a lost response finds no upload, so the object's checksum is checked
 /// instead.
-async fn complete(target: &Remote, upload: &Upload, parts: &[Part], whole: Checksum) -> Result<()> {
+pub(super) async fn complete(target: &Remote, upload: &Upload, parts: &[Part], whole: Checksum) -> Result<()> {
     let Err(error) = target.service.complete_upload(upload, parts, Some(whole)).await else { return Ok(()) };
     if error.is_not_found()
         && let Ok(found) = target.service.head(target.name()).await

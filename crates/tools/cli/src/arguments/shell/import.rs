@@ -12,12 +12,17 @@ use crate::commands::import::ImportOptions;
 
 #[derive(Debug, Args)]
 pub(crate) struct ImportArguments {
-    /// S3 service to import from, as a URL or an alias, optionally followed by /BUCKET.
+    /// S3 service to import from, as a URL or an alias, optionally followed by /BUCKET. Or all drives of a stopped
+    /// MinIO, as directories that start with `/` or `.`.
     ///
     /// The credentials for a URL are read from STONECROP_SOURCE_ACCESS_KEY and STONECROP_SOURCE_SECRET_KEY, or else
     /// from an alias with that URL. Without either, requests are anonymous.
-    #[arg(value_name = "URL")]
-    pub(crate) from: String,
+    ///
+    /// Drives are only read, and `/mnt/disk{1...4}` stands for four of them. An encrypted volume needs
+    /// MINIO_KMS_SECRET_KEY or MINIO_KMS_SECRET_KEY_FILE. Set MINIO_ROOT_USER if it differs from the target's access
+    /// key.
+    #[arg(value_name = "SOURCE", required = true)]
+    pub(crate) from: Vec<String>,
     /// Import only this bucket. Repeatable [default: all buckets].
     ///
     /// Identities (users, groups, policies and access keys) are then imported only with --iam. An import of all buckets
@@ -27,7 +32,7 @@ pub(crate) struct ImportArguments {
     /// Keep running until stopped, and copy new buckets and objects from the source.
     ///
     /// Identities are imported only at the start. Run a final import without this flag to copy bucket policies,
-    /// lifecycle rules, quotas and most other bucket settings.
+    /// lifecycle rules, quotas and most other bucket settings. The source must be a service.
     #[arg(long, conflicts_with_all = ["verify", "dry_run", "no_objects"])]
     follow: bool,
     /// Wait this long between two passes of --follow. The units are d, h, m and s.

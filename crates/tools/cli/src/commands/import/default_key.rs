@@ -3,6 +3,7 @@
 use http::HeaderMap;
 
 use crate::services::place::Remote;
+use crate::transfer::abort_uploads;
 
 /// The key of the multipart upload that tests the encryption. The upload is aborted, so no object is written.
 const PROBE_KEY: &str = ".stonecrop-import";
@@ -14,6 +15,8 @@ pub(super) async fn failure(bucket: &Remote) -> Option<String> {
     if !String::from_utf8_lossy(&setting).contains("<KMSMasterKeyID>") {
         return None;
     }
+    // A killed import may have left its upload.
+    drop(abort_uploads(&probe).await);
     match service.begin_upload(probe.name(), HeaderMap::new()).await {
         Ok(upload) => {
             // An upload that cannot be aborted holds no data.

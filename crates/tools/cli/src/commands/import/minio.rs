@@ -18,6 +18,7 @@ use serde::de::DeserializeOwned;
 use super::Import;
 use super::objects::Pair;
 use super::report::Kind;
+use super::source::Export;
 use crate::commands::minio_export::{self, Archive, Identities, Remark};
 use crate::{Error, Result};
 
@@ -34,42 +35,32 @@ pub(super) struct Exports {
     /// Whether the export of bucket settings was given as a file. It then takes precedence over the source's S3
     /// responses.
     is_given: bool,
-    /// The admin API of the store that the import writes to.
-    admin: Option<Service>,
 }
 
 impl Exports {
     /// Reads the MinIO export files that the user gave, and fetches the other exports if the source is MinIO.
     pub(super) async fn gather(import: &Import) -> Result<Self> {
-        let Import { shell, options, source, .. } = import;
+        let Import { options, source, .. } = import;
         let bucket = options.buckets.first().map(String::as_str);
-        let is_minio = source.service.is_minio(bucket).await.map_err(|error| match bucket {
-            Some(bucket) if error.is_not_found() => Error::Refused {
-                place: source.with_bucket(bucket).shown(),
-                message: "there is no such bucket".to_owned(),
-            },
-            _ => source.error()(error),
-        })?;
+        let is_minio = source.is_minio(bucket).await?;
         let iam = match &options.iam {
             Some(path) => Some(read(path)?),
-            None if is_minio && bucket.is_none() => import.fetch("export-iam", "identities").await?,
+            None if is_minio && bucket.is_none() => source.export(import, Export::Identities).await?,
             None => None,
         };
         let buckets = match &options.bucket_metadata {
             Some(path) => Some(read(path)?),
-            None if is_minio => import.fetch("export-bucket-metadata", "quotas").await?,
+            None if is_minio => source.export(import, Export::Buckets).await?,
             None => None,
         };
-        let caller = source.service.endpoint().access_key();
+        let caller = source.root_user();
         let identities =
             iam.map(|iam| Identities::read(&iam, caller.as_deref())).transpose().map_err(unusable("the IAM export"))?;
-        let admin = shell.services.admin(options.admin_url.as_deref())?.map(|admin| Service::new(&shell.env, admin));
         Ok(Self {
             is_minio: is_minio || identities.is_some() || buckets.is_some(),
             identities,
             buckets,
             is_given: options.bucket_metadata.is_some(),
-            admin,
         })
     }
 
@@ -80,32 +71,19 @@ impl Exports {
 }
 
 impl Import {
-    /// Fetches an export from MinIO's admin API. A refusal is reported in the import's table of differences.
-    async fn fetch(&self, export: &str, subject: &str) -> Result<Option<Archive>> {
-        match self.source.service.administer(Method::GET, &format!("/minio/admin/v3/{export}"), Vec::new()).await {
-            Ok(bytes) => Archive::unpack(&bytes).map(Some).map_err(unusable(export)),
-            Err(s3_client::Error::Refused { status, .. }) => {
-                let text = format!(
-                    "MinIO returned {status} for {export}: use its root credentials, or specify an export file"
-                );
-                self.report.row(Kind::Missing, subject, &text).map(|()| None)
-            }
-            Err(error) => Err(self.source.error()(error)),
-        }
-    }
-
     /// Creates each identity whose dependencies are identical in the source and the target.
     pub(super) async fn import_identities(&self, exports: &Exports) -> Result<()> {
         let Some(Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
         let mut present = BTreeSet::new();
         remarks.iter().try_for_each(|Remark { subject, text }| self.report.row(Kind::Differs, subject, text))?;
         for (name, identity) in entries {
-            let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
+            let Some(admin) = &self.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
             let (subject, needs) = describe(name, identity);
             let lacking = needs.iter().find(|needed| !present.contains(*needed));
             let dry_run = !self.acts() || lacking.is_some();
             let sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run };
-            let found = call_admin(admin, Method::POST, "imports", Some(&sent)).await?.map(|Imported { found }| found);
+            let found =
+                call_admin(self, admin, Method::POST, "imports", Some(&sent)).await?.map(|Imported { found }| found);
             if let (Some(lacking), Ok(Presence::Missing) | Err(_)) = (lacking, &found) {
                 self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is not imported"))?;
                 continue;
@@ -140,7 +118,7 @@ impl Import {
         let exported = BTreeSet::from_iter(entries.iter().map(|(name, identity)| describe(name, identity).0));
         let service = &self.target.service;
         let users = match service.user_names().await {
-            Err(s3_client::Error::Refused { status, .. }) => {
+            Err(s3_client::Error::Refused { status, .. }) if !self.report.is_conversion() => {
                 return self.report.row(
                     Kind::Differs,
                     "identities",
@@ -169,14 +147,15 @@ impl Import {
         let (bucket, subject) = (&pair.target.bucket, format!("{}?quota", pair.target.shown()));
         let bytes = exports.buckets.as_ref().map_or(Ok(None), |archive| archive.quota(bucket));
         let bytes @ Some(_) = bytes.map_err(unusable("the bucket export"))? else { return Ok(()) };
-        let Some(admin) = &exports.admin else { return self.report.row(Kind::Missing, &subject, NO_ADMIN) };
+        let Some(admin) = &self.admin else { return self.report.row(Kind::Missing, &subject, NO_ADMIN) };
         let path = format!("buckets/{bucket}/quota");
-        let mut found = call_admin::<BucketQuota>(admin, Method::GET, &path, None::<&()>).await?;
+        let mut found = call_admin::<BucketQuota>(self, admin, Method::GET, &path, None::<&()>).await?;
         if let Ok(BucketQuota { quota, .. }) = &found
             && self.acts()
             && (quota.bytes.is_none() || self.options.is_exact)
         {
-            found = call_admin(admin, Method::PUT, &path, Some(&NewQuota { bytes, objects: quota.objects })).await?;
+            found =
+                call_admin(self, admin, Method::PUT, &path, Some(&NewQuota { bytes, objects: quota.objects })).await?;
         }
         match found.map(|found| found.quota.bytes) {
             Ok(found) if found == bytes => Ok(()),
@@ -203,6 +182,7 @@ fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
 
 /// Sends a request to the admin API. The inner error is the reason for a refusal of only this request.
 async fn call_admin<T: DeserializeOwned>(
+    import: &Import,
     admin: &Service,
     method: Method,
     path: &str,
@@ -212,6 +192,7 @@ async fn call_admin<T: DeserializeOwned>(
     let place = admin.endpoint().to_string();
     let understood = match admin.administer(method, &format!("/admin/v2/{path}"), body.unwrap_or_default()).await {
         Ok(response) => serde_json::from_slice(&response).map(Ok),
+        Err(source) if !import.is_difference(&source) => return Err(Error::Service { place, source }),
         Err(s3_client::Error::Refused { status, body, .. }) if status != StatusCode::FORBIDDEN => {
             serde_json::from_str(&body).map(|Refusal { message, .. }| Err(message))
         }
@@ -227,6 +208,6 @@ fn read(path: &Path) -> Result<Archive> {
     Archive::unpack(&bytes).map_err(|error| Error::Settings { path: path.to_owned(), reason: error.to_string() })
 }
 
-fn unusable(what: &str) -> impl FnOnce(minio_export::Error) -> Error {
+pub(super) fn unusable(what: &str) -> impl FnOnce(minio_export::Error) -> Error {
     move |error| Error::Refused { place: what.to_owned(), message: error.to_string() }
 }

@@ -4,14 +4,22 @@
 //! the listings of two buckets, `plan` computes the changes for one key, and `verify` compares the properties that
 //! listings omit. `settings` copies bucket configurations, and `minio` imports the data that only MinIO's exports
 //! contain. Each remaining difference is a row of the `report`.
+//!
+//! The `source` is an S3 service or a MinIO volume. An import starts in `command`, or for a server in `conversion`.
 
+mod command;
+mod conversion;
 mod default_key;
 mod minio;
 mod objects;
 mod plan;
 mod report;
+mod service_source;
 mod settings;
+mod source;
 mod verify;
+mod volume_key;
+mod volume_source;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -19,20 +27,21 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
+use env::Env;
 use http::StatusCode;
 use parking_lot::Mutex;
 use s3_client::Service;
 
+pub use self::conversion::{Conversion, ConversionProgress, Outcome, StaleTarget, convert};
 use self::minio::Exports;
 use self::objects::{Pair, Pass};
 use self::report::{Kind, Report};
 use self::settings::Stage;
+use self::source::Source;
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
-use crate::services::{Alias, MigrationSource};
-use crate::terminal::progress::Progress;
 use crate::transfer::Mover;
-use crate::{Error, Result, Shell};
+use crate::{Error, Result};
 
 /// The options of an import.
 #[derive(Clone, Debug)]
@@ -64,53 +73,16 @@ pub(crate) struct ImportOptions {
 
 /// The state of a running import.
 struct Import {
-    shell: Shell,
+    env: Env,
     options: ImportOptions,
-    source: Remote,
+    source: Box<dyn Source>,
     target: Remote,
+    /// The admin API of the target.
+    admin: Option<Service>,
     mover: Mover,
-    report: Report,
+    report: Arc<Report>,
     /// The buckets that were skipped, so that each is reported once.
     refused: Mutex<BTreeSet<String>>,
-}
-
-impl Shell {
-    /// Imports the store `from` into the service `s3://`. Returns the number of remaining differences.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a store is unavailable or an export cannot be read. Failures of single objects are only reported.
-    pub(crate) async fn import(&self, from: &str, mut options: ImportOptions) -> Result<u64> {
-        let MigrationSource { url, bucket, keys, region, addressing, profile } = self.migration_source(from)?;
-        options.buckets.extend(bucket);
-        let service = Service::new(
-            &self.env,
-            self.services.endpoint(&Alias { url: url.clone(), keys, region, addressing, profile })?,
-        );
-        let (source, target) = (Remote::new(service, format!("{url}/"), ""), Remote::parse(&self.services, "s3://")?);
-        if options.is_exact && options.mode == Mode::Act {
-            let buckets =
-                if options.buckets.is_empty() { "all imported buckets".to_owned() } else { options.buckets.join(", ") };
-            let at = target.service.endpoint();
-            self.consent
-                .confirm(&format!("Permanently delete the versions that {url} lacks from {buckets} at {at}?"))?;
-        }
-        if url == target.service.endpoint().to_string() {
-            return Err(Error::Usage(
-                "the migration source and the target are the same store: specify the target with --endpoint",
-            ));
-        }
-        let progress = Arc::new(Progress::default());
-        let mover = Mover::new(&self.env, progress.clone(), self.services.upload_records()).limited(options.rate);
-        let bar = self.output.is_watched().then(|| progress.clone().show(&self.env, self.output.clone()));
-        let report = Report::new(self, progress);
-        let refused = Mutex::default();
-        let import = Arc::new(Import { shell: self.clone(), options, source, target, mover, report, refused });
-        let done = import.run().await;
-        bar.inspect(|bar| bar.abort());
-        drop(self.output.clear_bar());
-        done.and_then(|()| import.report.finish(&import.options))
-    }
 }
 
 impl Import {
@@ -132,7 +104,10 @@ impl Import {
         }
         self.walk_all(copied, Pass::Compare).await?;
         let refused = self.refused.lock().clone();
-        for pair in pairs.iter().filter(|pair| !refused.contains(&pair.target.bucket)) {
+        for pair in &pairs {
+            if refused.contains(&pair.target.bucket) {
+                continue;
+            }
             self.import_settings(pair, &exports, Stage::AfterObjects).await?;
             self.import_quota(pair, &exports).await?;
         }
@@ -145,10 +120,10 @@ impl Import {
         loop {
             match async { self.walk_all(&self.prepare(exports).await?, Pass::Copy).await }.await {
                 Ok(()) => self.report.report_progress(&mut told)?,
-                Err(error @ Error::Service { .. }) => self.shell.fail(&error),
+                Err(error @ Error::Service { .. }) => self.report.fail(error),
                 Err(error) => return Err(error),
             }
-            self.shell.env.clock.sleep(interval).await;
+            self.env.clock.sleep(interval).await;
         }
     }
 
@@ -156,8 +131,7 @@ impl Import {
     async fn prepare(&self, exports: &Exports) -> Result<Vec<Arc<Pair>>> {
         let mut names = self.options.buckets.clone();
         if names.is_empty() {
-            let all = self.source.service.buckets().await.map_err(self.source.error())?;
-            names.extend(all.into_iter().map(|bucket| bucket.name));
+            names = self.source.buckets().await?;
         }
         names.sort();
         names.dedup();
@@ -192,13 +166,21 @@ impl Import {
 
     /// Fails if a store rejects the credentials. The response to a HEAD of a bucket does not tell that from a denial.
     async fn check_credentials(&self) -> Result<()> {
-        for store in [&self.source, &self.target] {
-            match store.service.buckets().await {
-                Err(error) if !error.has_code(&["AccessDenied"]) => return Err(store.error()(error)),
+        let source = self.source.buckets().await.map(drop);
+        let target = self.target.service.buckets().await.map(drop).map_err(self.target.error());
+        for listed in [source, target] {
+            match listed {
+                Err(error) if !error.has_code(&["AccessDenied"]) => return Err(error),
                 _ => {}
             }
         }
         Ok(())
+    }
+
+    /// Returns whether an error response is reported as a difference. In a conversion, a difference is an omission for
+    /// the operator to accept, which a failure of the target must never become.
+    fn is_difference(&self, error: &s3_client::Error) -> bool {
+        !self.report.is_conversion() || refusal_of_bucket(error).is_some() || error.has_code(&["NotImplemented"])
     }
 
     fn acts(&self) -> bool {

@@ -1,13 +1,21 @@
 //! One pass of an import over a source bucket and its target, which copies or compares the versions of each key.
+//!
+//! No record says that a version was omitted. Each pass that finds it missing tests it again, so a resumed import
+//! reaches the same result as an uninterrupted one.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use s3_client::{Histories, History, KeyRange, Object, count};
+use futures_util::StreamExt;
+use futures_util::future::select;
+use s3_client::{Histories, KeyRange, Object, count};
+use tokio::sync::watch;
 
-use super::Import;
 use super::plan::Plan;
 use super::report::Kind;
+use super::source::{SourceKey, SourceKeys};
+use super::{Import, StaleTarget};
 use crate::bulk::task_pool::TaskPool;
 use crate::commands::tables::CATALOG_PREFIX;
 use crate::services::place::Remote;
@@ -16,7 +24,6 @@ use crate::{Error, Result};
 
 /// A bucket of the migration source, and the target bucket into which it is imported.
 pub(super) struct Pair {
-    pub(super) source: Remote,
     pub(super) target: Remote,
     /// Whether the source bucket has versions.
     pub(super) is_versioned: bool,
@@ -35,114 +42,166 @@ pub(super) enum Pass {
     Compare,
 }
 
-/// The version listing of an import's source or target bucket, with one key of lookahead.
-struct Side<'a> {
-    bucket: &'a Remote,
-    listing: Histories,
-    next: Option<History>,
+/// The versions of one key in the source and in the target.
+struct KeyPair {
+    name: String,
+    theirs: Option<Box<dyn SourceKey>>,
+    ours: Vec<Object>,
 }
 
-impl<'a> Side<'a> {
-    fn new(bucket: &'a Remote, range: KeyRange) -> Self {
-        Self { bucket, listing: Histories::new(&bucket.service, &bucket.bucket, range), next: None }
-    }
-
-    async fn advance(&mut self) -> Result<()> {
-        self.next = self.listing.next().await.map_err(|error| self.bucket.error()(error))?;
-        Ok(())
-    }
-
-    /// Returns the versions of `key`, which must not sort after the next listed key.
-    async fn take(&mut self, key: &str) -> Result<Vec<Object>> {
-        let Some(history) = self.next.take_if(|next| next.key == key) else { return Ok(Vec::new()) };
-        self.advance().await.map(|()| history.versions)
+impl KeyPair {
+    fn their_versions(&self) -> &[Object] {
+        self.theirs.as_ref().map(|theirs| theirs.versions()).unwrap_or_default()
     }
 }
 
 impl Import {
+    /// Runs one pass over all buckets. Its tasks stop when the future is dropped.
     pub(super) async fn walk_all(self: &Arc<Self>, pairs: &[Arc<Pair>], pass: Pass) -> Result<()> {
-        let tasks = TaskPool::new(&self.shell.env);
+        let tasks = TaskPool::new(&self.env);
+        let (running, _receiver) = watch::channel(());
         let walking = async {
             for pair in pairs {
-                if let Err(error) = self.walk(pair, pass, &tasks).await {
+                if let Err(error) = self.walk(pair, pass, &tasks, &running).await {
                     self.skip_bucket(&pair.target.bucket, error).await?;
                 }
+                self.report.take_failure()?;
             }
             Ok(())
         };
         let walked = walking.await;
         self.mover.progress.plan_ends();
         tasks.finish().await;
-        walked
+        walked.and(self.report.take_failure())
     }
 
-    async fn walk(self: &Arc<Self>, pair: &Arc<Pair>, pass: Pass, tasks: &TaskPool) -> Result<()> {
+    async fn walk(
+        self: &Arc<Self>,
+        pair: &Arc<Pair>,
+        pass: Pass,
+        tasks: &TaskPool,
+        running: &watch::Sender<()>,
+    ) -> Result<()> {
+        let target = &pair.target;
         let range = KeyRange { with_versions: pair.is_versioned, ..KeyRange::default() };
-        let (mut there, mut here) = (Side::new(&pair.source, range.clone()), Side::new(&pair.target, range));
-        there.advance().await?;
-        if pair.exists {
-            here.advance().await?;
-        }
+        let mut their_keys = self.source.keys(&target.bucket, pair.is_versioned);
+        let mut our_keys = Histories::new(&target.service, &target.bucket, range);
+        let mut there = self.next_key(pass, &mut their_keys).await?;
+        let mut here = if pair.exists { our_keys.next().await.map_err(target.error())? } else { None };
         // Delete nothing if the source is empty, unless that is allowed: a mistyped address or an unmounted disk looks
         // like an empty bucket.
-        let is_unverified = there.next.is_none() && self.options.is_exact && !self.options.allows_empty_source;
+        let is_unverified = there.is_none() && self.options.is_exact && !self.options.allows_empty_source;
         let mut spared = 0;
-        while let Some(key) = there.next.iter().chain(&here.next).map(|history| &history.key).min().cloned() {
-            let (theirs, ours) = (there.take(&key).await?, here.take(&key).await?);
-            let plan = Plan::new(&theirs, &ours);
-            let has_work = match pass {
-                Pass::Copy if is_unverified => {
-                    spared += ours.len() as u64;
-                    false
-                }
-                Pass::Copy => plan.can_append() || self.options.is_exact && !plan.is_empty(),
-                Pass::Compare => {
-                    self.report_differences(&pair.target.shown_key(&key), &plan)?;
-                    self.options.verifies || pair.has_lock
-                }
-            };
-            if has_work {
-                tasks.begin(self.clone().work_on(pair.clone(), pass, theirs, ours)).await;
+        while !self.report.has_failed() {
+            let names = [there.as_ref().map(|key| key.name()), here.as_ref().map(|history| history.key.as_str())];
+            let Some(name) = names.into_iter().flatten().min().map(str::to_owned) else { break };
+            let theirs = there.take_if(|key| key.name() == name);
+            if theirs.is_some() {
+                there = self.next_key(pass, &mut their_keys).await?;
+            }
+            let ours = here.take_if(|history| history.key == name);
+            if ours.is_some() {
+                here = our_keys.next().await.map_err(target.error())?;
+            }
+            let mut key = KeyPair { name, theirs, ours: ours.map(|history| history.versions).unwrap_or_default() };
+            if pass == Pass::Copy && is_unverified {
+                spared += key.ours.len() as u64;
+                continue;
+            }
+            self.omit_gaps(pair, pass, &mut key).await?;
+            if self.examine(pair, pass, &key)? {
+                let (work, running) = (self.clone().work_on(pair.clone(), pass, key), running.clone());
+                let task = async move {
+                    select(pin!(running.closed()), pin!(work)).await;
+                };
+                tasks.begin(task).await;
             }
         }
         if 0 < spared {
-            self.shell.fail(&Error::EmptySource { name: pair.source.shown(), files: spared });
+            self.report.fail(Error::EmptySource { name: self.source.shown(&target.bucket), files: spared });
         }
         Ok(())
     }
 
-    async fn work_on(self: Arc<Self>, pair: Arc<Pair>, pass: Pass, theirs: Vec<Object>, ours: Vec<Object>) {
-        let mut plan = Plan::new(&theirs, &ours);
-        // The server refuses a deletion that would make an older catalog record current.
-        if pass == Pass::Copy && ours.last().is_some_and(|newest| newest.key.starts_with(CATALOG_PREFIX)) {
-            plan.avoid_uncovering(&ours);
+    /// Returns the source's next key. It skips the entries that have only notes, such as foreign files in a volume.
+    async fn next_key(&self, pass: Pass, keys: &mut SourceKeys) -> Result<Option<Box<dyn SourceKey>>> {
+        while let Some(key) = keys.next().await.transpose()? {
+            if !key.versions().is_empty() || key.has_omissions() {
+                return Ok(Some(key));
+            }
+            if pass == Pass::Compare {
+                key.report_findings(&self.report)?;
+            }
         }
-        let done = match pass {
-            Pass::Copy => self.copy(&pair, &plan, ours.last()).await,
-            Pass::Compare => self.verify(&pair, &plan).await,
+        Ok(None)
+    }
+
+    /// Omits the missing versions that an earlier pass has omitted. A version that the pass will copy is not read.
+    async fn omit_gaps(&self, pair: &Pair, pass: Pass, key: &mut KeyPair) -> Result<()> {
+        let Some(theirs) = &mut key.theirs else { return Ok(()) };
+        let follows_copy = pass == Pass::Compare && self.acts();
+        loop {
+            let plan = Plan::new(theirs.versions(), &key.ours);
+            let index = plan.same.len();
+            let is_gap = !plan.missing.is_empty() && (follows_copy || !plan.extra.is_empty());
+            if !is_gap || !theirs.omit_if_hopeless(self, index, &pair.target).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reports what the listings show about a key. Returns whether the pass needs requests for it.
+    fn examine(&self, pair: &Pair, pass: Pass, key: &KeyPair) -> Result<bool> {
+        let plan = Plan::new(key.their_versions(), &key.ours);
+        let subject = pair.target.shown_key(&key.name);
+        let is_stuck = !plan.extra.is_empty() || pass == Pass::Compare && !plan.missing.is_empty();
+        if is_stuck && self.report.is_conversion() {
+            return Err(StaleTarget { subject }.into());
+        }
+        if pass == Pass::Copy {
+            plan.same.iter().for_each(|(version, _)| self.report.progress.present.add(version));
+            return Ok(plan.can_append() || self.is_exact_for(key) && !plan.is_empty());
+        }
+        key.theirs.iter().try_for_each(|theirs| theirs.report_findings(&self.report))?;
+        self.report_differences(&subject, &plan)?;
+        Ok(self.options.verifies || pair.has_lock)
+    }
+
+    /// Returns whether extra versions of `key` are deleted. One of them may be the last copy of an omitted version.
+    fn is_exact_for(&self, key: &KeyPair) -> bool {
+        self.options.is_exact && key.theirs.as_ref().is_none_or(|theirs| !theirs.has_omissions())
+    }
+
+    async fn work_on(self: Arc<Self>, pair: Arc<Pair>, pass: Pass, mut key: KeyPair) {
+        let done = match (pass, key.theirs.as_deref()) {
+            (Pass::Copy, _) => self.copy(&pair, &mut key).await,
+            (Pass::Compare, Some(theirs)) => self.verify(&pair, theirs, &Plan::new(theirs.versions(), &key.ours)).await,
+            (Pass::Compare, None) => Ok(()),
         };
         match done {
             Err(error) if pass == Pass::Copy && is_overtaken(&error) => {
                 self.report.needs_another_pass.store(true, Relaxed)
             }
-            Err(error) => self.shell.fail(&error),
+            Err(error) => self.report.fail(error),
             Ok(()) => {}
         }
     }
 
-    /// Copies and deletes the versions of one key according to `plan`. `newest` is the key's newest version in the
-    /// target.
-    async fn copy<'a>(&self, pair: &Pair, plan: &Plan<'a>, mut newest: Option<&'a Object>) -> Result<()> {
+    /// Copies the missing versions of one key, and deletes the extra ones in an exact import.
+    async fn copy(&self, pair: &Pair, key: &mut KeyPair) -> Result<()> {
+        let listed = key.their_versions().to_vec();
+        let mut plan = Plan::new(&listed, &key.ours);
+        // The server refuses a deletion that would make an older catalog record current.
+        if key.name.starts_with(CATALOG_PREFIX) {
+            plan.avoid_uncovering(&key.ours);
+        }
         plan.missing.iter().for_each(|version| self.mover.progress.plan(version.size));
-        for version in plan.missing {
-            self.mover.replicate([&pair.source, &pair.target], version, newest).await?;
-            self.mover.progress.end_file();
-            self.report.copied.fetch_add(1, Relaxed);
-            newest = Some(version);
+        if let Some(theirs) = &mut key.theirs {
+            self.append(pair, theirs.as_mut(), plan.same.len(), key.ours.last()).await?;
         }
         // Deletions come last, so that a failed copy deletes nothing. Without versioning, the copy has already replaced
         // the extra object.
-        let deletes = self.options.is_exact && (pair.is_versioned || plan.missing.is_empty());
+        let deletes = self.is_exact_for(key) && (pair.is_versioned || plan.missing.is_empty());
         if deletes && plan.has_misplaced_version() {
             // After the deletion, the ID selects the new copy. A retry after a lost response deletes that one too.
             self.report.needs_another_pass.store(true, Relaxed);
@@ -155,9 +214,31 @@ impl Import {
         Ok(())
     }
 
+    /// Copies the versions from the index `first` on. `newest` is the key's newest version in the target.
+    async fn append(&self, pair: &Pair, key: &mut dyn SourceKey, first: usize, newest: Option<&Object>) -> Result<()> {
+        let mut index = first;
+        while index < key.versions().len() {
+            let below = if index == first { newest } else { key.versions().get(index - 1) };
+            let copied = key.copy(self, index, &pair.target, below).await;
+            if let Err(error) = copied {
+                if may_be_hopeless(&error) && key.omit_if_hopeless(self, index, &pair.target).await? {
+                    continue;
+                }
+                return Err(error);
+            }
+            self.mover.progress.end_file();
+            self.report.progress.copied.fetch_add(1, Relaxed);
+            index += 1;
+        }
+        Ok(())
+    }
+
     fn report_differences(&self, subject: &str, plan: &Plan<'_>) -> Result<()> {
         self.report.same.fetch_add(plan.same.len() as u64, Relaxed);
         self.report.changed_ids.fetch_add(plan.changed_id_count(), Relaxed);
+        if 0 < plan.changed_id_count() && self.report.is_conversion() {
+            self.report.row(Kind::Differs, subject, "a version has a new ID")?;
+        }
         for (kind, versions) in [(Kind::Missing, &plan.missing.iter().collect()), (Kind::Extra, &plan.extra)] {
             let Some(newest) = Vec::as_slice(versions).last() else { continue };
             let text = format!(
@@ -168,6 +249,15 @@ impl Import {
             self.report.row(kind, subject, &text)?;
         }
         Ok(())
+    }
+}
+
+/// Returns whether the version itself may be the reason why its copy failed. In a resumed import, a quota can refuse
+/// an unreadable version before its damage is reached.
+fn may_be_hopeless(error: &Error) -> bool {
+    match error {
+        Error::Service { source: s3_client::Error::Refused { status, .. }, .. } => status.is_client_error(),
+        error => matches!(error, Error::Volume(minio_volume::Error::Unreadable { .. })),
     }
 }
 

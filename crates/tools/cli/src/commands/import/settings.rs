@@ -27,13 +27,13 @@ pub(super) enum Stage {
 }
 
 /// A configuration of a bucket.
-struct Setting {
+pub(super) struct Setting {
     /// The name of the configuration's S3 subresource, such as `lifecycle`.
-    name: &'static str,
+    pub(super) name: &'static str,
     /// The root element of the configuration's XML document.
     root: &'static str,
     /// The file name in MinIO's export, if the export contains this configuration.
-    file: Option<&'static str>,
+    pub(super) file: Option<&'static str>,
 }
 
 const fn setting(name: &'static str, root: &'static str, file: Option<&'static str>) -> Setting {
@@ -69,15 +69,15 @@ const IGNORE_PUBLIC_ACLS: &[u8] =
 impl Import {
     /// Creates and configures the target bucket, so that it can receive the objects of the source.
     pub(super) async fn prepare_bucket(&self, name: &str, exports: &Exports) -> Result<Pair> {
-        let (source, target) = (self.source.with_bucket(name), self.target.with_bucket(name));
-        let (is_versioned, has_lock) = source.service.versioning_and_lock(name).await.map_err(source.error())?;
+        let target = self.target.with_bucket(name);
+        let (is_versioned, has_lock) = self.source.open_bucket(&self.report, name).await?;
         let exists = target.service.has_bucket(name).await.map_err(target.error())?;
         match (exists, self.acts()) {
             (true, _) => {}
             (false, true) => target.service.create_bucket(name, HeaderMap::new()).await.map_err(target.error())?,
             (false, false) => self.report.row(Kind::Missing, &target.shown(), "the bucket")?,
         }
-        let pair = Pair { source, target, is_versioned, has_lock, exists: exists || self.acts() };
+        let pair = Pair { target, is_versioned, has_lock, exists: exists || self.acts() };
         if self.acts() {
             self.import_settings(&pair, exports, Stage::BeforeObjects).await?;
             // The target bucket must be versioned too, or each imported version would replace the previous one.
@@ -98,19 +98,18 @@ impl Import {
         let mut imported = self.refused.lock().clone();
         imported.extend(pairs.iter().map(|pair| pair.target.bucket.clone()));
         let buckets = match self.target.service.buckets().await {
-            Err(s3_client::Error::Refused { status, .. }) => {
-                self.shell.output.notice(&format!("cannot check for extra buckets: ListBuckets returned {status}"));
+            Err(s3_client::Error::Refused { status, .. }) if !self.report.is_conversion() => {
+                self.report.notice(&format!("cannot check for extra buckets: ListBuckets returned {status}"));
                 return Ok(());
             }
             buckets => buckets.map_err(self.target.error())?,
         };
         for bucket in buckets.iter().filter(|bucket| !imported.contains(&bucket.name)) {
             let subject = self.target.with_bucket(&bucket.name).shown();
-            if self.options.is_exact {
+            if self.options.is_exact || self.report.is_conversion() {
                 self.report.row(Kind::Extra, &subject, "the bucket is kept in the target")?;
             } else {
-                self.shell
-                    .output
+                self.report
                     .notice(&format!("{subject} does not exist in the migration source, and is kept in the target"));
             }
         }
@@ -123,7 +122,9 @@ impl Import {
         let is_late = stage == Stage::AfterObjects;
         for setting in if is_late { &SETTINGS[..] } else { &SETTINGS[..EARLY_COUNT] } {
             let difference = match self.import_setting(pair, exports, setting).await {
-                Err(Error::Service { place, source }) if let Some(refusal) = source.refusal() => {
+                Err(Error::Service { place, source })
+                    if let Some(refusal) = source.refusal().filter(|_| self.is_difference(&source)) =>
+                {
                     Some((Kind::Missing, format!("{place} returned an error: {}", refusal.message)))
                 }
                 Ok(None) if is_late && self.acts() && setting.name == "encryption" => {
@@ -144,10 +145,11 @@ impl Import {
         exports: &Exports,
         setting: &Setting,
     ) -> Result<Option<(Kind, String)>> {
-        let (Pair { source, target, .. }, bucket) = (pair, &pair.source.bucket);
+        let target = &pair.target;
+        let bucket = &target.bucket;
         let document = match exports.of_bucket(bucket).zip(setting.file) {
             Some((archive, file)) => archive.bucket_file(bucket, file).map(Bytes::from),
-            None => source.service.known_document(bucket, setting.name).await.map_err(source.error())?,
+            None => self.source.setting(bucket, setting).await?,
         };
         let is_implied = exports.is_minio && setting.name == "publicAccessBlock" && document.is_none();
         let document = match document {
@@ -162,7 +164,7 @@ impl Import {
         if wanted.is_empty() && !(pair.exists && setting.name == "policy") {
             return Ok(None);
         }
-        let read = async || {
+        let read = || async move {
             let found = target.service.known_document(bucket, setting.name).await.map_err(target.error())?;
             Ok::<_, Error>(setting.content(found.as_deref()))
         };

@@ -1,55 +1,78 @@
 //! Compares the properties that listings omit: the locks of each version and, on request, its content, metadata and
 //! tags.
 
-use s3_client::{Checksum, Details};
+use s3_client::{Checksum, Details, Object};
 use s3_wire::timestamp;
 use s3_wire::xml::Writer;
 
-use super::Import;
 use super::objects::Pair;
 use super::plan::Plan;
 use super::report::Kind;
-use crate::Result;
+use super::source::SourceKey;
+use super::{Import, StaleTarget};
 use crate::bulk::content::read_object;
 use crate::services::place::Remote;
 use crate::terminal::text::format_time;
+use crate::{Error, Result};
 
 impl Import {
     /// Compares the versions that the source and the target both list. An import with `--exact` sets the tags and locks
     /// that differ.
-    pub(super) async fn verify(&self, pair: &Pair, plan: &Plan<'_>) -> Result<()> {
-        for (there, here) in &plan.same {
-            if there.is_marker() {
-                continue;
+    pub(super) async fn verify(&self, pair: &Pair, key: &dyn SourceKey, plan: &Plan<'_>) -> Result<()> {
+        for (index, (there, here)) in plan.same.iter().enumerate() {
+            if !there.is_marker() {
+                self.verify_version(pair, key, index, here).await?;
             }
-            self.mover.pace(if self.options.verifies { there.size } else { 0 }).await;
-            let target = pair.target.at_version(here);
-            let ((their_sum, theirs), (our_sum, ours)) =
-                (self.read(&pair.source.at_version(there)).await?, self.read(&target).await?);
-            // Check only that the target has the source's attributes. It adds a default content type, so it may have
-            // more.
-            let has_attributes = theirs.attributes.iter().all(|(name, value)| ours.attributes.get(name) == Some(value));
-            let fixed = [("content", their_sum == our_sum), ("metadata", has_attributes)];
-            let mut differing: Vec<_> = fixed.into_iter().filter(|(_, same)| !same).map(|(name, _)| name).collect();
-            for (wanted, found) in documents(&theirs).into_iter().zip(documents(&ours)) {
-                match wanted {
-                    wanted if wanted == found => {}
-                    (name, document) if self.options.is_exact && self.acts() => {
-                        target.service.set_detail(target.name(), name, document).await.map_err(target.error())?;
-                    }
-                    (name, _) => differing.push(name),
-                }
-            }
-            if !differing.is_empty() {
-                let text = format!("{} of the version from {}", differing.join(", "), format_time(there.modified));
-                self.report.row(Kind::Differs, &target.shown(), &text)?;
-            }
+            self.report.progress.verified.add(there);
         }
         Ok(())
     }
 
+    async fn verify_version(&self, pair: &Pair, key: &dyn SourceKey, index: usize, here: &Object) -> Result<()> {
+        let target = pair.target.at_version(here);
+        let (their_sum, mut theirs) = match key.read(self, index).await {
+            Err(Error::Volume(minio_volume::Error::Unreadable { reason })) => {
+                let text =
+                    format!("the copy of the version from {} is not verified: {reason}", format_time(here.modified));
+                return self.report.row(Kind::Differs, &target.shown(), &text);
+            }
+            read => read?,
+        };
+        let (our_sum, ours) = self.read(&target).await?;
+        if their_sum != our_sum && self.report.is_conversion() {
+            return Err(StaleTarget { subject: target.shown() }.into());
+        }
+        // A retention can expire between the two reads.
+        theirs.retention.take_if(|(_, until)| ours.retention.is_none() && *until <= self.env.clock.now());
+        if !self.options.verifies {
+            theirs = Details { retention: theirs.retention, is_held: theirs.is_held, ..ours.clone() };
+        }
+        // Check only that the target has the source's attributes. It adds a default content type, so it may have more.
+        let has_attributes = theirs.attributes.iter().all(|(name, value)| ours.attributes.get(name) == Some(value));
+        let fixed = [
+            ("content", their_sum == our_sum),
+            ("metadata", has_attributes),
+            ("encryption", ours.is_encrypted || !theirs.is_encrypted),
+        ];
+        let mut differing: Vec<_> = fixed.into_iter().filter(|(_, same)| !same).map(|(name, _)| name).collect();
+        for (wanted, found) in documents(&theirs).into_iter().zip(documents(&ours)) {
+            match wanted {
+                wanted if wanted == found => {}
+                (name, document) if self.options.is_exact && self.acts() => {
+                    target.service.set_detail(target.name(), name, document).await.map_err(target.error())?;
+                }
+                (name, _) => differing.push(name),
+            }
+        }
+        if differing.is_empty() {
+            return Ok(());
+        }
+        let text = format!("{} of the version from {}", differing.join(", "), format_time(here.modified));
+        self.report.row(Kind::Differs, &target.shown(), &text)
+    }
+
     /// Returns the properties of a version that an import compares. Without `--verify`, these are only its locks.
-    async fn read(&self, version: &Remote) -> Result<(Option<Checksum>, Details)> {
+    pub(super) async fn read(&self, version: &Remote) -> Result<(Option<Checksum>, Details)> {
         let Remote { service, .. } = version;
         if self.options.verifies {
             let (sum, found) = read_object(version).await?;

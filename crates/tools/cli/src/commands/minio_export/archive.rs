@@ -28,6 +28,11 @@ impl Archive {
     /// The maximum size of an archive, and of all its unpacked files together, in bytes.
     pub(crate) const SIZE_MAX: usize = 256 << 20;
 
+    /// Creates an export from the content of its files, keyed by `folder/name`.
+    pub(crate) fn new(files: BTreeMap<String, Vec<u8>>) -> Self {
+        Self { files }
+    }
+
     /// Unpacks a ZIP archive.
     ///
     /// # Errors
