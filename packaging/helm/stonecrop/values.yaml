@@ -60,16 +60,46 @@ consoleService:
 ingress:
   enabled: false
   ingressClassName: ""
+  labels: {}
   annotations: {}
   path: /
   hosts: []
   tls: []
+# Ingress for the console alone. HTTPS needs the controller's address range in environment.STONECROP_TRUSTED_PROXIES.
+# Without that variable, the hosts accept logins over plain HTTP. Several pods need sticky sessions.
+consoleIngress:
+  enabled: false
+  ingressClassName: ""
+  labels: {}
+  annotations: {}
+  hosts: []
+  tls: []
+
+# Limits the port between nodes to the store's own pods. Outgoing connections are not restricted.
+networkPolicy:
+  enabled: false
+  # If false, clients need the label NAME-client: "true", where NAME is the name of the S3 Service.
+  allowExternal: true
+
+# Single sign-on. See docs/use/single-sign-on.md.
+oidc:
+  enabled: false
+  configUrl: ""
+  clientId: ""
+  clientSecret: ""
+  # Name of an existing Secret, and its keys that replace clientId and clientSecret.
+  existingClientSecretName: ""
+  existingClientIdKey: ""
+  existingClientSecretKey: ""
+  claimName: ""  # policy
+  scopes: ""  # openid,profile,email
 
 # Policies have MinIO's meaning. Removing or reverting an entry revokes the access that it granted, and deletes no
 # data. See docs/operate/provisioning.md.
 # - {name: photos, policy: download, versioning: true, objectlocking: false}
 buckets: []
 # - {accessKey: ann, secretKey: a-secret-of-her-own, policy: readwrite}
+# - {accessKey: bob, existingSecret: bobs-secret, existingSecretKey: password, policy: readonly}
 users: []
 # - {name: photographers, statements: [{actions: ["s3:*"], resources: ["arn:aws:s3:::photos/*"]}]}
 policies: []
@@ -87,6 +117,7 @@ podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
 
+# The memory request is also the server's --memory. Add 256Mi for each drive after the first.
 resources:
   requests:
     memory: 1Gi

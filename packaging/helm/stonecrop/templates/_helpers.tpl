@@ -13,6 +13,16 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- eq .Values.mode "standalone" | ternary 1 (int .Values.replicas) -}}
 {{- end -}}
 
+{{/* Renders a value as text. Helm reads an unquoted number as a float, which it would print with an exponent. */}}
+{{- define "stonecrop.text" -}}
+{{- if and (kindIs "float64" .) (eq (floor .) .) }}
+  {{- if ge (maxf . (mulf . -1)) 9007199254740992.0 }}{{ fail "an unquoted number has too many digits: put it in quotes" }}{{ end }}
+  {{- printf "%.0f" . }}
+{{- else if not (kindIs "invalid" .) }}
+  {{- toString . }}
+{{- end }}
+{{- end -}}
+
 {{/* Renders the spec of a volume claim. Takes a dict with persistence and size. */}}
 {{- define "stonecrop.claim" -}}
 accessModes: [{{ .persistence.accessMode }}]
@@ -54,10 +64,15 @@ resources:
   {{- end }}
   {{- $policies = append $policies (dict "name" .name "policy" (dict "Version" "2012-10-17" "Statement" $statements)) }}
 {{- end }}
-{{- range .Values.users }}
-  {{- $key := dict "access_key" .accessKey "secret_key" (required "users: each needs a secretKey" .secretKey) }}
+{{- range $index, $user := .Values.users }}
+  {{- $key := dict "access_key" (required "users: each needs an accessKey" .accessKey | include "stonecrop.text") }}
+  {{- if .existingSecret }}
+    {{- $_ := set $key "secret_key_file" (printf "/etc/stonecrop/users/%d" $index) }}
+  {{- else }}
+    {{- $_ := set $key "secret_key" (required "users: each needs secretKey or existingSecret" .secretKey | include "stonecrop.text") }}
+  {{- end }}
   {{- $names := .policy | default "" | splitList "," | compact }}
-  {{- $users = append $users (dict "name" .accessKey "keys" (list $key) "policies" $names) }}
+  {{- $users = append $users (dict "name" $key.access_key "keys" (list $key) "policies" $names) }}
 {{- end }}
 {{- dict "dialect" "minio" "buckets" $buckets "users" $users "policies" $policies | toJson }}
 {{- end -}}

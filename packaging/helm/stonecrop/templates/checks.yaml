@@ -13,11 +13,64 @@
 {{- if and .Values.persistence.existingClaim (or (ne .Values.mode "standalone") (gt (int .Values.drivesPerNode) 1)) }}
   {{- fail "persistence.existingClaim requires mode standalone with one drive" }}
 {{- end }}
-{{- if and .Values.rootPassword (lt (len (toString .Values.rootPassword)) 8) }}
+{{- if and .Values.rootPassword (lt (len (include "stonecrop.text" .Values.rootPassword)) 8) }}
   {{- fail "rootPassword must have at least 8 characters" }}
 {{- end }}
-{{- range list "networkPolicy" "oidc" "consoleIngress" }}
-  {{- if (get $.Values . | default dict).enabled }}{{ fail (printf "%s is not supported by this chart" .) }}{{ end }}
+{{- $supported := dict
+  "consoleIngress" (list "ingressClassName" "labels" "annotations" "path" "hosts" "tls")
+  "networkPolicy" (list "allowExternal" "flavor" "egressEntities")
+  "oidc" (list "configUrl" "clientId" "clientSecret" "existingClientSecretName" "existingClientIdKey" "existingClientSecretKey"
+    "claimName" "scopes" "redirectUri" "comment") }}
+{{- range $section, $keys := $supported }}
+  {{- $values := get $.Values $section | default dict }}
+  {{- range $key, $value := omit $values "enabled" }}
+    {{- if and $values.enabled (or $value (kindIs "bool" $value)) (not (has $key $keys)) }}
+      {{- fail (printf "%s.%s is not supported by this chart: use only %s" $section $key (join ", " $keys)) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- if and (.Values.consoleIngress).enabled (not (has ((.Values.consoleIngress).path | default "/") (list "/" "/*"))) }}
+  {{- fail "consoleIngress.path must be /: the console cannot move to another path" }}
+{{- end }}
+{{- if (.Values.networkPolicy).enabled }}
+  {{- $policy := .Values.networkPolicy }}
+  {{- if ne ($policy.flavor | default "kubernetes") "kubernetes" }}
+    {{- fail "networkPolicy.flavor must be kubernetes: Cilium enforces that policy too" }}
+  {{- end }}
+  {{- if without ($policy.egressEntities | default list) "kube-apiserver" }}
+    {{- fail "networkPolicy.egressEntities is not supported: the policy does not restrict outgoing connections" }}
+  {{- end }}
+  {{- if not (kindIs "bool" $policy.allowExternal) }}{{ fail "networkPolicy.allowExternal must be true or false, without quotes" }}{{ end }}
+{{- end }}
+{{- if (.Values.oidc).enabled }}
+  {{- $oidc := .Values.oidc }}
+  {{- if not (regexMatch `^(https://.|http://(localhost|127\.0\.0\.1)[:/])` ($oidc.configUrl | default "")) }}
+    {{- fail "oidc.configUrl must be the https:// URL of the provider's discovery document" }}
+  {{- end }}
+  {{- if ne (empty $oidc.existingClientSecretName) (empty (or $oidc.existingClientIdKey $oidc.existingClientSecretKey)) }}
+    {{- fail "oidc.existingClientSecretName must be set together with existingClientIdKey or existingClientSecretKey" }}
+  {{- end }}
+  {{- if and $oidc.clientSecret $oidc.existingClientSecretKey }}
+    {{- fail "oidc takes clientSecret or existingClientSecretKey, but not both" }}
+  {{- end }}
+  {{- with $oidc.redirectUri }}
+    {{- $url := urlParse . }}
+    {{- if ne $url.path "/console/oidc/callback" }}
+      {{- fail (printf "oidc.redirectUri must be %s://%s/console/oidc/callback: register that URI at the provider" $url.scheme $url.host) }}
+    {{- end }}
+    {{- $hosts := tpl (join "," ($.Values.consoleIngress).hosts) $ }}
+    {{- if and ($.Values.consoleIngress).enabled (not (has $url.hostname (splitList "," $hosts))) }}
+      {{- fail "oidc.redirectUri must be empty or name one of consoleIngress.hosts: a login returns to the host where it began" }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- range .Values.users }}
+  {{- range omit . "accessKey" "secretKey" "existingSecret" "existingSecretKey" "policy" | keys }}
+    {{- fail (printf "users: %s is not supported: use accessKey, secretKey, existingSecret, existingSecretKey and policy" .) }}
+  {{- end }}
+  {{- if or (ne (empty .existingSecret) (empty .existingSecretKey)) (and .existingSecret .secretKey) }}
+    {{- fail "users: each takes either secretKey, or existingSecret and existingSecretKey" }}
+  {{- end }}
 {{- end }}
 {{- range list "svcaccts" "customCommands" }}
   {{- if get $.Values . }}{{ fail (printf "%s is not supported by this chart: use mc after the installation" .) }}{{ end }}

@@ -1,26 +1,44 @@
 {{- $name := include "stonecrop.name" . }}
-{{- if .Values.ingress.enabled }}
+{{- range $port, $ingress := dict "s3" .Values.ingress "admin" (.Values.consoleIngress | default dict) }}
+{{- if $ingress.enabled }}
+{{- $service := $name }}
+{{- $paths := dict ($ingress.path | default "/") "Prefix" }}
+{{- $annotations := dict }}
+{{- if eq $port "admin" }}
+  {{- $service = printf "%s-console" $name }}
+  {{- /* The metrics and the admin API share the console's port, and are not published. */}}
+  {{- $paths = dict "/" "Exact" "/console" "Prefix" }}
+  {{- /* A session exists on one node, and ingress controllers bypass the Service's affinity. */}}
+  {{- $protocol := $.Values.tls.enabled | ternary "HTTPS" "HTTP" }}
+  {{- range $key, $value := dict "affinity" "cookie" "session-cookie-path" "/" "proxy-body-size" "1g" "backend-protocol" $protocol }}
+    {{- $_ := set $annotations (print "nginx.ingress.kubernetes.io/" $key) $value }}
+  {{- end }}
+{{- end }}
+---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  name: {{ $name }}
-  labels: {{- include "stonecrop.labels" $ | nindent 4 }}
-  annotations: {{ toJson .Values.ingress.annotations }}
+  name: {{ $service }}
+  labels: {{ merge (include "stonecrop.labels" $ | fromYaml) ($ingress.labels | default dict) | toJson }}
+  annotations: {{ mergeOverwrite $annotations ($ingress.annotations | default dict) | toJson }}
 spec:
-  {{- with .Values.ingress.ingressClassName }}
+  {{- with $ingress.ingressClassName }}
   ingressClassName: {{ . }}
   {{- end }}
-  tls: {{ toJson .Values.ingress.tls }}
+  tls: {{- tpl (toYaml ($ingress.tls | default list)) $ | nindent 4 }}
   rules:
-    {{- range .Values.ingress.hosts | default (list "") }}
-    - host: {{ quote . }}
+    {{- range $ingress.hosts | default (list "") }}
+    - host: {{ tpl . $ | quote }}
       http:
         paths:
-          - path: {{ $.Values.ingress.path }}
-            pathType: Prefix
+          {{- range $path, $type := $paths }}
+          - path: {{ quote $path }}
+            pathType: {{ $type }}
             backend:
               service:
-                name: {{ $name }}
-                port: {name: s3}
+                name: {{ $service }}
+                port: {name: {{ $port }}}
+          {{- end }}
     {{- end }}
+{{- end }}
 {{- end }}

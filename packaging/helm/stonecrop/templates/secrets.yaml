@@ -11,7 +11,11 @@ metadata:
     helm.sh/resource-policy: keep
 data:
   {{- range $key, $length := dict "rootUser" 20 "rootPassword" 40 }}
-  {{ $key }}: {{ get $.Values $key | default (get $kept $key | b64dec) | default (randAlphaNum $length) | toString | b64enc | quote }}
+  {{- $given := get $.Values $key | default "" }}
+  {{- $stored := get $kept $key | b64dec }}
+  {{- /* Earlier charts stored an unquoted number with an exponent, and the store starts only with that secret. */}}
+  {{- if ne (toString $given) $stored }}{{ $stored = include "stonecrop.text" $given | default $stored }}{{ end }}
+  {{ $key }}: {{ $stored | default (randAlphaNum $length) | b64enc | quote }}
   {{- end }}
 ---
 {{- end }}
@@ -22,3 +26,13 @@ metadata:
   labels: {{- include "stonecrop.labels" $ | nindent 4 }}
 data:
   plan.json: {{ include "stonecrop.plan" . | b64enc }}
+{{- if and (.Values.oidc).enabled (.Values.oidc).clientSecret }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-oidc
+  labels: {{- include "stonecrop.labels" $ | nindent 4 }}
+data:
+  clientSecret: {{ include "stonecrop.text" .Values.oidc.clientSecret | b64enc | quote }}
+{{- end }}

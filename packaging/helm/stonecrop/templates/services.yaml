@@ -24,6 +24,8 @@ spec:
   {{- if eq $port "admin" }}
   # A console session exists only on the node that created it.
   sessionAffinity: ClientIP
+  # Operators need the admin API and the metrics most when no pod is ready.
+  publishNotReadyAddresses: true
   {{- end }}
   selector: {{- include "stonecrop.labels" $ | nindent 4 }}
   ports:

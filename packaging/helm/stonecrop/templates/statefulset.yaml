@@ -8,6 +8,13 @@
 {{- if gt $replicas 1 }}
 {{- $hosts = printf "http://%s-{0...%d}.%s-svc.%s.svc.%s:9000" $name (sub $replicas 1) $name .Release.Namespace .Values.clusterDomain }}
 {{- end }}
+{{- $userSecrets := list }}
+{{- range $index, $user := .Values.users }}
+{{- if .existingSecret }}
+{{- $item := dict "key" (include "stonecrop.text" .existingSecretKey) "path" (toString $index) }}
+{{- $userSecrets = append $userSecrets (dict "secret" (dict "name" (tpl .existingSecret $) "items" (list $item))) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -26,6 +33,12 @@ spec:
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
         checksum/plan: {{ include "stonecrop.plan" . | sha256sum | quote }}
+        {{- if (.Values.oidc).enabled }}
+        checksum/oidc: {{ toJson .Values.oidc | sha256sum | quote }}
+        {{- with .Values.oidc.comment }}
+        stonecrop/oidc-comment: {{ quote . }}
+        {{- end }}
+        {{- end }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
@@ -51,7 +64,7 @@ spec:
       {{- end }}
       containers:
         - name: stonecrop
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion | include "stonecrop.text" }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - --provision=/etc/stonecrop/plan/plan.json
@@ -63,23 +76,12 @@ spec:
             - --tls-key=/etc/stonecrop/tls/{{ .Values.tls.privateKey }}
             {{- end }}
             {{- range .Values.extraArgs }}
-            - {{ quote . }}
+            - {{ include "stonecrop.text" . | quote }}
             {{- end }}
             {{- range until $drives }}
             - "{{ $hosts }}{{ $.Values.mountPath }}-{{ . }}"
             {{- end }}
-          env:
-            {{- range $variable, $key := dict "STONECROP_ACCESS_KEY" "rootUser" "STONECROP_SECRET_KEY" "rootPassword" }}
-            - name: {{ $variable }}
-              valueFrom:
-                secretKeyRef:
-                  name: {{ $.Values.existingSecret | default $name }}
-                  key: {{ $key }}
-            {{- end }}
-            {{- range $variable, $value := .Values.environment }}
-            - name: {{ $variable }}
-              value: {{ quote $value }}
-            {{- end }}
+          env: {{- include "stonecrop.environment" . | trim | nindent 12 }}
           ports:
             - {name: s3, containerPort: 9000}
             - {name: admin, containerPort: 9001}
@@ -112,6 +114,9 @@ spec:
           securityContext: {{ toJson .Values.containerSecurityContext }}
           volumeMounts:
             - {name: plan, mountPath: /etc/stonecrop/plan, readOnly: true}
+            {{- if $userSecrets }}
+            - {name: user-secrets, mountPath: /etc/stonecrop/users, readOnly: true}
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /etc/stonecrop/tls, readOnly: true}
             {{- end }}
@@ -119,7 +124,7 @@ spec:
             - name: disk-{{ . }}
               mountPath: {{ $.Values.mountPath }}-{{ . }}
               {{- with $persistence.subPath }}
-              subPath: {{ quote . }}
+              subPath: {{ include "stonecrop.text" . | quote }}
               {{- end }}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -128,6 +133,11 @@ spec:
         - name: plan
           secret:
             secretName: {{ $name }}-plan
+        {{- if $userSecrets }}
+        - name: user-secrets
+          projected:
+            sources: {{ toJson $userSecrets }}
+        {{- end }}
         {{- if .Values.tls.enabled }}
         - name: tls
           secret:

@@ -1,0 +1,24 @@
+{{- $name := include "stonecrop.name" . }}
+{{- if (.Values.networkPolicy).enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+  labels: {{- include "stonecrop.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "stonecrop.labels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 9000}, {port: 9001}, {port: 9002}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "stonecrop.labels" . | nindent 14 }}
+    - ports: [{port: 9000}, {port: 9001}]
+      {{- if not .Values.networkPolicy.allowExternal }}
+      from:
+        - podSelector:
+            matchLabels:
+              {{ $name }}-client: "true"
+      {{- end }}
+{{- end }}
