@@ -156,7 +156,7 @@ def test_a_signature_covers_the_body(own):
             status, refused = ask(own, "PUT", path, b"{}", mode, location)
             assert (status, refused["code"]) == (400, "InvalidRequest"), (location, mode)
     assert ask(own, "GET", path)[1]["quota"] == quota
-    status, refused = ask(own, "PUT", path, b'{"bytes": 1}' + b" " * 65536)
+    status, refused = ask(own, "PUT", path, b'{"bytes": 1}' + b" " * (2 << 20))
     assert (status, refused["code"]) == (400, "MaxMessageLengthExceeded")
     assert ask(own, "PUT", path, {})[1]["quota"] == {"bytes": None, "objects": None}
 
