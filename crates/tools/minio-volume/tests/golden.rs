@@ -1,0 +1,198 @@
+//! Reads the volumes of `scripts/keep-minio-volumes`, and compares the result with what MinIO served.
+
+#![expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test that unpacks files of the repository")]
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::ops::ControlFlow;
+
+use minio_volume::{Error, FindingKind, KeyError, Result, StaticKey, Survey, Version, Volume};
+use serde_json::{Map, Value, json};
+use tempfile::TempDir;
+
+/// The volumes without omissions.
+const COMPLETE: [&str; 5] = ["single", "four", "pools", "encrypted", "older"];
+
+struct Golden {
+    folder: TempDir,
+    served: Value,
+}
+
+impl Golden {
+    fn unpack(name: &str) -> Self {
+        let archive = fs::read(format!("{}/../../../tests/minio-volumes/{name}.tar.gz", env!("CARGO_MANIFEST_DIR")));
+        let folder = tempfile::tempdir().unwrap();
+        tar::Archive::new(flate2::read::GzDecoder::new(&archive.unwrap()[..])).unpack(&folder).unwrap();
+        let served = serde_json::from_slice(&fs::read(folder.path().join("served.json")).unwrap()).unwrap();
+        Self { folder, served }
+    }
+
+    fn open_with(&self, key: Option<&str>) -> Result<Volume> {
+        let drives = (1..).map(|number| self.folder.path().join(format!("drive{number}")));
+        let drives = Vec::from_iter(drives.take_while(|drive| drive.exists()));
+        Volume::open(&drives, key.map(|key| StaticKey::parse(key).unwrap()))
+    }
+
+    fn open(&self) -> Volume {
+        self.open_with(self.served["static_key"].as_str()).unwrap()
+    }
+
+    fn check_objects(&self, volume: &Volume) {
+        let buckets = entries(&self.served["buckets"]);
+        assert!(volume.buckets().unwrap().iter().map(|bucket| &bucket.name).eq(buckets.keys()));
+        for (bucket, served) in buckets {
+            let keys = Vec::from_iter(volume.keys(bucket).map(Result::unwrap).filter(|key| !key.versions.is_empty()));
+            assert_eq!(Vec::from_iter(keys.iter().map(|key| &key.name)), Vec::from_iter(entries(served).keys()));
+            for key in keys {
+                let found = Vec::from_iter(key.versions.iter().map(|version| describe(volume, version)));
+                let expected = Vec::from_iter(served[&key.name].as_array().unwrap().iter().cloned().map(comparable));
+                assert_eq!(found, expected, "{bucket}/{} of {}", key.name, self.served["release"]);
+            }
+        }
+    }
+}
+
+fn entries(object: &Value) -> &Map<String, Value> {
+    object.as_object().unwrap()
+}
+
+fn survey(volume: &Volume) -> Result<Survey> {
+    volume.survey(|_, _| ControlFlow::Continue(()))
+}
+
+/// Returns a version in the form of `served.json`.
+fn describe(volume: &Volume, version: &Version) -> Value {
+    let time = version.modified_nanos / 1_000_000_000;
+    if version.is_marker {
+        return json!({"id": version.id, "time": time, "is_marker": true});
+    }
+    let mut body = volume.read(version);
+    let mut sha256 = ring::digest::Context::new(&ring::digest::SHA256);
+    while let Some(bytes) = body.next().unwrap() {
+        sha256.update(&bytes);
+    }
+    let mut headers = version.headers.clone();
+    headers.extend(version.checksum.iter().map(|checksum| (checksum.header().to_owned(), checksum.value())));
+    headers.extend(version.is_encrypted.then(|| ("x-amz-server-side-encryption".to_owned(), String::new())));
+    comparable(json!({
+        "id": version.id, "time": time, "is_marker": false, "size": version.size, "etag": version.etag,
+        "sha256": hex::encode(sha256.finish()), "headers": headers, "tags": BTreeMap::from_iter(version.tags.clone()),
+    }))
+}
+
+/// Removes the kind of encryption, and composite checksums, which the release of 2023 does not always serve.
+fn comparable(mut version: Value) -> Value {
+    if let Some(headers) = version.get_mut("headers").and_then(Value::as_object_mut) {
+        headers.retain(|name, value| !name.starts_with("x-amz-checksum-") || !value.as_str().unwrap().contains('-'));
+        headers.retain(|name, _| name != "content-length" && !name.starts_with("x-amz-server-side-encryption-"));
+        headers.entry("x-amz-server-side-encryption").and_modify(|kind| *kind = true.into());
+    }
+    version
+}
+
+/// Sorts the arrays of a file of the IAM export, and removes the fields that the import does not read.
+fn relevant(value: &Value) -> Value {
+    const IGNORED: [&str; 5] = ["accessKey", "claims", "groups", "updatedAt", "version"];
+    match value {
+        Value::Array(elements) => {
+            let mut elements = Vec::from_iter(elements.iter().map(relevant));
+            elements.sort_by_cached_key(Value::to_string);
+            elements.into()
+        }
+        Value::Object(fields) => {
+            let fields = fields.iter().filter(|(name, _)| !IGNORED.contains(&name.as_str()));
+            fields.map(|(name, field)| (name, relevant(field))).collect()
+        }
+        value => value.clone(),
+    }
+}
+
+#[test]
+fn versions_are_those_that_minio_served() {
+    for name in COMPLETE {
+        let golden = Golden::unpack(name);
+        let volume = golden.open();
+        golden.check_objects(&volume);
+        assert_eq!(survey(&volume).unwrap().findings.omissions().next(), None, "{name}");
+    }
+}
+
+#[test]
+fn the_parity_of_minio_replaces_two_of_four_drives() {
+    let golden = Golden::unpack("four");
+    for drive in ["drive1", "drive3"].map(|name| golden.folder.path().join(name)) {
+        fs::remove_dir_all(&drive).and_then(|()| fs::create_dir(&drive)).unwrap();
+    }
+    golden.check_objects(&golden.open());
+}
+
+#[test]
+fn bucket_settings_are_those_of_the_export() {
+    for name in ["single", "encrypted", "older"] {
+        let golden = Golden::unpack(name);
+        let mut expected = entries(&golden.served["bucket_export"]).clone();
+        // The export has empty documents for these settings.
+        expected.retain(|file, _| !file.ends_with("/bucket-targets.json") && !file.ends_with("/notification.xml"));
+        expected.retain(|_, text| !text.as_str().unwrap().starts_with(r#"{"quota":0"#));
+        let mut found = Map::new();
+        for bucket in golden.open().buckets().unwrap() {
+            for (file, text) in bucket.documents {
+                found.insert(format!("{}/{file}", bucket.name), String::from_utf8(text).unwrap().into());
+            }
+        }
+        assert_eq!(found, expected, "{name}");
+    }
+}
+
+#[test]
+fn identities_are_those_of_the_export() {
+    for name in COMPLETE {
+        let golden = Golden::unpack(name);
+        let identities = golden.open().identities().unwrap();
+        assert_eq!(identities.files.len(), 7);
+        for (file, bytes) in identities.files {
+            let mut found: Value = serde_json::from_slice(&bytes).unwrap();
+            // The export of 2023 lacks expirations, names and descriptions.
+            if name == "older" && file.ends_with("svcaccts.json") {
+                for (key, account) in found.as_object_mut().unwrap() {
+                    let expiration = account.as_object_mut().unwrap().remove("expiration").unwrap();
+                    assert_eq!(expiration.as_str().unwrap().starts_with("20"), key == "expiring");
+                    account["name"] = "".into();
+                    account["description"] = "".into();
+                }
+            }
+            assert_eq!(relevant(&found), relevant(&golden.served["iam_export"][&file]), "{file} of {name}");
+        }
+        let kinds = Vec::from_iter(identities.findings.iter().map(|finding| finding.kind));
+        assert_eq!(kinds, Vec::from_iter((name == "older").then_some(FindingKind::Session)));
+    }
+}
+
+#[test]
+fn a_missing_or_wrong_key_is_refused_for_identities_and_objects() {
+    let wrong = format!("test-key:{}=", "A".repeat(43));
+    for golden in ["encrypted", "older"].map(Golden::unpack) {
+        for key in [None, Some(wrong.as_str())] {
+            let volume = golden.open_with(key).unwrap();
+            for error in [survey(&volume).err(), volume.identities().err(), volume.key("secret", "kms").err()] {
+                let error = error.unwrap();
+                match key {
+                    None => assert!(matches!(error, Error::Key(KeyError::Missing { .. })), "{error}"),
+                    Some(_) => assert!(matches!(error, Error::Key(KeyError::Wrong { .. })), "{error}"),
+                }
+                assert!(["MINIO_KMS_SECRET_KEY", "test-key", "KES"].iter().all(|it| error.to_string().contains(it)));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_version_with_a_customer_key_is_omitted_and_does_not_expose_the_older_one() {
+    let golden = Golden::unpack("omissions");
+    let volume = golden.open();
+    let findings = survey(&volume).unwrap().findings;
+    assert_eq!(Vec::from_iter(findings.omissions().map(|finding| finding.kind)), [FindingKind::CustomerKey]);
+    let [older, newer] = &volume.key("vault", "secret").unwrap().versions[..] else { panic!("expected two versions") };
+    assert_eq!(describe(&volume, older), comparable(golden.served["buckets"]["vault"]["secret"][0].clone()));
+    assert!(newer.is_marker);
+}
