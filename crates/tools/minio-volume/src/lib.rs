@@ -37,6 +37,8 @@ mod identities;
 mod error;
 mod files;
 mod finding;
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzzing;
 mod msgpack;
 
 pub use body::Body;
