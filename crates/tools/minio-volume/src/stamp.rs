@@ -1,19 +1,19 @@
 //! [`Stamp`]: detects a MinIO that runs, or has run, on the drives.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
 
 use env::UserFiles;
 use serde::{Deserialize, Serialize};
 
-use crate::survey::Fingerprint;
 use crate::{Result, SYSTEM_DIRECTORY, files};
 
-/// A hash of the modification times of each drive's `.minio.sys/tmp` and of its entries.
+/// The modification times of each drive's `.minio.sys/tmp` and of its entries, in Unix nanoseconds.
 ///
 /// MinIO holds no file lock. It changes these times at each start, and about once a minute or more while it runs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Stamp(String);
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stamp(pub BTreeSet<u64>);
 
 impl Stamp {
     /// Reads the stamp of `drives`. Their order and their paths do not affect it.
@@ -31,15 +31,17 @@ impl Stamp {
                 times.extend(files::unless_absent(&path, UserFiles.modified_nanos(&path))?);
             }
         }
-        times.sort_unstable();
-        let mut hash = Fingerprint::default();
-        times.iter().for_each(|time| hash.add(&[&time.to_le_bytes()]));
-        Ok(Self(hex::encode(&hash.finish()[..16])))
+        Ok(Self(times.into_iter().map(|time| u64::try_from(time).unwrap_or_default()).collect()))
+    }
+
+    /// Reads the stamp of the readable ones among `drives`. The loss of a drive leaves a subset of the former stamp.
+    pub fn read_available(drives: &[PathBuf]) -> Self {
+        Self(drives.chunks(1).flat_map(|drive| Self::read(drive).unwrap_or_default().0).collect())
     }
 }
 
 impl fmt::Display for Stamp {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.0)
+        write!(formatter, "{:?}", self.0)
     }
 }
