@@ -75,14 +75,15 @@ def test_variables_of_scripts_and_tests_are_known(tmp_path):
     assert "no storage directory given" in said.stderr
 
 
-def test_disks_of_minio_are_never_written_to(tmp_path):
+def test_a_drive_of_minio_does_not_join_an_existing_store(tmp_path):
     (tmp_path / "old/.minio.sys/buckets").mkdir(parents=True)
-    (tmp_path / "old/photos").mkdir()
+    (tmp_path / "store").mkdir()
+    (tmp_path / "store/superblock-0").touch()
     before = sorted(tmp_path.rglob("*"))
-    for disks in (["old"], ["fresh1", "old", "fresh2", "fresh3"]):
+    for disks in (["old", "store"], ["store", "old", "fresh"]):
         said = subprocess.run([binary(), "server", *disks], capture_output=True, text=True, env=clean_environment(), cwd=tmp_path, timeout=30)
         assert said.returncode == WRONG_USE
-        assert '"old" is a MinIO disk' in said.stderr and "rclone sync" in said.stderr and "mc mirror" in said.stderr
+        assert '"old" is a MinIO drive' in said.stderr and "stonecrop import" in said.stderr
     assert sorted(tmp_path.rglob("*")) == before
 
 

@@ -13,6 +13,7 @@ use store::{FsckReport, Problem};
 
 use crate::arguments::FsckArguments;
 use crate::fsck_keys::KeyReport;
+use crate::minio_volume::disks::locate;
 use crate::stack::{Stack, StackConfig};
 
 /// The findings of `stonecrop fsck`, and the disks that it could not examine.
@@ -49,7 +50,9 @@ pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let checked = runtime.block_on(async {
-        let stack = Stack::open(env::Env::real().with_disk_deadlines(), StackConfig::offline(&arguments.disks)).await?;
+        let env = env::Env::real().with_disk_deadlines();
+        let disks = locate(env.files.as_ref(), &arguments.disks).disks;
+        let stack = Stack::open(env, StackConfig::offline(&disks)).await?;
         let keys = KeyReport::check(&stack, arguments.key_file.as_deref()).await;
         let looked_at = match keys {
             Ok(keys) => Checked::new(stack.maintenance.fsck().await, keys, &stack.cluster),

@@ -10,10 +10,13 @@ use crate::config::{KeyPair, read_plan_secrets};
 use crate::credentials::ROOT;
 use crate::keyring::master_fingerprint;
 use crate::keys::MASTER;
+use crate::minio_volume::disks::SUBDIRECTORY;
 
 /// The server's formats and rules, as passed to every client and admin command.
 pub(crate) static HOOKS: ServerHooks = ServerHooks {
-    stored_root_keys: |env, directory| ROOT.peek(env, directory).map(signing_keys),
+    stored_root_keys: |env, directory| {
+        ROOT.peek(env, directory).or_else(|| ROOT.peek(env, &directory.join(SUBDIRECTORY))).map(signing_keys)
+    },
     decode_root_keys: |bytes| (ROOT.decode)(bytes).map(signing_keys),
     generate_root_secret: |env| (ROOT.generate)(env).secret_key,
     rotation_proof: identity::rotation_proof,
@@ -27,7 +30,8 @@ pub(crate) static HOOKS: ServerHooks = ServerHooks {
     no_parity_warning: cluster::NO_PARITY_WARNING,
 };
 
-fn signing_keys(pair: KeyPair) -> Keys {
+/// Returns the root credentials as the keys of a client.
+pub(crate) fn signing_keys(pair: KeyPair) -> Keys {
     let (access_key, secret_key) = (pair.access_key.as_str().to_owned(), pair.secret_key.expose().to_owned());
     Keys { access_key, secret_key, session_token: None }
 }

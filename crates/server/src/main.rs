@@ -33,6 +33,7 @@ mod keyring;
 mod keys;
 mod logging;
 mod memory;
+mod minio_volume;
 mod notifications;
 mod observers;
 mod operators;

@@ -15,6 +15,7 @@ use shadow::MigrationSources;
 use crate::certificates::{self, KeptCertificates};
 use crate::config::Config;
 use crate::keyring::{MasterKeys, MissingKeys};
+use crate::minio_volume::Adoption;
 use crate::service_reports::{BACKUP_AGE_DEFAULT, Reports};
 use crate::stack::Stack;
 use crate::tasks::Tasks;
@@ -23,6 +24,7 @@ use crate::warnings::Warnings;
 
 /// The services above the store that the admin API uses.
 pub(crate) struct Services<'a> {
+    pub(crate) adoption: Adoption,
     pub(crate) frontend: Arc<Frontend>,
     pub(crate) sites: Arc<Sites>,
     pub(crate) directory: Arc<Directory>,
@@ -44,6 +46,7 @@ pub(crate) fn state(
     s3_address: SocketAddr,
 ) -> AdminState {
     let Services {
+        adoption,
         frontend,
         sites,
         directory,
@@ -61,6 +64,7 @@ pub(crate) fn state(
     let reports =
         Reports { store: store.clone(), sites: sites.clone(), maintenance: maintenance.clone(), backup_age_max };
     let warnings = Warnings {
+        adoption: adoption.clone(),
         sites,
         notifier: notifier.clone(),
         maintenance: maintenance.clone(),
@@ -95,7 +99,10 @@ pub(crate) fn state(
         },
         rotate_root,
         warnings: Arc::new(move || warnings.clone().find().boxed()),
-        notes: Arc::new(Vec::new),
+        notes: {
+            let cluster = stack.cluster.clone();
+            Arc::new(move || adoption.notes(&cluster))
+        },
         reports: Arc::new(reports),
         s3_address,
         named_directories: stack.named_directories.clone(),

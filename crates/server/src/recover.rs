@@ -9,6 +9,7 @@ use cluster::{LogState, Proof, StoppedNode};
 use serde_json::{Value, json};
 
 use crate::arguments::RecoverArguments;
+use crate::minio_volume::disks::locate;
 
 /// Prints the Raft state of the stopped node. With `--take-over`, also makes it the only voter.
 pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
@@ -32,7 +33,8 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
 
 /// Makes the node the only voter with `--take-over`, and returns its Raft log state from before that.
 async fn recover(env: &env::Env, arguments: &RecoverArguments) -> anyhow::Result<(LogState, Proof)> {
-    let node = StoppedNode::open(env, arguments.disks.clone()).await?;
+    let disks = locate(env.files.as_ref(), &arguments.disks).disks;
+    let node = StoppedNode::open(env, disks.clone()).await?;
     let (log_state, proof) = (node.log_state(), node.proof().clone());
     node.close().await;
     let log_state = log_state?;
@@ -44,7 +46,7 @@ async fn recover(env: &env::Env, arguments: &RecoverArguments) -> anyhow::Result
                 "Make node {id} the only voter, and lose all writes after Raft term {term}, index {index}?"
             ))?;
         }
-        StoppedNode::take_over(env, arguments.disks.clone(), arguments.accept_metadata.clone()).await?;
+        StoppedNode::take_over(env, disks, arguments.accept_metadata.clone()).await?;
     }
     Ok((log_state, proof))
 }

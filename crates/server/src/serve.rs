@@ -41,12 +41,14 @@ use crate::config::{Config, KeyPair, UnknownVariable};
 use crate::descriptors::Descriptors;
 use crate::first_classes::FirstClasses;
 use crate::forming::wait_for_disks;
+use crate::hooks::signing_keys;
 use crate::keyring::{self, Keyring, MasterKeys, MissingKeys, Origin};
 use crate::memory::{Memory, System};
+use crate::minio_volume::{Adoption, Discarded, Stage, Target};
 use crate::operators::{self, Services};
 use crate::signals::Signals;
 use crate::stack::{Stack, StackConfig, Work};
-use crate::startup::Startup;
+use crate::startup::{Startup, fail_checks};
 use crate::tasks::Tasks;
 use crate::{admin_pointer, authorities, browser, cors, credentials, logging, notifications, observers, supervisor};
 
@@ -122,7 +124,7 @@ enum End {
     Asked,
     /// A signal ended the server before startup was complete.
     Interrupted,
-    /// The server must restart to use disks that are available again, or to wait for hung ones.
+    /// The server must restart to use disks that are available again, to wait for hung ones, or to convert afresh.
     Again,
 }
 
@@ -146,6 +148,10 @@ async fn serve(
     let files = env.files.clone();
     let missed_deadlines = files.missed_deadlines();
     let end = match run_node(env, &mut started, signals, config, metrics, resources).await {
+        Err(error) if error.is::<Discarded>() => {
+            tracing::warn!("{error}");
+            Ok(End::Again)
+        }
         // Hung disks often respond again, and a start waits for them.
         Err(error) if started.stack.is_some() && missed_deadlines < files.missed_deadlines() => {
             tracing::error!(error = format!("{error:#}"), "the node has failed after a disk stopped responding");
@@ -202,13 +208,14 @@ async fn run_node(
     if let Some(path) = &config.url_file {
         supervisor::write_url(path, &url);
     }
-    let is_waiting = &config.cluster.is_waiting;
+    let adoption = Adoption::new(&env, &config);
+    let delays = || (&config.cluster.is_waiting, adoption.step.subscribe());
     let mut respond_early =
-        |name, listener| Startup::begin(&env, tasks, name, listener, (&acceptor, &limits), is_waiting);
+        |name, listener| Startup::begin(&env, tasks, name, listener, (&acceptor, &limits), delays());
     let startup = respond_early("s3-startup-listener", listener)?;
     let admin_startup = admin_listener.map(|listener| respond_early("admin-startup-listener", listener)).transpose()?;
     let opened = tokio::select! {
-        opened = open(&env, stack, tasks, &config, &authorities, resources) => opened?,
+        opened = open(&env, stack, tasks, (&config, &adoption), &authorities, resources) => opened?,
         // Startup may wait for other nodes. A signal can safely interrupt it, because the next start resumes it.
         () = signals.end() => {
             tracing::info!("stopped before startup was complete");
@@ -227,6 +234,7 @@ async fn run_node(
         master_keys,
         may_lack_keys,
         cors_origins,
+        stage,
     } = opened;
     let notifier = notifications::start(&env, tasks, &config, &stack.store, &authorities).await?;
     let flushing = tasks.group();
@@ -255,6 +263,7 @@ async fn run_node(
             authorities,
             cors_origins,
             console: pointer,
+            write_pause: adoption.write_pause.subscribe(),
             public_url,
             ..config.s3.clone()
         },
@@ -263,9 +272,9 @@ async fn run_node(
     let minio_admin = minio_admin::MinioAdmin::new(env.clone(), directory.clone(), store, cluster, region)
         .with_targets(config.s3.notification_targets.clone());
     let frontend = Arc::new(frontend.observed_by(observers).with_logins(logins.clone()).with_minio_admin(minio_admin));
-    warn_of_public_buckets(&config.plan, &frontend).await;
     let missing_keys = MissingKeys::default();
     let services = Services {
+        adoption: adoption.clone(),
         missing_keys: missing_keys.clone(),
         master_keys,
         frontend: frontend.clone(),
@@ -278,6 +287,29 @@ async fn run_node(
         certificates: certificates.as_ref(),
     };
     let state = operators::state(&env, stack, &config, services, address);
+    if let Stage::Converting(surveyed) = stage {
+        let internal = s3::Config {
+            is_internal: true,
+            limits: limits.clone(),
+            domains: Vec::new(),
+            website_domains: Vec::new(),
+            ..config.s3.clone()
+        };
+        let internal =
+            Arc::new(Frontend::new(env.clone(), stack.store.clone(), directory.clone(), sites.clone(), internal));
+        let admin = operators::routes(&internal, state.clone());
+        let target = Target { env: &env, stack, s3: s3::router(internal), admin, root: signing_keys(pair.clone()) };
+        tokio::select! {
+            converted = Box::pin(adoption.convert(target, surveyed)) => converted?,
+            () = signals.end() => {
+                tracing::info!("the next start resumes the conversion");
+                return Ok(End::Asked);
+            }
+        }
+        carry_out(&config.plan, &env, stack, &directory).await;
+    }
+    stack.start_rules();
+    warn_of_public_buckets(&config.plan, &frontend).await;
     let commands = operators::routes(&frontend, state.clone());
     let console = console.filter(|_| !config.minio.disable_console);
     let commands = match console {
@@ -294,17 +326,19 @@ async fn run_node(
         },
     };
     let access = if config.observers.has_public_metrics { MetricsAccess::Public } else { MetricsAccess::Token };
-    let admin = admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access);
+    let with_pause = |routes| fail_checks(routes, &["cluster"], adoption.write_pause.subscribe());
+    let admin = with_pause(admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access));
     let admin =
         s3::with_conditions(frontend.clone(), admin_pointer::of_admin(admin, stack.cluster.id())).merge(commands);
     let admin_port = admin_address.map(|address| address.port());
-    let health = admin_pointer::of_s3(admin::health_routes(&stack.cluster), stack.cluster.id(), admin_port);
+    let health = admin_pointer::of_s3(with_pause(admin::health_routes(&stack.cluster)), stack.cluster.id(), admin_port);
     let pages = s3::with_conditions(frontend.clone(), admin::minio_routes(env.clone(), metrics, state.clone(), access))
         .merge(s3::with_cors(frontend.clone(), health));
     let router = s3::router(frontend.clone()).merge(pages);
 
     let warnings = stack.maintenance.deletion_warnings().await.unwrap_or_default();
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    let status = stack.cluster.health_status().with_warnings([adoption.warnings(), warnings].concat());
     announce(
         &config,
         &url,
@@ -315,7 +349,7 @@ async fn run_node(
             has_tls: acceptor.is_some(),
             certificate_file: crate::certificates::store_generated(certificates.as_ref(), &env, &directories).await,
             region: &config.s3.region,
-            redundancy: redundancy(&stack.cluster.health(), &stack.cluster.health_status().with_warnings(warnings)),
+            redundancy: redundancy(&stack.cluster.health(), &status.with_notes(&adoption.notes(&stack.cluster))),
             suggestion: stack.store.classes().suggested_command(),
             credentials: &pair,
             origin,
@@ -354,14 +388,20 @@ async fn run_node(
     if !config.is_ephemeral {
         supervisor::ready(&url);
     }
-    wait_for_end(&config, stack, signals).await
+    wait_for_end(&config, stack, &adoption, signals).await
 }
 
 /// Waits until the node must stop, and announces the shutdown unless the node restarts.
-async fn wait_for_end(config: &Config, stack: &Stack, signals: &mut Signals) -> anyhow::Result<End> {
+async fn wait_for_end(
+    config: &Config,
+    stack: &Stack,
+    adoption: &Adoption,
+    signals: &mut Signals,
+) -> anyhow::Result<End> {
     let end = tokio::select! {
         () = signals.wait_for_end(&stack.maintenance) => Ok(End::Asked),
-        failure = stack.cluster.failed() => Err(failure),
+        failure = stack.cluster.failed() => Err(failure).context("this node can no longer serve requests: restart it"),
+        Err(conflict) = Box::pin(adoption.watch(&stack.cluster)) => Err(conflict),
         () = stack.cluster.writable_again() => Ok(End::Again),
     };
     tracing::info!("shutting down: requests in progress may finish; Ctrl-C ends the process immediately");
@@ -370,7 +410,7 @@ async fn wait_for_end(config: &Config, stack: &Stack, signals: &mut Signals) -> 
         supervisor::stopping();
         stack.cluster.announce_stop();
     }
-    end.context("this node can no longer serve requests: restart it")
+    end
 }
 
 /// The components that serve requests, after startup has completed.
@@ -389,6 +429,7 @@ struct Opened<'a> {
     master_keys: Arc<MasterKeys>,
     may_lack_keys: bool,
     cors_origins: Vec<String>,
+    stage: Stage,
 }
 
 /// Opens the store and the identities. The store is kept in `slot`, so that it is closed even if a later step fails.
@@ -396,12 +437,14 @@ async fn open<'a>(
     env: &Env,
     slot: &'a mut Option<Stack>,
     tasks: &mut Tasks,
-    config: &Config,
+    (config, adoption): (&Config, &Adoption),
     authorities: &[u8],
     resources: Resources,
 ) -> anyhow::Result<Opened<'a>> {
+    let surveyed = Box::pin(adoption.prepare()).await?;
     let stack: &Stack = slot.insert(Stack::open(env.clone(), stack_config(config, resources)).await?);
     let _quorum_wait = stack.cluster.suspend_timeouts();
+    let stage = Box::pin(adoption.stage(&stack.cluster, surveyed)).await?;
     let env = Env { clock: stack.cluster.clock(), files: LocalMetadata::of(&stack.cluster).files(), ..env.clone() };
     let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
     let master_keys = MasterKeys::unlock(&keyring, &stack.store, &config.keys, authorities).await?;
@@ -417,7 +460,9 @@ async fn open<'a>(
     let first_classes = FirstClasses::pending(config, stack).await?;
     crate::first_code::start(&env, tasks, config, stack).await?;
     let cors_origins = cors::origins(config, &stack.cluster).await?;
-    carry_out(&config.plan, &env, stack, &directory).await;
+    if matches!(stage, Stage::Ready) {
+        carry_out(&config.plan, &env, stack, &directory).await;
+    }
     wait_for_disks(env.clock.as_ref(), config, &stack.cluster).await;
     if let Some(classes) = first_classes {
         classes.begin(tasks).await;
@@ -435,6 +480,7 @@ async fn open<'a>(
         master_keys,
         may_lack_keys,
         cors_origins,
+        stage,
     })
 }
 

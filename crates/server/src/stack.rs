@@ -77,8 +77,15 @@ impl Stack {
         }
         let (store, maintenance, queues) = opened.context("cannot read the metadata")?;
         let has_background = config.work == Work::Background && !LocalMetadata::of(&cluster).is_read_only();
-        let background = has_background.then(|| Background::start(&maintenance, queues));
+        let background = has_background.then(|| Background::start_without_rules(&maintenance, queues));
         Ok(Self { cluster, store, maintenance, named_directories, is_alone_at_start, background })
+    }
+
+    /// Starts applying lifecycle rules and snapshot schedules, if the stack has background work.
+    pub(crate) fn start_rules(&self) {
+        if let Some(background) = &self.background {
+            background.start_rules(&self.maintenance);
+        }
     }
 
     /// Stops background work, then flushes and closes the metadata and the disks.

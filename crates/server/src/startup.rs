@@ -5,7 +5,11 @@ use std::sync::atomic::AtomicBool;
 
 use anyhow::Context;
 use axum::Router;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn};
+use axum::response::IntoResponse;
 use env::Env;
+use http::StatusCode;
 use jobs::{Group, JobHandle};
 use s3::Limits;
 use tokio::net::TcpListener;
@@ -35,14 +39,15 @@ struct Server {
 
 impl Startup {
     /// Starts serving health checks on `listener`. All other requests wait until the node has started. A failed start
-    /// exits without waiting for them. While the node `is_waiting` for disks, they fail at once.
+    /// exits without waiting for them. While the node `is_waiting` for disks, they fail at once. Failures name the
+    /// current `step`.
     pub(crate) fn begin(
         env: &Env,
         tasks: &mut Tasks,
         name: &'static str,
         listener: TcpListener,
         (acceptor, limits): (&Option<TlsAcceptor>, &Limits),
-        is_waiting: &Arc<AtomicBool>,
+        (is_waiting, step): (&Arc<AtomicBool>, watch::Receiver<Option<String>>),
     ) -> anyhow::Result<Self> {
         // Duplicate the socket, so that no connection is refused when the main server takes over.
         let first = listener.into_std().context("cannot share a listener")?;
@@ -54,13 +59,12 @@ impl Startup {
         let (temporary, main) = (server(first)?, server(second)?);
         let (router, shutdown, drained) =
             (watch::Sender::new(None), CancellationToken::new(), CancellationToken::new());
-        let held = s3::hold(
-            env,
+        let health = fail_checks(
             admin::starting_routes(is_waiting.clone()),
-            router.subscribe(),
-            is_waiting.clone(),
-            watch::channel(None).1,
+            &["ready", "cluster", "cluster/read"],
+            step.clone(),
         );
+        let held = s3::hold(env, health, router.subscribe(), is_waiting.clone(), step);
         let held = admin::refuse_while_waiting(held, is_waiting.clone());
         let (env, stop, guard) = (env.clone(), shutdown.clone(), drained.clone().drop_guard());
         tasks.service(name, |job| async move {
@@ -80,6 +84,20 @@ impl Startup {
             drained.cancelled().await;
         });
     }
+}
+
+/// Makes the health `checks` among `routes` fail while there is a `reason`.
+pub(crate) fn fail_checks(routes: Router, checks: &'static [&str], reason: watch::Receiver<Option<String>>) -> Router {
+    routes.route_layer(from_fn(move |request: Request, next: Next| {
+        let is_named = request.uri().path().split_once("/health/").is_some_and(|(_, check)| checks.contains(&check));
+        let reason = reason.borrow().clone().filter(|_| is_named);
+        async move {
+            match reason {
+                Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, reason + "\n").into_response(),
+                None => next.run(request).await,
+            }
+        }
+    }))
 }
 
 impl Server {

@@ -12,6 +12,11 @@ pub(crate) fn ready(url: &str) {
     notify(&[NotifyState::Ready, NotifyState::Status(&format!("serving S3 on {url}"))]);
 }
 
+/// Asks the service manager to wait another minute for the start.
+pub(crate) fn extend_timeout() {
+    notify(&[NotifyState::ExtendTimeoutUsec(60_000_000)]);
+}
+
 /// Reports that the server is shutting down.
 pub(crate) fn stopping() {
     notify(&[NotifyState::Stopping, NotifyState::Status("finishing requests in progress")]);

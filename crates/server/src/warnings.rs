@@ -18,6 +18,7 @@ const REASON_LENGTH_MAX: usize = 400;
 /// The sources of the warnings in the cluster's status.
 #[derive(Clone)]
 pub(crate) struct Warnings {
+    pub(crate) adoption: crate::minio_volume::Adoption,
     pub(crate) sites: Arc<Sites>,
     pub(crate) notifier: Arc<notify::Notifier>,
     pub(crate) maintenance: Maintenance,
@@ -39,7 +40,7 @@ impl Warnings {
             self.targets(),
             self.backups()
         );
-        let mut all = Vec::new();
+        let mut all = self.adoption.warnings();
         for (kind, found) in [
             ("the metadata", metadata.map_err(anyhow::Error::from)),
             ("slow disks", Ok(disks)),

@@ -22,6 +22,8 @@ pub(super) struct BasicSettings {
     /// Missing directories are created. The order does not matter after the first start. The key in the configuration
     /// file is `disks`. In the variable, commas separate the directories.
     ///
+    /// The drives of a stopped MinIO are converted into `.stonecrop` on each drive. MinIO's files stay unchanged.
+    ///
     /// `http://node{1...4}:9000/mnt/disk{1...6}` specifies the disks of four machines. Start each machine with the same
     /// arguments and the same root credentials. The nodes communicate on the S3 port plus 2.
     #[arg(value_name = "DISK", env = "STONECROP_DISKS", value_delimiter = ',', display_order = 0)]
@@ -149,11 +151,6 @@ fn check_disks(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, E
     // The calls below are the first ones to the disks.
     for disk in &disks {
         files.watch(disk);
-    }
-    // An error while looking for MinIO's data is ignored, because writes to that directory will fail too.
-    let of_minio = |path: &&PathBuf| files.exists(&path.join(".minio.sys")).unwrap_or(false);
-    if let Some(path) = disks.iter().find(of_minio) {
-        return Err(Error::DiskOfMinio { path: path.clone() });
     }
     // An unexpanded `~` or `$` is accepted if such a directory exists, because an earlier release may have created a
     // store in it.

@@ -48,9 +48,8 @@ pub(crate) enum Error {
     #[error("the storage directory {path:?} is given twice: each disk needs a directory of its own")]
     RepeatedDisk { path: PathBuf },
     #[error(
-        "{path:?} is a MinIO disk (it contains .minio.sys), which Stonecrop never writes to: start with an empty \
-         directory, and copy the objects from the running MinIO server with `stonecrop import`, `rclone sync` or \
-         `mc mirror`"
+        "{path:?} is a MinIO drive (it contains .minio.sys), and another directory already has a store: name only \
+         MinIO's drives to convert them, or copy their objects into the running store with `stonecrop import`"
     )]
     DiskOfMinio { path: PathBuf },
     /// A file that a setting names cannot be read.

@@ -59,6 +59,7 @@ fn parse(bytes: &[u8]) -> Result<(Settings, BTreeSet<String>), toml::de::Error> 
         login: toml::from_slice(bytes)?,
         root: toml::from_slice(bytes)?,
         first_start: toml::from_slice(bytes)?,
+        volume: toml::from_slice(bytes)?,
     };
     Ok((settings, keys.into_keys().map(|Key(name)| name).collect()))
 }

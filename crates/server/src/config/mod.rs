@@ -34,6 +34,7 @@ mod root;
 mod targets;
 mod tls;
 mod variables;
+mod volume;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -102,6 +103,8 @@ pub(crate) struct Settings {
     root: RootSettings,
     #[command(flatten)]
     first_start: FirstStartSettings,
+    #[command(flatten)]
+    volume: volume::VolumeSettings,
 }
 
 /// The validated configuration of `stonecrop server`.
@@ -113,6 +116,7 @@ pub(crate) struct Config {
     /// The file to which the S3 URL is written.
     pub(crate) url_file: Option<PathBuf>,
     pub(crate) cluster: ClusterConfig,
+    pub(crate) volume: volume::VolumeConfig,
     pub(crate) store: StoreConfig,
     pub(crate) s3: s3::Config,
     /// Whether the origins in `s3` are the operator's choice. Otherwise the store's default applies.
@@ -148,7 +152,9 @@ impl Config {
         if let Some(directory) = responsive.find_map(|disk| crate::ephemeral::enclosing_directory(disk)) {
             return Err(Error::EphemeralDisk { directory });
         }
-        if let Some(directory) = environment().get(packaged::STATE_DIRECTORY) {
+        if let Some(directory) =
+            environment().get(packaged::STATE_DIRECTORY).filter(|_| config.volume.drives.is_empty())
+        {
             packaged::check(directory.as_ref(), &config.cluster.disks, files)?;
         }
         config.cluster.parity = minio.classes.standard_parity.filter(|_| config.cluster.profile.is_none());
@@ -196,6 +202,7 @@ impl Settings {
         let keys = self.encryption.check()?;
         let url_file = self.basic.url_file.take();
         let addresses = self.basic.check(&mut cluster, files)?;
+        let volume = self.volume.check(&mut cluster, files)?;
         let has_cors_origins = self.clients.has_cors_origins();
         self.clients.check(&mut s3)?;
         let tls = self.tls.check()?;
@@ -219,6 +226,7 @@ impl Settings {
             addresses,
             url_file,
             cluster,
+            volume,
             store,
             s3,
             has_cors_origins,

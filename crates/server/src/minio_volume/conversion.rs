@@ -1,0 +1,133 @@
+//! Imports a volume into its store, verifies the copy, and commits it.
+
+use std::sync::Arc;
+
+use anyhow::{Context, ensure};
+use axum::Router;
+use cli::{Conversion, ConversionProgress, StaleTarget};
+use cluster::LocalMetadata;
+use env::Env;
+use minio_volume::Findings;
+use s3_client::Keys;
+use tokio_util::sync::CancellationToken;
+
+use super::network::{ADMIN_URL, Network, S3_URL};
+use super::record::{Record, State};
+use super::survey::Surveyed;
+use super::{Adoption, discard, progress};
+use crate::stack::Stack;
+
+/// The store that receives a volume, with routers that no client can reach.
+pub(crate) struct Target<'a> {
+    /// An environment with the cluster's clock, which judges signatures.
+    pub(crate) env: &'a Env,
+    pub(crate) stack: &'a Stack,
+    pub(crate) s3: Router,
+    pub(crate) admin: Router,
+    pub(crate) root: Keys,
+}
+
+/// The copy is outdated and marked for deletion. The server must close it and start again.
+#[derive(Debug, thiserror::Error)]
+#[error("the MinIO volume has changed since its conversion began, so the conversion starts again")]
+pub(crate) struct Discarded;
+
+impl Adoption {
+    /// Completes the conversion. If the future is dropped, the next start resumes it.
+    ///
+    /// # Errors
+    ///
+    /// [`Discarded`], omissions that are not accepted, and failures of the volume or the store.
+    pub(crate) async fn convert(&self, target: Target<'_>, mut first: Option<Box<Surveyed>>) -> anyhow::Result<()> {
+        self.check_settings()?;
+        let cluster = &target.stack.cluster;
+        let record = Record::read(cluster).await?.context("the state of the MinIO volume is missing")?;
+        let mut stamp = record.stamp.clone();
+        let findings = loop {
+            let is_resumed = first.is_none();
+            let surveyed = match first.take() {
+                Some(surveyed) => *surveyed,
+                None => self.survey_at_rest(stamp).await?,
+            };
+            self.check_copy(target.stack, &record, &surveyed).await?;
+            stamp = surveyed.stamp.clone();
+            let imported = tokio::select! {
+                imported = self.import(&target, &surveyed) => imported,
+                () = self.sensor.changed(&stamp) => continue,
+            };
+            if !self.sensor.has_changed(&stamp).await {
+                if is_resumed && imported.as_ref().is_err_and(|error| error.is::<StaleTarget>()) {
+                    return self.discard().await;
+                }
+                break imported
+                    .context("the conversion of the MinIO volume has failed, and the next start resumes it")?;
+            }
+        };
+        let report = self.report_path();
+        self.check_omissions(&findings, &format!("{report:?}"))?;
+        let omission_count = findings.omission_count();
+        record.replace(cluster, &Record { state: State::Serving, stamp, omission_count, ..record.clone() }).await?;
+        tracing::info!(
+            bytes = record.bytes,
+            omissions = omission_count,
+            findings = super::report::counts(&findings),
+            report = %report.display(),
+            "converted and verified the MinIO volume"
+        );
+        Ok(())
+    }
+
+    /// Fails unless the import may continue in the store.
+    async fn check_copy(&self, stack: &Stack, record: &Record, surveyed: &Surveyed) -> anyhow::Result<()> {
+        // Outdated metadata may show a conversion although the store has served clients since.
+        let is_certain = !LocalMetadata::of(&stack.cluster).is_read_only()
+            && stack.cluster.health().disks.iter().all(|disk| disk.state.is_responsive())
+            && stack.maintenance.deletion_warnings().await?.is_empty();
+        ensure!(
+            is_certain,
+            "the conversion of the MinIO volume cannot resume, because a disk is missing or the metadata may be \
+             outdated: mount all drives, or convert again after `stonecrop minio-volume keep minio {}`",
+            self.arguments()
+        );
+        let marks = self.blocking(|this| {
+            let marks = this.config.cluster.disks.iter().map(|disk| discard::is_marked(this.env.files.as_ref(), disk));
+            marks.collect::<Result<Vec<_>, _>>()
+        });
+        let is_outdated = marks.await?.contains(&true) || surveyed.survey.fingerprint != record.fingerprint;
+        if is_outdated { self.discard().await } else { Ok(()) }
+    }
+
+    /// Marks the copy for deletion, and fails with [`Discarded`].
+    async fn discard(&self) -> anyhow::Result<()> {
+        let marked = self.blocking(|this| discard::mark(this.env.files.as_ref(), &this.config.cluster.disks));
+        marked.await.context("cannot discard the outdated copy of the MinIO volume")?;
+        Err(Discarded.into())
+    }
+
+    /// Copies and verifies the volume. Returns all findings, and writes them to the report.
+    async fn import(&self, target: &Target<'_>, surveyed: &Surveyed) -> anyhow::Result<Findings> {
+        let Surveyed { volume, survey, .. } = surveyed;
+        let closed = CancellationToken::new();
+        let _closing = closed.clone().drop_guard();
+        let network =
+            Network { spawn: self.env.spawn.clone(), s3: target.s3.clone(), admin: target.admin.clone(), closed };
+        let env = Env { net: Arc::new(network), ..target.env.clone() };
+        let report = self.start_report(surveyed).await?;
+        let late = report.clone();
+        let done = Arc::new(ConversionProgress::with_listener(move |finding| late.add(finding)));
+        let conversion = Conversion {
+            volume: volume.clone(),
+            s3_url: S3_URL.to_owned(),
+            admin_url: ADMIN_URL.to_owned(),
+            keys: target.root.clone(),
+            region: self.config.s3.region.clone(),
+            progress: done.clone(),
+        };
+        let total = (survey.version_count, survey.size);
+        let describe = |elapsed| progress::of_conversion(total, done.copied(), done.verified(), elapsed);
+        let mut findings = self.reporting(describe, cli::convert(&env, conversion)).await?.findings;
+        findings.merge(survey.findings.clone());
+        self.finish_report(report, &findings).await?;
+        Ok(findings)
+    }
+}
