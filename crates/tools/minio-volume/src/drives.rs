@@ -23,6 +23,8 @@ pub struct Format {
     pub id: String,
     #[serde(default)]
     xl: Membership,
+    /// The text of the original file, in a fence that is still provisional (decision 0099).
+    minio: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -64,7 +66,10 @@ impl Format {
         let path = drive.join(SYSTEM_DIRECTORY).join("format.json");
         let mut bytes = Vec::new();
         let read = UserFiles.open(&path).and_then(|file| file.take(FORMAT_SIZE_MAX).read_to_end(&mut bytes));
-        Ok(files::unless_damaged(&path, read)?.and_then(|_| serde_json::from_slice(&bytes).ok()))
+        Ok(match files::unless_damaged(&path, read)?.and_then(|_| serde_json::from_slice(&bytes).ok()) {
+            Some(Self { minio: Some(original), .. }) => serde_json::from_str(&original).ok(),
+            format => format,
+        })
     }
 
     fn check(&self, drive: &Path) -> Result<()> {

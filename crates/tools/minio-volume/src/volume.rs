@@ -33,6 +33,11 @@ impl Volume {
         &self.drives.paths
     }
 
+    /// Returns the number of drives in all sets, including the missing ones.
+    pub fn drive_count(&self) -> usize {
+        self.drives.sets.iter().map(|set| set.drive_count).sum()
+    }
+
     /// Returns the ID of the deployment.
     pub fn deployment(&self) -> &str {
         &self.drives.deployment
