@@ -46,9 +46,8 @@ def test_each_route_requires_its_documented_permission(make_server):
         for action in actions:
             root.grant(user, allow(action))
             assert user.send(method, path).status in (200, 400, 404, 409), (method, path, action)
-    own = ["ca-rotation", "join-tokens", "master-key", "plans", "root-secret"]
+    own = ["ca-rotation", "join-tokens", "master-key", "minio-volume", "minio-volume/free", "plans", "root-secret"]
     assert reserved == [*(f"/admin/v2/{route}" for route in own), "/admin/v1/token"]
-                        "/admin/v2/minio-volume/free", "/admin/v2/root-secret", "/admin/v1/token"]
 
 
 def test_read_only_operators_change_nothing(root):

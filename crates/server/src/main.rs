@@ -104,6 +104,7 @@ fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Fsck(arguments) => fsck::run(&arguments),
         Command::Recover(arguments) => recover::run(&arguments),
+        Command::MinioVolume(action) => minio_volume::command::run(action),
         Command::Admin(arguments) => dispatch::admin(&HOOKS, *arguments),
         Command::Login(arguments) => dispatch::login(&HOOKS, &arguments),
         Command::Key(arguments) => keys::run(&arguments),

@@ -15,7 +15,7 @@ use shadow::MigrationSources;
 use crate::certificates::{self, KeptCertificates};
 use crate::config::Config;
 use crate::keyring::{MasterKeys, MissingKeys};
-use crate::minio_volume::Adoption;
+use crate::minio_volume::{Adoption, Freeing};
 use crate::service_reports::{BACKUP_AGE_DEFAULT, Reports};
 use crate::stack::Stack;
 use crate::tasks::Tasks;
@@ -25,6 +25,7 @@ use crate::warnings::Warnings;
 /// The services above the store that the admin API uses.
 pub(crate) struct Services<'a> {
     pub(crate) adoption: Adoption,
+    pub(crate) freeing: Option<Arc<Freeing>>,
     pub(crate) frontend: Arc<Frontend>,
     pub(crate) sites: Arc<Sites>,
     pub(crate) directory: Arc<Directory>,
@@ -47,6 +48,7 @@ pub(crate) fn state(
 ) -> AdminState {
     let Services {
         adoption,
+        freeing,
         frontend,
         sites,
         directory,
@@ -91,7 +93,7 @@ pub(crate) fn state(
         history: Arc::new(admin::History::new(metrics)),
         certificates: certificates::reader(certificates),
         master_keys,
-        minio_volume: None,
+        minio_volume: freeing.map(|freeing| freeing as Arc<dyn admin::MinioVolumeAdmin>),
         is_public,
         plan_conventions: provision::Conventions {
             read_size: cli::arguments::read_size,

@@ -44,7 +44,7 @@ use crate::forming::wait_for_disks;
 use crate::hooks::signing_keys;
 use crate::keyring::{self, Keyring, MasterKeys, MissingKeys, Origin};
 use crate::memory::{Memory, System};
-use crate::minio_volume::{Adoption, Discarded, Stage, Target};
+use crate::minio_volume::{Adoption, Discarded, Freeing, Stage, Target};
 use crate::operators::{self, Services};
 use crate::signals::Signals;
 use crate::stack::{Stack, StackConfig, Work};
@@ -273,8 +273,10 @@ async fn run_node(
         .with_targets(config.s3.notification_targets.clone());
     let frontend = Arc::new(frontend.observed_by(observers).with_logins(logins.clone()).with_minio_admin(minio_admin));
     let missing_keys = MissingKeys::default();
+    let freeing = Freeing::new(&adoption, stack);
     let services = Services {
         adoption: adoption.clone(),
+        freeing: freeing.clone(),
         missing_keys: missing_keys.clone(),
         master_keys,
         frontend: frontend.clone(),
@@ -367,6 +369,9 @@ async fn run_node(
     note_uses(flushing, directory);
     deliver_logs(flushing, frontend.clone());
     crate::rate_limits::start(&env, tasks, &stack.cluster, &frontend.gate, config.s3.fair_queuing);
+    if let Some(freeing) = freeing {
+        freeing.start(tasks.group());
+    }
     let listeners = tasks.group();
     startup.end(&env, listeners, "s3-listener", router);
     if let Some(startup) = admin_startup {

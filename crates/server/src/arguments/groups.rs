@@ -12,7 +12,7 @@ const TOP: Groups = &[
     ("Search and inspection", &["stat", "find", "du", "diff", "head", "watch", "changes", "locate", "table"]),
     ("Bucket settings", &["lifecycle", "versioning", "tag", "encryption", "notification", "retention", "legal-hold"]),
     ("Snapshots and versions", &["snapshot", "restore", "versions", "undo", "fork", "merge"]),
-    ("Replication, backup and migration", &["replicate", "site", "backup", "import", "digest"]),
+    ("Replication, backup and migration", &["replicate", "site", "backup", "import", "minio-volume", "digest"]),
     ("Maintenance", &["reclaim", "key", "fsck", "recover", "bench", "completions", "manual", "version"]),
 ];
 

@@ -5,6 +5,7 @@ mod container;
 mod examples;
 mod groups;
 mod key;
+mod minio_volume;
 #[cfg(test)]
 mod reference_tests;
 mod server;
@@ -16,6 +17,7 @@ use std::path::PathBuf;
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use cli::arguments::{AdminArguments, ClientCommand, LoginArguments};
 
+pub(crate) use self::minio_volume::{DriveArguments, Side, VolumeAction};
 pub(crate) use container::without_image;
 pub(crate) use key::{KeyAction, KeyArguments};
 pub(crate) use server::ServerArguments;
@@ -78,6 +80,11 @@ pub(crate) enum Command {
     /// Without --take-over, the command only prints the node's last Raft term and index, and the cluster's members. See
     /// docs/operate/failure-recovery.md for the procedure.
     Recover(RecoverArguments),
+    /// Check a MinIO volume before a switch, choose a state after a rollback, or delete MinIO's files.
+    ///
+    /// See docs/start/minio-volume.md for the procedure.
+    #[command(subcommand)]
+    MinioVolume(VolumeAction),
     /// Manage a running server or cluster: health, users, access keys, disks, nodes and redundancy.
     ///
     /// The commands require the root credentials, or a key whose policies allow them. On the server's machine, they can

@@ -29,7 +29,7 @@ mod nodes;
 mod observers;
 pub(crate) mod origins;
 mod packaged;
-mod ranges;
+pub(crate) mod ranges;
 mod root;
 mod targets;
 mod tls;

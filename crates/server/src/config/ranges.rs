@@ -9,6 +9,6 @@ use env::Files;
 use super::Error;
 
 /// Expands the ranges in `disks`.
-pub(super) fn expand(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, Error> {
+pub(crate) fn expand(disks: Vec<PathBuf>, files: &dyn Files) -> Result<Vec<PathBuf>, Error> {
     ranges::expand(disks, files).map_err(|disk| Error::value("a disk range must have the form /mnt/disk{1...6}", &disk))
 }

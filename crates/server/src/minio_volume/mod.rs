@@ -7,11 +7,18 @@
 //! 3. Before clients are admitted, [`conversion`] imports the volume through a [`network`] in memory.
 //! 4. While the server runs, [`rollback`] watches the [`stamp`] for a MinIO that has returned.
 //!
+//! [`command`] is `stonecrop minio-volume`. [`keep`] chooses a state after a rollback. [`free`] verifies the store,
+//! raises a [`fence`] on each drive, and lets a [`sweep`] delete MinIO's files.
+//!
 //! Invariant: a store that may have served a client is never imported into, and never deleted.
 
+pub(crate) mod command;
 mod conversion;
 mod discard;
 pub(crate) mod disks;
+mod fence;
+mod free;
+mod keep;
 mod network;
 mod progress;
 mod record;
@@ -19,7 +26,10 @@ mod report;
 mod rollback;
 mod space;
 mod stamp;
+#[cfg(test)]
+mod stop_tests;
 mod survey;
+mod sweep;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -39,6 +49,7 @@ use stamp::Sensor;
 use survey::Surveyed;
 
 pub(crate) use conversion::{Discarded, Target};
+pub(crate) use free::Freeing;
 
 /// The relation between a server and a MinIO volume. Without such a volume, all steps do nothing.
 #[derive(Clone)]
@@ -79,6 +90,7 @@ impl Adoption {
         let is_first = self.blocking(|this| {
             let (files, disks) = (this.env.files.as_ref(), &this.config.cluster.disks);
             disks::check_access(files, disks)?;
+            keep::refuse_unfinished(files, this.drives())?;
             discard::finish(files, disks)?;
             anyhow::Ok(this.has_files() && disks.iter().all(|disk| disks::is_blank(files, disk)))
         });

@@ -15,6 +15,10 @@ use super::stamp::{REST, WAITING, is_newer};
 impl Adoption {
     /// Fails if MinIO has changed the volume. Pauses writes if MinIO may still be running.
     pub(super) async fn check_at_start(&self, cluster: &Cluster) -> anyhow::Result<()> {
+        if let Some(record) = serving(cluster)? {
+            self.lift_fences().await;
+            self.apply_consent(cluster, &record).await?;
+        }
         let stamp = self.sensor.read().await;
         if serving(cluster)?.is_some_and(|record| is_newer(&stamp, &record.stamp)) {
             let has_rested = REST <= self.sensor.age(&stamp);

@@ -150,7 +150,7 @@ impl World {
         self.has_skipped = false;
         let lift = if self.has(Bug::NoLift) { Vec::new() } else { on_all(&[Step::Lift]) };
         self.steps = match store.state {
-            State::Converting => [vec![Step::Copy, Step::Record(State::Serving)], lift].concat(),
+            State::Converting => vec![Step::Copy, Step::Record(State::Serving)],
             State::Serving => lift,
             State::Freeing if self.has(Bug::RecordBeforeFences) => [on_all(&[Step::Fence]), deletion()].concat(),
             State::Freeing => deletion(),
@@ -183,7 +183,7 @@ impl World {
             if !self.drives.iter().any(|drive| drive.is_marked) {
                 self.stores.push(Store::default());
             }
-            self.steps = on_all(&[Step::Mark, Step::Rename, Step::Unmark]);
+            self.steps = on_all(&[Step::Mark, Step::Rename, Step::Lift, Step::Unmark]);
         }
     }
 
@@ -193,6 +193,7 @@ impl World {
         let is_away = |drive| self.away == Some(drive);
         match self.steps.remove(0) {
             Step::Mark(drive) | Step::Rename(drive) | Step::Unmark(drive) if is_away(drive) => self.steps.clear(),
+            Step::Lift(drive) if is_away(drive) && self.server.is_none() => self.steps.clear(),
             Step::Fence(drive) if is_away(drive) => self.steps = on_all(&[Step::Lift]),
             Step::Delete(drive) if is_away(drive) && self.has(Bug::DeleteWithoutFence) => return Err(OWN),
             Step::Lift(drive) | Step::Seal(drive) | Step::Delete(drive) if is_away(drive) => self.has_skipped = true,
