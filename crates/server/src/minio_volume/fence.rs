@@ -1,4 +1,5 @@
-//! [`Fence`]: a `format.json` that keeps MinIO from using a drive (`docs/formats/minio-volume.md`). All calls block.
+//! [`Fence`]: a `format.json` that keeps MinIO from using a drive (`docs/formats/minio-conversion.md`).
+//! All calls block.
 
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};

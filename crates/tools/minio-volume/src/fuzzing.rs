@@ -2,12 +2,20 @@
 //!
 //! `fuzz/` runs them under libFuzzer. The test below replays the saved corpus.
 
+use std::io::Cursor;
+
 use minio_wire::s2;
 use ring::aead::{AES_256_GCM, Aad, CHACHA20_POLY1305, Nonce};
+use twox_hash::XxHash64;
 
+use crate::Key;
 use crate::dare;
 use crate::decoder::Decoder;
+use crate::drives::Set;
+use crate::quorum::Ballot;
+use crate::shards::Shard;
 use crate::static_key::Secret;
+use crate::xl_meta::XlMeta;
 
 /// Checks the S2 decoder. The input is used twice: as a stream, and as a block whose checksum the target computes.
 ///
@@ -80,6 +88,45 @@ pub fn dare(input: &[u8]) {
     }
 }
 
+/// Checks the decoder of `xl.meta`. The input is used twice: as a file, and as records whose checksum the target
+/// computes.
+///
+/// # Panics
+///
+/// Panics if a truncated file has other records, or if a record gives neither a version nor a finding.
+pub fn xl_meta(input: &[u8]) {
+    let read = |file: &[u8]| match XlMeta::decode(&mut Cursor::new(file)) {
+        Ok(XlMeta::Valid { records, .. }) => Some(records),
+        _ => None,
+    };
+    for file in [input, &seal(input)] {
+        let Some(records) = read(file) else { continue };
+        assert!(read(&file[..file.len() - 1]).is_none_or(|cut| cut == records));
+        let mut ballot = Ballot::default();
+        for (position, record) in records.iter().enumerate() {
+            let shard = Shard { inline: Some(0), ..Shard::default() };
+            ballot.add(position, record.clone(), shard);
+        }
+        let candidates = ballot.decide(&Set { drive_count: 1, present: vec![0], complete: vec![0] });
+        let Ok(key) = Key::new("bucket", "key".to_owned(), candidates, None) else { continue };
+        assert!(key.versions.is_sorted_by_key(|version| version.modified_nanos));
+        for id in records.iter().map(|record| &record.write.id) {
+            let count = key.versions.iter().filter(|version| version.id == *id).count();
+            assert!(count == 1 || (count == 0 && key.findings.iter().any(|finding| finding.detail.contains(id))));
+        }
+    }
+}
+
+/// Returns an `xl.meta` without inline shards.
+pub(crate) fn seal(records: &[u8]) -> Vec<u8> {
+    [&b"XL2 \x01\0\x03\0"[..], &binary(records), &[0xce], &XxHash64::oneshot(0, records).to_be_bytes()[4..]].concat()
+}
+
+/// Returns a MessagePack binary.
+pub(crate) fn binary(bytes: &[u8]) -> Vec<u8> {
+    [&[0xc6], &(bytes.len() as u64).to_be_bytes()[4..], bytes].concat()
+}
+
 fn decode(mut decoder: Decoder, stream: &[u8], piece_size: usize) -> Option<Vec<u8>> {
     let mut plain = Vec::new();
     for piece in stream.chunks(piece_size) {
@@ -98,7 +145,7 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "reads the repository itself, not stored data")]
     fn what_was_kept_holds() {
-        for (name, target) in [("dare", dare as fn(&[u8])), ("s2", s2)] {
+        for (name, target) in [("dare", dare as fn(&[u8])), ("s2", s2), ("xl_meta", xl_meta)] {
             let folder = format!("{}/../../../fuzz/corpus/{name}", env!("CARGO_MANIFEST_DIR"));
             let paths: Vec<_> = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
             assert!(!paths.is_empty(), "{folder} is empty");

@@ -89,7 +89,7 @@ impl Iterator for Keys {
 
 fn stray(directory: &str, file: &str) -> Finding {
     let is_data = directory.rsplit('/').next().is_some_and(is_uuid);
-    let (kind, detail) = if file == XL_META {
+    let (kind, detail) = if file == XL_META && directory.contains('/') {
         (FindingKind::Leftover, "a copy of this file is unreadable")
     } else if is_data && (file.starts_with("part.") || file == "xl.meta.bkp") {
         (FindingKind::Leftover, "the file belongs to no version")

@@ -40,6 +40,8 @@ mod finding;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod msgpack;
+#[cfg(test)]
+mod tests;
 
 pub use body::Body;
 pub use bucket::Bucket;

@@ -18,6 +18,7 @@ const HASH_SIZE: usize = 32;
 const HASH_KEY: [u64; 4] = [0xcd8a_238e_fa34_e74b, 0x5285_96bb_e683_3e26, 0x1444_9fa3_5d93_0f04, 0xa036_de22_139d_e097];
 
 /// One drive's share of a version.
+#[derive(Default)]
 pub(crate) struct Shard {
     pub(crate) drive: usize,
     pub(crate) index: u8,

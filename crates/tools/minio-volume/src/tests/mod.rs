@@ -1,0 +1,10 @@
+//! Tests on volumes that `writer` generates. `tests/golden.rs` reads volumes that MinIO wrote.
+
+#![expect(clippy::disallowed_methods, reason = "the tests write and damage real directories")]
+
+mod accounting;
+mod changes;
+mod histories;
+mod refusals;
+mod votes;
+mod writer;

@@ -1,0 +1,129 @@
+//! Drives that disagree, and versions that cannot be copied.
+
+use std::fs;
+
+use super::writer::{Deployment, Put};
+use crate::Error;
+use crate::FindingKind::{CustomerKey, Difference, Leftover, Lost, Tied, Tiered};
+
+/// Returns four drives on which `key` had the history `before`. Some of them have `after` instead.
+fn changed(before: &[&Put], drive_count: usize, after: &[&Put]) -> Deployment {
+    let deployment = Deployment::new(1, "2+2");
+    deployment.write(0..drive_count, "key", after);
+    deployment.write(drive_count..4, "key", before);
+    deployment
+}
+
+#[test]
+fn a_stale_drive_is_outvoted() {
+    let [old, new] = &[Put::new(0, 1, "old"), Put::new(0, 2, "new")];
+    let marker = &Put { id: 3, time: 3, ..Put::default() };
+    changed(&[old], 3, &[new]).check(&["new"], &[Leftover]);
+    changed(&[old], 2, &[new]).check(&["new"], &[Leftover]);
+    changed(&[old], 1, &[new]).check(&["old"], &[Leftover]);
+    changed(&[old], 3, &[]).check(&[], &[Leftover]);
+    changed(&[old], 2, &[old, marker]).check(&["old", "-"], &[]);
+    changed(&[old], 1, &[old, marker, marker]).check(&["old"], &[Leftover]);
+}
+
+#[test]
+fn a_version_that_may_have_had_a_write_quorum_is_lost_and_covered() {
+    let [old, new] = &[Put::new(1, 1, "old"), Put::new(2, 2, "new")];
+    let [emptied, healing, damaged] = [(); 3].map(|()| changed(&[old], 1, &[old, new]));
+    emptied.empty(1..2);
+    emptied.check(&["old"], &[Leftover]);
+    emptied.empty(1..3);
+    emptied.check(&["old", "-"], &[Lost]);
+    healing.create(1..3, ".minio.sys/buckets/.healing.bin", b"");
+    healing.check(&["old", "-"], &[Lost]);
+    damaged.create(1..3, "bucket/key/xl.meta", b"");
+    damaged.check(&["old", "-"], &[Lost, Leftover]);
+    damaged.create(0..4, "bucket/key/xl.meta", b"");
+    damaged.check(&[], &[Lost, Leftover]);
+}
+
+#[test]
+fn no_changed_or_truncated_byte_of_one_copy_changes_the_result() {
+    let deployment = changed(&[], 4, &[&Put { is_inline: true, ..Put::new(0, 4, "body") }]);
+    let volume = deployment.open();
+    let intact = fs::read(deployment.paths[0].join("bucket/key/xl.meta")).unwrap();
+    for at in 0..intact.len() {
+        let mut flipped = intact.clone();
+        flipped[at] ^= 1;
+        for bytes in [&flipped, &intact[..at]] {
+            deployment.create(0..1, "bucket/key/xl.meta", bytes);
+            let key = volume.key("bucket", "key").unwrap();
+            assert_eq!(volume.read(&key.versions[0]).into_bytes().unwrap(), b"body", "byte {at}");
+        }
+    }
+}
+
+#[test]
+fn the_majority_decides_tags_and_a_tie_is_an_omission() {
+    let plain = &Put::new(1, 1, "body");
+    let tagged = &Put { user: vec![("X-Amz-Tagging", b"b=x+y%2B&a=")], ..plain.clone() };
+    let tags = |count| changed(&[plain], count, &[tagged]).open().key("bucket", "key").unwrap().versions.remove(0).tags;
+    assert_eq!(tags(3), [("a".into(), String::new()), ("b".into(), "x y+".into())]);
+    assert_eq!(tags(1), []);
+    changed(&[plain], 2, &[tagged]).check(&[], &[Tied]);
+    let replicated = &Put { user: vec![("X-Amz-Replication-Status", b"COMPLETED")], ..plain.clone() };
+    changed(&[plain], 2, &[replicated]).check(&["body"], &[]);
+}
+
+#[test]
+fn equal_times_keep_their_order_and_pools_share_an_id() {
+    let [first, second] =
+        &[(9, "first"), (1, "second")].map(|(id, body)| Put { is_inline: true, ..Put::new(id, 1, body) });
+    changed(&[], 4, &[first, second]).check(&["first", "second"], &[]);
+    let pools = Deployment::new(2, "2+2");
+    pools.write(0..4, "key", &[first, &Put::new(0, 2, "old")]);
+    pools.write(4..8, "key", &[first, &Put::new(0, 3, "new")]);
+    pools.check(&["first", "new"], &[Leftover, Leftover]);
+}
+
+#[test]
+fn a_version_that_cannot_be_copied_exactly_has_a_finding() {
+    let old = &Put::new(1, 1, "old");
+    for (name, bodies, kind) in [
+        ("X-Minio-Internal-Server-Side-Encryption-Sealed-Key", &["old", "-"][..], CustomerKey),
+        ("x-minio-internal-transition-status", &["old", "-"], Tiered),
+        ("x-minio-internal-free-version", &["old"], Leftover),
+        ("x-minio-internal-purgestatus", &["old"], Leftover),
+    ] {
+        let new = &Put { system: vec![(name, b"complete")], ..Put::new(2, 2, "new") };
+        changed(&[], 4, &[old, new]).check(bodies, &[kind]);
+    }
+    changed(&[], 4, &[&Put { user: vec![("X-Amz-Meta-A", b"\xe4")], ..old.clone() }]).check(&["old"], &[Difference]);
+}
+
+#[test]
+fn missing_and_truncated_part_files_are_repaired_up_to_the_parity() {
+    let put = &Put::new(1, 4, &"x".repeat(100));
+    let deployment = changed(&[], 4, &[put]);
+    let part = format!("bucket/key/{}/part.1", put.directory());
+    let remove = |drive: usize| fs::remove_file(deployment.paths[drive].join(&part)).unwrap();
+    remove(0);
+    deployment.create(1..2, &part, b"short");
+    let volume = deployment.open();
+    let mut body = volume.read(&volume.key("bucket", "key").unwrap().versions[0]);
+    assert_eq!(Vec::from_iter(std::iter::from_fn(|| body.next().unwrap())).concat(), put.parts[0]);
+    assert_eq!(body.repaired_count(), 2);
+    (1..3).for_each(remove);
+    deployment.check(&[], &[Lost]);
+}
+
+#[test]
+fn a_body_with_a_wrong_etag_or_checksum_is_never_complete() {
+    let put = Put::new(1, 1, &"x".repeat(100));
+    for (put, word) in [
+        (Put { user: vec![("etag", &[b'0'; 32])], ..put.clone() }, "ETag"),
+        (Put { system: vec![("x-minio-internal-crc", b"\x08abcd")], ..put }, "checksum"),
+    ] {
+        let deployment = changed(&[], 4, &[&put]);
+        let volume = deployment.open();
+        let mut body = volume.read(&volume.key("bucket", "key").unwrap().versions[0]);
+        assert_eq!(body.next().unwrap().unwrap().len(), 64);
+        assert!(matches!(body.next(), Err(Error::Unreadable { reason }) if reason.contains(word)));
+        assert!(body.next().is_err());
+    }
+}
