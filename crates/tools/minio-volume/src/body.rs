@@ -91,7 +91,7 @@ impl Body {
 
     fn next_decoded(&mut self, source: &Source) -> Result<Option<Bytes>> {
         while let Some(part) = source.layout.parts.get(self.part_index) {
-            let open = || (PartReader::new(&self.drives.paths, source, part), source.content.decoder(part.number));
+            let open = || (PartReader::new(&self.drives, source, part), source.content.decoder(part.number));
             let (reader, decoder) = self.part.get_or_insert_with(open);
             if let Some(bytes) = decoder.next().map_err(error)? {
                 return Ok(Some(bytes));

@@ -79,7 +79,7 @@ impl Directory {
                         let inline = inline.get(&record.write.id).or(inline.get(&record.directory)).copied();
                         let inline = inline.filter(|_| record.write.parts().len() == 1);
                         let directory = record.directory.clone();
-                        let shard = Shard { drive, index: record.shard_index, inline, directory, part_numbers };
+                        let shard = Shard { drive, inline, directory, part_numbers };
                         ballot.add(position, record, shard);
                     }
                 }

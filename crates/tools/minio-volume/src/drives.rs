@@ -37,11 +37,13 @@ struct Membership {
 }
 
 /// The drives of one deployment. Each set has a read quorum.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Drives {
     pub(crate) deployment: String,
     /// The formatted drives, in an order that does not depend on their paths. Other types hold indices into this list.
     pub(crate) paths: Vec<PathBuf>,
+    /// The place of each of these drives in its set.
+    pub(crate) places: Vec<usize>,
     pub(crate) sets: Vec<Set>,
     pub(crate) pool_count: usize,
     pub(crate) findings: Vec<Finding>,
@@ -106,7 +108,7 @@ impl Drives {
         let (_, first) = formats.values().next().ok_or_else(|| Error::NoVolume { paths: paths.to_vec() })?;
         let deployment = first.id.clone();
         let pools = BTreeSet::from_iter(formats.values().map(|(_, format)| &format.xl.sets));
-        let mut drives = Self { deployment, paths: Vec::new(), sets: Vec::new(), pool_count: pools.len(), findings };
+        let mut drives = Self { deployment, pool_count: pools.len(), findings, ..Self::default() };
         for ids in pools.into_iter().flatten() {
             drives.add_set(ids, &formats)?;
         }
@@ -115,7 +117,7 @@ impl Drives {
 
     fn add_set(&mut self, ids: &[String], formats: &BTreeMap<String, (&PathBuf, Format)>) -> Result<()> {
         let mut set = Set { drive_count: ids.len(), ..Set::default() };
-        for id in ids {
+        for (place, id) in ids.iter().enumerate() {
             let Some((path, _)) = formats.get(id) else {
                 self.findings.push(note(id, "the drive with this ID is missing"));
                 continue;
@@ -127,6 +129,7 @@ impl Drives {
             }
             set.present.push(self.paths.len());
             self.paths.push(path.into());
+            self.places.push(place);
         }
         if set.complete.len() < set.half() {
             let found = set.complete.iter().map(|drive| self.paths[*drive].clone()).collect();

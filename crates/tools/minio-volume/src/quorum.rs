@@ -1,6 +1,6 @@
 //! [`Ballot`]: decides from the records of one set's drives which versions of a key exist. No I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::drives::Set;
 use crate::record::{Entries, Record, Write};
@@ -104,8 +104,7 @@ impl Candidate {
     pub(crate) fn has_shards(&self) -> bool {
         let Some(layout) = &self.write.layout else { return true };
         layout.parts.iter().filter(|part| 0 < part.size).all(|part| {
-            let indices = self.shards.iter().filter(|shard| shard.locate(part).is_some()).map(|shard| shard.index);
-            layout.geometry.data_count() <= BTreeSet::from_iter(indices).len()
+            layout.geometry.data_count() <= self.shards.iter().filter_map(|shard| shard.locate(part)).count()
         })
     }
 }

@@ -24,8 +24,6 @@ pub(crate) struct Record {
     pub(crate) user: Entries,
     /// `MetaSys`, without the prefix of its names.
     pub(crate) system: Entries,
-    /// The shard that the drive holds, counted from 0.
-    pub(crate) shard_index: u8,
     /// The name of the directory of the part files.
     pub(crate) directory: String,
 }
@@ -43,6 +41,9 @@ pub(crate) struct Write {
 pub(crate) struct Layout {
     pub(crate) geometry: Geometry,
     pub(crate) block_size: u64,
+    /// `EcDist`: the shard at each place of the set, counted from 0. `EcIndex` is not used, because MinIO overwrites it
+    /// with the drive's place when a client copies an object onto itself.
+    pub(crate) distribution: Vec<u8>,
     pub(crate) parts: Vec<Part>,
 }
 
@@ -69,15 +70,16 @@ impl Record {
         let system = system.map(|(name, value)| (name.trim_start_matches(INTERNAL).to_owned(), value)).collect();
         let mut write = Write { id: uuid(field("ID")?)?, modified_nanos: field("MTime")?.integer()?, layout: None };
         if is_marker {
-            return Some(Self { write, user, system, shard_index: 0, directory: String::new() });
+            return Some(Self { write, user, system, directory: String::new() });
         }
 
         let geometry = Geometry::new(byte("EcM")?, byte("EcN")?)?;
         let block_size = field("EcBSize")?.integer().filter(|size| (1..=BLOCK_SIZE_MAX).contains(size))?;
-        write.layout = Some(Layout { geometry, block_size, parts: parts(field("PartNums")?, field("PartSizes")?)? });
-        let shard_index = byte("EcIndex")?.checked_sub(1).filter(|at| usize::from(*at) < geometry.shard_count())?;
+        let distribution = distribution(field("EcDist")?, geometry)?;
+        let parts = parts(field("PartNums")?, field("PartSizes")?)?;
+        write.layout = Some(Layout { geometry, block_size, distribution, parts });
         let is_whole = field("Size")?.integer().is_none_or(|size| size == write.stored_size());
-        is_whole.then_some(Self { write, user, system, shard_index, directory: uuid(field("DDir")?)? })
+        is_whole.then_some(Self { write, user, system, directory: uuid(field("DDir")?)? })
     }
 }
 
@@ -102,6 +104,14 @@ fn entries(map: Value<'_>) -> Option<Entries> {
     // The order in the file differs between drives. Of two names that differ in case, the same one must win on each.
     let sorted = BTreeMap::from_iter(map.entries()?);
     sorted.into_iter().map(|(found, value)| Some((name(found), value.bytes()?.to_vec()))).collect()
+}
+
+fn distribution(numbers: Value<'_>, geometry: Geometry) -> Option<Vec<u8>> {
+    let index = |number: Value<'_>| u8::try_from(number.integer()?.checked_sub(1)?).ok();
+    let indices = numbers.items()?.map(index).collect::<Option<Vec<_>>>()?;
+    let mut sorted = indices.clone();
+    sorted.sort_unstable();
+    sorted.into_iter().map(usize::from).eq(0..geometry.shard_count()).then_some(indices)
 }
 
 fn parts(numbers: Value<'_>, sizes: Value<'_>) -> Option<Vec<Part>> {

@@ -8,6 +8,7 @@ use env::UserFiles;
 use erasure::{Codec, Geometry};
 use highway::{HighwayHash, HighwayHasher};
 
+use crate::drives::Drives;
 use crate::record::Part;
 use crate::version::Source;
 use crate::xl_meta::XL_META;
@@ -21,7 +22,6 @@ const HASH_KEY: [u64; 4] = [0xcd8a_238e_fa34_e74b, 0x5285_96bb_e683_3e26, 0x1444
 #[derive(Default)]
 pub(crate) struct Shard {
     pub(crate) drive: usize,
-    pub(crate) index: u8,
     /// The offset of the shard in `xl.meta`.
     pub(crate) inline: Option<u64>,
     pub(crate) directory: String,
@@ -32,7 +32,9 @@ pub(crate) struct Shard {
 pub(crate) struct PartReader {
     geometry: Geometry,
     block_size: u64,
-    /// The data shards come first, so parity is read only for a repair.
+    /// The number of intact shards to read for each block.
+    read_count: usize,
+    /// The data shards come first.
     files: Vec<ShardFile>,
     codec: Option<Codec>,
     /// The offset of the next block in each shard.
@@ -63,17 +65,20 @@ impl Shard {
 }
 
 impl PartReader {
-    pub(crate) fn new(drives: &[PathBuf], source: &Source, part: &Part) -> Self {
+    pub(crate) fn new(drives: &Drives, source: &Source, part: &Part) -> Self {
         let file = |shard: &Shard| {
             let (name, start) = shard.locate(part)?;
-            let path = drives[shard.drive].join(&source.directory).join(name);
-            Some(ShardFile { index: shard.index, path, start, file: None })
+            let index = *source.layout.distribution.get(drives.places[shard.drive])?;
+            let path = drives.paths[shard.drive].join(&source.directory).join(name);
+            Some(ShardFile { index, path, start, file: None })
         };
         let mut files = Vec::from_iter(source.shards.iter().filter_map(file));
         files.sort_by_key(|file| file.index);
         let geometry = source.layout.geometry;
         let block_size = source.layout.block_size;
-        Self { geometry, block_size, files, codec: None, offset: 0, remaining_size: part.size }
+        // A shard in the wrong place passes its hash. Without an MD5 of the body, one more shard must reveal it.
+        let read_count = geometry.data_count() + usize::from(source.content.md5.is_none());
+        Self { geometry, block_size, read_count, files, codec: None, offset: 0, remaining_size: part.size }
     }
 
     pub(crate) fn next(&mut self) -> Result<Option<Block>> {
@@ -85,11 +90,13 @@ impl PartReader {
         let shard_size = size.div_ceil(data_count);
         let mut intact = Vec::<(u8, Vec<u8>)>::new();
         for file in &mut self.files {
-            if intact.len() < data_count && intact.last().is_none_or(|(index, _)| *index != file.index) {
+            if intact.len() < self.read_count {
                 intact.extend(file.read(self.offset, shard_size)?.map(|framed| (file.index, framed)));
             }
         }
         let present = Vec::from_iter(intact.iter().map(|(index, framed)| (*index, &framed[HASH_SIZE..])));
+        let (present, spare) =
+            present.split_at_checked(data_count).ok_or(Error::Unreadable { reason: TOO_FEW_SHARDS })?;
 
         let mut bytes = vec![0; shard_size * data_count];
         let mut wanted = Vec::new();
@@ -100,9 +107,14 @@ impl PartReader {
             }
         }
         let is_repaired = !wanted.is_empty();
-        if is_repaired {
+        let mut computed = vec![0; shard_size * spare.len()];
+        wanted.extend(spare.first().map(|(index, _)| (*index, &mut computed[..])));
+        if !wanted.is_empty() {
             let codec = self.codec.get_or_insert_with(|| Codec::new(self.geometry));
-            codec.reconstruct(&present, &mut wanted).map_err(|_| Error::Unreadable { reason: TOO_FEW_SHARDS })?;
+            codec.reconstruct(present, &mut wanted).expect("the distribution is a permutation");
+        }
+        if spare.iter().any(|(_, shard)| *shard != computed) {
+            return Err(Error::Unreadable { reason: "the data does not match its parity" });
         }
         bytes.truncate(size);
         self.offset += (HASH_SIZE + shard_size) as u64;

@@ -127,3 +127,12 @@ fn a_body_with_a_wrong_etag_or_checksum_is_never_complete() {
         assert!(body.next().is_err());
     }
 }
+
+#[test]
+fn a_foreign_shard_with_a_valid_hash_is_detected_without_an_md5() {
+    let [put, other] = &["right", "wrong"].map(|body| Put { time: 4, parts: vec![body.into(); 2], ..Put::default() });
+    let deployment = changed(&[put], 1, &[other]);
+    let volume = deployment.open();
+    let body = volume.read(&volume.key("bucket", "key").unwrap().versions[0]).into_bytes();
+    assert!(matches!(body, Err(Error::Unreadable { reason }) if reason.contains("parity")));
+}

@@ -51,7 +51,8 @@ impl Put {
         if self.parts.len() == 1 { md5 } else { format!("{md5}-{}", self.parts.len()) }
     }
 
-    fn record(&self, geometry: Geometry, shard: usize) -> Vec<u8> {
+    fn record(&self, geometry: Geometry, drive: usize) -> Vec<u8> {
+        let count = geometry.shard_count();
         let metadata = |entries: &[(&str, &[u8])]| map(entries.iter().map(|(name, value)| (name, binary(value))));
         let mut fields = vec![("ID", binary(&self.id.to_be_bytes())), ("MTime", integer(self.time))];
         fields.push(("MetaSys", metadata(&self.system)));
@@ -63,7 +64,9 @@ impl Put {
             ("EcM", integer(geometry.data_count())),
             ("EcN", integer(geometry.parity_count())),
             ("EcBSize", integer(BLOCK_SIZE)),
-            ("EcIndex", integer(shard + 1)),
+            // MinIO writes this misleading index when it replaces the metadata of an object.
+            ("EcIndex", integer(drive % count + 1)),
+            ("EcDist", array((0..count).map(|place| integer((place + self.time) % count + 1)))),
             ("PartNums", array((0..self.parts.len()).map(|index| integer(2 * index + 1)))),
             ("PartSizes", array(self.parts.iter().map(|part| integer(part.len())))),
             ("Size", integer(self.parts.concat().len())),
@@ -130,7 +133,7 @@ impl Deployment {
             let mut inline = Vec::new();
             for put in history.iter().rev() {
                 let shard = (drive + put.time) % self.codec.geometry().shard_count();
-                records.extend([binary(b""), binary(&put.record(self.codec.geometry(), shard))].concat());
+                records.extend([binary(b""), binary(&put.record(self.codec.geometry(), drive))].concat());
                 for part in 0..put.parts.len() {
                     let file = put.part_file(&self.codec, part, shard);
                     if put.is_inline {
