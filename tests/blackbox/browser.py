@@ -17,7 +17,8 @@ from stonecrop import ACCESS_KEY, PATIENCE, REGION, SECRET_KEY
 
 JAVASCRIPT = pathlib.Path(__file__).parent / "javascript"
 AXE = JAVASCRIPT / "node_modules/axe-core/axe.min.js"
-FLAGS = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost", "--no-proxy-server", "--disable-gpu"]
+RESOLVER_RULES = "MAP nas.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"
+FLAGS = [f"--host-resolver-rules={RESOLVER_RULES}", "--no-proxy-server", "--disable-gpu"]
 PAGE_SIZE_MAX = 100 << 10
 WAIT_MILLISECONDS = 30_000 * PATIENCE
 # Colour scheme, width, and the rules of axe-core. The light one is last: tests go on in it.
