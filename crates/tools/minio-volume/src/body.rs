@@ -45,7 +45,7 @@ impl Body {
     }
 
     /// Returns the next bytes, or `None` at the end. The last bytes are returned only after the size, the checksum and
-    /// the ETag have matched, so a wrong body is never complete.
+    /// the ETag or the parity have matched, so a wrong body is never complete.
     ///
     /// # Errors
     ///
@@ -82,11 +82,33 @@ impl Body {
         if bytes.is_none() || self.remaining_size == 0 {
             require(self.remaining_size == 0 && self.next_decoded(source)?.is_none(), WRONG_SIZE)?;
             let md5 = self.md5.take().map(|md5| md5.finalize().into());
-            require(source.content.md5 == md5, "the data does not match its ETag")?;
+            let is_confirmed = source.content.md5 == md5 || self.matches_parity(source)?;
+            require(
+                is_confirmed,
+                "the ETag is not the MD5 of the data, and too few drives remain to confirm the data",
+            )?;
             require(self.verifier.take().is_none_or(Verifier::matches), "the data does not match its checksum")?;
             self.source = None;
         }
         Ok(bytes)
+    }
+
+    /// Reads the parts again, and compares each block with one more shard. An ETag that looks like an MD5 is random
+    /// after `minio server --no-compat`, and a replica has the ETag of its source.
+    fn matches_parity(&self, source: &Source) -> Result<bool> {
+        // Without parity, the hashes of the blocks are the only evidence, as they are for MinIO.
+        if source.layout.geometry.parity_count() == 0 {
+            return Ok(true);
+        }
+        for part in &source.layout.parts {
+            let mut reader = PartReader::new(&self.drives, source, part).with_spare();
+            while let Some(block) = reader.next()? {
+                if !block.is_confirmed {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
     }
 
     fn next_decoded(&mut self, source: &Source) -> Result<Option<Bytes>> {

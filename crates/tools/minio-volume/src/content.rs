@@ -51,7 +51,7 @@ pub(crate) enum Encryption {
 pub(crate) struct Content {
     pub(crate) size: u64,
     pub(crate) etag: String,
-    /// The MD5 of the body, if the ETag is one.
+    /// The ETag, if it can be the MD5 of the body.
     pub(crate) md5: Option<[u8; 16]>,
     pub(crate) checksum: Option<Checksum>,
     pub(crate) encryption: Option<Encryption>,

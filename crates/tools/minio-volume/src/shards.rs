@@ -45,6 +45,8 @@ pub(crate) struct PartReader {
 pub(crate) struct Block {
     pub(crate) bytes: Vec<u8>,
     pub(crate) is_repaired: bool,
+    /// Whether the block was compared with one more shard.
+    pub(crate) is_confirmed: bool,
 }
 
 struct ShardFile {
@@ -79,6 +81,11 @@ impl PartReader {
         // A shard in the wrong place passes its hash. Without an MD5 of the body, one more shard must reveal it.
         let read_count = geometry.data_count() + usize::from(source.content.md5.is_none());
         Self { geometry, block_size, read_count, files, codec: None, offset: 0, remaining_size: part.size }
+    }
+
+    /// Compares each block with one more shard, if one is intact.
+    pub(crate) fn with_spare(self) -> Self {
+        Self { read_count: self.geometry.data_count() + 1, ..self }
     }
 
     pub(crate) fn next(&mut self) -> Result<Option<Block>> {
@@ -119,7 +126,7 @@ impl PartReader {
         bytes.truncate(size);
         self.offset += (HASH_SIZE + shard_size) as u64;
         self.remaining_size -= size as u64;
-        Ok(Some(Block { bytes, is_repaired }))
+        Ok(Some(Block { bytes, is_repaired, is_confirmed: !spare.is_empty() }))
     }
 }
 

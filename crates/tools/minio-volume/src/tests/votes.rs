@@ -113,13 +113,13 @@ fn missing_and_truncated_part_files_are_repaired_up_to_the_parity() {
 }
 
 #[test]
-fn a_body_with_a_wrong_etag_or_checksum_is_never_complete() {
+fn a_body_with_a_wrong_etag_or_checksum_and_no_spare_shard_is_never_complete() {
     let put = Put::new(1, 1, &"x".repeat(100));
     for (put, word) in [
         (Put { user: vec![("etag", &[b'0'; 32])], ..put.clone() }, "ETag"),
         (Put { system: vec![("x-minio-internal-crc", b"\x08abcd")], ..put }, "checksum"),
     ] {
-        let deployment = changed(&[], 4, &[&put]);
+        let deployment = changed(&[], 2, &[&put]);
         let volume = deployment.open();
         let mut body = volume.read(&volume.key("bucket", "key").unwrap().versions[0]);
         assert_eq!(body.next().unwrap().unwrap().len(), 64);
@@ -135,4 +135,17 @@ fn a_foreign_shard_with_a_valid_hash_is_detected_without_an_md5() {
     let volume = deployment.open();
     let body = volume.read(&volume.key("bucket", "key").unwrap().versions[0]).into_bytes();
     assert!(matches!(body, Err(Error::Unreadable { reason }) if reason.contains("parity")));
+}
+
+#[test]
+fn the_parity_decides_if_the_etag_is_not_the_md5() {
+    let [put, other] =
+        &["right", "wrong"].map(|body| Put { user: vec![("etag", &[b'0'; 32])], ..Put::new(1, 4, body) });
+    changed(&[], 3, &[put]).check(&["right"], &[]);
+    let single = Deployment::new(1, "1+0");
+    single.write(0..1, "key", &[put]);
+    single.check(&["right"], &[]);
+    let mixed = changed(&[put], 1, &[other]);
+    let volume = mixed.open();
+    assert!(volume.read(&volume.key("bucket", "key").unwrap().versions[0]).into_bytes().is_err());
 }
