@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use env::FileKind;
+use env::{FileKind, UserFiles};
 
 use crate::drives::{Drives, Set};
 use crate::quorum::{Ballot, Candidate, Verdict};
@@ -29,6 +29,8 @@ pub(crate) struct Directory {
     pub(crate) children: BTreeSet<Box<str>>,
     /// The part files that a record names, as `DIRECTORY/FILE`.
     pub(crate) part_files: BTreeSet<String>,
+    /// The symbolic links to directories. MinIO serves the objects behind them.
+    pub(crate) links: BTreeSet<Box<str>>,
     pub(crate) strays: BTreeSet<Box<str>>,
 }
 
@@ -128,6 +130,7 @@ impl Directory {
     }
 
     fn add_entries(&mut self, path: &Path, known: &BTreeSet<String>) -> Result<()> {
+        let is_directory = |name: &str| UserFiles.stat(&path.join(name)).is_ok_and(|it| it.kind == FileKind::Directory);
         for entry in files::list(path)? {
             match entry? {
                 (name, _) if known.contains(&name) => continue,
@@ -135,6 +138,7 @@ impl Directory {
                     let folder = name.strip_suffix(FOLDER).map(|folder| format!("{folder}/"));
                     self.children.insert(folder.unwrap_or(name).into())
                 }
+                (name, FileKind::Other) if is_directory(&name) => self.links.insert(name.into()),
                 (name, _) => self.strays.insert(name.into()),
             };
         }

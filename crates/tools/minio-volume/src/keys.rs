@@ -47,7 +47,7 @@ impl Keys {
 
     fn visit(&mut self, name: String, parent: &Listing) -> Result<Key> {
         let path = path_of(&self.bucket, &name);
-        let Directory { drives, candidates, mut object_sets, is_lost, children, part_files, mut strays } =
+        let Directory { drives, candidates, mut object_sets, is_lost, children, part_files, links, mut strays } =
             Directory::read(&self.volume.drives, &parent.drives, &path)?;
         let last = &name[parent.prefix.len()..];
         strays.retain(|file| !parent.part_files.contains(&format!("{last}/{file}")));
@@ -59,6 +59,9 @@ impl Keys {
         if !object_sets.is_empty() && object_sets.iter().all(|set| parent.object_sets.contains(set)) {
             key.report(FindingKind::Unlisted, "MinIO did not list this key, because a prefix of it is an object");
         }
+        let detail = "objects behind this symbolic link are not copied: move or mount its directory there";
+        key.findings
+            .extend(links.iter().map(|link| Finding::new(FindingKind::Difference, format!("{path}/{link}"), detail)));
         key.findings.extend(strays.iter().take(STRAY_COUNT_MAX).map(|file| stray(&path, file)));
         if STRAY_COUNT_MAX < strays.len() {
             let detail = format!("{} more files belong to no version", strays.len() - STRAY_COUNT_MAX);

@@ -24,10 +24,10 @@ fn each_file_outside_a_version_has_one_finding() {
     let rows = deployment.findings().into_iter().map(|row| format!("{} {}", row.kind, row.subject));
     let expected = [
         "difference By_Hand",
+        "difference bucket/link",
         "leftover bucket/key/DATA/part.2",
         "leftover deleted",
         "foreign file bucket/key/DATA/mine",
-        "foreign file bucket/link",
         "foreign file bucket/xl.meta",
         "foreign file notes",
         "unlisted key bucket/key/DATA",
