@@ -9,6 +9,9 @@ use crate::shards::TOO_FEW_SHARDS;
 use crate::survey::Fingerprint;
 use crate::{Finding, FindingKind, Result, StaticKey, Version};
 
+/// The ID of a delete marker that replaces versions without any record.
+const UNKNOWN_ID: &str = "00000000-0000-4000-8000-000000000000";
+
 /// A key with its versions. It has none if all are omitted, or if it only carries the findings of a directory.
 #[derive(Clone, Debug)]
 pub struct Key {
@@ -69,6 +72,14 @@ impl Key {
         if 0 < index && index == self.versions.len() {
             self.versions.push(Version::marker(&omitted.id, omitted.modified_nanos));
         }
+    }
+
+    /// Reports that a set has lost all its records. They may be newer than those of other pools, so a delete marker
+    /// covers these.
+    pub(crate) fn omit_unknown(&mut self) {
+        self.report(FindingKind::Lost, "too few drives have an intact xl.meta");
+        let newest = self.versions.last().filter(|newest| !newest.is_marker);
+        self.versions.extend(newest.map(|newest| Version::marker(UNKNOWN_ID, newest.modified_nanos)));
     }
 
     pub(crate) fn report(&mut self, kind: FindingKind, detail: &str) {

@@ -54,7 +54,7 @@ impl Keys {
 
         let mut key = Key::new(&self.bucket, name, candidates, self.volume.static_key())?;
         if is_lost {
-            key.report(FindingKind::Lost, "too few drives have an intact xl.meta");
+            key.omit_unknown();
         }
         if !object_sets.is_empty() && object_sets.iter().all(|set| parent.object_sets.contains(set)) {
             key.report(FindingKind::Unlisted, "MinIO did not list this key, because a prefix of it is an object");

@@ -149,3 +149,11 @@ fn the_parity_decides_if_the_etag_is_not_the_md5() {
     let volume = mixed.open();
     assert!(volume.read(&volume.key("bucket", "key").unwrap().versions[0]).into_bytes().is_err());
 }
+
+#[test]
+fn a_pool_without_an_intact_record_does_not_expose_the_versions_of_another() {
+    let pools = Deployment::new(2, "2+2");
+    pools.write(0..4, "key", &[&Put::new(1, 1, "old")]);
+    pools.create(4..8, "bucket/key/xl.meta", b"");
+    pools.check(&["old", "-"], &[Lost, Leftover]);
+}
