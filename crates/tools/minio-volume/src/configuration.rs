@@ -34,8 +34,8 @@ impl Volume {
     }
 }
 
-/// Returns the settings of `config.json` that affect access or deliver events. No finding contains their values.
-pub(crate) fn omissions(configuration: &Value) -> Vec<Finding> {
+/// Returns the settings of `config.json` that affect clients or deliver events. No finding contains their values.
+pub(crate) fn findings(configuration: &Value) -> Vec<Finding> {
     let Some(subsystems) = configuration.as_object() else {
         return vec![Finding::new(FindingKind::Setting, "config.json", "the server configuration is unreadable")];
     };
@@ -43,24 +43,34 @@ pub(crate) fn omissions(configuration: &Value) -> Vec<Finding> {
     for (subsystem, targets) in subsystems {
         for (target, settings) in targets.as_object().into_iter().flatten() {
             let suffix = if target == "_" { String::new() } else { format!(":{target}") };
-            let finding = |text| Finding::new(FindingKind::Setting, format!("config.json {subsystem}{suffix}"), text);
-            findings.extend(omission(subsystem, settings.as_array().map_or(&[], Vec::as_slice)).map(finding));
+            let finding = |(kind, text)| Finding::new(kind, format!("config.json {subsystem}{suffix}"), text);
+            findings.extend(unconverted(subsystem, settings.as_array().map_or(&[], Vec::as_slice)).map(finding));
         }
     }
     findings
 }
 
-fn omission(subsystem: &str, settings: &[Value]) -> Option<String> {
+fn unconverted(subsystem: &str, settings: &[Value]) -> impl Iterator<Item = (FindingKind, String)> {
     let value = |key: &str| settings.iter().find(|pair| pair["key"] == key)?["value"].as_str();
     let is_set = |key: &str| value(key).is_some_and(|value| !value.is_empty());
     let is_off =
         |key| value(key).is_some_and(|it| ["off", "false", "f", "0", "disabled"].contains(&&*it.to_lowercase()));
-    if subsystem == "api" && is_off("root_access") {
-        return Some("the root user cannot be disabled: give it a long random secret key".to_owned());
-    }
-    let (_, service) = SERVICES.iter().find(|(prefix, _)| subsystem.starts_with(prefix))?;
+    let has_origins = is_set("cors_allow_origin") && value("cors_allow_origin") != Some("*");
+    let has_region = subsystem == "site" && is_set("region") || subsystem == "region" && is_set("name");
+    let own = [
+        (
+            is_off("root_access"),
+            FindingKind::Setting,
+            "the root user cannot be disabled: give it a long random secret key",
+        ),
+        (has_origins, FindingKind::Setting, "all origins are allowed unless MINIO_API_CORS_ALLOW_ORIGIN is set"),
+        (has_region, FindingKind::Region, "the stored region is not converted: set MINIO_SITE_REGION"),
+    ];
     let is_enabled = !is_off("enable") && (is_set("enable") || ADDRESSES.into_iter().any(is_set));
-    is_enabled.then(|| format!("the {service} in MinIO's stored configuration is not converted"))
+    let service = SERVICES.iter().find(|(prefix, _)| is_enabled && subsystem.starts_with(prefix));
+    let service = service.map(|(_, service)| format!("the {service} in MinIO's stored configuration is not converted"));
+    let own = own.into_iter().filter(|(applies, ..)| *applies).map(|(_, kind, text)| (kind, text.to_owned()));
+    own.chain(service.map(|text| (FindingKind::Setting, text)))
 }
 
 /// Decrypts and parses the object `name`. Returns null if it is malformed.
@@ -112,7 +122,7 @@ mod tests {
     #[test]
     fn only_enabled_services_and_a_disabled_root_user_are_omissions() {
         let service = |enable, key, value| json!([{"key": "enable", "value": enable}, {"key": key, "value": value}]);
-        let found = omissions(&json!({
+        let found = findings(&json!({
             "api": {"_": [{"key": "root_access", "value": "off"}]},
             "cache": {"_": null},
             "compression": {"_": service("on", "extensions", ".txt")},
@@ -123,7 +133,21 @@ mod tests {
         let subjects = Vec::from_iter(found.iter().map(|finding| &finding.subject));
         assert_eq!(subjects, ["config.json api", "config.json identity_openid", "config.json notify_amqp:one"]);
         assert!(found.iter().all(|finding| finding.kind.is_omission() && !finding.detail.contains("private")));
-        assert_eq!(omissions(&Value::Null).len(), 1);
+        assert_eq!(findings(&Value::Null).len(), 1);
+    }
+
+    #[test]
+    fn restricted_origins_are_an_omission_and_a_region_is_a_note() {
+        for (subsystem, key, value, kind) in [
+            ("api", "cors_allow_origin", "https://a.example", Some(FindingKind::Setting)),
+            ("api", "cors_allow_origin", "*", None),
+            ("site", "region", "north", Some(FindingKind::Region)),
+            ("region", "name", "north", Some(FindingKind::Region)),
+            ("site", "name", "north", None),
+        ] {
+            let found = findings(&json!({subsystem: {"_": [{"key": key, "value": value}]}}));
+            assert!(found.iter().map(|finding| finding.kind).eq(kind), "{subsystem} {key}={value}");
+        }
     }
 
     #[test]

@@ -48,6 +48,8 @@ pub enum FindingKind {
     Kms,
     /// A drive is missing, empty or healing.
     Drive,
+    /// The region in the stored configuration is not copied.
+    Region,
 }
 
 /// One row of the report. The text of an omission does not depend on where the drives are mounted.
@@ -99,6 +101,7 @@ impl fmt::Display for FindingKind {
             Self::Checksum => "checksum type",
             Self::Kms => "SSE-KMS",
             Self::Drive => "drive",
+            Self::Region => "region",
         })
     }
 }

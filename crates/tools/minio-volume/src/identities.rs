@@ -33,7 +33,7 @@ impl Volume {
     /// [`crate::Error::Key`] if they are encrypted and the key is missing or wrong; the errors of [`Volume::keys`].
     pub fn identities(&self) -> Result<Identities> {
         let configuration = self.system_json("config/config.json")?;
-        let mut findings = configuration.as_ref().map(configuration::omissions).unwrap_or_default();
+        let mut findings = configuration.as_ref().map(configuration::findings).unwrap_or_default();
         let mut objects = BTreeMap::new();
         for key in self.system_keys(FOLDER) {
             let key = key?;
