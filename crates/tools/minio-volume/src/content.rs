@@ -19,7 +19,7 @@ const MALFORMED: Fault = Fault::Undecodable("the encryption metadata is malforme
 /// Why the content of a version cannot be read.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// The volume must be refused.
+    /// The static key is missing, wrong or not sufficient.
     Key(KeyError),
     /// Only the client has the key (SSE-C).
     CustomerKey,

@@ -7,8 +7,10 @@ use crate::content::{Encryption, Fault};
 use crate::quorum::{Candidate, Verdict};
 use crate::shards::TOO_FEW_SHARDS;
 use crate::survey::Fingerprint;
-use crate::{Finding, FindingKind, Result, StaticKey, Version};
+use crate::{Finding, FindingKind, KeyError, Result, StaticKey, Version};
 
+const NO_KEY: &str =
+    "its key is missing: set MINIO_KMS_SECRET_KEY as MinIO had it. With KES, import from a running MinIO";
 /// The ID of a delete marker that replaces versions without any record.
 const UNKNOWN_ID: &str = "00000000-0000-4000-8000-000000000000";
 
@@ -100,6 +102,10 @@ impl Key {
             Verdict::Agreed if candidate.is_tiered() => (FindingKind::Tiered, "the data is in a remote tier"),
             Verdict::Agreed if !candidate.has_shards() => (FindingKind::Lost, TOO_FEW_SHARDS),
             Verdict::Agreed => match Version::new(&self.bucket, &self.name, candidate, static_key) {
+                // MinIO also runs without the key of some objects, so that key may no longer exist.
+                Err(Fault::Key(KeyError::Missing { .. } | KeyError::Wrong { .. })) => {
+                    (FindingKind::Undecodable, NO_KEY)
+                }
                 Err(Fault::Key(error)) => return Err(error.into()),
                 Err(Fault::CustomerKey) => (FindingKind::CustomerKey, "only the client has the key"),
                 Err(Fault::Undecodable(reason)) => (FindingKind::Undecodable, reason),

@@ -16,7 +16,7 @@ const KES: &str = "If MinIO used KES or another key service, start MinIO and cop
 #[derive(Clone)]
 pub struct StaticKey(Secret);
 
-/// Why encrypted data cannot be read. The volume is refused, because the right key would omit nothing.
+/// Why encrypted data cannot be read.
 ///
 /// The data keys of KES have the same form as those of a static key, so the messages give both remedies.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

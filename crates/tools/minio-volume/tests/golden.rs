@@ -169,12 +169,15 @@ fn identities_are_those_of_the_export() {
 }
 
 #[test]
-fn a_missing_or_wrong_key_is_refused_for_identities_and_objects() {
+fn a_missing_or_wrong_key_is_refused_for_identities_and_omits_objects() {
     let wrong = format!("test-key:{}=", "A".repeat(43));
     for golden in ["encrypted", "older"].map(Golden::unpack) {
         for key in [None, Some(wrong.as_str())] {
             let volume = golden.open_with(key).unwrap();
-            for error in [survey(&volume).err(), volume.identities().err(), volume.key("secret", "kms").err()] {
+            let object = volume.key("secret", "kms").unwrap();
+            assert!(object.versions.is_empty() && object.findings[0].kind.is_omission());
+            assert!(object.findings[0].detail.contains("MINIO_KMS_SECRET_KEY"));
+            for error in [survey(&volume).err(), volume.identities().err()] {
                 let error = error.unwrap();
                 match key {
                     None => assert!(matches!(error, Error::Key(KeyError::Missing { .. })), "{error}"),
