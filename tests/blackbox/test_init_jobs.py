@@ -50,13 +50,32 @@ def test_minios_addresses_replace_the_defaults_of_the_image(container, flags, va
 
 
 @pytest.mark.parametrize("buckets", ["", "other"])
-def test_empty_directories_with_valid_names_become_buckets(container, tmp_path, buckets):
-    (tmp_path / "script").write_text((ROOT / "packaging/container/minio").read_text().replace("/data", "./data"))
-    for name in ("photos", "1", "old-", "-old", "a..b"):
-        (tmp_path / "data" / name).mkdir(parents=True)
-    _, passed = container("sh script server ./data", STONECROP_CREATE_BUCKET=buckets)
+@pytest.mark.parametrize(
+    ("line", "disks"),
+    [("minio server export", ""), ("start minio server --address :80 --quiet ./export/", ""), ("start --init", "export")],
+)
+def test_empty_directories_with_valid_names_become_buckets(container, tmp_path, buckets, line, disks):
+    for name in ("photos", "1", "minio", "old-", "-old", "a..b", "lost+found", "@eaDir/index"):
+        (tmp_path / "export" / name).mkdir(parents=True)
+    _, passed = container(line, STONECROP_CREATE_BUCKET=buckets, MINIO_VOLUMES=disks)
     assert passed["MINIO_DEFAULT_BUCKETS"] == "photos"
     assert passed["STONECROP_CREATE_BUCKET"].split() == [*buckets.split(), "photos"]
+    assert sorted(os.listdir(tmp_path / "export")) == ["@eaDir", "lost+found"]
+
+
+@pytest.mark.parametrize(
+    ("line", "neighbor"),
+    [
+        *(("start ./export", name) for name in (".minio.sys", ".stonecrop", "extents", "thesis/draft")),
+        ("start --certs-dir ./export ./disk", "1"),
+        ("start minio-volume check ./export", "1"),
+    ],
+)
+def test_only_a_new_disk_loses_its_empty_directories(container, tmp_path, line, neighbor):
+    for name in ("photos", neighbor):
+        (tmp_path / "export" / name).mkdir(parents=True)
+    assert "MINIO_DEFAULT_BUCKETS" not in container(line)[1]
+    assert (tmp_path / "export/photos").is_dir()
 
 
 def test_mounted_authorities_apply_without_a_server_certificate(container, tmp_path):
