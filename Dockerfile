@@ -49,6 +49,8 @@ ARG USER_ID=10001
 USER $USER_ID
 # /dev/shm is writable even if the root file system is read-only.
 ENV HOME=/home/stonecrop STONECROP_ADDRESS=0.0.0.0:9000 STONECROP_ADMIN_ADDRESS=0.0.0.0:9001 STONECROP_URL_FILE=/dev/shm/stonecrop.url
+# MinIO's image declares this volume. Compose keeps an anonymous volume only if the next image declares it too.
+VOLUME /data
 EXPOSE 9000 9001 9002
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["healthcheck"]
