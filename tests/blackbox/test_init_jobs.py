@@ -4,6 +4,7 @@ import os
 import subprocess
 
 import pytest
+import urllib3
 
 from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, free_port
 from support.mc import Mc
@@ -98,3 +99,9 @@ def test_less_common_commands_of_init_jobs(make_server, tmp_path):
     mc("admin", "accesskey", "create", "old", "--access-key", "job", "--secret-key", SECRET_KEY)
     assert "at least one" in mc("admin", "accesskey", "edit", "old", "job", "--secret-key", "", code=1)
     assert "stonecrop site" in mc("replicate", "ls", "old/photos", code=1)
+
+
+def test_the_entry_pages_of_minios_console_redirect(server):
+    for path in ("/login", "/minio/index.html"):
+        response = urllib3.request("GET", f"http://127.0.0.1:{server.admin_port}{path}", redirect=False)
+        assert (response.status, response.headers["Location"]) == (303, "/console/")

@@ -7,7 +7,7 @@ use axum::Router;
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::any;
+use axum::routing::{any, get};
 use console::{Browser, Console};
 use env::Env;
 use http::{Extensions, Method};
@@ -17,6 +17,9 @@ use s3::{ConsolePointer, Frontend, Logins};
 use tokio::net::TcpListener;
 
 use crate::config::Config;
+
+/// The entry pages of MinIO's consoles, which bookmarks and health checks request.
+const MINIO_PAGES: [&str; 5] = ["/login", "/browser", "/minio/", "/minio/login", "/minio/index.html"];
 
 /// Creates the configured OIDC provider and LDAP directory. The CAs in `authorities` (PEM) are trusted in addition to
 /// the system's.
@@ -63,6 +66,8 @@ pub(crate) fn with_console(
     };
     let console = Arc::new(Console::new(env.clone(), apis));
     let pages = any(async move |request| respond(&frontend, console, request).await);
+    let redirect = get(async || Redirect::to("/console/"));
+    let admin = MINIO_PAGES.into_iter().fold(admin, |routes, path| routes.route(path, redirect.clone()));
     let paths = ["/console", "/console/", "/console/{*page}"];
     paths
         .into_iter()
