@@ -7,6 +7,7 @@ use crate::content::{Encryption, Fault};
 use crate::quorum::{Candidate, Verdict};
 use crate::shards::TOO_FEW_SHARDS;
 use crate::survey::Fingerprint;
+use crate::version::header_change;
 use crate::{Finding, FindingKind, KeyError, Result, StaticKey, Version};
 
 const NO_KEY: &str =
@@ -95,7 +96,7 @@ impl Key {
     /// Returns the version, or reports why it is omitted.
     fn decode(&mut self, candidate: Candidate, static_key: Option<&StaticKey>) -> Result<Option<Version>> {
         let id = candidate.write.id.clone();
-        let is_utf8 = candidate.user.values().all(|value| str::from_utf8(value).is_ok());
+        let changes = Vec::from_iter(candidate.user.iter().filter_map(|(name, value)| header_change(name, value)));
         let (kind, reason) = match candidate.verdict {
             Verdict::Lost | Verdict::Leftover => (FindingKind::Lost, "too few drives have an intact record"),
             Verdict::Tied => (FindingKind::Tied, "equally many drives have different tags, locks or headers"),
@@ -110,8 +111,8 @@ impl Key {
                 Err(Fault::CustomerKey) => (FindingKind::CustomerKey, "only the client has the key"),
                 Err(Fault::Undecodable(reason)) => (FindingKind::Undecodable, reason),
                 Ok(version) => {
-                    if !is_utf8 {
-                        self.report_version(FindingKind::Difference, &id, "a header changes from Latin-1 to UTF-8");
+                    for change in changes {
+                        self.report_version(FindingKind::Difference, &id, &change);
                     }
                     self.note_changes(&version);
                     return Ok(Some(version));

@@ -56,7 +56,9 @@ impl Version {
         let Candidate { write, user, system, shards, .. } = candidate;
         let size = write.stored_size();
         let Some(layout) = write.layout else { return Ok(Self::marker(&write.id, write.modified_nanos)) };
-        let mut headers = BTreeMap::from_iter(user.into_iter().map(|(name, value)| (name, text(value))));
+        let mut headers = BTreeMap::from_iter(
+            user.into_iter().map(|(name, value)| (name, text(value).replace(|it: char| it.is_ascii_control(), " "))),
+        );
         let etag = headers.remove("etag").unwrap_or_default();
         let tagging = headers.remove("x-amz-tagging").unwrap_or_default();
         let mut tags = Vec::from_iter(tagging.split('&').filter(|pair| !pair.is_empty()).map(tag));
@@ -92,6 +94,20 @@ impl fmt::Debug for Source {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Source").field("directory", &self.directory).finish_non_exhaustive()
     }
+}
+
+/// Returns how the copy of a header differs from the stored one.
+pub(crate) fn header_change(name: &str, value: &[u8]) -> Option<String> {
+    let change = if name.starts_with("x-minio-meta-") {
+        "is not copied"
+    } else if str::from_utf8(value).is_err() {
+        "changes from Latin-1 to UTF-8"
+    } else if value.iter().any(u8::is_ascii_control) {
+        "has spaces instead of its tabs and other control characters"
+    } else {
+        return None;
+    };
+    Some(format!("the header {name} {change}"))
 }
 
 /// Decodes UTF-8, or otherwise Latin-1.

@@ -157,3 +157,11 @@ fn a_pool_without_an_intact_record_does_not_expose_the_versions_of_another() {
     pools.create(4..8, "bucket/key/xl.meta", b"");
     pools.check(&["old", "-"], &[Lost, Leftover]);
 }
+
+#[test]
+fn a_header_that_cannot_be_sent_unchanged_does_not_cost_its_version() {
+    let user = vec![("X-Amz-Meta-A", &b"a\tb\nc"[..]), ("X-Minio-Meta-B", b"b")];
+    let deployment = changed(&[], 4, &[&Put { user, ..Put::new(1, 1, "body") }]);
+    deployment.check(&["body"], &[Difference, Difference]);
+    assert_eq!(deployment.open().key("bucket", "key").unwrap().versions[0].headers["x-amz-meta-a"], "a b c");
+}
