@@ -157,6 +157,7 @@ impl Import {
                 let adapted = if exports.is_minio { with_minio_dialect(&policy) } else { complete_denials(&policy) };
                 Some(adapted.map_or(policy, Bytes::from))
             }
+            Some(document) if exports.is_minio => Some(in_form_of_s3(setting.name, document)),
             _ if is_implied => Some(Bytes::from_static(IGNORE_PUBLIC_ACLS)),
             document => document,
         };
@@ -228,6 +229,20 @@ fn collect_values(parent: &str, element: &Element, values: &mut Vec<String>) {
     element.all_children().iter().for_each(|child| collect_values(name, child, values));
 }
 
+/// Rewrites the spellings that only MinIO accepts. The meaning of the configuration `name` stays the same.
+fn in_form_of_s3(name: &str, document: Bytes) -> Bytes {
+    let with_filter = |rule: &str| {
+        let has_filter = rule.contains("<Filter") || rule.contains("<Prefix");
+        if has_filter { rule.to_owned() } else { rule.replace("</Rule>", "<Filter></Filter></Rule>") }
+    };
+    match (name, std::str::from_utf8(&document)) {
+        ("lifecycle", Ok(text)) => String::from_iter(text.split_inclusive("</Rule>").map(with_filter)).into(),
+        // MinIO's ARN of a key is this prefix and the key's name.
+        ("encryption", Ok(text)) if !text.contains(":key/") => text.replace(">arn:aws:kms:", ">").into(),
+        _ => document,
+    }
+}
+
 /// Removes the elements of an XML document that only MinIO has, because the target would refuse the whole document.
 /// The comparison of both settings then reports them.
 fn without_elements_of_minio(document: Bytes) -> Bytes {
@@ -254,6 +269,14 @@ fn without_elements_of_minio(document: Bytes) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_rule_without_a_filter_and_a_short_arn_get_the_form_of_s3() {
+        let kept = "<Rule><Prefix>a</Prefix></Rule><Rule><Filter/></Rule>";
+        let found = in_form_of_s3("lifecycle", format!("<L>{kept}<Rule>b</Rule></L>").into());
+        assert_eq!(found, format!("<L>{kept}<Rule>b<Filter></Filter></Rule></L>"));
+        assert_eq!(in_form_of_s3("encryption", "<K>arn:aws:kms:mine</K>".into()), "<K>mine</K>");
+    }
 
     #[test]
     fn a_rule_that_has_only_an_action_of_minio_is_removed() {
