@@ -30,6 +30,7 @@ pub(super) struct VolumeBucket {
     pub(super) volume: Volume,
     pub(super) name: String,
     pub(super) is_versioned: bool,
+    pub(super) has_default_encryption: bool,
     /// One permit for each body that is being read.
     pub(super) readers: Arc<Semaphore>,
 }
@@ -67,7 +68,9 @@ impl VolumeKey {
         let found =
             Description { size: version.size, modified: version.modified(), etag: version.etag.clone(), headers };
         let details = Details::new(&found, version.tags.iter().cloned().collect(), import.env.clock.now());
-        Ok(Details { is_encrypted: version.is_encrypted, ..details.map_err(|_| invalid())? })
+        // A plain version must not get a default of SSE-KMS, which anonymous clients cannot read.
+        let is_encrypted = version.is_encrypted || self.bucket.has_default_encryption;
+        Ok(Details { is_encrypted, ..details.map_err(|_| invalid())? })
     }
 
     /// Opens the body of a version. If there is a `report`, it receives a note about repaired blocks.

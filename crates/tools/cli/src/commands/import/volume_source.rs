@@ -113,6 +113,9 @@ impl Source for VolumeSource {
             volume: self.volume.clone(),
             name: bucket.to_owned(),
             is_versioned,
+            has_default_encryption: self
+                .bucket(bucket)
+                .is_ok_and(|it| it.documents.contains_key("bucket-encryption.xml")),
             readers: self.readers.clone(),
         });
         Box::pin(stream::try_unfold(start, move |(keys, batch)| {
