@@ -10,6 +10,7 @@ import socket
 import subprocess
 import tarfile
 import time
+import urllib.request
 
 import pytest
 from botocore.exceptions import ClientError
@@ -96,6 +97,17 @@ def unpack(tmp_path):
 
 def digest_in(message):
     return re.search(r"--accept-omissions (\w+)", message)[1]
+
+
+def test_random_etags_and_lenient_settings_convert_and_public_objects_stay_public(unpack):
+    volume = unpack("lenient").start()
+    volume.check_objects()
+    s3 = volume.client()
+    assert len(s3.get_bucket_lifecycle_configuration(Bucket="public")["Rules"]) == 1
+    assert s3.put_object(Bucket="public", Key="new", Body=b"")["ServerSideEncryption"] == "aws:kms"
+    for key in ("before", "after"):
+        with urllib.request.urlopen(f"{s3.meta.endpoint_url}/public/{key}", timeout=30) as response:
+            assert response.read().startswith(b"line")
 
 
 @pytest.mark.parametrize("name", ["encrypted", *(pytest.param(name, marks=pytest.mark.nightly) for name in ("four", "pools", "older"))])

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use tempfile::TempDir;
 
 /// The volumes without omissions.
-const COMPLETE: [&str; 5] = ["single", "four", "pools", "encrypted", "older"];
+const COMPLETE: [&str; 6] = ["single", "four", "pools", "encrypted", "lenient", "older"];
 
 struct Golden {
     folder: TempDir,
