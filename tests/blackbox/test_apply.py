@@ -58,6 +58,15 @@ def test_the_exit_code_reports_what_still_differs(make_server):
     assert actions["bucket archive versioning"] == "refused" and "new" not in names(server.client())
 
 
+def test_tags_that_control_access_stay_when_their_bucket_leaves_the_file(make_server):
+    server = make_server().start()
+    apply(server, "buckets: [other, {name: vault, tags: {class: secret}}, {name: plain, tags: {team: web}}]")
+    server.client().put_bucket_abac(Bucket="vault", AbacStatus={"Status": "Enabled"})
+    actions = predicted(server, "buckets: [other]", "--prune", code=1)
+    assert (actions["bucket vault tags"], actions["bucket plain tags"]) == ("differs", "delete")
+    assert predicted(server, "buckets: [other, vault]", "--prune") == {"bucket vault tags": "delete"}
+
+
 def test_only_the_client_reads_secrets(make_server):
     server = make_server(environment={"OF_ANN": "of-the-server"}).start()
     (server.root / "secret").write_text("from-a-file\r\n")

@@ -1,7 +1,7 @@
 //! Compares the buckets, settings and limits of a plan with the store. Nothing here writes.
 
 use admission::Scope;
-use bucket_config::{BucketPolicy, Document};
+use bucket_config::{Abac, BucketPolicy, Document};
 use iam::acl::Acl;
 use identity::{PlanEffect, ProvisionState, has_denial};
 use meta::{View, query, warehouse};
@@ -88,12 +88,23 @@ impl<'a> Application<'a> {
             "" => PlanEffect::Keep("a plan deletes no bucket".to_owned()),
             "versioning" | "object_lock" => PlanEffect::Keep("it protects the bucket's objects".to_owned()),
             "encryption" if is_exposed => PlanEffect::Keep("it protects the bucket's objects".to_owned()),
+            "tags" if is_exposed && self.has_abac(state).await? => {
+                let reason = "policies can depend on them: delete them manually, or list the bucket without them";
+                PlanEffect::Differ(reason.to_owned())
+            }
             "policy" if is_exposed && state.value.as_ref().is_some_and(|policy| has_denial(policy.as_bytes())) => {
                 let reason = "it has a Deny statement: delete it manually, or list the bucket without it";
                 PlanEffect::Differ(reason.to_owned())
             }
             _ => effect,
         }))
+    }
+
+    /// Returns whether the conditions of policies can use the bucket's tags. An unreadable setting counts as enabled.
+    async fn has_abac(&self, state: &State) -> Result<bool> {
+        let Some(bucket) = &state.bucket else { return Ok(false) };
+        let document = self.buckets.store.buckets().configuration(bucket, kind::<Abac>()).await?;
+        Ok(document.is_some_and(|document| !matches!(Abac::parse(&document, &bucket.name), Ok(Abac::Disabled))))
     }
 
     /// Returns why the store would reject `setting`.
