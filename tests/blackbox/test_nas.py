@@ -72,6 +72,7 @@ def test_a_generated_certificate_stays_trusted_after_a_restart(make_server, tmp_
     server = make_server(flags=["--tls-self-signed", "nas.test"]).spawn()
     certificate, copy = server.disks[0] / "self-signed.crt", tmp_path / "copy.crt"
     wait_until(lambda: f"AWS_CA_BUNDLE={certificate}" in server.output())
+    assert [path.stat().st_mode & 0o777 for path in (certificate, certificate.with_name("self-signed-key.pem"))] == [0o644, 0o600]
     copy.write_bytes(certificate.read_bytes())
     server.stop()
     server.spawn()

@@ -3,11 +3,13 @@
 //! The listeners need a certificate before the disks are open, but only a formatted disk may get files. A new
 //! certificate is therefore served from memory, and stored when the node has started.
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use cli::arguments::read_text;
-use env::{Env, Files};
+use env::{Env, Files, UserFiles};
 use https::{Certificate, Certificates};
 use zeroize::Zeroizing;
 
@@ -81,7 +83,10 @@ impl SelfSigned {
                 tracing::info!(path = %path.display(), "stored the self-signed certificate");
             }
         }
-        Ok(std::path::absolute(directory.join(PUBLIC))?)
+        let path = std::path::absolute(directory.join(PUBLIC))?;
+        // Clients run as other users. A failure is ignored, because some network file systems have fixed permissions.
+        let _ = UserFiles.open(&path).and_then(|file| file.set_permissions(Permissions::from_mode(0o644)));
+        Ok(path)
     }
 }
 

@@ -120,6 +120,9 @@ pub(super) fn check_host(takes: &'static str, value: &str) -> Result<String, Err
     let host = value.trim().trim_matches(['[', ']']).to_ascii_lowercase();
     // `true` and `off` are valid names, but show that the setting was mistaken for a switch.
     let is_switch = ["true", "false", "on", "off", "yes", "no"].contains(&host.as_str());
+    if host.parse::<std::net::IpAddr>().is_ok_and(|address| address.is_unspecified()) {
+        return Err(Error::value("--plain-http-host and --tls-self-signed take hosts, not a listen address", value));
+    }
     let is_valid = !is_switch && !host.ends_with('.') && ServerName::try_from(host.as_str()).is_ok();
     if is_valid { Ok(host) } else { Err(Error::value(takes, value)) }
 }

@@ -50,7 +50,7 @@ fn a_file_that_is_too_large_is_refused_and_not_truncated() {
 
 #[test]
 fn wrong_settings_are_refused_by_name() {
-    let cases: [(&[&str], &str, &str); 39] = [
+    let cases: [(&[&str], &str, &str); 41] = [
         (&[], "", "no storage directory"),
         (&["a", "./a"], "", "given twice"),
         (&["a", "--erasure", "4"], "", "--erasure"),
@@ -81,6 +81,8 @@ fn wrong_settings_are_refused_by_name() {
         (&["a", "--trusted-proxies", "10.0.0.1,proxy"], "", "--trusted-proxies takes IP addresses"),
         (&["a", "--plain-http-host", "*"], "", "--plain-http-host takes"),
         (&["a", "--plain-http-host", "nas:9001"], "", "without a port"),
+        (&["a", "--plain-http-host", "0.0.0.0"], "", "not a listen address"),
+        (&["a", "--tls-self-signed", "[::]"], "", "not a listen address"),
         (&["a", "--tls-self-signed", "true"], "", "--tls-self-signed takes"),
         (&["a", "--tls-self-signed", "https://nas"], "", "--tls-self-signed takes"),
         (&["a", "--tls-self-signed", "nas", "--certs-dir", "c"], "", "choose one"),

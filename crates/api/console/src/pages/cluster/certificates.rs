@@ -23,6 +23,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             (pager)
             @if rows.is_empty() {
                 (snippet("From Let's Encrypt", "stonecrop server --address :443 --tls-acme s3.example.com DISK..."))
+                (snippet("Self-signed", "stonecrop server --tls-self-signed nas.local DISK..."))
                 (snippet("From files", "stonecrop server --tls-cert public.crt --tls-key private.key DISK..."))
             }
         }))
