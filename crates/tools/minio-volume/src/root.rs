@@ -33,7 +33,9 @@ impl Volume {
                 let present_count = set.present.iter().filter(|drive| drives.contains(drive)).count();
                 set.half() <= present_count || set.majority() <= set.drive_count - absent_count
             };
-            let (kind, detail) = match (self.drives.sets.iter().any(may_exist), is_bucket_name(&name)) {
+            // MinIO reserves this name, and the container image has such a mount point.
+            let is_valid = is_bucket_name(&name) && name != "minio";
+            let (kind, detail) = match (self.drives.sets.iter().any(may_exist), is_valid) {
                 (true, true) => {
                     buckets.push(self.bucket(&name)?);
                     continue;

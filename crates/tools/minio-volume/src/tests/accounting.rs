@@ -19,6 +19,7 @@ fn each_file_outside_a_version_has_one_finding() {
     for path in [".stonecrop/a", ".minio.sys/multipart/a/b/c", "notes", "bucket/xl.meta", "bucket/key/DATA/mine"] {
         deployment.create(0..4, &path.replace("DATA", &data), b"");
     }
+    deployment.create(0..4, "minio/mine", b"");
     deployment.create(3..4, &format!("bucket/key/{data}/part.2"), b"");
     deployment.paths.iter().for_each(|drive| symlink("key", drive.join("bucket/link")).unwrap());
     let rows = deployment.findings().into_iter().map(|row| format!("{} {}", row.kind, row.subject));
@@ -29,6 +30,7 @@ fn each_file_outside_a_version_has_one_finding() {
         "leftover deleted",
         "foreign file bucket/key/DATA/mine",
         "foreign file bucket/xl.meta",
+        "foreign file minio",
         "foreign file notes",
         "unlisted key bucket/key/DATA",
         "incomplete upload .minio.sys/multipart/a/b",
