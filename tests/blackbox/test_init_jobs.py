@@ -6,7 +6,7 @@ import subprocess
 import pytest
 import urllib3
 
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, free_port
+from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary, free_port
 from support.mc import Mc
 
 DEFAULTS = {"STONECROP_ADDRESS": "0.0.0.0:9000", "STONECROP_ADMIN_ADDRESS": "0.0.0.0:9001"}
@@ -105,3 +105,10 @@ def test_the_entry_pages_of_minios_console_redirect(server):
     for path in ("/login", "/minio/index.html"):
         response = urllib3.request("GET", f"http://127.0.0.1:{server.admin_port}{path}", redirect=False)
         assert (response.status, response.headers["Location"]) == (303, "/console/")
+
+
+def test_admin_commands_in_the_container_use_minios_former_variables(server, tmp_path):
+    variables = {"HOME": tmp_path, "MINIO_ACCESS_KEY": ACCESS_KEY, "MINIO_SECRET_KEY": SECRET_KEY}
+    command = [binary(), "admin", "user", "list", "--endpoint", f"http://127.0.0.1:{server.admin_port}"]
+    done = subprocess.run(command, env=variables, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr

@@ -94,7 +94,8 @@ pub(super) async fn resolve(
     match keys.or_else(|error| server_keys().filter(|_| is_given_as_is || is_on_this_machine(&url)).ok_or(error)) {
         Ok(keys) => Ok(Alias { url, keys: Some(keys), region, ..Alias::default() }),
         Err(error) => {
-            let profile = implicit_profile(services).ok_or_else(|| lacking(&url, error))?;
+            let former = former_server_alias().filter(|_| is_on_this_machine(&url));
+            let profile = implicit_profile(services).or(former).ok_or_else(|| lacking(&url, error))?;
             Ok(Alias { url, region: region.or(profile.region), ..profile })
         }
     }
@@ -145,4 +146,10 @@ fn server_keys() -> Option<Keys> {
     let (access_key, secret_key) =
         pairs.into_iter().find_map(|(access, secret)| variable(access).zip(variable(secret)))?;
     Some(Keys { access_key, secret_key, session_token: None })
+}
+
+/// Returns the root credentials under MinIO's former names. They come last, because applications use these names too.
+fn former_server_alias() -> Option<Alias> {
+    let (access_key, secret_key) = variable("MINIO_ACCESS_KEY").zip(variable("MINIO_SECRET_KEY"))?;
+    Some(Alias { keys: Some(Keys { access_key, secret_key, session_token: None }), ..Alias::default() })
 }
