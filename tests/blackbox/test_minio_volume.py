@@ -287,3 +287,13 @@ def test_an_existing_store_is_never_imported_into(unpack, make_server, place):
         path.rename(volume.disks[0] / place / path.name)
     volume.environment = server.environment
     assert [bucket["Name"] for bucket in volume.start().client().list_buckets()["Buckets"]] == ["own"]
+
+
+def test_default_buckets_do_not_open_a_private_bucket(unpack):
+    volume = unpack("single")
+    volume.environment["MINIO_DEFAULT_BUCKETS"] = "history:public,fresh:download"
+    assert "stays private" in volume.start().log()
+    s3 = volume.restart().client()
+    assert "s3:GetObject" in s3.get_bucket_policy(Bucket="fresh")["Policy"]
+    with pytest.raises(ClientError, match="NoSuchBucketPolicy"):
+        s3.get_bucket_policy(Bucket="history")

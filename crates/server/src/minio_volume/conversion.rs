@@ -65,6 +65,7 @@ impl Adoption {
         };
         let report = self.report_path();
         self.check_omissions(&findings, &format!("{report:?}"))?;
+        self.keep_private(&target).await?;
         let omission_count = findings.omission_count();
         record.replace(cluster, &Record { state: State::Serving, stamp, omission_count, ..record.clone() }).await?;
         tracing::info!(
@@ -74,6 +75,21 @@ impl Adoption {
             report = %report.display(),
             "converted and verified the MinIO volume"
         );
+        Ok(())
+    }
+
+    /// Keeps provisioning from opening a bucket that is private in MinIO. `MINIO_DEFAULT_BUCKETS` has applied its
+    /// policies only to new buckets there.
+    async fn keep_private(&self, target: &Target<'_>) -> anyhow::Result<()> {
+        let (node, consensus) = (target.stack.cluster.node().0, target.stack.cluster.consensus());
+        let by = identity::Applier { node, members: [node].into() };
+        for bucket in self.config.plan.keep_private(target.env, &target.stack.store, consensus.as_ref(), &by).await? {
+            tracing::warn!(
+                bucket,
+                "the provisioning plan declares the bucket public, but it stays private as in MinIO: grant the access \
+                 with `stonecrop public`"
+            );
+        }
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use store::Store;
 use store::bucket::{Bucket, NewBucket};
 
 use crate::canned;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::limits::Limits;
 use crate::notes::Notes;
 use crate::once::{Attempt, Found, Place, Start, give};
@@ -60,6 +60,35 @@ impl Plan {
             left.extend(Limits { notes, store, directory }.apply(&me, limit).await?);
         }
         Ok(left)
+    }
+
+    /// Records the plan's public policies as revoked for the existing buckets without a policy, and returns their
+    /// names. Call it for buckets from another server, where an operator may have revoked the access.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the metadata cannot be read or changed.
+    pub async fn keep_private(
+        &self,
+        env: &Env,
+        store: &Store,
+        consensus: &dyn Consensus,
+        by: &Applier,
+    ) -> Result<Vec<&str>> {
+        let place = Buckets { notes: Notes { env, consensus }, store };
+        let mut names = Vec::new();
+        for entry in self.bucket_entries(&[]) {
+            let opens = matches!(entry.goal, Goal::Setting(Setting::Configuration { opens: true, .. }));
+            if opens && matches!(place.find(&entry, None).await?, Found { has_owner: true, value: None, .. }) {
+                let (version, mut state) = place.recall(&entry).await?;
+                state.advance(by, &entry.value());
+                if !place.note(&entry, version, &state).await? {
+                    return Err(Error::Contended);
+                }
+                names.push(entry.bucket);
+            }
+        }
+        Ok(names)
     }
 
     /// Revokes a bucket policy that the plan lacks, or returns why it stays.
