@@ -45,7 +45,7 @@ class Volume(Server):
                 shutil.copytree(drive / "plain/a0", drive / "plain" / key)
 
     def files_of_minio(self):
-        paths = (path for path in self.root.glob("drive*/**/*") if ".stonecrop" not in path.parts)
+        paths = (path for path in self.root.glob("drive*/**/*") if "/.stonecrop" not in str(path))
         return {path: (path.stat().st_mtime_ns, path.is_file() and path.read_bytes()) for path in paths}
 
     def refusal(self):
@@ -297,3 +297,25 @@ def test_default_buckets_do_not_open_a_private_bucket(unpack):
     assert "s3:GetObject" in s3.get_bucket_policy(Bucket="fresh")["Policy"]
     with pytest.raises(ClientError, match="NoSuchBucketPolicy"):
         s3.get_bucket_policy(Bucket="history")
+
+
+def test_an_absent_store_is_not_replaced_by_another_conversion(unpack):
+    volume = unpack("single").start()
+    volume.stop()
+    shutil.rmtree(volume.disks[0] / ".stonecrop")
+    os.remove(re.search("already converted.* delete (.*)", volume.refusal_without_a_write())[1])
+    assert "a0" in volume.start().keys()
+
+
+def test_a_conversion_needs_its_drives_named_and_mounted(unpack, mounted):
+    volume, server = unpack("four"), mounted("mounts", disks=4)
+    for index, drive in enumerate(volume.disks):
+        shutil.copytree(drive, server.visible(index), dirs_exist_ok=True)
+    server.unmount(3)
+    server.environment = volume.environment
+    assert server.spawn().process.wait(120) == 1
+    assert "may be unmounted" in server.log() and not os.listdir(server.visible(3))
+    os.mkdir(f"{server.visible(3)}/.stonecrop")
+    server.start()
+    volume.disks = volume.disks[:2]
+    assert "has 4 drives" in volume.refusal_without_a_write()

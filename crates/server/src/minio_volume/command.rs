@@ -60,13 +60,19 @@ fn choose(env: &Env, side: Side, arguments: &DriveArguments) -> anyhow::Result<(
 fn check(env: &Env, arguments: &DriveArguments) -> anyhow::Result<ExitCode> {
     let files = env.files.as_ref();
     let config = server_config(env, &drives(env, arguments)?)?;
-    let survey = Adoption::new(env, &config).open_volume()?.survey(|_, findings| {
+    let adoption = Adoption::new(env, &config);
+    let volume = adoption.open_volume()?;
+    let survey = volume.survey(|_, findings| {
         for finding in findings.iter().filter(|_| !arguments.json) {
             terminal::print(&format!("{}: {finding}\n", if finding.kind.is_omission() { "omission" } else { "note" }));
         }
         ControlFlow::Continue(())
     })?;
     let is_first = config.cluster.disks.iter().all(|disk| disks::is_blank(files, disk));
+    if is_first {
+        adoption.refuse_converted()?;
+        adoption.check_drives(&volume)?;
+    }
     let needs = if is_first { space::needs(files, &config.cluster, &survey)? } else { Vec::new() };
     if arguments.json {
         terminal::print_json(&document(&survey, &needs))?;

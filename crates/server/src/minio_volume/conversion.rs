@@ -68,6 +68,7 @@ impl Adoption {
         self.keep_private(&target).await?;
         let omission_count = findings.omission_count();
         record.replace(cluster, &Record { state: State::Serving, stamp, omission_count, ..record.clone() }).await?;
+        self.mark_converted().await;
         tracing::info!(
             bytes = record.bytes,
             omissions = omission_count,

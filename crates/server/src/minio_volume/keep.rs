@@ -11,6 +11,7 @@ use env::{FileLock, Files};
 use minio_volume::{Stamp, Volume};
 
 use super::disks::{SUBDIRECTORY, is_of_minio};
+use super::presence::CONVERTED;
 use super::record::Record;
 use super::stamp::is_newer;
 use super::{Adoption, fence};
@@ -37,6 +38,10 @@ pub(super) fn minio(files: &dyn Files, drives: &[PathBuf]) -> anyhow::Result<Vec
     on_all(&|drive| {
         let (disk, target) = (drive.join(SUBDIRECTORY), aside(drive, number));
         if files.exists(&disk)? && !files.exists(&target)? { files.rename(&disk, &target) } else { Ok(()) }
+    })?;
+    on_all(&|drive| {
+        let mark = drive.join(CONVERTED);
+        if files.exists(&mark)? { files.remove(&mark) } else { Ok(()) }
     })?;
     fence::lift(files, drives)?;
     let directories = existing(files, drives.iter().map(|drive| aside(drive, number)))?;

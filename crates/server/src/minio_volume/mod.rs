@@ -2,7 +2,8 @@
 //!
 //! [`disks`] puts the store into `.stonecrop` on each drive. [`Adoption`] then takes part in four steps of a start:
 //!
-//! 1. Before the store exists, it surveys the volume ([`survey`]), and checks the [`space`] and the omissions.
+//! 1. Before the store exists, it surveys the volume ([`survey`]), and checks the [`presence`] of the drives, the
+//!    [`space`] and the omissions.
 //! 2. Once the store is open, its [`record`] determines the [`Stage`].
 //! 3. Before clients are admitted, [`conversion`] imports the volume through a [`network`] in memory.
 //! 4. While the server runs, [`rollback`] watches the [`stamp`] for a MinIO that has returned.
@@ -20,6 +21,7 @@ mod fence;
 mod free;
 mod keep;
 mod network;
+mod presence;
 mod progress;
 mod record;
 mod report;

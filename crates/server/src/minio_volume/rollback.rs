@@ -16,6 +16,7 @@ impl Adoption {
     /// Fails if MinIO has changed the volume. Pauses writes if MinIO may still be running.
     pub(super) async fn check_at_start(&self, cluster: &Cluster) -> anyhow::Result<()> {
         if let Some(record) = serving(cluster)? {
+            self.mark_converted().await;
             self.lift_fences().await;
             self.apply_consent(cluster, &record).await?;
         }

@@ -42,7 +42,9 @@ impl Adoption {
     /// Surveys the volume for a new store, and applies all refusals.
     pub(super) async fn admit(&self) -> anyhow::Result<Surveyed> {
         self.check_settings()?;
+        self.blocking(Self::refuse_converted).await?;
         self.blocking(|this| disks::check_writable(this.env.files.as_ref(), &this.config.cluster.disks)).await?;
+        self.blocking(|this| this.check_drives(&this.open_volume()?)).await?;
         let surveyed = self.survey_at_rest(self.sensor.read().await).await?;
         let survey = surveyed.survey.clone();
         let needs = self.blocking(move |this| space::needs(this.env.files.as_ref(), &this.config.cluster, &survey));

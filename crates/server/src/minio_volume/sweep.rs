@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::disks::{SUBDIRECTORY, is_of_minio};
 use super::fence::{self, Fence};
+use super::presence::CONVERTED;
 
 /// The paths in `.minio.sys` at and below which MinIO keeps files that no `xl.meta` names.
 const SCRATCH: [&str; 5] = ["tmp", "tmp-old", "multipart", "buckets/.heal", "buckets/.healing.bin"];
@@ -78,7 +79,7 @@ impl Sweep<'_> {
         for (name, _) in entries {
             if name == SYSTEM_DIRECTORY || fence.buckets.iter().any(|bucket| name == bucket.as_str()) {
                 self.free_directory(&drive, &path.join(name), 1)?;
-            } else if name != SUBDIRECTORY && name != "lost+found" {
+            } else if name != SUBDIRECTORY && name != CONVERTED && name != "lost+found" {
                 self.keep(&path.join(name));
             }
         }
