@@ -319,3 +319,9 @@ def test_a_conversion_needs_its_drives_named_and_mounted(unpack, mounted):
     server.start()
     volume.disks = volume.disks[:2]
     assert "has 4 drives" in volume.refusal_without_a_write()
+
+
+def test_another_root_user_is_named_as_the_cause_of_omitted_keys(unpack):
+    volume = unpack("single")
+    volume.environment["STONECROP_ACCESS_KEY"] = "other"
+    assert "the same MINIO_ROOT_USER" in volume.refusal()

@@ -142,7 +142,10 @@ impl Identities {
         let ServiceAccount { parent, secret_key, status, session_policy, expiration, name, description } = account;
         let owner = export.users.get(&parent);
         if owner.is_none() && root != Some(&parent) {
-            return Err("its parent is neither a user in the export nor the root user who runs the import");
+            return Err(
+                "its parent is neither a user in the export nor the root user who runs the import (the keys of \
+                 MinIO's root need the same MINIO_ROOT_USER)",
+            );
         }
         // In MinIO, an expiration in the year 1 or on 1970-01-01 means that the access key never expires.
         let expiration = expiration.filter(|date| !date.starts_with("0001-") && !date.starts_with("1970-01-01"));
