@@ -119,8 +119,9 @@ def test_a_volume_is_served_and_stays_unchanged(unpack, name):
     assert s3_client(volume.endpoint, "alice", "alice-secret").list_buckets()["Buckets"]
     assert "minio-volume free" in volume.output() and "minio-volume free" in volume.admin("info").stdout
     volume.stop()
-    assert volume.fsck().returncode == 0
-    assert subprocess.run([binary(), "recover", *volume.disks], capture_output=True).returncode == 0
+    for command in ("fsck", "recover"):
+        drives = volume.root / f"drive{{1...{len(volume.disks)}}}"
+        assert subprocess.run([binary(), command, drives], capture_output=True).returncode == 0
     assert volume.files_of_minio() == files
 
 

@@ -12,6 +12,7 @@ use serde::Serialize;
 use store::{FsckReport, Problem};
 
 use crate::arguments::FsckArguments;
+use crate::config::ranges;
 use crate::fsck_keys::KeyReport;
 use crate::minio_volume::disks::locate;
 use crate::stack::{Stack, StackConfig};
@@ -51,7 +52,8 @@ pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start the runtime")?;
     let checked = runtime.block_on(async {
         let env = env::Env::real().with_disk_deadlines();
-        let disks = locate(env.files.as_ref(), &arguments.disks).disks;
+        let named = ranges::expand(arguments.disks.clone(), env.files.as_ref())?;
+        let disks = locate(env.files.as_ref(), &named).disks;
         let stack = Stack::open(env, StackConfig::offline(&disks)).await?;
         let keys = KeyReport::check(&stack, arguments.key_file.as_deref()).await;
         let looked_at = match keys {

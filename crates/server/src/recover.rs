@@ -9,6 +9,7 @@ use cluster::{LogState, Proof, StoppedNode};
 use serde_json::{Value, json};
 
 use crate::arguments::RecoverArguments;
+use crate::config::ranges;
 use crate::minio_volume::disks::locate;
 
 /// Prints the Raft state of the stopped node. With `--take-over`, also makes it the only voter.
@@ -33,7 +34,8 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
 
 /// Makes the node the only voter with `--take-over`, and returns its Raft log state from before that.
 async fn recover(env: &env::Env, arguments: &RecoverArguments) -> anyhow::Result<(LogState, Proof)> {
-    let disks = locate(env.files.as_ref(), &arguments.disks).disks;
+    let named = ranges::expand(arguments.disks.clone(), env.files.as_ref())?;
+    let disks = locate(env.files.as_ref(), &named).disks;
     let node = StoppedNode::open(env, disks.clone()).await?;
     let (log_state, proof) = (node.log_state(), node.proof().clone());
     node.close().await;
