@@ -48,8 +48,9 @@ pub(crate) enum Error {
     #[error("the storage directory {path:?} is given twice: each disk needs a directory of its own")]
     RepeatedDisk { path: PathBuf },
     #[error(
-        "{path:?} is a MinIO drive (it contains .minio.sys), and another directory already has a store: name only \
-         MinIO's drives to convert them, or copy their objects into the running store with `stonecrop import`"
+        "{path:?} is a MinIO drive (it contains .minio.sys), and another directory already has a store: check that \
+         all drives are mounted, name only MinIO's drives to convert them, or copy their objects into the running \
+         store with `stonecrop import`"
     )]
     DiskOfMinio { path: PathBuf },
     /// A file that a setting names cannot be read.
