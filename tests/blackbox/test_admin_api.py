@@ -97,6 +97,9 @@ def test_answers_have_the_members_that_the_document_says(own):
     for path, item in described["paths"].items():
         if "content" in item.get("get", {}).get("responses", {}).get("200", {}):
             status, answer = ask(own, "GET", fill(path))
+            if path.startswith("/admin/v2/minio-volume"):
+                assert (status, answer["code"]) == (409, "Conflict"), "this server has no MinIO volume"
+                continue
             assert status == 200, (path, answer)
             names, required = members(described, item["get"]["responses"]["200"]["content"]["application/json"]["schema"])
             assert required <= set(answer) <= names, path
