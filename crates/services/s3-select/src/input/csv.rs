@@ -209,7 +209,9 @@ impl<'a> Reader<'a> {
     fn eat_record_delimiter(&mut self) -> Result<bool> {
         let delimiter = &self.format.dialect.record_delimiter;
         let is_eaten = self.text.eat(delimiter)? || (delimiter == "\n" && self.text.eat("\r\n")?);
-        if is_eaten {
+        // Editors append a final LF, which would turn the whole text into the header.
+        let is_suspect = matches!(self.line_ends, LineEnds::Unexpected(_)) && self.format.header != Header::Absent;
+        if is_eaten && (!is_suspect || self.text.next_byte()?.is_some()) {
             self.line_ends = LineEnds::Expected;
         } else if self.line_ends != LineEnds::Expected {
             self.check_line_ends()?;
