@@ -81,6 +81,9 @@ def test_a_generated_certificate_stays_trusted_after_a_restart(make_server, tmp_
     s3, console = (urllib3.HTTPSConnectionPool("127.0.0.1", port, ca_certs=str(copy), server_hostname="nas.test") for port in ports)
     assert request_token(s3, "nas.test").json()["access_token"]
     assert console.request("GET", "/console/login", headers={"Host": "nas.test"}).status == 200
+    variables = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "AWS_CA_BUNDLE": str(copy)}
+    words = [binary(), "admin", "certificates", "--endpoint", f"https://127.0.0.1:{server.admin_port}"]
+    assert b" generated " in subprocess.check_output(words, env=os.environ | variables)
     assert "accepts only HTTPS" in failure(f"http://127.0.0.1:{server.admin_port}", "admin", "info")
     wait_until(lambda: "plain HTTP to a TLS port" in server.log())
 

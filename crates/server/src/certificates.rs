@@ -121,11 +121,13 @@ pub(crate) async fn store_generated(
 pub(crate) fn reader(kept: Option<&KeptCertificates>) -> Arc<dyn Fn() -> Vec<activity::Certificate> + Send + Sync> {
     let Some(kept) = kept else { return Arc::new(Vec::new) };
     let (certificates, acme) = (kept.shown.clone(), matches!(kept.source, Source::Acme(_)));
+    let generated = matches!(kept.source, Source::SelfSigned(_));
     let describe = move |one: &Certificate| activity::Certificate {
         names: one.subjects(),
         renewal_due: one.renewal_due().0,
         expires: one.expires().0,
         acme,
+        generated,
     };
     Arc::new(move || certificates.shown().iter().map(describe).collect())
 }

@@ -76,6 +76,9 @@ pub struct Certificate {
     pub renewal_due: u64,
     /// The expiry time of the certificate, in milliseconds since the Unix epoch.
     pub expires: u64,
-    /// Whether the node renews the certificate through ACME. Other certificates are read from files.
+    /// Whether the node renews the certificate through ACME.
     pub acme: bool,
+    /// Whether the node has generated the certificate for `--tls-self-signed`. Present only if it has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub generated: bool,
 }

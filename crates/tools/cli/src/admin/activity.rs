@@ -30,8 +30,12 @@ pub(super) fn of(activity: &Activity) -> String {
 
 pub(super) fn certificates(Certificates { certificates }: &Certificates) -> String {
     let mut table = Table::new([Column::Left("EXPIRES"), Column::Left("SOURCE"), Column::Left("NAMES")]);
-    for Certificate { names, expires, acme, .. } in certificates {
-        let source = if *acme { "ACME" } else { "files" };
+    for Certificate { names, expires, acme, generated, .. } in certificates {
+        let source = match (acme, generated) {
+            (true, _) => "ACME",
+            (_, true) => "generated",
+            _ => "files",
+        };
         table.row([day(*expires), source.to_owned(), names.join(" ")].map(|cell| (cell, Tone::Plain)));
     }
     if certificates.is_empty() { "this node serves plain HTTP\n".to_owned() } else { table.text() }

@@ -31,7 +31,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(Certificate { names, renewal_due, expires, acme }: &Certificate, now: u64) -> Markup {
+fn row(Certificate { names, renewal_due, expires, acme, generated }: &Certificate, now: u64) -> Markup {
     let tone = if now < *renewal_due { Tone::Good } else { Tone::Fair };
     html! {
         td { (short(&names.join(", "), 500)) }
@@ -41,7 +41,9 @@ fn row(Certificate { names, renewal_due, expires, acme }: &Certificate, now: u64
         }
         td.extra { (time_tag(*expires)) }
         td.extra {
-            @if *acme { "By ACME, from " (time_tag(*renewal_due)) } @else { "Replace the files (no restart needed)" }
+            @if *acme { "By ACME, from " (time_tag(*renewal_due)) }
+            @else if *generated { "Not needed" }
+            @else { "Replace the files (no restart needed)" }
         }
     }
 }
