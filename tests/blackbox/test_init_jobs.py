@@ -53,7 +53,7 @@ def test_minios_addresses_replace_the_defaults_of_the_image(container, flags, va
 @pytest.mark.parametrize("buckets", ["", "other"])
 @pytest.mark.parametrize(
     ("line", "disks"),
-    [("minio server export", ""), ("start minio server --address :80 --quiet ./export/", ""), ("start --init", "export")],
+    [("minio server export", ""), ("start minio server --address :80 --redundant-volumes ./export/", ""), ("start --init", "export")],
 )
 def test_empty_directories_with_valid_names_become_buckets(container, tmp_path, buckets, line, disks):
     for name in ("photos", "1", "minio", "old-", "-old", "a..b", "lost+found", "@eaDir/index"):
@@ -67,7 +67,7 @@ def test_empty_directories_with_valid_names_become_buckets(container, tmp_path, 
 @pytest.mark.parametrize(
     ("line", "neighbor"),
     [
-        *(("start ./export", name) for name in (".minio.sys", ".stonecrop", "extents", "thesis/draft")),
+        *(("start ./export", name) for name in (".minio.sys", ".stonecrop", "extents", "thesis/draft", "Taxes/2026")),
         ("start --certs-dir ./export ./disk", "1"),
         ("start minio-volume check ./export", "1"),
     ],
