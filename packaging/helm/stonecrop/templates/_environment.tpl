@@ -18,9 +18,11 @@
 {{/* Renders the hosts at which the console's Ingress serves plain HTTP. Fails if no browser could log in. */}}
 {{- define "stonecrop.plainHosts" -}}
 {{- $ingress := .Values.consoleIngress | default dict }}
-{{- if and $ingress.enabled (not .Values.tls.enabled) }}
+{{- if $ingress.enabled }}
   {{- if include "stonecrop.isSet" (list .Values "trusted-proxies") }}
     {{- /* The proxy reports the scheme. It can have a certificate that the Ingress does not list. */}}
+  {{- else if .Values.tls.enabled }}
+    {{- if not $ingress.tls }}{{ fail "consoleIngress.tls is required with tls.enabled, or passwords would reach the Ingress unencrypted" }}{{ end }}
   {{- else if $ingress.tls }}
     {{- fail "consoleIngress.tls needs the address range of the ingress controller, such as environment.STONECROP_TRUSTED_PROXIES=10.42.0.0/16" }}
   {{- else }}
