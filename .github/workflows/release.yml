@@ -56,7 +56,7 @@ jobs:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: sudo apt-get update && sudo apt-get install --yes podman podman-compose rpm
-      - run: scripts/package archive deb rpm wheel image --tag "$IMAGE:$VERSION"
+      - run: scripts/package archive deb rpm wheel image --tag "$IMAGE:$VERSION" --maintainer "$(git log -1 --format='%cn <%ce>')"
       - run: scripts/check-packages notices dist/*
       - name: Test the images
         run: |
