@@ -31,16 +31,10 @@ struct Reader<'a> {
     /// For each byte value, whether it is ordinary text that cannot start a special CSV character.
     is_plain: [bool; 256],
     meter: RecordMeter<'a>,
-    line_ends: LineEnds,
-}
-
-/// The unquoted line ends that the reader has seen. Text that has only unexpected ones would be read as one record.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum LineEnds {
-    Unknown,
-    /// A line end of this name occurred, but no record delimiter.
-    Unexpected(&'static str),
-    Expected,
+    /// Whether the text may still turn out to have other line ends, and would then be read as one record.
+    is_in_first_line: bool,
+    /// The name of an unquoted line end before the first record delimiter.
+    other_line_end: Option<&'static str>,
 }
 
 /// The kind of delimiter that ends a CSV field.
@@ -55,15 +49,17 @@ pub(super) fn scan(scan: Scan<'_>, format: &CsvInput, sink: &mut Sink<'_>) -> Re
     if format.header != Header::Absent {
         reader.text.skip_byte_order_mark()?;
         if !reader.find_record()? {
-            return Ok(());
+            return reader.refuse_other_line_ends();
         }
         reader.record(&mut fields)?;
     }
     let header = if format.header == Header::Used { std::mem::take(&mut fields) } else { Fields::default() };
     let columns = Columns::bind(scan, header)?;
     reader.text.enter_range(&format.dialect.record_delimiter)?;
-    if !reader.text.is_at_start() {
-        reader.line_ends = LineEnds::Expected;
+    reader.is_in_first_line &= reader.text.is_at_start();
+    // Editors append a final LF, after which the whole text would be the header or a comment.
+    if !reader.find_record()? {
+        return reader.refuse_other_line_ends();
     }
     while reader.find_record()? && reader.text.is_in_range() {
         reader.record(&mut fields)?;
@@ -127,9 +123,9 @@ impl<'a> Reader<'a> {
         {
             is_plain[usize::from(first)] = false;
         }
-        let has_lines = record_delimiter.contains(['\r', '\n']) && !field_delimiter.contains(['\r', '\n']);
-        let line_ends = if has_lines { LineEnds::Unknown } else { LineEnds::Expected };
-        Ok(Self { text: Text::new(scan)?, format, is_plain, meter: scan.session.memory.meter(), line_ends })
+        let is_in_first_line = record_delimiter.contains(['\r', '\n']) && !field_delimiter.contains(['\r', '\n']);
+        let meter = scan.session.memory.meter();
+        Ok(Self { text: Text::new(scan)?, format, is_plain, meter, is_in_first_line, other_line_end: None })
     }
 
     /// Skips comments and empty lines. Returns whether a record follows.
@@ -209,11 +205,9 @@ impl<'a> Reader<'a> {
     fn eat_record_delimiter(&mut self) -> Result<bool> {
         let delimiter = &self.format.dialect.record_delimiter;
         let is_eaten = self.text.eat(delimiter)? || (delimiter == "\n" && self.text.eat("\r\n")?);
-        // Editors append a final LF, which would turn the whole text into the header.
-        let is_suspect = matches!(self.line_ends, LineEnds::Unexpected(_)) && self.format.header != Header::Absent;
-        if is_eaten && (!is_suspect || self.text.next_byte()?.is_some()) {
-            self.line_ends = LineEnds::Expected;
-        } else if self.line_ends != LineEnds::Expected {
+        if is_eaten {
+            self.is_in_first_line = false;
+        } else if self.is_in_first_line {
             self.check_line_ends()?;
         }
         Ok(is_eaten)
@@ -222,15 +216,18 @@ impl<'a> Reader<'a> {
     /// Notes a line end before the first record delimiter. Fails if the text then ends without a record delimiter.
     #[cold]
     fn check_line_ends(&mut self) -> Result<()> {
-        match (self.text.next_byte()?, self.line_ends) {
-            (Some(b'\r'), _) => self.line_ends = LineEnds::Unexpected("CR"),
-            (Some(b'\n'), _) => self.line_ends = LineEnds::Unexpected("LF"),
-            (None, LineEnds::Unexpected(name)) => {
-                let what = format!("the lines end with {name}, so RecordDelimiter must be {name}");
-                return Err(self.text.error(Code::CsvParsingError, &what));
-            }
-            _ => {}
+        match self.text.next_byte()? {
+            Some(b'\r') => self.other_line_end = Some("CR"),
+            Some(b'\n') => self.other_line_end = Some("LF"),
+            Some(_) => {}
+            None => self.refuse_other_line_ends()?,
         }
         Ok(())
+    }
+
+    fn refuse_other_line_ends(&self) -> Result<()> {
+        let Some(name) = self.other_line_end else { return Ok(()) };
+        let what = format!("the lines end with {name}, so RecordDelimiter must be {name}");
+        Err(self.text.error(Code::CsvParsingError, &what))
     }
 }

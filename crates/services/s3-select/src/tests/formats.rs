@@ -20,6 +20,8 @@ fn csv_is_read_and_written_in_any_dialect() {
         ("", "", "# note\ra,b\r", "CSVParsingError"),
         ("<FileHeaderInfo>Use</FileHeaderInfo>", "", "\"a\",\"b\"\r1,2\r", "CSVParsingError"),
         ("<FileHeaderInfo>Use</FileHeaderInfo>", "", "a,b\r1,2\r\n", "CSVParsingError"),
+        ("<FileHeaderInfo>Use</FileHeaderInfo>", "", "a,b\r1,2\r\n\n", "CSVParsingError"),
+        ("", "", "# note\ra,b\r\n", "CSVParsingError"),
         (odd, "", "a\nb\n", "CSVParsingError"),
         ("<RecordDelimiter>\r</RecordDelimiter>", "", "a,b\r1,2\r", "a,b\n1,2\n"),
         ("", "<QuoteFields>ALWAYS</QuoteFields>", "a\rb\nc\rd", "\"a\rb\"\n\"c\rd\"\n"),
