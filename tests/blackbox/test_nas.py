@@ -84,6 +84,10 @@ def test_a_generated_certificate_stays_trusted_after_a_restart(make_server, tmp_
     variables = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "AWS_CA_BUNDLE": str(copy)}
     words = [binary(), "admin", "certificates", "--endpoint", f"https://127.0.0.1:{server.admin_port}"]
     assert b" generated " in subprocess.check_output(words, env=os.environ | variables)
+    words[2:3] = ["disk", "add", "1", str(tmp_path / "added"), "--yes"]
+    subprocess.run(words, env=os.environ | variables, check=True)
+    wait_until((tmp_path / "added/self-signed.crt").exists)
+    assert (tmp_path / "added/self-signed.crt").read_bytes() == copy.read_bytes()
     assert "accepts only HTTPS" in failure(f"http://127.0.0.1:{server.admin_port}", "admin", "info")
     wait_until(lambda: "plain HTTP to a TLS port" in server.log())
 

@@ -28,6 +28,7 @@ use zeroize::Zeroizing;
 
 use crate::certificates::report_expiry;
 use crate::config::AcmeConfig;
+use crate::keyring::Keyring;
 use crate::secret_file::replace_file;
 
 /// The files in each storage directory for the ACME account and the TLS certificate. Each includes its private key.
@@ -65,8 +66,8 @@ pub(crate) struct AcmeCertificate {
     pub(crate) env: Env,
     pub(crate) config: AcmeConfig,
     pub(crate) shown: Arc<Certificates>,
-    /// The storage directories, which hold the ACME account and the TLS certificate.
-    pub(crate) directories: Vec<PathBuf>,
+    /// The source of the storage directories, which hold the ACME account and the TLS certificate.
+    pub(crate) keyring: Keyring,
 }
 
 impl AcmeCertificate {
@@ -225,7 +226,7 @@ impl AcmeCertificate {
 
     /// Reads the file `name` from each storage directory that has it.
     async fn read(&self, name: &'static str) -> Vec<Zeroizing<String>> {
-        let (files, directories) = (self.env.files.clone(), self.directories.clone());
+        let (files, directories) = (self.env.files.clone(), self.keyring.directories());
         let read = move || {
             let paths = directories.iter().map(|directory| directory.join(name));
             paths.filter_map(|path| read_text(files.as_ref(), &path).ok()).collect()
@@ -243,7 +244,7 @@ impl AcmeCertificate {
 
     /// Writes `text` to each storage directory. Fails if no copy was written.
     async fn write(&self, name: &'static str, text: Zeroizing<String>) -> anyhow::Result<()> {
-        let (files, directories) = (self.env.files.clone(), self.directories.clone());
+        let (files, directories) = (self.env.files.clone(), self.keyring.directories());
         let write = move || {
             let write_one = |directory: &PathBuf| {
                 replace_file(files.as_ref(), directory, name, text.as_bytes()).inspect_err(

@@ -17,6 +17,7 @@ use zeroize::Zeroizing;
 use crate::acme::AcmeCertificate;
 use crate::authorities;
 use crate::config::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
+use crate::keyring::Keyring;
 use crate::self_signed::SelfSigned;
 
 /// Interval between reloads of the certificate files. Certificates are normally renewed days before they expire.
@@ -89,32 +90,28 @@ impl KeptCertificates {
         Ok(TlsAcceptor::from(self.shown.clone().config(env.clock.clone(), self.client_authorities.as_ref())?))
     }
 
-    /// Reloads or renews the certificates until the future is dropped. The ACME account and certificate are stored in
-    /// `directories`.
-    pub(crate) async fn follow(self, env: Env, job: JobHandle, directories: Vec<PathBuf>) {
+    /// Reloads or renews the certificates until the future is dropped. Generated keys are stored on the disks of
+    /// `keyring`.
+    pub(crate) async fn follow(self, env: Env, job: JobHandle, keyring: Keyring) {
         let Self { shown, source, hangup, .. } = self;
         match source {
             Source::Files(files) => files.follow(env, job, shown, hangup).await,
             Source::SelfSigned(generated) => {
-                while job.report(generated.store(&env, &shown, &directories).await).is_none() {
+                while job.report(generated.keep(&env, &shown, &keyring).await).is_none() {
                     env.clock.sleep(PERIOD).await;
                 }
                 std::future::pending::<()>().await;
             }
-            Source::Acme(config) => AcmeCertificate { env, config, shown, directories }.follow(job).await,
+            Source::Acme(config) => AcmeCertificate { env, config, shown, keyring }.follow(job).await,
         }
     }
 }
 
 /// Stores a self-signed certificate before the node is ready, and returns the file for clients. After a failure,
 /// [`KeptCertificates::follow`] retries and reports the error.
-pub(crate) async fn store_generated(
-    kept: Option<&KeptCertificates>,
-    env: &Env,
-    directories: &[PathBuf],
-) -> Option<PathBuf> {
+pub(crate) async fn store_generated(kept: Option<&KeptCertificates>, env: &Env, keyring: &Keyring) -> Option<PathBuf> {
     let KeptCertificates { source: Source::SelfSigned(generated), shown, .. } = kept? else { return None };
-    generated.store(env, shown, directories).await.ok()
+    generated.keep(env, shown, keyring).await.ok()
 }
 
 /// Returns a function through which the admin API lists the current certificates.

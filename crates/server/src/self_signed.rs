@@ -7,12 +7,13 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use cli::arguments::read_text;
 use env::{Env, Files, UserFiles};
 use https::{Certificate, Certificates};
 use zeroize::Zeroizing;
 
+use crate::keyring::Keyring;
 use crate::secret_file::replace_file;
 
 /// The file with the certificate and its private key. One file cannot be torn between the two.
@@ -41,25 +42,30 @@ impl SelfSigned {
             .context("cannot generate a certificate for the hosts of --tls-self-signed")
     }
 
-    /// Writes the certificate to the `directories` that lack it, and returns the path of one copy for clients.
+    /// Writes the certificate to all disks that are in service or enter it later. Returns the path of one copy for
+    /// clients.
+    pub(crate) async fn keep(&self, env: &Env, shown: &Certificates, keyring: &Keyring) -> anyhow::Result<PathBuf> {
+        let (chosen, path) = self.store(env, &keyring.directories()).await;
+        shown.replace(vec![chosen.certificate.clone()]);
+        let files = env.files.clone();
+        keyring.keep_on_new_disks(SECRET, move |directory| {
+            chosen.write(files.as_ref(), directory).map(drop).map_err(std::io::Error::other)
+        });
+        path
+    }
+
+    /// Writes the certificate to the `directories` that lack it. Returns the certificate to serve, and its path.
     ///
-    /// A stored certificate takes precedence and is `shown`, because its disk may have appeared during the start.
-    pub(crate) async fn store(
-        &self,
-        env: &Env,
-        shown: &Certificates,
-        directories: &[PathBuf],
-    ) -> anyhow::Result<PathBuf> {
+    /// A stored certificate takes precedence, because its disk may have appeared during the start.
+    async fn store(&self, env: &Env, directories: &[PathBuf]) -> (Self, anyhow::Result<PathBuf>) {
         let (own, files, directories) = (self.clone(), env.files.clone(), directories.to_vec());
         let store = move || {
             let chosen = Self::find(files.as_ref(), &own.hosts, &directories).unwrap_or(own);
             let written = directories.iter().map(|directory| chosen.write(files.as_ref(), directory));
             let path = written.reduce(Result::or);
-            (chosen.certificate, path)
+            (chosen, path.unwrap_or_else(|| Err(anyhow!("no disk is available for the self-signed certificate"))))
         };
-        let (certificate, path) = env.blocking(store).await;
-        shown.replace(vec![certificate]);
-        path.context("no disk is available for the self-signed certificate")?
+        env.blocking(store).await
     }
 
     fn find(files: &dyn Files, hosts: &[String], directories: &[PathBuf]) -> Option<Self> {
@@ -101,7 +107,7 @@ mod tests {
         let start = async |hosts: &str, mounted: &[PathBuf]| {
             let hosts: Vec<String> = hosts.split(',').map(str::to_owned).collect();
             let opened = SelfSigned::open(&env, &hosts, mounted).unwrap();
-            let path = opened.store(&env, &Certificates::new(Vec::new()), &disks).await.unwrap();
+            let path = opened.store(&env, &disks).await.1.unwrap();
             read_text(env.files.as_ref(), &path).unwrap().to_string()
         };
         let first = start("nas.test,*.nas.test,::1", &disks).await;

@@ -284,7 +284,7 @@ async fn run_node(
         directory: directory.clone(),
         migration_sources,
         notifier,
-        rotate_root: keyring::rotator(flushing, keyring, directory.clone(), origin),
+        rotate_root: keyring::rotator(flushing, keyring.clone(), directory.clone(), origin),
         metrics: metrics.clone(),
         certificates: certificates.as_ref(),
     };
@@ -349,7 +349,7 @@ async fn run_node(
             public_url: config.addresses.public_url.as_deref(),
             console,
             has_tls: acceptor.is_some(),
-            certificate_file: crate::certificates::store_generated(certificates.as_ref(), &env, &directories).await,
+            certificate_file: crate::certificates::store_generated(certificates.as_ref(), &env, &keyring).await,
             region: &config.s3.region,
             redundancy: redundancy(&stack.cluster.health(), &status.with_notes(&adoption.notes(&stack.cluster))),
             suggestion: stack.store.classes().suggested_command(),
@@ -388,7 +388,7 @@ async fn run_node(
         missing_keys.start_search(tasks.group(), stack.store.clone());
     }
     if let Some(certificates) = certificates {
-        tasks.service("certificates", |job| certificates.follow(env, job, directories));
+        tasks.service("certificates", |job| certificates.follow(env, job, keyring));
     }
     if !config.is_ephemeral {
         supervisor::ready(&url);

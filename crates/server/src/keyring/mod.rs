@@ -85,6 +85,19 @@ impl Keyring {
         own.filter(|disk| disk.state.is_in_service()).map(|disk| disk.path).collect()
     }
 
+    /// Makes `write` store the file `name` on each disk that enters service from now on.
+    pub(crate) fn keep_on_new_disks(
+        &self,
+        name: &'static str,
+        write: impl Fn(&Path) -> io::Result<()> + Send + Sync + 'static,
+    ) {
+        let install = move |directory: &Path| {
+            let path = directory.join(name);
+            write(directory).map_err(|reason| secret_file::Error::Io { what: "key", operation: "write", path, reason })
+        };
+        self.installers.set(name, Arc::new(install));
+    }
+
     /// Reads a secret's fingerprint, and then its copies. Another node writes the fingerprint last, so the copy in the
     /// metadata is visible by then.
     async fn load<T>(&self, kind: &SecretFile<T>) -> anyhow::Result<Stored<T>> {
