@@ -44,7 +44,8 @@ pub struct Config {
     pub limits: Limits,
     /// The console to which browsers at the service root are pointed.
     pub console: Option<crate::ConsolePointer>,
-    /// Whether the only client is the server itself. Its requests are not logged, and its reads cause no events.
+    /// Whether the only client is the server itself. Its requests are not logged, and its reads cause no events. The
+    /// dates that it writes are not compared with the clock, which may be wrong.
     pub is_internal: bool,
     /// The reason why writes are paused, while they are. Every client can see it. IAM and STS are not paused.
     pub write_pause: watch::Receiver<Option<String>>,
@@ -78,6 +79,11 @@ impl Default for Config {
 }
 
 impl Config {
+    /// Returns the time that the retention of a new version must outlast, if the clock shows `now`.
+    pub(crate) fn retention_floor(&self, now: env::UnixMillis) -> env::UnixMillis {
+        if self.is_internal { env::UnixMillis(0) } else { now }
+    }
+
     /// Returns the region that clients must sign for and create buckets in. `None` allows any region.
     pub(crate) fn own_region(&self) -> Option<&str> {
         (!self.any_region).then_some(self.region.as_str())

@@ -29,8 +29,10 @@ pub(crate) fn requested(frontend: &Permitted<'_>, request: &Request, action: Act
         return if headers.contains_key(REPLICATION_REQUEST) { Err(refused) } else { Ok(None) };
     }
     let latest = frontend.env.clock.now().0 + AHEAD_MILLIS_MAX;
-    let modified = timestamp::parse_rfc_3339(date).filter(|modified| modified.0 <= latest);
-    let message = "The modification time of a replica must be in RFC 3339 format and not in the future";
+    let modified =
+        timestamp::parse_rfc_3339(date).filter(|modified| modified.0 <= latest || frontend.config.is_internal);
+    let message =
+        "The modification time of a replica must be in RFC 3339 format and not in the future of the server's clock";
     let modified = modified.ok_or_else(|| Error::invalid_argument(message, SOURCE_MTIME, date))?;
     let etag = single(headers, SOURCE_ETAG)?.map(parse_etag).transpose()?;
     let id = single(headers, SOURCE_VERSION_ID)?.map(uri::decode).transpose()?;
