@@ -33,6 +33,7 @@ def test_a_plan_is_applied_and_pruned_without_losing_objects(make_server):
     assert apply(server, YAML + LIMITS + "#" * 100_000, "--dry-run") == "The store matches the plan web.\n"
     for text, code, message in [("", 2, "empty"), ("# none", 1, "empty"), ("user: []", 2, "line 1"), ("{}", 1, "--replace")]:
         assert message in apply(server, text, "--prune", code=code)
+    assert "no record of this plan" in apply(server, "{}", "--name", "unknown", "--prune")
     assert "keep     user ann" in apply(server, "buckets: [photos]")
     check_everything(server.restart())
     actions = predicted(server, "buckets: [photos]", "--prune")

@@ -33,7 +33,12 @@ pub(crate) async fn apply_plan(State(state): State<AdminState>, Sent(new): Sent<
     let run = PlanRun { name, prunes: prune, replaces: replace, is_dry: dry_run };
     let applied = plan.apply(&env, &store, cluster.consensus().as_ref(), &directory, &run).await.map_err(refused)?;
     let matches = applied.matches();
-    let changes = applied.effects.into_iter().map(change).collect();
+    let unknown = (prune && !applied.was_known).then(|| {
+        let reason =
+            "the store has no record of this plan, so nothing is pruned. A restore from a backup loses that record";
+        ("all unlisted entries".to_owned(), PlanEffect::Keep(reason.to_owned()))
+    });
+    let changes = applied.effects.into_iter().chain(unknown).map(change).collect();
     Ok(Json(PlanReport { name: run.name, applied: applied.is_written, matches, changes }))
 }
 

@@ -35,6 +35,8 @@ pub struct Applied {
     pub effects: Vec<(String, PlanEffect)>,
     /// Whether the effects took place. They do not in a dry run, or if an entry is refused.
     pub is_written: bool,
+    /// Whether the store had entries on record under the plan's name. Otherwise nothing can be pruned.
+    pub was_known: bool,
 }
 
 impl Applied {
@@ -67,14 +69,14 @@ impl Plan {
         let notes = Notes { env, consensus };
         let (buckets, limits) = (Buckets { notes, store }, Limits { notes, store, directory });
         let application = Application { plan: self, run, notes, buckets, limits };
-        application.check().await?;
+        let was_known = application.check().await?;
         let (effects, steps) = application.preview().await?;
         if run.is_dry || has_refusal(&effects) {
-            return Ok(Applied { effects, is_written: false });
+            return Ok(Applied { effects, is_written: false, was_known });
         }
         let mut effects = directory.apply_plan(&self.identities, run).await?;
         if has_refusal(&effects) {
-            return Ok(Applied { effects, is_written: false });
+            return Ok(Applied { effects, is_written: false, was_known });
         }
         effects.iter().for_each(|(entry, effect)| application.log(entry, effect));
         for step in &steps {
@@ -93,7 +95,7 @@ impl Plan {
                 effects.push((entry, PlanEffect::Differ(reason)));
             }
         }
-        Ok(Applied { effects, is_written: true })
+        Ok(Applied { effects, is_written: true, was_known })
     }
 }
 
@@ -107,8 +109,8 @@ struct Application<'a> {
 }
 
 impl<'a> Application<'a> {
-    /// Refuses a file that is probably not the intended one.
-    async fn check(&self) -> Result<()> {
+    /// Refuses a file that is probably not the intended one. Returns whether the plan has claims.
+    async fn check(&self) -> Result<bool> {
         let name = &self.run.name;
         if name.is_empty() || NAME_SIZE_MAX < name.len() || name.contains(char::is_control) {
             return Err(Error::InvalidName);
@@ -119,7 +121,7 @@ impl<'a> Application<'a> {
             Some(entry) if claimed.is_disjoint(&listed) && !self.run.replaces => {
                 Err(Error::Unrelated { name: name.clone(), entry: entry.trim_end().to_owned() })
             }
-            _ => Ok(()),
+            first => Ok(first.is_some()),
         }
     }
 
