@@ -11,7 +11,7 @@ use crate::decoder::Decoder;
 use crate::drives::Drives;
 use crate::shards::PartReader;
 use crate::version::Source;
-use crate::{Checksum, Error, Result, Version};
+use crate::{Checksum, Error, Result, Version, plain};
 
 const WRONG_SIZE: &str = "the data does not have its recorded size";
 
@@ -23,6 +23,7 @@ pub struct Body {
     part: Option<(PartReader, Decoder)>,
     part_index: usize,
     remaining_size: u64,
+    modified_nanos: u64,
     md5: Option<Md5>,
     verifier: Option<Verifier>,
     repaired_count: u64,
@@ -37,6 +38,7 @@ impl Body {
             part: None,
             part_index: 0,
             remaining_size: version.size,
+            modified_nanos: version.modified_nanos,
             md5: version.source.as_ref().and_then(|source| source.content.md5).map(|_| Md5::new()),
             verifier: version.checksum.as_ref().and_then(Checksum::verifier),
             repaired_count: 0,
@@ -81,6 +83,10 @@ impl Body {
         }
         if bytes.is_none() || self.remaining_size == 0 {
             require(self.remaining_size == 0 && self.next_decoded(source)?.is_none(), WRONG_SIZE)?;
+            if self.drives.is_plain && 0 < source.content.size {
+                let modified_nanos = plain::modified_nanos(&self.drives.paths[0].join(&source.directory))?;
+                require(modified_nanos == self.modified_nanos, "the file has changed since it was listed")?;
+            }
             let md5 = self.md5.take().map(|md5| md5.finalize().into());
             let is_confirmed = source.content.md5 == md5 || self.matches_parity(source)?;
             require(

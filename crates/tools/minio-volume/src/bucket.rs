@@ -60,7 +60,7 @@ impl Bucket {
         bucket
     }
 
-    fn omit(&mut self, detail: &str) {
+    pub(crate) fn omit(&mut self, detail: &str) {
         self.findings.push(Finding::new(FindingKind::Setting, &self.name, detail));
     }
 }

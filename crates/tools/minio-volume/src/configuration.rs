@@ -1,12 +1,15 @@
 //! Reads the JSON objects below `.minio.sys/config`, and finds the omissions in `config.json`.
 //!
 //! An object that MinIO wrote while it had a key is the byte 1, the size of a header as a little-endian `u32`, the
-//! header in JSON, and encrypted chunks.
+//! header in JSON, and encrypted chunks. Until spring 2021, it is a payload of the admin protocol under the root
+//! credentials.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use ring::aead::{AES_256_GCM, CHACHA20_POLY1305};
 use serde_json::Value;
+use zeroize::Zeroizing;
 
 use crate::static_key::{KeyError, SealedKey, Secret, StaticKey, binary};
 use crate::{Error, Finding, FindingKind, Result, SYSTEM_DIRECTORY, Volume};
@@ -24,12 +27,28 @@ const SERVICES: [(&str, &str); 7] = [
 /// The settings that enable a service whose `enable` is empty.
 const ADDRESSES: [&str; 5] = ["config_url", "endpoint", "endpoints", "server_addr", "url"];
 
+/// The root credentials, as `ACCESS_KEY:SECRET_KEY`.
+#[derive(Clone)]
+pub(crate) struct RootPassword(Zeroizing<String>);
+
+impl RootPassword {
+    pub(crate) fn new(access_key: &str, secret_key: &str) -> Self {
+        Self([access_key, secret_key].join(":").into())
+    }
+}
+
+impl fmt::Debug for RootPassword {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_tuple("RootPassword").finish_non_exhaustive()
+    }
+}
+
 impl Volume {
     /// Reads a JSON object of `.minio.sys`. Returns `None` if it is absent, and null if it is unreadable.
     pub(crate) fn system_json(&self, name: &str) -> Result<Option<Value>> {
         match self.system_object(name) {
             Err(Error::Unreadable { .. }) => Ok(Some(Value::Null)),
-            read => read?.map(|bytes| decode(name, &bytes, self.static_key()).map_err(Error::Key)).transpose(),
+            read => Ok(read?.map(|bytes| decode(name, &bytes, self.static_key(), self.root.as_ref())).transpose()?),
         }
     }
 }
@@ -74,12 +93,18 @@ fn unconverted(subsystem: &str, settings: &[Value]) -> impl Iterator<Item = (Fin
 }
 
 /// Decrypts and parses the object `name`. Returns null if it is malformed.
-fn decode(name: &str, bytes: &[u8], key: Option<&StaticKey>) -> std::result::Result<Value, KeyError> {
+fn decode(
+    name: &str,
+    bytes: &[u8],
+    key: Option<&StaticKey>,
+    root: Option<&RootPassword>,
+) -> std::result::Result<Value, KeyError> {
     let path = format!("{SYSTEM_DIRECTORY}/{name}");
     let Some((header, sealed, chunks)) = split(bytes) else {
         // A payload of the admin protocol has its algorithm here. JSON cannot contain these bytes.
         if matches!(bytes.get(32), Some(0..=2)) {
-            return Err(KeyError::Unsupported { path, form: "the root credentials, as in early releases of MinIO" });
+            let plain = root.and_then(|RootPassword(password)| minio_wire::decrypt(password, bytes).ok());
+            return Ok(serde_json::from_slice(&plain.ok_or(KeyError::Root { path })?).unwrap_or_default());
         }
         return Ok(serde_json::from_slice(bytes).unwrap_or_default());
     };
@@ -152,9 +177,9 @@ mod tests {
 
     #[test]
     fn other_forms_of_encryption_are_refused_by_name() {
-        let refusal = |bytes: &[u8]| decode("config/config.json", bytes, None).unwrap_err().to_string();
+        let refusal = |bytes: &[u8]| decode("config/config.json", bytes, None, None).unwrap_err().to_string();
         assert!(refusal(&[0; 80]).contains("the root credentials"));
         assert!(refusal(b"\x01\x11\0\0\0{\"kmskey\":\"AAAA\"}").contains("a key of KES"));
-        assert_eq!(decode("config/config.json", b"{\"cut", None), Ok(Value::Null));
+        assert_eq!(decode("config/config.json", b"{\"cut", None, None), Ok(Value::Null));
     }
 }

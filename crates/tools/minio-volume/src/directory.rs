@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use env::{FileKind, UserFiles};
+use env::FileKind;
 
 use crate::drives::{Drives, Set};
 use crate::quorum::{Ballot, Candidate, Verdict};
@@ -130,7 +130,6 @@ impl Directory {
     }
 
     fn add_entries(&mut self, path: &Path, known: &BTreeSet<String>) -> Result<()> {
-        let is_directory = |name: &str| UserFiles.stat(&path.join(name)).is_ok_and(|it| it.kind == FileKind::Directory);
         for entry in files::list(path)? {
             match entry? {
                 (name, _) if known.contains(&name) => continue,
@@ -138,7 +137,7 @@ impl Directory {
                     let folder = name.strip_suffix(FOLDER).map(|folder| format!("{folder}/"));
                     self.children.insert(folder.unwrap_or(name).into())
                 }
-                (name, FileKind::Other) if is_directory(&name) => self.links.insert(name.into()),
+                (name, FileKind::Other) if files::is_directory(&path.join(&name)) => self.links.insert(name.into()),
                 (name, _) => self.strays.insert(name.into()),
             };
         }

@@ -23,6 +23,8 @@ pub struct Format {
     pub id: String,
     #[serde(default)]
     xl: Membership,
+    #[serde(default)]
+    fs: Membership,
     /// The text of the original file, in a fence that is still provisional (decision 0099).
     minio: Option<String>,
 }
@@ -40,6 +42,8 @@ struct Membership {
 #[derive(Debug, Default)]
 pub(crate) struct Drives {
     pub(crate) deployment: String,
+    /// Whether the only drive has the format `fs`.
+    pub(crate) is_plain: bool,
     /// The formatted drives, in an order that does not depend on their paths. Other types hold indices into this list.
     pub(crate) paths: Vec<PathBuf>,
     /// The place of each of these drives in its set.
@@ -74,6 +78,11 @@ impl Format {
         })
     }
 
+    /// Returns whether the objects are plain files.
+    pub fn is_plain(&self) -> bool {
+        self.format == "fs"
+    }
+
     fn check(&self, drive: &Path) -> Result<()> {
         let Membership { version, this, sets } = &self.xl;
         let is_member = sets.iter().flatten().filter(|id| *id == this).count() == 1;
@@ -81,7 +90,8 @@ impl Format {
             "stonecrop" => return Err(Error::Freed { path: drive.to_owned() }),
             "xl" | "xl-single" if version != "3" => format!("xl version {version}"),
             "xl" | "xl-single" if !is_member => "xl without a set for the drive".to_owned(),
-            "xl" | "xl-single" => return Ok(()),
+            "fs" if self.fs.version != "2" => format!("fs version {}", self.fs.version),
+            "xl" | "xl-single" | "fs" => return Ok(()),
             other => other.to_owned(),
         };
         Err(Error::Unsupported { path: drive.to_owned(), format })
@@ -93,12 +103,16 @@ impl Drives {
         let mut findings = Vec::new();
         let mut formats = BTreeMap::<String, (&PathBuf, Format)>::new();
         for path in paths {
-            let Some(format) = Format::read(path)? else {
+            let Some(mut format) = Format::read(path)? else {
                 findings.push(note(path.display(), "the directory has no valid format.json, and is not read"));
                 continue;
             };
             format.check(path)?;
-            if let Some((one, _)) = formats.values().find(|(_, known)| known.id != format.id) {
+            if format.is_plain() {
+                format.xl = Membership { sets: vec![vec![String::new()]], ..Membership::default() };
+            }
+            let is_other = |known: &Format| known.id != format.id || known.is_plain() != format.is_plain();
+            if let Some((one, _)) = formats.values().find(|(_, known)| is_other(known)) {
                 return Err(Error::TwoDeployments { one: one.into(), other: path.clone() });
             }
             if let Some((one, _)) = formats.insert(format.xl.this.clone(), (path, format)) {
@@ -107,8 +121,9 @@ impl Drives {
         }
         let (_, first) = formats.values().next().ok_or_else(|| Error::NoVolume { paths: paths.to_vec() })?;
         let deployment = first.id.clone();
+        let is_plain = first.is_plain();
         let pools = BTreeSet::from_iter(formats.values().map(|(_, format)| &format.xl.sets));
-        let mut drives = Self { deployment, pool_count: pools.len(), findings, ..Self::default() };
+        let mut drives = Self { deployment, is_plain, pool_count: pools.len(), findings, ..Self::default() };
         for ids in pools.into_iter().flatten() {
             drives.add_set(ids, &formats)?;
         }

@@ -23,6 +23,11 @@ pub(crate) fn kind(path: &Path) -> Result<Option<FileKind>> {
     Ok(unless_absent(path, UserFiles.stat_entry(path))?.map(|found| found.kind))
 }
 
+/// Returns whether `path` is a directory, or a symbolic link to one.
+pub(crate) fn is_directory(path: &Path) -> bool {
+    UserFiles.stat(path).is_ok_and(|found| found.kind == FileKind::Directory)
+}
+
 /// Turns the error of an absent file into `None`.
 pub(crate) fn unless_absent<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>> {
     match result {

@@ -12,6 +12,7 @@ use crate::Key;
 use crate::dare;
 use crate::decoder::Decoder;
 use crate::drives::Set;
+use crate::plain::Sidecar;
 use crate::quorum::Ballot;
 use crate::shards::Shard;
 use crate::static_key::Secret;
@@ -88,8 +89,8 @@ pub fn dare(input: &[u8]) {
     }
 }
 
-/// Checks the decoder of `xl.meta`. The input is used twice: as a file, and as records whose checksum the target
-/// computes.
+/// Checks the decoders of `xl.meta` and `fs.json`. The input is used as each file, and as the records of each version
+/// of `xl.meta`, whose checksum the target computes.
 ///
 /// # Panics
 ///
@@ -99,7 +100,12 @@ pub fn xl_meta(input: &[u8]) {
         Ok(XlMeta::Valid { records, .. }) => Some(records),
         _ => None,
     };
-    for file in [input, &seal(input)] {
+    if let Some(sidecar) = Sidecar::decode(input) {
+        let key = Key::new("bucket", "key".to_owned(), vec![sidecar.candidate(1000, 0)], None);
+        assert!(key.ok().is_none_or(|key| key.versions.len() == 1 || !key.findings.is_empty()));
+    }
+    let sealed = seal(input);
+    for file in [input, &sealed, &[b"XL2 \x01\0\x02\0", &sealed[8..]].concat(), &[b"XL2 1   ", input].concat()] {
         let Some(records) = read(file) else { continue };
         assert!(read(&file[..file.len() - 1]).is_none_or(|cut| cut == records));
         let mut ballot = Ballot::default();

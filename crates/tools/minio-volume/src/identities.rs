@@ -147,8 +147,10 @@ fn elements(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
 }
 
+/// Early releases store the bare document.
 fn policy(object: &Value) -> Option<Value> {
-    object.get("Policy").filter(|policy| policy.is_object()).cloned()
+    let bare = object["Statement"].is_array().then_some(object);
+    object.get("Policy").filter(|policy| policy.is_object()).or(bare).cloned()
 }
 
 fn mapping(object: &Value) -> Option<Value> {

@@ -10,8 +10,8 @@ use crate::survey::Fingerprint;
 use crate::version::header_change;
 use crate::{Finding, FindingKind, KeyError, Result, StaticKey, Version};
 
-const NO_KEY: &str =
-    "its key is missing: set MINIO_KMS_SECRET_KEY as MinIO had it. With KES, import from a running MinIO";
+const NO_KEY: &str = "its key is missing: set MINIO_KMS_SECRET_KEY as MinIO had it, or to its MINIO_KMS_MASTER_KEY as \
+                      NAME:BASE64. With KES, import from a running MinIO";
 /// The ID of a delete marker that replaces versions without any record.
 const UNKNOWN_ID: &str = "00000000-0000-4000-8000-000000000000";
 

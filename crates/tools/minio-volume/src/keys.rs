@@ -46,6 +46,12 @@ impl Keys {
     }
 
     fn visit(&mut self, name: String, parent: &Listing) -> Result<Key> {
+        if self.volume.is_plain() {
+            let (key, names) = self.volume.read_plain(&self.bucket, name)?;
+            let slash = if key.name.is_empty() || key.name.ends_with('/') { "" } else { "/" };
+            self.enqueue(Listing { prefix: format!("{}{slash}", key.name), names, ..Listing::default() });
+            return Ok(key);
+        }
         let path = path_of(&self.bucket, &name);
         let Directory { drives, candidates, mut object_sets, is_lost, children, part_files, links, mut strays } =
             Directory::read(&self.volume.drives, &parent.drives, &path)?;

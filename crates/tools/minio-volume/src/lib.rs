@@ -3,12 +3,13 @@
 //! [`Volume::open`] groups the directories into sets and pools (`drives`). [`Volume::keys`] walks a bucket on all
 //! drives (`keys`, `directory`), decodes each `xl.meta` (`xl_meta`, `record`), and lets the drives vote on the versions
 //! (`quorum`, `key`). [`Volume::read`] repairs, decodes and verifies a body (`shards`, `decoder`, `body`).
-//! `docs/formats/minio-volume.md` describes the format.
+//! In the format `fs`, `plain` replaces the records and the vote. `docs/formats/minio-volume.md` describes the formats.
 //!
 //! Invariants: this crate has no write call, and knows nothing of Stonecrop's store. Each file in a bucket belongs to
 //! a [`Version`] or to a [`Finding`]. All calls block.
 
 mod drives;
+mod inventory;
 mod root;
 mod stamp;
 mod survey;
@@ -17,6 +18,7 @@ mod volume;
 mod directory;
 mod key;
 mod keys;
+mod plain;
 mod quorum;
 mod record;
 mod version;
@@ -50,6 +52,7 @@ pub use drives::{Format, SYSTEM_DIRECTORY};
 pub use error::{Error, Result};
 pub use finding::{Finding, FindingKind, Findings};
 pub use identities::Identities;
+pub use inventory::Inventory;
 pub use key::Key;
 pub use keys::Keys;
 pub use root::is_bucket_name;

@@ -10,7 +10,7 @@ const BLOCK_SIZE_MAX: u64 = 16 << 20;
 /// These limits exceed those of S3, and keep sums of sizes from overflowing.
 const PART_SIZE_MAX: u64 = 1 << 43;
 const PART_COUNT_MAX: usize = 1 << 14;
-const INTERNAL: &str = "x-minio-internal-";
+pub(crate) const INTERNAL: &str = "x-minio-internal-";
 /// The prefixes of the entries of `MetaUsr` that describe MinIO's own state.
 const STATE: [&str; 4] = [INTERNAL, "x-amz-replication-status", "x-amz-restore", "x-amz-server-side-encryption"];
 
@@ -62,10 +62,7 @@ impl Record {
         let byte = |name| u8::try_from(field(name)?.integer()?).ok();
         let metadata = |name| field(name).map_or(Some(Entries::new()), entries);
 
-        let mut user = metadata("MetaUsr")?;
-        // A retention that was removed leaves empty values.
-        user.retain(|name, value| !value.is_empty() || name.starts_with("x-amz-meta-"));
-        user.retain(|name, _| !STATE.iter().any(|prefix| name.starts_with(prefix)));
+        let user = client_entries(metadata("MetaUsr")?);
         let system = metadata("MetaSys")?.into_iter();
         let system = system.map(|(name, value)| (name.trim_start_matches(INTERNAL).to_owned(), value)).collect();
         let mut write = Write { id: uuid(field("ID")?)?, modified_nanos: field("MTime")?.integer()?, layout: None };
@@ -97,6 +94,14 @@ impl Part {
     pub(crate) fn file_name(&self) -> String {
         format!("part.{}", self.number)
     }
+}
+
+/// Removes the entries that describe MinIO's own state.
+pub(crate) fn client_entries(mut user: Entries) -> Entries {
+    // A retention that was removed leaves empty values.
+    user.retain(|name, value| !value.is_empty() || name.starts_with("x-amz-meta-"));
+    user.retain(|name, _| !STATE.iter().any(|prefix| name.starts_with(prefix)));
+    user
 }
 
 fn entries(map: Value<'_>) -> Option<Entries> {

@@ -58,7 +58,12 @@ impl Volume {
             for entry in files::list(path)? {
                 let (name, kind) = entry?;
                 let settings = path.join(SYSTEM_DIRECTORY).join("buckets").join(&name);
-                if kind == FileKind::Other && is_bucket_name(&name) && files::kind(&settings)?.is_some() {
+                // In the format `fs`, a bucket needs no settings.
+                let is_served = || self.is_plain() && files::is_directory(&path.join(&name));
+                if kind == FileKind::Other
+                    && is_bucket_name(&name)
+                    && (is_served() || files::kind(&settings)?.is_some())
+                {
                     return Err(Error::LinkedBucket { path: path.join(name) });
                 }
                 if name != SYSTEM_DIRECTORY && name != "lost+found" && !name.starts_with(".stonecrop") {
@@ -79,9 +84,21 @@ impl Volume {
         Ok(first.transpose()?.is_some())
     }
 
+    /// Returns whether a bucket in the format `fs` has files such as `policy.json`. Objects have directories there.
+    fn has_early_settings(&self, name: &str) -> Result<bool> {
+        let path = self.drives()[0].join(SYSTEM_DIRECTORY).join("buckets").join(name);
+        let is_setting = |(name, kind): (String, FileKind)| kind == FileKind::File && !name.starts_with('.');
+        Ok(self.is_plain() && files::list(&path)?.any(|entry| entry.is_ok_and(is_setting)))
+    }
+
     fn bucket(&self, name: &str) -> Result<Bucket> {
         match self.system_object(&format!("buckets/{name}/.metadata.bin")) {
             Ok(Some(bytes)) => Ok(Bucket::decode(name, &bytes)),
+            Ok(None) if self.has_early_settings(name)? => {
+                let mut bucket = Bucket::new(name);
+                bucket.omit("the settings are in separate files: start and stop a MinIO of 2021 or 2022 first");
+                Ok(bucket)
+            }
             Ok(None) => Ok(Bucket::new(name)),
             Err(Error::Unreadable { .. }) => Ok(Bucket::decode(name, &[])),
             Err(error) => Err(error),

@@ -37,8 +37,8 @@ pub(crate) struct PartReader {
     /// The data shards come first.
     files: Vec<ShardFile>,
     codec: Option<Codec>,
-    /// The offset of the next block in each shard.
-    offset: u64,
+    /// The number of blocks that were read.
+    block_count: u64,
     remaining_size: u64,
 }
 
@@ -53,6 +53,8 @@ struct ShardFile {
     index: u8,
     path: PathBuf,
     start: u64,
+    /// The size of the hash before each block. The format `fs` has none.
+    hash_size: usize,
     file: Option<File>,
 }
 
@@ -69,10 +71,16 @@ impl Shard {
 impl PartReader {
     pub(crate) fn new(drives: &Drives, source: &Source, part: &Part) -> Self {
         let file = |shard: &Shard| {
+            if drives.is_plain {
+                let earlier = source.layout.parts.iter().take_while(|other| !std::ptr::eq(*other, part));
+                let start = earlier.map(|other| other.size).sum();
+                let path = drives.paths[0].join(&source.directory);
+                return Some(ShardFile { index: 0, path, start, hash_size: 0, file: None });
+            }
             let (name, start) = shard.locate(part)?;
             let index = *source.layout.distribution.get(drives.places[shard.drive])?;
             let path = drives.paths[shard.drive].join(&source.directory).join(name);
-            Some(ShardFile { index, path, start, file: None })
+            Some(ShardFile { index, path, start, hash_size: HASH_SIZE, file: None })
         };
         let mut files = Vec::from_iter(source.shards.iter().filter_map(file));
         files.sort_by_key(|file| file.index);
@@ -80,7 +88,7 @@ impl PartReader {
         let block_size = source.layout.block_size;
         // A shard in the wrong place passes its hash. Without an MD5 of the body, one more shard must reveal it.
         let read_count = geometry.data_count() + usize::from(source.content.md5.is_none());
-        Self { geometry, block_size, read_count, files, codec: None, offset: 0, remaining_size: part.size }
+        Self { geometry, block_size, read_count, files, codec: None, block_count: 0, remaining_size: part.size }
     }
 
     /// Compares each block with one more shard, if one is intact.
@@ -98,10 +106,12 @@ impl PartReader {
         let mut intact = Vec::<(u8, Vec<u8>)>::new();
         for file in &mut self.files {
             if intact.len() < self.read_count {
-                intact.extend(file.read(self.offset, shard_size)?.map(|framed| (file.index, framed)));
+                let offset = self.block_count * (file.hash_size as u64 + self.block_size.div_ceil(data_count as u64));
+                intact.extend(file.read(offset, shard_size)?.map(|framed| (file.index, framed)));
             }
         }
-        let present = Vec::from_iter(intact.iter().map(|(index, framed)| (*index, &framed[HASH_SIZE..])));
+        let present =
+            Vec::from_iter(intact.iter().map(|(index, framed)| (*index, &framed[framed.len() - shard_size..])));
         let (present, spare) =
             present.split_at_checked(data_count).ok_or(Error::Unreadable { reason: TOO_FEW_SHARDS })?;
 
@@ -124,7 +134,7 @@ impl PartReader {
             return Err(Error::Unreadable { reason: "the data does not match its parity" });
         }
         bytes.truncate(size);
-        self.offset += (HASH_SIZE + shard_size) as u64;
+        self.block_count += 1;
         self.remaining_size -= size as u64;
         Ok(Some(Block { bytes, is_repaired, is_confirmed: !spare.is_empty() }))
     }
@@ -137,9 +147,10 @@ impl ShardFile {
             self.file = files::unless_damaged(&self.path, UserFiles.open(&self.path))?;
         }
         let Some(file) = &self.file else { return Ok(None) };
-        let mut framed = vec![0; HASH_SIZE + size];
+        let mut framed = vec![0; self.hash_size + size];
         let read = files::unless_damaged(&self.path, file.read_exact_at(&mut framed, self.start + offset))?;
-        let is_intact = read.is_some() && framed[..HASH_SIZE] == *hash(&framed[HASH_SIZE..]).as_flattened();
+        let (expected, block) = framed.split_at(self.hash_size);
+        let is_intact = read.is_some() && (expected.is_empty() || expected == hash(block).as_flattened());
         Ok(is_intact.then_some(framed))
     }
 }

@@ -10,6 +10,8 @@ use ring::hmac;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
+use crate::dare;
+
 const KES: &str = "If MinIO used KES or another key service, start MinIO and copy its data with `stonecrop import`";
 
 /// The key with which a MinIO without a key service encrypts objects and identities.
@@ -41,6 +43,15 @@ pub enum KeyError {
         path: String,
         /// The name of the key that MinIO used.
         name: String,
+    },
+    /// The root credentials were not given, or do not decrypt the data.
+    #[error(
+        "{path:?} is encrypted with the root credentials: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD to the values \
+         that MinIO used"
+    )]
+    Root {
+        /// The bucket and the key of the encrypted object.
+        path: String,
     },
     /// No static key can decrypt the data.
     #[error(
@@ -130,14 +141,21 @@ impl Secret {
 impl SealedKey<'_> {
     pub(crate) fn unseal(mut self, key: Option<&StaticKey>) -> Result<Secret, KeyError> {
         let [path, name] = [self.path, self.name].map(str::to_owned);
-        let Some(envelope) = Envelope::decode(self.bytes) else {
-            return Err(KeyError::Unsupported { path, form: "a key of KES, of Vault or of MINIO_KMS_MASTER_KEY" });
-        };
+        let envelope = Envelope::decode(self.bytes);
+        // `MINIO_KMS_MASTER_KEY` seals a data key as one DARE package.
+        if envelope.is_none() && dare::package_size(self.bytes) != Some(self.bytes.len()) {
+            return Err(KeyError::Unsupported { path, form: "a key of KES or of Vault" });
+        }
         let Some(StaticKey(key)) = key else { return Err(KeyError::Missing { path, name }) };
         self.context.entry(self.bucket.to_owned()).or_insert_with(|| path.clone());
         let entries = self.context.iter().map(|(name, value)| format!(r#""{}":"{}""#, escape(name), escape(value)));
         let associated = format!("{{{}}}", Vec::from_iter(entries).join(","));
-        envelope.open(key, &associated).ok_or(KeyError::Wrong { path, name })
+        let data_key = match envelope {
+            Some(envelope) => envelope.open(key, &associated),
+            None => dare::decrypt(key.derive(format!("{name}{associated}").as_bytes()), self.bytes)
+                .and_then(|plain| Secret::new(&plain)),
+        };
+        data_key.ok_or(KeyError::Wrong { path, name })
     }
 }
 

@@ -39,7 +39,7 @@ pub struct Version {
 
 /// The location and the encoding of a version's bytes.
 pub(crate) struct Source {
-    /// The key's directory, relative to a drive.
+    /// The key's directory, relative to a drive. In the format `fs`, it is the object's file.
     pub(crate) directory: String,
     pub(crate) layout: Layout,
     pub(crate) shards: Vec<Shard>,

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::configuration::RootPassword;
 use crate::drives::Drives;
 use crate::msgpack::Value;
 use crate::{Body, Error, Finding, FindingKind, Key, Keys, Result, SYSTEM_DIRECTORY, StaticKey, Version};
@@ -14,6 +15,7 @@ const SYSTEM_OBJECT_SIZE_MAX: u64 = 64 << 20;
 pub struct Volume {
     pub(crate) drives: Arc<Drives>,
     static_key: Option<StaticKey>,
+    pub(crate) root: Option<RootPassword>,
 }
 
 impl Volume {
@@ -23,9 +25,20 @@ impl Volume {
     ///
     /// If the directories are not one whole deployment in a supported format. The message has the remedy.
     pub fn open(paths: &[PathBuf], static_key: Option<StaticKey>) -> Result<Self> {
-        let volume = Self { drives: Arc::new(Drives::open(paths)?), static_key };
+        let volume = Self { drives: Arc::new(Drives::open(paths)?), static_key, root: None };
         volume.check_pools()?;
         Ok(volume)
+    }
+
+    /// Adds the root credentials, with which releases until spring 2021 encrypt the identities.
+    #[must_use]
+    pub fn with_root(self, access_key: &str, secret_key: &str) -> Self {
+        Self { root: Some(RootPassword::new(access_key, secret_key)), ..self }
+    }
+
+    /// Returns whether the volume has the format `fs`, whose files people also change without MinIO.
+    pub fn is_plain(&self) -> bool {
+        self.drives.is_plain
     }
 
     /// Returns the directories that are formatted drives.

@@ -29,7 +29,7 @@ pub(crate) enum XlMeta {
 }
 
 /// Returns MinIO's files of the object in `directory`: the part files that its `xl.meta` names, then `xl.meta` itself.
-/// Deleting them in this order can resume after a crash. The list is empty unless `xl.meta` has a valid checksum.
+/// Deleting them in this order can resume after a crash. The list is empty unless `xl.meta` is valid.
 ///
 /// # Errors
 ///
@@ -65,12 +65,17 @@ impl XlMeta {
     pub(crate) fn decode(file: &mut (impl Read + Seek)) -> io::Result<Self> {
         let mut header = [0; 8];
         file.read_exact(&mut header)?;
-        match header.strip_prefix(b"XL2 ") {
-            Some([1, 0, 3, 0]) => {}
-            Some(b"1   ") => return Ok(Self::Unsupported("xl.meta 1.0".to_owned())),
+        let decode_records = match header.strip_prefix(b"XL2 ") {
+            Some([1, 0, 3, 0]) => Self::decode_list,
+            Some([1, 0, 2, 0]) => Self::decode_map,
+            Some(b"1   ") => {
+                let mut records = Vec::new();
+                file.take(RECORDS_SIZE_MAX).read_to_end(&mut records)?;
+                return Ok(Self::decode_map(&records, BTreeMap::new()).unwrap_or(Self::Damaged));
+            }
             Some([major, 0, minor, 0]) => return Ok(Self::Unsupported(format!("xl.meta {major}.{minor}"))),
             _ => return Ok(Self::Damaged),
-        }
+        };
         let records = read_bytes(file, RECORDS_SIZE_MAX)?;
         if Head::read(file)? != Head::Integer(XxHash64::oneshot(0, &records) & 0xffff_ffff) {
             return Ok(Self::Damaged);
@@ -79,11 +84,20 @@ impl XlMeta {
         match find_inline(file, &mut inline) {
             Err(error) if !files::is_damage(&error) => Err(error),
             // The records are valid without the inline shards.
-            _ => Ok(Self::decode_records(&records, inline).unwrap_or(Self::Damaged)),
+            _ => Ok(decode_records(&records, inline).unwrap_or(Self::Damaged)),
         }
     }
 
-    fn decode_records(mut input: &[u8], inline: BTreeMap<String, u64>) -> Option<Self> {
+    /// Decodes the records of the versions 1.0 and 1.2, oldest first. In 1.0, the end of a longer, earlier file can
+    /// follow them.
+    fn decode_map(mut input: &[u8], inline: BTreeMap<String, u64>) -> Option<Self> {
+        let mut records = Vec::from_iter(Value::decode(&mut input)?.get("Versions")?.items()?);
+        records.reverse();
+        Self::new(records, inline)
+    }
+
+    /// Decodes the records of the version 1.3.
+    fn decode_list(mut input: &[u8], inline: BTreeMap<String, u64>) -> Option<Self> {
         let mut next = || Value::decode(&mut input);
         let version = next()?.integer()?.max(next()?.integer()?);
         if 3 < version {
@@ -92,7 +106,14 @@ impl XlMeta {
         let mut records = Vec::new();
         for _ in 0..next()?.integer()? {
             let _summary = next()?;
-            let record = Value::decode(&mut next()?.bytes()?)?;
+            records.push(Value::decode(&mut next()?.bytes()?)?);
+        }
+        Self::new(records, inline)
+    }
+
+    fn new(values: Vec<Value<'_>>, inline: BTreeMap<String, u64>) -> Option<Self> {
+        let mut records = Vec::new();
+        for record in values {
             if record.get("Type")?.integer()? == 3 {
                 return Some(Self::Unsupported("xl.json inside xl.meta".to_owned()));
             }

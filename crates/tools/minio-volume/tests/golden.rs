@@ -2,7 +2,7 @@
 
 #![expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test that unpacks files of the repository")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::ops::ControlFlow;
 
@@ -12,6 +12,8 @@ use tempfile::TempDir;
 
 /// The volumes without omissions.
 const COMPLETE: [&str; 6] = ["single", "four", "pools", "encrypted", "lenient", "older"];
+/// The volumes of releases that have no exports.
+const EARLY: [&str; 4] = ["fs", "meta10", "meta12", "upgraded"];
 
 struct Golden {
     folder: TempDir,
@@ -34,7 +36,7 @@ impl Golden {
     }
 
     fn open(&self) -> Volume {
-        self.open_with(self.served["static_key"].as_str()).unwrap()
+        self.open_with(self.served["static_key"].as_str()).unwrap().with_root("root", "rootsecret")
     }
 
     fn check_objects(&self, volume: &Volume) {
@@ -109,7 +111,7 @@ fn relevant(value: &Value) -> Value {
 
 #[test]
 fn versions_are_those_that_minio_served() {
-    for name in COMPLETE {
+    for name in COMPLETE.into_iter().chain(EARLY) {
         let golden = Golden::unpack(name);
         let volume = golden.open();
         golden.check_objects(&volume);
@@ -118,12 +120,15 @@ fn versions_are_those_that_minio_served() {
 }
 
 #[test]
-fn the_parity_of_minio_replaces_two_of_four_drives() {
-    let golden = Golden::unpack("four");
-    for drive in ["drive1", "drive3"].map(|name| golden.folder.path().join(name)) {
-        fs::remove_dir_all(&drive).and_then(|()| fs::create_dir(&drive)).unwrap();
+fn the_parity_of_minio_replaces_lost_drives() {
+    // In `meta10`, the ETag of a compressed object is not its MD5, so a third drive must confirm the data.
+    for (name, lost) in [("four", &[1, 3][..]), ("meta12", &[1, 3]), ("meta10", &[4])] {
+        let golden = Golden::unpack(name);
+        for drive in lost.iter().map(|number| golden.folder.path().join(format!("drive{number}"))) {
+            fs::remove_dir_all(&drive).and_then(|()| fs::create_dir(&drive)).unwrap();
+        }
+        golden.check_objects(&golden.open());
     }
-    golden.check_objects(&golden.open());
 }
 
 #[test]
@@ -169,6 +174,43 @@ fn identities_are_those_of_the_export() {
 }
 
 #[test]
+fn early_identities_and_settings_are_those_that_minio_applied() {
+    for name in EARLY {
+        let golden = Golden::unpack(name);
+        let volume = golden.open();
+        let files = volume.identities().unwrap().files;
+        let file = |name| serde_json::from_slice::<Value>(&files[&format!("iam-assets/{name}.json")]).unwrap();
+        let [users, accounts] = ["users", "svcaccts"].map(file);
+        for (key, secret) in entries(&golden.served["secrets"]) {
+            assert_eq!(users.get(key).unwrap_or(&accounts[key])["secretKey"], *secret, "{key} of {name}");
+        }
+        for (key, account) in entries(&accounts) {
+            assert_eq!(account["sessionPolicy"].is_null(), golden.served["readable"][key] == json!(["a-b", "a0"]));
+            assert_eq!(account["parent"], "alice");
+            assert!(account["status"] == "on" || account["status"] == "enabled", "{}", account["status"]);
+            assert!(
+                ["0001-", "1970-01-01"].iter().any(|never| account["expiration"].as_str().unwrap().starts_with(never))
+            );
+        }
+        assert_eq!([&users["bob"]["status"], &users["carol"]["status"]], ["enabled", "disabled"]);
+        assert_eq!(file("groups")["interns"]["members"], json!(["bob"]));
+        assert_eq!(file("group_mappings")["interns"]["policy"], "deny-a0");
+        assert_eq!(file("policies")["deny-a0"]["Statement"][0]["Effect"], "Deny");
+        let plain = volume.buckets().unwrap().into_iter().find(|bucket| bucket.name == "plain").unwrap();
+        let policy: Value = serde_json::from_slice(&plain.documents["policy.json"]).unwrap();
+        assert_eq!(policy, golden.served["bucket_policy"]);
+    }
+}
+
+#[test]
+fn identities_under_other_root_credentials_are_refused() {
+    let golden = Golden::unpack("meta10");
+    for volume in [golden.open_with(None).unwrap(), golden.open().with_root("root", "another")] {
+        assert!(matches!(volume.identities().err(), Some(Error::Key(KeyError::Root { .. }))));
+    }
+}
+
+#[test]
 fn a_missing_or_wrong_key_is_refused_for_identities_and_omits_objects() {
     let wrong = format!("test-key:{}=", "A".repeat(43));
     for golden in ["encrypted", "older"].map(Golden::unpack) {
@@ -198,4 +240,34 @@ fn a_version_with_a_customer_key_is_omitted_and_does_not_expose_the_older_one() 
     let [older, newer] = &volume.key("vault", "secret").unwrap().versions[..] else { panic!("expected two versions") };
     assert_eq!(describe(&volume, older), comparable(golden.served["buckets"]["vault"]["secret"][0].clone()));
     assert!(newer.is_marker);
+}
+
+#[test]
+fn the_fingerprints_that_stores_keep_do_not_change() {
+    for (name, start) in [
+        ("single", "cb880037fa86965e"),
+        ("four", "17bf0133b00e11f4"),
+        ("pools", "c002a9b83d1e8b74"),
+        ("encrypted", "0e960153d504a1fd"),
+        ("lenient", "74df73eae61ed2cf"),
+        ("older", "6fc9e10095079af4"),
+        ("omissions", "dcd09fd7001958de"),
+        ("large", "016cbccb4e165017"),
+    ] {
+        assert_eq!(&survey(&Golden::unpack(name).open()).unwrap().fingerprint[..16], start, "{name}");
+    }
+}
+
+#[test]
+fn the_inventory_has_all_files_of_minio_except_the_format() {
+    let golden = Golden::unpack("fs");
+    let inventory = golden.open().inventory(&BTreeSet::new(), |_| ControlFlow::Continue(())).unwrap();
+    let drive = golden.folder.path().join("drive1");
+    let mut pending = vec![drive.clone()];
+    while let Some(path) = pending.pop() {
+        match fs::read_dir(&path) {
+            Ok(entries) => pending.extend(entries.map(|entry| entry.unwrap().path())),
+            Err(_) => assert_ne!(inventory.contains(&drive, &path).unwrap(), path.ends_with(".minio.sys/format.json")),
+        }
+    }
 }

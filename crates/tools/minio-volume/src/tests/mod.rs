@@ -5,6 +5,7 @@
 mod accounting;
 mod changes;
 mod histories;
+mod plain;
 mod refusals;
 mod votes;
 mod writer;

@@ -29,7 +29,7 @@ fn drives_that_are_not_one_whole_deployment_are_refused() {
     });
     for (words, old, new) in [
         ("different MinIO deployments", "one", "two"),
-        (r#""fs""#, r#":"xl""#, r#":"fs""#),
+        ("fs version", r#":"xl""#, r#":"fs""#),
         ("were freed", r#":"xl""#, r#":"stonecrop""#),
         ("xl version 2", r#":"3""#, r#":"2""#),
         ("without a set", r#":"0""#, r#":"9""#),
@@ -45,8 +45,8 @@ fn drives_that_are_not_one_whole_deployment_are_refused() {
 fn other_object_formats_are_refused_by_name() {
     let legacy = seal(&[vec![3, 3, 1], binary(b""), binary(&map([("Type", vec![3])]))].concat());
     for (words, file, bytes) in [
-        ("xl.meta 1.0", "xl.meta", &b"XL2 1   "[..]),
-        ("xl.meta 1.2", "xl.meta", b"XL2 \x01\0\x02\0"),
+        ("xl.meta 1.1", "xl.meta", &b"XL2 \x01\0\x01\0"[..]),
+        ("xl.json", "xl.meta", b"XL2 1   \x81\xa8Versions\x91\x81\xa4Type\x03"),
         ("xl.meta 2.0", "xl.meta", b"XL2 \x02\0\0\0"),
         ("records of version 4", "xl.meta", &seal(&[3, 4, 0])),
         ("xl.json", "xl.meta", &legacy),
