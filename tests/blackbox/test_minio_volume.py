@@ -1,5 +1,6 @@
 """`stonecrop server` on volumes that MinIO has written: conversion, refusals, interruptions and rollbacks."""
 
+import contextlib
 import hashlib
 import json
 import os
@@ -326,3 +327,16 @@ def test_another_root_user_is_named_as_the_cause_of_omitted_keys(unpack):
     volume = unpack("single")
     volume.environment["STONECROP_ACCESS_KEY"] = "other"
     assert "the same MINIO_ROOT_USER" in volume.refusal()
+
+
+@pytest.mark.parametrize("name", ["fs", "meta10", "meta12", pytest.param("upgraded", marks=pytest.mark.nightly)])
+def test_a_volume_of_an_early_release_is_served_with_its_permissions(unpack, name):
+    volume = unpack(name)
+    files = volume.files_of_minio()
+    volume.start().check_objects()
+    for key, secret in volume.served["secrets"].items():
+        s3 = s3_client(volume.endpoint, key, secret)
+        for path in ("a-b", "a0"):
+            with contextlib.nullcontext() if path in volume.served["readable"][key] else pytest.raises(ClientError):
+                s3.head_object(Bucket="plain", Key=path)
+    assert volume.files_of_minio() == files

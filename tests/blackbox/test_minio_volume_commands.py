@@ -162,3 +162,16 @@ def test_omissions_need_consent_and_a_damaged_store_frees_nothing(on_volume):
     s3.delete_object(Bucket="fresh", Key="key")
     run(server, "free", "--yes", "--discard-omitted")
     assert list(files(server)) == formats(server)
+
+
+def test_free_keeps_the_plain_files_that_were_changed_by_hand(on_volume):
+    server = on_volume("fs").start()
+    changed = {server.disks[0] / "plain" / name for name in ("a0", "new-by-hand")}
+    for path in changed:
+        path.write_text("mine")
+    assert "have changed since the conversion" in run(server, "free", "--yes", code=1)
+    server.stop()
+    run(server, "keep", "stonecrop", *server.disks)
+    run(server.start(), "free", "--yes", "--discard-omitted")
+    assert set(files(server)) == {*changed, *formats(server)}
+    assert server.client().get_object(Bucket="plain", Key="a0")["Body"].read() == b"a0"

@@ -1,5 +1,6 @@
 //! Imports a volume into its store, verifies the copy, and commits it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
@@ -8,6 +9,7 @@ use cli::{Conversion, ConversionProgress, StaleTarget};
 use cluster::LocalMetadata;
 use env::Env;
 use minio_volume::Findings;
+use parking_lot::Mutex;
 use s3_client::Keys;
 use tokio_util::sync::CancellationToken;
 
@@ -131,7 +133,16 @@ impl Adoption {
         let env = Env { net: Arc::new(network), ..target.env.clone() };
         let report = self.start_report(surveyed).await?;
         let late = report.clone();
-        let done = Arc::new(ConversionProgress::with_listener(move |finding| late.add(finding)));
+        let omitted = Arc::new(Mutex::new(BTreeSet::new()));
+        let subjects = volume.is_plain().then(|| omitted.clone());
+        let done = Arc::new(ConversionProgress::with_listener(move |finding| {
+            late.add(finding);
+            if let Some(subjects) = &subjects
+                && finding.kind.is_omission()
+            {
+                subjects.lock().insert(finding.subject.trim_start_matches("s3://").to_owned());
+            }
+        }));
         let conversion = Conversion {
             volume: volume.clone(),
             s3_url: S3_URL.to_owned(),
@@ -145,6 +156,10 @@ impl Adoption {
         let mut findings = self.reporting(describe, cli::convert(&env, conversion)).await?.findings;
         findings.merge(survey.findings.clone());
         self.finish_report(report, &findings).await?;
+        if volume.is_plain() {
+            let omitted = std::mem::take(&mut *omitted.lock());
+            self.take_inventory(surveyed, omitted).await?;
+        }
         Ok(findings)
     }
 }

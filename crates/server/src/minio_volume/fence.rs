@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use env::{Files, OpenMode, UserFiles};
-use minio_volume::SYSTEM_DIRECTORY;
+use minio_volume::{Format, SYSTEM_DIRECTORY};
 use serde::{Deserialize, Serialize};
 
 pub(super) const FILE_NAME: &str = "format.json";
@@ -24,6 +24,9 @@ pub(super) struct Fence {
     pub(super) drive_count: usize,
     /// The directories that the fingerprint covers.
     pub(super) buckets: Vec<String>,
+    /// Whether the drive had the format `fs`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_plain: bool,
     /// The text of the original file. A permanent fence has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     minio: Option<String>,
@@ -51,6 +54,7 @@ pub(super) fn raise(files: &dyn Files, drives: &[PathBuf], store: &str, buckets:
             store: store.to_owned(),
             drive_count: drives.len(),
             buckets: buckets.to_vec(),
+            is_plain: Format::read(drive)?.is_some_and(|format| format.is_plain()),
             minio: match Fence::read(drive)? {
                 Some(earlier) => earlier.minio,
                 None => Some(String::from_utf8(read(drive)?)?),

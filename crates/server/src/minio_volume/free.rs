@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::record::{Record, State};
 use super::stamp::WAITING;
 use super::sweep::Sweep;
-use super::{Adoption, disks, fence};
+use super::{Adoption, disks, fence, inventory};
 use crate::stack::Stack;
 
 /// The time for a running MinIO to notice the fences. It was observed to take one second.
@@ -168,6 +168,9 @@ impl Freeing {
             omitted.is_empty() || request.discard_omitted,
             "only MinIO's files hold {omitted}: copy what you need, and then pass --discard-omitted"
         );
+        if surveyed.volume.is_plain() {
+            self.adoption.blocking(|this| inventory::read(&this.drives()[0]).map(drop)).await?;
+        }
         Ok(surveyed.volume)
     }
 

@@ -9,7 +9,8 @@
 //! 4. While the server runs, [`rollback`] watches the [`stamp`] for a MinIO that has returned.
 //!
 //! [`command`] is `stonecrop minio-volume`. [`keep`] chooses a state after a rollback. [`free`] verifies the store,
-//! raises a [`fence`] on each drive, and lets a [`sweep`] delete MinIO's files.
+//! raises a [`fence`] on each drive, and lets a [`sweep`] delete MinIO's files. In the format `fs`, it deletes only
+//! those of the [`inventory`].
 //!
 //! Invariant: a store that may have served a client is never imported into, and never deleted.
 
@@ -19,6 +20,7 @@ mod discard;
 pub(crate) mod disks;
 mod fence;
 mod free;
+mod inventory;
 mod keep;
 mod network;
 mod presence;

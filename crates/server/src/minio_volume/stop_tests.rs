@@ -2,7 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "the reader of volumes needs real directories")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
 use super::sweep::Sweep;
-use super::{fence, keep};
+use super::{fence, inventory, keep};
 
 /// The real file system, whose changes all fail after a number of them.
 struct Stopping(Arc<dyn Files>, AtomicI64);
@@ -159,6 +160,39 @@ fn a_sweep_resumes_and_keeps_all_foreign_files() {
         let mut after = tree(root.path());
         after.remove(Path::new("drive1/.minio.sys/format.json")).unwrap();
         assert!(after == foreign, "{:?}", after.keys());
+        is_done
+    });
+}
+
+#[test]
+fn a_sweep_of_plain_files_deletes_only_those_that_were_converted() {
+    let files = |pairs: &[(&str, &str)]| {
+        Tree::from_iter(pairs.iter().map(|(path, text)| (Path::new("drive1").join(path), text.as_bytes().to_vec())))
+    };
+    let before = files(&[
+        (".minio.sys/format.json", r#"{"format":"fs","fs":{"version":"2"}}"#),
+        (".minio.sys/buckets/history/a/fs.json", ""),
+        ("history/a", "a"),
+        ("history/b/c", "c"),
+        ("history/edited", "old"),
+    ]);
+    let mut later = files(&[("history/edited", "new"), ("history/added", "a")]);
+    let record = golden("single").remove(Path::new("drive1/history/restored/xl.meta")).unwrap();
+    later.insert("drive1/history/b/xl.meta".into(), record);
+    at_each_stop(|files| {
+        let (root, drives) = plant(&before);
+        let volume = Volume::open(&drives, None).unwrap();
+        let converted = volume.inventory(&BTreeSet::new(), |_| ControlFlow::Continue(())).unwrap();
+        let mut kept = later.clone();
+        kept.insert(Path::new("drive1/.stonecrop").join(inventory::FILE_NAME), converted.encode().to_vec());
+        fs::create_dir(drives[0].join(".stonecrop")).unwrap();
+        kept.iter().for_each(|(path, bytes)| fs::write(root.path().join(path), bytes).unwrap());
+        raise(&whole(), &drives, "own").unwrap();
+        let is_done = sweep(files, &drives).is_ok();
+        sweep(&whole(), &drives).unwrap();
+        let mut after = tree(root.path());
+        after.remove(Path::new("drive1/.minio.sys/format.json")).unwrap();
+        assert!(after == kept, "{:?}", after.keys());
         is_done
     });
 }

@@ -133,6 +133,10 @@ impl Adoption {
         let keys = crate::keys::local_keys(&self.env, self.config.keys.service.as_ref())?;
         let key = keys.iter().find(|(name, _)| Some(name.as_str()) == self.config.keys.s3_key.as_deref());
         let text = key.map(|(name, key)| Zeroizing::new(format!("{name}:{}", STANDARD.encode(key.expose()))));
-        Ok(Volume::open(self.drives(), text.and_then(|text| StaticKey::parse(&text)))?)
+        let volume = Volume::open(self.drives(), text.and_then(|text| StaticKey::parse(&text)))?;
+        Ok(match &self.config.root.credentials {
+            Some(root) => volume.with_root(root.access_key.as_str(), root.secret_key.expose()),
+            None => volume,
+        })
     }
 }

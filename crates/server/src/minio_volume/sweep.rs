@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 use admin_wire::minio_volume::FreeStatus;
 use anyhow::{Context, ensure};
 use env::{FileKind, Files, UserFiles};
-use minio_volume::{SYSTEM_DIRECTORY, object_files};
+use minio_volume::{Inventory, SYSTEM_DIRECTORY, object_files};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::disks::{SUBDIRECTORY, is_of_minio};
 use super::fence::{self, Fence};
+use super::inventory;
 use super::presence::CONVERTED;
 
 /// The paths in `.minio.sys` at and below which MinIO keeps files that no `xl.meta` names.
@@ -34,6 +35,9 @@ pub(super) struct Sweep<'a> {
 
 /// The drive that is being swept.
 struct Drive {
+    path: PathBuf,
+    /// The converted files of the format `fs`. There, an `xl.meta` is a user's file like any other.
+    inventory: Option<Inventory>,
     system_directory: PathBuf,
     device: u64,
 }
@@ -72,7 +76,12 @@ impl Sweep<'_> {
     }
 
     fn free_drive(&self, path: &Path, fence: &Fence) -> anyhow::Result<()> {
-        let drive = Drive { system_directory: path.join(SYSTEM_DIRECTORY), device: UserFiles.stat(path)?.identity.0 };
+        let drive = Drive {
+            path: path.to_owned(),
+            inventory: fence.is_plain.then(|| inventory::read(path)).transpose()?,
+            system_directory: path.join(SYSTEM_DIRECTORY),
+            device: UserFiles.stat(path)?.identity.0,
+        };
         let entries = UserFiles.list(path)?.collect::<io::Result<Vec<_>>>()?;
         // The earlier drives may have taken hours.
         ensure!(self.own_fence(path)?.is_some(), "the drive is no longer mounted");
@@ -88,23 +97,23 @@ impl Sweep<'_> {
 
     /// Deletes MinIO's files below `path`, and the directories that are then empty. A bucket has the `depth` 1.
     fn free_directory(&self, drive: &Drive, path: &Path, depth: usize) -> anyhow::Result<()> {
-        ensure!(!self.stop.is_cancelled(), "the server is stopping, and its next start continues");
         if DEPTH_MAX < depth || !drive.has_directory(path)? {
             self.keep(path);
             return Ok(());
         }
-        for file in if 1 < depth { object_files(path)? } else { Vec::new() } {
+        for file in if 1 < depth && drive.inventory.is_none() { object_files(path)? } else { Vec::new() } {
             if drive.has_directory(file.parent().unwrap_or(path))? {
                 self.delete(&file)?;
             }
         }
         let entries = UserFiles.list(path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
         for (name, kind) in entries.with_context(|| format!("cannot list {path:?}"))? {
+            ensure!(!self.stop.is_cancelled(), "the server is stopping, and its next start continues");
             let entry = path.join(&name);
             match kind {
                 // Keys are UTF-8, so the conversion has not read any other directory.
                 FileKind::Directory if name.to_str().is_some() => self.free_directory(drive, &entry, depth + 1)?,
-                FileKind::File if drive.is_scratch(&entry) => self.delete(&entry)?,
+                FileKind::File if drive.is_scratch(&entry) || drive.is_converted(&entry)? => self.delete(&entry)?,
                 _ if path == drive.system_directory && name == fence::FILE_NAME => {}
                 _ => self.keep(&entry),
             }
@@ -138,6 +147,11 @@ impl Drive {
     fn has_directory(&self, path: &Path) -> anyhow::Result<bool> {
         let found = UserFiles.stat_entry(path).with_context(|| format!("cannot examine {path:?}"))?;
         Ok(found.kind == FileKind::Directory && found.identity.0 == self.device)
+    }
+
+    fn is_converted(&self, path: &Path) -> anyhow::Result<bool> {
+        let Some(inventory) = &self.inventory else { return Ok(false) };
+        Ok(inventory.contains(&self.path, path)?)
     }
 
     fn is_scratch(&self, path: &Path) -> bool {

@@ -29,6 +29,8 @@ enum Bug {
     IgnoreMarks,
     NoPermanentFence,
     NoLift,
+    ListOmitted,
+    DeleteByName,
 }
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -253,13 +255,50 @@ impl World {
     }
 }
 
-/// Runs one history, and returns whether it has freed the volume.
-fn run(seed: u64, bug: Option<Bug>) -> Result<bool, &'static str> {
-    let mut random = seed;
-    let mut below = |limit: usize| {
+/// Returns a generator of numbers below a limit.
+fn generator(mut random: u64) -> impl FnMut(usize) -> usize {
+    move |limit| {
         random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (random >> 40) as usize % limit
-    };
+    }
+}
+
+/// Runs one history of the format `fs`, in which a person may write or delete a file before each step. All other
+/// conditions of `free` count as met. Returns whether a file was deleted.
+fn run_plain(seed: u64, bug: Option<Bug>) -> Result<bool, &'static str> {
+    const FILES: usize = 3;
+    let mut below = generator(seed);
+    let omitted = below(2 * FILES);
+    let mut files = [Some(0); FILES];
+    let (mut surveyed, mut copied, mut inventory) = (files, [None; FILES], [None; FILES]);
+    let mut has_deleted = false;
+    let mut step = 0;
+    for content in 1..STEPS {
+        if let Some(file) = files.get_mut(below(8 * FILES)) {
+            *file = (0 < below(4)).then_some(content);
+        }
+        let (phase, file) = (step / FILES, step % FILES);
+        step += 1;
+        match phase {
+            0 => surveyed[file] = files[file],
+            1 => copied[file] = files[file].filter(|_| file != omitted),
+            2 => inventory[file] = files[file].filter(|_| file != omitted || bug == Some(Bug::ListOmitted)),
+            3 if surveyed[file] != files[file] && bug != Some(Bug::NoSecondFingerprint) => step = 0,
+            3 => {}
+            _ if files[file].is_none() || inventory[file].is_none() => {}
+            _ if inventory[file] == files[file] || bug == Some(Bug::DeleteByName) => {
+                require(files[file].take() == copied[file], COPIED)?;
+                has_deleted = true;
+            }
+            _ => {}
+        }
+    }
+    Ok(has_deleted)
+}
+
+/// Runs one history, and returns whether it has freed the volume.
+fn run(seed: u64, bug: Option<Bug>) -> Result<bool, &'static str> {
+    let mut below = generator(seed);
     let mut world = World { bug, objects: 1, stores: vec![Store::default()], ..World::default() };
     for _ in 0..STEPS {
         world.act(below(24), below(12))?;
@@ -289,5 +328,14 @@ fn each_rule_is_needed() {
         (Bug::NoLift, ROLLBACK),
     ] {
         assert!((0..SEEDS).any(|seed| run(seed, Some(bug)) == Err(property)), "{bug:?} was not detected");
+    }
+}
+
+#[test]
+fn no_history_loses_a_plain_file_and_each_rule_is_needed() {
+    let deletes = |seed: &u64| run_plain(*seed, None).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
+    assert!(SEEDS / 4 < (0..SEEDS).filter(deletes).count() as u64, "too few histories delete a file");
+    for bug in [Bug::NoSecondFingerprint, Bug::ListOmitted, Bug::DeleteByName] {
+        assert!((0..SEEDS).any(|seed| run_plain(seed, Some(bug)) == Err(COPIED)), "{bug:?} was not detected");
     }
 }

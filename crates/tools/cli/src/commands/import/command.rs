@@ -70,7 +70,10 @@ impl Shell {
             None => Remote::parse(&self.services, "s3://")?.service.endpoint().access_key(),
         };
         let paths = drives.clone();
-        let volume = self.env.blocking(move || Volume::open(&paths, key)).await?;
+        let mut volume = self.env.blocking(move || Volume::open(&paths, key)).await?;
+        if let (Some(user), Some(password)) = (&root_user, self.minio_variable("MINIO_ROOT_PASSWORD")?) {
+            volume = volume.with_root(user, &password);
+        }
         let stamp = self.stamp(&drives).await?;
         let source = VolumeSource::open(&self.env, volume.clone(), root_user).await?;
         let import = self.prepare_import(Box::new(source), "MinIO's volume", options)?;
