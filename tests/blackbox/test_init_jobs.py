@@ -30,6 +30,8 @@ def container(tmp_path):
 
 def test_the_entry_points_select_the_program(container, tmp_path):
     assert container("start mirror a b")[0] == container("start mc mirror a b")[0] == "mc mirror a b"
+    for words in ("minio-volume check /data", "fsck /data"):
+        assert container(f"start {words}")[0] == container(f"start stonecrop {words}")[0] == f"stonecrop {words}"
     (tmp_path / "mirror").mkdir()
     assert container("start mirror")[0] == "stonecrop server mirror"
     assert container("docker-entrypoint.sh disk -S /etc/minio/certs/ --quiet")[0] == "stonecrop server disk --quiet"

@@ -12,7 +12,7 @@ imagePullSecrets: []
 
 # Either distributed, or standalone for a single pod.
 mode: distributed
-# Number of pods. It can be increased at any time. Before decreasing it, run `stonecrop admin node remove`.
+# Number of pods. It can be increased at any time. Before decreasing it, run `stonecrop admin node delete`.
 replicas: 4
 # Volumes per pod, and the erasure code as k+m (if empty, derived from the number of volumes). Do not change these
 # values after installation. `stonecrop admin class set STANDARD --erasure K+M` changes the code of a running store.
