@@ -82,7 +82,8 @@ def test_a_generated_certificate_stays_trusted_after_a_restart(make_server, tmp_
     assert request_token(s3, "nas.test").json()["access_token"]
     assert console.request("GET", "/console/login", headers={"Host": "nas.test"}).status == 200
     variables = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "AWS_CA_BUNDLE": str(copy)}
-    words = [binary(), "admin", "certificates", "--endpoint", f"https://127.0.0.1:{server.admin_port}"]
+    variables["STONECROP_ADMIN_URL"] = server.output().split("STONECROP_ADMIN_URL=")[1].split()[0]
+    words = [binary(), "admin", "certificates"]
     assert b" generated " in subprocess.check_output(words, env=os.environ | variables)
     words[2:3] = ["disk", "add", "1", str(tmp_path / "added"), "--yes"]
     subprocess.run(words, env=os.environ | variables, check=True)

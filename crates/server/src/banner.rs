@@ -52,14 +52,17 @@ impl Banner<'_> {
                 .as_ref()
                 .map(|url| format!("Console: {url} (log in with an access key and its secret)\n"))
                 .unwrap_or_default();
-        let trust = self
-            .certificate_file
-            .as_ref()
-            .map_or(String::new(), |file| format!("  export AWS_CA_BUNDLE={}\n", shell_word(&file.to_string_lossy())));
+        let trust = self.certificate_file.as_ref().map_or(String::new(), |file| {
+            let (file, own) = (shell_word(&file.to_string_lossy()), shell_word(&own));
+            format!("  export AWS_CA_BUNDLE={file}\n  export STONECROP_ADMIN_URL={own}\n")
+        });
         let head = if trust.is_empty() || *origin == Origin::Generated {
             head
         } else {
-            format!("{head}Clients must trust the self-signed certificate:\n{trust}")
+            let endpoint = shell_word(endpoint);
+            format!(
+                "{head}Clients must trust the self-signed certificate:\n{trust}  export AWS_ENDPOINT_URL={endpoint}\n"
+            )
         };
         let invitation = self.join.map_or(String::new(), |(address, token)| {
             let address = shell_word(address);

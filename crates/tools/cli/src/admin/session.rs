@@ -143,7 +143,9 @@ pub(super) fn failure(url: &str, error: Error) -> anyhow::Error {
     match error {
         // Both listeners refuse plain HTTP with an S3 error.
         Error::Refused { body, .. } if is_s3(&body) && body.contains("accepts only HTTPS") => {
-            anyhow::anyhow!("the server at {url} accepts only HTTPS: use a URL that starts with https://")
+            anyhow::anyhow!(
+                "the server at {url} accepts only HTTPS: use a URL that starts with https://, in --endpoint or STONECROP_ADMIN_URL"
+            )
         }
         Error::Refused { body, .. } if is_s3(&body) => S3Address { url: url.to_owned() }.into(),
         Error::Refused { status, body, .. } => {
