@@ -9,8 +9,11 @@ use cli::discovery::{ADMIN_PORT_HEADER, CLUSTER_HEADER, PROBE};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode, Uri};
 
+use crate::config::Config;
+
 const WRONG_PORT: &str = "This is the address of the console and the admin API. Send S3 requests to the S3 address, \
                           which has port 9000 by default.";
+const NO_CONSOLE: &str = " The console is turned off by MINIO_BROWSER.";
 
 /// Makes the health routes of the S3 listener report the cluster and the admin port.
 pub(crate) fn of_s3(routes: Router, cluster_id: u128, admin_port: Option<u16>) -> Router {
@@ -25,8 +28,8 @@ pub(crate) fn of_admin(routes: Router, cluster_id: u128) -> Router {
 
 /// Explains the empty 404 responses of the admin listener. A signed request gets an S3 error with the status 400,
 /// because clients take 404 for a missing object. The command line relies on 404 for unknown routes of the admin API.
-pub(crate) fn explain_wrong_port(routes: Router) -> Router {
-    async fn explain(request: Request, next: Next) -> Response {
+pub(crate) fn explain_wrong_port(routes: Router, config: &Config) -> Router {
+    async fn explain(remark: &'static str, request: Request, next: Next) -> Response {
         let is_admin = request.uri().path().starts_with("/admin/v");
         let is_signed = request.headers().get(AUTHORIZATION).is_some_and(|value| value.as_bytes().starts_with(b"AWS"))
             || request.uri().query().is_some_and(|query| query.contains("Signature="));
@@ -35,10 +38,11 @@ pub(crate) fn explain_wrong_port(routes: Router) -> Router {
             return response;
         }
         let status = if is_signed { StatusCode::BAD_REQUEST } else { StatusCode::NOT_FOUND };
-        let body = format!("<Error><Code>InvalidRequest</Code><Message>{WRONG_PORT}</Message></Error>\n");
+        let body = format!("<Error><Code>InvalidRequest</Code><Message>{WRONG_PORT}{remark}</Message></Error>\n");
         (status, [(CONTENT_TYPE, "application/xml")], body).into_response()
     }
-    routes.layer(from_fn(explain))
+    let remark = if config.minio.disable_console { NO_CONSOLE } else { "" };
+    routes.layer(from_fn(move |request: Request, next: Next| explain(remark, request, next)))
 }
 
 fn with_header(routes: Router, name: &'static str, value: HeaderValue) -> Router {

@@ -77,7 +77,7 @@ fn main() -> ExitCode {
     } else {
         let words = config::minio_flags::translate(arguments::without_image(words));
         is_json = arguments::wants_json(&words);
-        run(Cli::read(&words)).inspect_err(|error| remark = config::origins::remark(&describe(error), &words))
+        run(Cli::read(&words)).inspect_err(|error| remark = config::origins::remark_on(error, &words))
     };
     let code = outcome.unwrap_or_else(|error| {
         let message = describe(&error) + &remark.map(|remark| format!(" ({remark})")).unwrap_or_default();

@@ -375,7 +375,7 @@ async fn run_node(
     let listeners = tasks.group();
     startup.end(&env, listeners, "s3-listener", router);
     if let Some(startup) = admin_startup {
-        startup.end(&env, listeners, "admin-listener", admin_pointer::explain_wrong_port(admin));
+        startup.end(&env, listeners, "admin-listener", admin_pointer::explain_wrong_port(admin, &config));
     }
     crate::rate_limits::lift_at_shutdown(tasks, frontend.gate.clone());
     operators::keep_history(&env, tasks, &state);

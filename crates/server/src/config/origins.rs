@@ -19,6 +19,13 @@ pub(crate) fn line_end_warning() -> Option<String> {
     (!names.is_empty()).then(|| format!("a carriage return ends {}: {remedy}", names.join(", ").escape_debug()))
 }
 
+/// Returns the [`remark`] for an error. An erasure code that is too wide names no flag.
+pub(crate) fn remark_on(error: &anyhow::Error, words: &[OsString]) -> Option<String> {
+    let is_too_wide =
+        error.chain().any(|cause| matches!(cause.downcast_ref(), Some(cluster::Error::TooFewDisks { .. })));
+    if is_too_wide { remark("--erasure", words) } else { remark(&format!("{error:#}"), words) }
+}
+
 /// Returns a remark that names the variables behind the flags in the error `message`. `words` is the command line.
 pub(crate) fn remark(message: &str, words: &[OsString]) -> Option<String> {
     let reads_variables = words.get(1)? == "server" && !words.iter().any(|word| word == "--ephemeral");
@@ -40,7 +47,9 @@ fn variables_behind(message: &str, line: &str, variables: &BTreeMap<String, Stri
             return None;
         }
         let own = argument.get_env().and_then(|name| name.to_str()).filter(|name| variables.contains_key(*name));
-        Some(format!("{} for --{long}", own.or(minio::variable_of(variables, argument.get_id().as_str()))?))
+        let parity =
+            Some("MINIO_STORAGE_CLASS_STANDARD").filter(|name| long == "erasure" && variables.contains_key(*name));
+        Some(format!("{} for --{long}", own.or(minio::variable_of(variables, argument.get_id().as_str())).or(parity)?))
     });
     found.collect()
 }
@@ -88,6 +97,12 @@ mod tests {
         ] {
             assert_eq!(variables_behind("--admin-address takes", line, &set(names)).concat(), expected);
         }
+    }
+
+    #[test]
+    fn minios_parity_stands_for_the_erasure_code() {
+        let found = variables_behind("--erasure", "", &set("MINIO_STORAGE_CLASS_STANDARD"));
+        assert_eq!(found, ["MINIO_STORAGE_CLASS_STANDARD for --erasure"]);
     }
 
     #[test]
