@@ -73,6 +73,6 @@
 {{- end }}
 {{- end }}
 {{- range $variable, $value := .Values.environment }}
-- {{ dict "name" $variable "value" (include "stonecrop.text" $value) | toJson }}
+- {{ dict "name" $variable "value" (include "stonecrop.expanded" (list $ $value)) | toJson }}
 {{- end }}
 {{- end -}}

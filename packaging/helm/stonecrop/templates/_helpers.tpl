@@ -34,6 +34,13 @@ resources:
     storage: {{ .size | quote }}
 {{- end -}}
 
+{{/* Renders a value as text, and expands references to the release in it. Takes the root context and the value. */}}
+{{- define "stonecrop.expanded" -}}
+{{- $text := include "stonecrop.text" (last .) }}
+{{- /* Other braces are data, as in a password. */}}
+{{- if regexMatch `\{\{.*(\.Release|\.Values|\.Chart|include |template ).*\}\}` $text }}{{ tpl $text (first .) }}{{ else }}{{ $text }}{{ end }}
+{{- end -}}
+
 {{/* Renders the buckets, users and policies as the --provision file. */}}
 {{- define "stonecrop.plan" -}}
 {{- $buckets := list }}{{ $users := list }}{{ $policies := list }}
@@ -65,7 +72,7 @@ resources:
   {{- $policies = append $policies (dict "name" .name "policy" (dict "Version" "2012-10-17" "Statement" $statements)) }}
 {{- end }}
 {{- range $index, $user := .Values.users }}
-  {{- $key := dict "access_key" (required "users: each needs an accessKey" .accessKey | include "stonecrop.text") }}
+  {{- $key := dict "access_key" (required "users: each needs an accessKey" .accessKey | list $ | include "stonecrop.expanded") }}
   {{- if .existingSecret }}
     {{- $_ := set $key "secret_key_file" (printf "/etc/stonecrop/users/%d" $index) }}
   {{- else }}

@@ -18,7 +18,7 @@
 {{- end }}
 {{- $supported := dict
   "consoleIngress" (list "ingressClassName" "labels" "annotations" "path" "hosts" "tls")
-  "networkPolicy" (list "allowExternal" "flavor" "egressEntities")
+  "networkPolicy" (list "allowExternal" "flavor" "egressEntities" "egress")
   "oidc" (list "configUrl" "clientId" "clientSecret" "existingClientSecretName" "existingClientIdKey" "existingClientSecretKey"
     "claimName" "scopes" "redirectUri" "comment") }}
 {{- range $section, $keys := $supported }}
@@ -40,6 +40,9 @@
   {{- if without ($policy.egressEntities | default list) "kube-apiserver" }}
     {{- fail "networkPolicy.egressEntities is not supported: the policy does not restrict outgoing connections" }}
   {{- end }}
+  {{- if ($policy.egress).enabled }}
+    {{- fail "networkPolicy.egress is not supported: the policy does not restrict outgoing connections" }}
+  {{- end }}
   {{- if not (kindIs "bool" $policy.allowExternal) }}{{ fail "networkPolicy.allowExternal must be true or false, without quotes" }}{{ end }}
 {{- end }}
 {{- if (.Values.oidc).enabled }}
@@ -50,8 +53,10 @@
   {{- if ne (empty $oidc.existingClientSecretName) (empty (or $oidc.existingClientIdKey $oidc.existingClientSecretKey)) }}
     {{- fail "oidc.existingClientSecretName must be set together with existingClientIdKey or existingClientSecretKey" }}
   {{- end }}
-  {{- if and $oidc.clientSecret $oidc.existingClientSecretKey }}
-    {{- fail "oidc takes clientSecret or existingClientSecretKey, but not both" }}
+  {{- range $variable, $_ := $.Values.environment }}
+    {{- if hasPrefix "MINIO_IDENTITY_OPENID_" $variable }}
+      {{- fail (printf "environment.%s has no effect with oidc.enabled: use oidc, STONECROP_OIDC_POLICY or STONECROP_OIDC_USERINFO" $variable) }}
+    {{- end }}
   {{- end }}
   {{- with $oidc.redirectUri }}
     {{- $url := urlParse . }}
@@ -68,8 +73,8 @@
   {{- range omit . "accessKey" "secretKey" "existingSecret" "existingSecretKey" "policy" | keys }}
     {{- fail (printf "users: %s is not supported: use accessKey, secretKey, existingSecret, existingSecretKey and policy" .) }}
   {{- end }}
-  {{- if or (ne (empty .existingSecret) (empty .existingSecretKey)) (and .existingSecret .secretKey) }}
-    {{- fail "users: each takes either secretKey, or existingSecret and existingSecretKey" }}
+  {{- if ne (empty .existingSecret) (empty .existingSecretKey) }}
+    {{- fail "users: existingSecret and existingSecretKey must be set together" }}
   {{- end }}
 {{- end }}
 {{- range list "svcaccts" "customCommands" }}

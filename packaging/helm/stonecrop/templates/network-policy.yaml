@@ -20,5 +20,11 @@ spec:
         - podSelector:
             matchLabels:
               {{ $name }}-client: "true"
+        {{- /* MinIO's chart derives the label from this value alone. */}}
+        {{- with .Values.nameOverride }}
+        - podSelector:
+            matchLabels:
+              {{ . }}-client: "true"
+        {{- end }}
       {{- end }}
 {{- end }}

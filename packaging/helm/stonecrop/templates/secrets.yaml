@@ -26,7 +26,7 @@ metadata:
   labels: {{- include "stonecrop.labels" $ | nindent 4 }}
 data:
   plan.json: {{ include "stonecrop.plan" . | b64enc }}
-{{- if and (.Values.oidc).enabled (.Values.oidc).clientSecret }}
+{{- if and (.Values.oidc).enabled (.Values.oidc).clientSecret (not (.Values.oidc).existingClientSecretKey) }}
 ---
 apiVersion: v1
 kind: Secret
