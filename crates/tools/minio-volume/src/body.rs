@@ -88,7 +88,8 @@ impl Body {
                 require(modified_nanos == self.modified_nanos, "the file has changed since it was listed")?;
             }
             let md5 = self.md5.take().map(|md5| md5.finalize().into());
-            let is_confirmed = source.content.md5 == md5 || self.matches_parity(source)?;
+            let is_confirmed =
+                source.content.md5 == md5 || self.matches_parity(source)? || self.matches_compressed(source)?;
             require(
                 is_confirmed,
                 "the ETag is not the MD5 of the data, and too few drives remain to confirm the data",
@@ -115,6 +116,24 @@ impl Body {
             }
         }
         Ok(true)
+    }
+
+    /// Reads the parts again, and compares the ETag with the MD5 of the compressed bytes, as releases of early 2021
+    /// compute it.
+    fn matches_compressed(&self, source: &Source) -> Result<bool> {
+        if !source.content.is_compressed {
+            return Ok(false);
+        }
+        let mut md5 = Md5::new();
+        for part in &source.layout.parts {
+            let mut reader = PartReader::new(&self.drives, source, part);
+            let mut decoder = source.content.decrypter(part.number);
+            while let Some(block) = reader.next()? {
+                decoder.push(block.bytes.into());
+                md5.update(decoder.next().map_err(error)?.unwrap_or_default());
+            }
+        }
+        Ok(source.content.md5 == Some(md5.finalize().into()))
     }
 
     fn next_decoded(&mut self, source: &Source) -> Result<Option<Bytes>> {

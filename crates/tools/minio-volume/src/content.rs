@@ -57,7 +57,7 @@ pub(crate) struct Content {
     pub(crate) encryption: Option<Encryption>,
     object_key: Option<Secret>,
     has_part_keys: bool,
-    is_compressed: bool,
+    pub(crate) is_compressed: bool,
 }
 
 impl Content {
@@ -90,7 +90,13 @@ impl Content {
     }
 
     pub(crate) fn decoder(&self, part_number: u32) -> Decoder {
-        let decoder = if self.is_compressed { Decoder::default().decompressing() } else { Decoder::default() };
+        let decoder = self.decrypter(part_number);
+        if self.is_compressed { decoder.decompressing() } else { decoder }
+    }
+
+    /// Returns a decoder that does not decompress.
+    pub(crate) fn decrypter(&self, part_number: u32) -> Decoder {
+        let decoder = Decoder::default();
         match &self.object_key {
             Some(key) if self.has_part_keys => decoder.decrypting(key.derive(&part_number.to_le_bytes())),
             Some(key) => decoder.decrypting(key.clone()),

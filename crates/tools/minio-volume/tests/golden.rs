@@ -121,10 +121,9 @@ fn versions_are_those_that_minio_served() {
 
 #[test]
 fn the_parity_of_minio_replaces_lost_drives() {
-    // In `meta10`, the ETag of a compressed object is not its MD5, so a third drive must confirm the data.
-    for (name, lost) in [("four", &[1, 3][..]), ("meta12", &[1, 3]), ("meta10", &[4])] {
+    for name in ["four", "meta12", "meta10"] {
         let golden = Golden::unpack(name);
-        for drive in lost.iter().map(|number| golden.folder.path().join(format!("drive{number}"))) {
+        for drive in [1, 3].map(|number| golden.folder.path().join(format!("drive{number}"))) {
             fs::remove_dir_all(&drive).and_then(|()| fs::create_dir(&drive)).unwrap();
         }
         golden.check_objects(&golden.open());
