@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 
 use crate::msgpack::Value;
-use crate::{Finding, FindingKind};
+use crate::{Finding, FindingKind, Version};
 
 /// The fields of the map, and their file names in MinIO's bucket export.
 const DOCUMENTS: [(&str, &str); 9] = [
     ("EncryptionConfigXML", "bucket-encryption.xml"),
     ("LifecycleConfigXML", "lifecycle.xml"),
     ("NotificationConfigXML", "notification.xml"),
-    ("ObjectLockConfigXML", "object-lock.xml"),
+    ("ObjectLockConfigXML", OBJECT_LOCK),
     ("PolicyConfigJSON", "policy.json"),
     ("QuotaConfigJSON", "quota.json"),
     ("ReplicationConfigXML", "replication.xml"),
@@ -21,6 +21,9 @@ const DOCUMENTS: [(&str, &str); 9] = [
 ];
 const VERSIONING: &str = "versioning.xml";
 const ENABLED: &[u8] = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+const OBJECT_LOCK: &str = "object-lock.xml";
+const LOCKED: &[u8] =
+    b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
 
 /// A bucket and its settings.
 #[derive(Clone, Debug)]
@@ -31,22 +34,54 @@ pub struct Bucket {
     pub documents: BTreeMap<&'static str, Vec<u8>>,
     /// The settings that `documents` omits.
     pub findings: Vec<Finding>,
+    /// Whether the directory has neither settings nor versions, as after `mkdir`.
+    pub(crate) is_bare: bool,
+}
+
+/// The most that the contents of a bucket require of its settings.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Usage {
+    Nothing,
+    Objects,
+    Versions,
+    Locks,
+}
+
+impl Usage {
+    pub(crate) fn of(Version { id, is_marker, headers, .. }: &Version) -> Self {
+        let is_held = headers.get("x-amz-object-lock-legal-hold").is_some_and(|hold| hold.eq_ignore_ascii_case("ON"));
+        if is_held || headers.contains_key("x-amz-object-lock-mode") {
+            Self::Locks
+        } else if *is_marker || id != "null" {
+            Self::Versions
+        } else {
+            Self::Objects
+        }
+    }
 }
 
 impl Bucket {
     /// Returns a bucket without settings.
     pub(crate) fn new(name: &str) -> Self {
-        Self { name: name.to_owned(), documents: BTreeMap::new(), findings: Vec::new() }
+        Self { name: name.to_owned(), documents: BTreeMap::new(), findings: Vec::new(), is_bare: false }
     }
 
-    pub(crate) fn decode(name: &str, bytes: &[u8]) -> Self {
-        let Some(documents) = documents(bytes) else {
-            let mut bucket = Self::new(name);
-            bucket.omit("the settings are unreadable; versioning is enabled, so that all versions are kept");
-            bucket.documents.insert(VERSIONING, ENABLED.to_vec());
-            return bucket;
-        };
-        let mut bucket = Self { documents, ..Self::new(name) };
+    /// Returns a bucket with the settings that keep all its versions and locks.
+    pub(crate) fn with_lost_settings(name: &str, usage: Usage) -> Self {
+        let mut bucket = Self::new(name);
+        bucket.documents.insert(VERSIONING, ENABLED.to_vec());
+        if usage == Usage::Locks {
+            bucket.documents.insert(OBJECT_LOCK, LOCKED.to_vec());
+            bucket.omit("the settings are absent or unreadable; object lock is enabled, without a default retention");
+        } else {
+            bucket.omit("the settings are absent or unreadable; versioning is enabled, so that all versions are kept");
+        }
+        bucket
+    }
+
+    /// Returns `None` if the settings are malformed.
+    pub(crate) fn decode(name: &str, bytes: &[u8]) -> Option<Self> {
+        let mut bucket = Self { documents: documents(bytes)?, ..Self::new(name) };
         // An import would report these two settings too, but only after it has copied all objects.
         if bucket.documents.remove("replication.xml").is_some() {
             bucket.omit("the replication rules refer to MinIO's remote targets");
@@ -57,7 +92,7 @@ impl Bucket {
             bucket.omit("prefixes and folders cannot be excluded from versioning");
             bucket.documents.insert(VERSIONING, ENABLED.to_vec());
         }
-        bucket
+        Some(bucket)
     }
 
     pub(crate) fn omit(&mut self, detail: &str) {
@@ -95,7 +130,8 @@ mod tests {
             (stored("ReplicationConfigXML", "<Rule/>"), "replication", &[]),
             (stored("PolicyConfigJSON", "{}")[..20].to_vec(), "unreadable", &[ENABLED]),
         ] {
-            let bucket = Bucket::decode("logs", &bytes);
+            let bucket =
+                Bucket::decode("logs", &bytes).unwrap_or_else(|| Bucket::with_lost_settings("logs", Usage::Objects));
             assert!(matches!(&bucket.findings[..], [one] if one.kind.is_omission() && one.detail.contains(word)));
             assert_eq!(Vec::from_iter(bucket.documents.into_values()), kept, "{word}");
         }

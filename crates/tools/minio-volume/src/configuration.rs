@@ -48,7 +48,7 @@ impl Volume {
     pub(crate) fn system_json(&self, name: &str) -> Result<Option<Value>> {
         match self.system_object(name) {
             Err(Error::Unreadable { .. }) => Ok(Some(Value::Null)),
-            read => Ok(read?.map(|bytes| decode(name, &bytes, self.static_key(), self.root.as_ref())).transpose()?),
+            read => Ok(read?.map(|bytes| decode(name, &bytes, &self.static_keys, self.root.as_ref())).transpose()?),
         }
     }
 }
@@ -96,7 +96,7 @@ fn unconverted(subsystem: &str, settings: &[Value]) -> impl Iterator<Item = (Fin
 fn decode(
     name: &str,
     bytes: &[u8],
-    key: Option<&StaticKey>,
+    keys: &[StaticKey],
     root: Option<&RootPassword>,
 ) -> std::result::Result<Value, KeyError> {
     let path = format!("{SYSTEM_DIRECTORY}/{name}");
@@ -110,7 +110,7 @@ fn decode(
     };
     let unseal = |path| {
         let name = header["keyid"].as_str().unwrap_or_default();
-        SealedKey { bucket: SYSTEM_DIRECTORY, path, name, context: BTreeMap::new(), bytes: &sealed }.unseal(key)
+        SealedKey { bucket: SYSTEM_DIRECTORY, path, name, context: BTreeMap::new(), bytes: &sealed }.unseal(keys)
     };
     match unseal(&path) {
         Err(_) if unseal(name).is_ok() => {
@@ -177,9 +177,9 @@ mod tests {
 
     #[test]
     fn other_forms_of_encryption_are_refused_by_name() {
-        let refusal = |bytes: &[u8]| decode("config/config.json", bytes, None, None).unwrap_err().to_string();
+        let refusal = |bytes: &[u8]| decode("config/config.json", bytes, &[], None).unwrap_err().to_string();
         assert!(refusal(&[0; 80]).contains("the root credentials"));
         assert!(refusal(b"\x01\x11\0\0\0{\"kmskey\":\"AAAA\"}").contains("a key of KES"));
-        assert_eq!(decode("config/config.json", b"{\"cut", None, None), Ok(Value::Null));
+        assert_eq!(decode("config/config.json", b"{\"cut", &[], None), Ok(Value::Null));
     }
 }

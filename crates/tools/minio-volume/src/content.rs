@@ -61,9 +61,9 @@ pub(crate) struct Content {
 }
 
 impl Content {
-    pub(crate) fn new(stored: &Stored<'_>, key: Option<&StaticKey>) -> Result<Self, Fault> {
+    pub(crate) fn new(stored: &Stored<'_>, keys: &[StaticKey]) -> Result<Self, Fault> {
         let encryption = stored.encryption()?;
-        let object_key = encryption.map(|encryption| stored.object_key(encryption, key)).transpose()?;
+        let object_key = encryption.map(|encryption| stored.object_key(encryption, keys)).transpose()?;
         let open = |purpose: &str, bytes: &[u8]| match &object_key {
             Some(key) => dare::decrypt(key.derive(purpose.as_bytes()), bytes).map(|plain| plain.to_vec()),
             None => Some(bytes.to_vec()),
@@ -124,7 +124,7 @@ impl Stored<'_> {
         }
     }
 
-    fn object_key(&self, encryption: Encryption, key: Option<&StaticKey>) -> Result<Secret, Fault> {
+    fn object_key(&self, encryption: Encryption, keys: &[StaticKey]) -> Result<Secret, Fault> {
         let path = format!("{}/{}", self.bucket, self.key.trim_end_matches('/'));
         if self.entry("seal-algorithm") != Some(SEAL_ALGORITHM) {
             return Err(Fault::Key(KeyError::Unsupported { path, form: "an algorithm other than DARE 2" }));
@@ -142,7 +142,7 @@ impl Stored<'_> {
         let bytes = &self.binary("s3-kms-sealed-key")?;
         let data_key = SealedKey { bucket: self.bucket, path: &path, name, context, bytes };
         let binding = [&self.binary("iv")?, domain.as_bytes(), SEAL_ALGORITHM, path.as_bytes()].concat();
-        let sealing_key = data_key.unseal(key).map_err(Fault::Key)?.derive(&binding);
+        let sealing_key = data_key.unseal(keys).map_err(Fault::Key)?.derive(&binding);
         dare::decrypt(sealing_key, &sealed).and_then(|plain| Secret::new(&plain)).ok_or(MALFORMED)
     }
 }

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use env::UserFiles;
+use env::{FileKind, UserFiles};
 use serde::Deserialize;
 
 use crate::{Error, Finding, FindingKind, Result, files};
 
 /// The directory of a drive in which MinIO keeps its own objects.
 pub const SYSTEM_DIRECTORY: &str = ".minio.sys";
+pub(crate) const OTHER_DRIVE: &str = "the directory belongs to another MinIO deployment, and is not copied";
 const FORMAT_SIZE_MAX: u64 = 4 << 20;
 
 /// The content of a drive's `format.json`.
@@ -39,9 +40,8 @@ struct Membership {
 }
 
 /// The drives of one deployment. Each set has a read quorum.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Drives {
-    pub(crate) deployment: String,
     /// Whether the only drive has the format `fs`.
     pub(crate) is_plain: bool,
     /// The formatted drives, in an order that does not depend on their paths. Other types hold indices into this list.
@@ -53,7 +53,7 @@ pub(crate) struct Drives {
     pub(crate) findings: Vec<Finding>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Set {
     /// The number of drives, including the missing ones.
     pub(crate) drive_count: usize,
@@ -120,10 +120,9 @@ impl Drives {
             }
         }
         let (_, first) = formats.values().next().ok_or_else(|| Error::NoVolume { paths: paths.to_vec() })?;
-        let deployment = first.id.clone();
         let is_plain = first.is_plain();
         let pools = BTreeSet::from_iter(formats.values().map(|(_, format)| &format.xl.sets));
-        let mut drives = Self { deployment, is_plain, pool_count: pools.len(), findings, ..Self::default() };
+        let mut drives = Self { is_plain, pool_count: pools.len(), findings, ..Self::default() };
         for ids in pools.into_iter().flatten() {
             drives.add_set(ids, &formats)?;
         }
@@ -165,6 +164,11 @@ impl Set {
     pub(crate) fn majority(&self) -> usize {
         self.drive_count / 2 + 1
     }
+}
+
+/// Returns whether `directory` is a drive of some deployment. An uploaded `format.json` is a directory instead.
+pub(crate) fn is_drive(directory: &Path) -> Result<bool> {
+    Ok(files::kind(&directory.join(SYSTEM_DIRECTORY).join("format.json"))? == Some(FileKind::File))
 }
 
 fn note(drive: impl ToString, detail: &str) -> Finding {

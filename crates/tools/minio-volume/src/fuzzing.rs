@@ -101,7 +101,7 @@ pub fn xl_meta(input: &[u8]) {
         _ => None,
     };
     if let Some(sidecar) = Sidecar::decode(input) {
-        let key = Key::new("bucket", "key".to_owned(), vec![sidecar.candidate(1000, 0)], None);
+        let key = Key::new("bucket", "key".to_owned(), vec![sidecar.candidate(1000, 0)], &[]);
         assert!(key.ok().is_none_or(|key| key.versions.len() == 1 || !key.findings.is_empty()));
     }
     let sealed = seal(input);
@@ -114,7 +114,7 @@ pub fn xl_meta(input: &[u8]) {
             ballot.add(position, record.clone(), shard);
         }
         let candidates = ballot.decide(&Set { drive_count: 1, present: vec![0], complete: vec![0] });
-        let Ok(key) = Key::new("bucket", "key".to_owned(), candidates, None) else { continue };
+        let Ok(key) = Key::new("bucket", "key".to_owned(), candidates, &[]) else { continue };
         assert!(key.versions.is_sorted_by_key(|version| version.modified_nanos));
         for id in records.iter().map(|record| &record.write.id) {
             let count = key.versions.iter().filter(|version| version.id == *id).count();

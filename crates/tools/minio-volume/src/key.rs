@@ -34,7 +34,7 @@ impl Key {
         bucket: &str,
         name: String,
         mut candidates: Vec<Candidate>,
-        static_key: Option<&StaticKey>,
+        static_keys: &[StaticKey],
     ) -> Result<Self> {
         let bucket = bucket.to_owned();
         let mut key = Self { name, versions: Vec::new(), findings: Vec::new(), bucket, hashes: BTreeSet::new() };
@@ -55,7 +55,7 @@ impl Key {
         for candidate in candidates {
             let marker = Version::marker(&candidate.write.id, candidate.write.modified_nanos);
             key.hashes.extend((candidate.verdict != Verdict::Lost).then(|| key.hash(&candidate)));
-            let version = key.decode(candidate, static_key)?;
+            let version = key.decode(candidate, static_keys)?;
             cover = version.is_none().then_some(marker);
             key.versions.extend(version);
         }
@@ -94,7 +94,7 @@ impl Key {
     }
 
     /// Returns the version, or reports why it is omitted.
-    fn decode(&mut self, candidate: Candidate, static_key: Option<&StaticKey>) -> Result<Option<Version>> {
+    fn decode(&mut self, candidate: Candidate, static_keys: &[StaticKey]) -> Result<Option<Version>> {
         let id = candidate.write.id.clone();
         let changes = Vec::from_iter(candidate.user.iter().filter_map(|(name, value)| header_change(name, value)));
         let (kind, reason) = match candidate.verdict {
@@ -102,7 +102,7 @@ impl Key {
             Verdict::Tied => (FindingKind::Tied, "equally many drives have different tags, locks or headers"),
             Verdict::Agreed if candidate.is_tiered() => (FindingKind::Tiered, "the data is in a remote tier"),
             Verdict::Agreed if !candidate.has_shards() => (FindingKind::Lost, TOO_FEW_SHARDS),
-            Verdict::Agreed => match Version::new(&self.bucket, &self.name, candidate, static_key) {
+            Verdict::Agreed => match Version::new(&self.bucket, &self.name, candidate, static_keys) {
                 // MinIO also runs without the key of some objects, so that key may no longer exist.
                 Err(Fault::Key(KeyError::Missing { .. } | KeyError::Wrong { .. })) => {
                     (FindingKind::Undecodable, NO_KEY)

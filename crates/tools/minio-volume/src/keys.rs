@@ -6,8 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::directory::{Directory, is_uuid, path_of};
+use crate::drives::{OTHER_DRIVE, is_drive};
 use crate::xl_meta::XL_META;
-use crate::{Finding, FindingKind, Key, Result, Volume};
+use crate::{Finding, FindingKind, Key, Result, SYSTEM_DIRECTORY, Volume};
 
 /// The number of stray files of one directory that get a finding each. The others share one.
 const STRAY_COUNT_MAX: usize = 1000;
@@ -53,14 +54,17 @@ impl Keys {
             return Ok(key);
         }
         let path = path_of(&self.bucket, &name);
-        let Directory { drives, candidates, mut object_sets, is_lost, children, part_files, links, mut strays } =
+        let Directory { mut drives, candidates, mut object_sets, is_lost, mut children, part_files, links, mut strays } =
             Directory::read(&self.volume.drives, &parent.drives, &path)?;
         let last = &name[parent.prefix.len()..];
         strays.retain(|file| !parent.part_files.contains(&format!("{last}/{file}")));
 
-        let mut key = Key::new(&self.bucket, name, candidates, self.volume.static_key())?;
+        let mut key = Key::new(&self.bucket, name, candidates, &self.volume.static_keys)?;
         if is_lost {
             key.omit_unknown();
+        }
+        if children.contains(SYSTEM_DIRECTORY) {
+            key.findings.extend(self.skip_other_drives(&path, &mut drives, &mut children)?);
         }
         if !object_sets.is_empty() && object_sets.iter().all(|set| parent.object_sets.contains(set)) {
             key.report(FindingKind::Unlisted, "MinIO did not list this key, because a prefix of it is an object");
@@ -78,6 +82,29 @@ impl Keys {
         let prefix = format!("{path}/").split_off(self.bucket.len() + 1);
         self.enqueue(Listing { prefix, names: children, drives, part_files, object_sets });
         Ok(key)
+    }
+
+    /// Keeps the walk out of `path` on the `drives` where it is a drive of another deployment. A bucket in which a
+    /// MinIO was once started is still walked.
+    fn skip_other_drives(
+        &self,
+        path: &str,
+        drives: &mut Vec<usize>,
+        children: &mut BTreeSet<Box<str>>,
+    ) -> Result<Option<Finding>> {
+        let mut own = Vec::new();
+        for &drive in &*drives {
+            own.extend((!is_drive(&self.volume.drives()[drive].join(path))?).then_some(drive));
+        }
+        if own == *drives {
+            return Ok(None);
+        }
+        if path == self.bucket {
+            children.remove(SYSTEM_DIRECTORY);
+            return Ok(Some(Finding::new(FindingKind::Foreign, format!("{path}/{SYSTEM_DIRECTORY}"), OTHER_DRIVE)));
+        }
+        *drives = own;
+        Ok(Some(Finding::new(FindingKind::Foreign, path, OTHER_DRIVE)))
     }
 
     fn enqueue(&mut self, mut listing: Listing) {

@@ -89,7 +89,7 @@ impl Volume {
             candidates.push(sidecar.candidate(size, modified_nanos(&path)?));
             size_hash.add(&[&size.to_le_bytes()]);
         }
-        let mut key = Key::new(bucket, name, candidates, self.static_key())?;
+        let mut key = Key::new(bucket, name, candidates, &self.static_keys)?;
         // An edit by hand leaves the ETag unchanged.
         key.hashes.extend((!key.hashes.is_empty()).then(|| size_hash.finish()));
         key.findings.extend(findings);

@@ -37,7 +37,7 @@ pub(crate) struct Candidate {
 pub(crate) enum Verdict {
     /// The version was never acknowledged, or it was deleted or replaced.
     Leftover,
-    /// The version has no read quorum, but it may have had a write quorum.
+    /// The version has no read quorum, but it may have had a write quorum, here or in another deployment.
     Lost,
     /// The version exists, but its two most frequent sets of tags and locks have equal votes.
     Tied,
@@ -80,9 +80,11 @@ impl Ballot {
         let has_data = 0 < candidate.write.stored_size() && !candidate.is_tiered();
         let read_quorum = if has_data { data_count } else { set.half() };
         let write_quorum = data_count.max(set.majority());
+        // A failed write of this set has one shard for each of its drives.
+        let is_foreign = candidate.write.layout.as_ref().is_some_and(|it| it.geometry.shard_count() != set.drive_count);
         if !is_deleted && read_quorum <= candidate.shards.len() {
             candidate.verdict = if is_tied { Verdict::Tied } else { Verdict::Agreed };
-        } else if !is_deleted && write_quorum <= self.possible_count(set, &candidate.shards) {
+        } else if !is_deleted && (is_foreign || write_quorum <= self.possible_count(set, &candidate.shards)) {
             candidate.verdict = Verdict::Lost;
         }
         candidate

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use env::FileKind;
 
-use crate::drives::Set;
+use crate::bucket::Usage;
+use crate::drives::{OTHER_DRIVE, Set, is_drive};
 use crate::{Bucket, Error, Finding, FindingKind, Result, SYSTEM_DIRECTORY, Volume, files};
 
 /// Returns whether MinIO creates buckets with this name.
@@ -15,17 +16,26 @@ pub fn is_bucket_name(name: &str) -> bool {
 }
 
 impl Volume {
-    /// Returns the buckets with their settings, in the order of their names.
+    /// Returns the buckets that have settings or versions, in the order of their names. Only these hold MinIO's files.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Self::served_buckets`].
+    pub fn buckets(&self) -> Result<Vec<Bucket>> {
+        Ok(Vec::from_iter(self.served_buckets()?.into_iter().filter(|bucket| !bucket.is_bare)))
+    }
+
+    /// Returns [`Self::buckets`], and the other directories that MinIO serves as empty buckets.
     ///
     /// # Errors
     ///
     /// If a drive cannot be listed, a bucket is a symbolic link, or its settings have an unsupported format.
-    pub fn buckets(&self) -> Result<Vec<Bucket>> {
-        self.read_root(&mut Vec::new())
+    pub fn served_buckets(&self) -> Result<Vec<Bucket>> {
+        self.read_root(&mut Vec::new())?.iter().map(|name| self.bucket(name)).collect()
     }
 
-    /// Returns the buckets, and adds a finding for each other entry.
-    pub(crate) fn read_root(&self, findings: &mut Vec<Finding>) -> Result<Vec<Bucket>> {
+    /// Returns the names of the buckets, and adds a finding for each other entry.
+    pub(crate) fn read_root(&self, findings: &mut Vec<Finding>) -> Result<Vec<String>> {
         let mut buckets = Vec::new();
         for (name, drives) in self.list_root()? {
             let may_exist = |set: &Set| {
@@ -36,8 +46,9 @@ impl Volume {
             // MinIO reserves this name, and the container image has such a mount point.
             let is_valid = is_bucket_name(&name) && name != "minio";
             let (kind, detail) = match (self.drives.sets.iter().any(may_exist), is_valid) {
+                _ if self.is_other_drive(&name, &drives)? => (FindingKind::Foreign, OTHER_DRIVE),
                 (true, true) => {
-                    buckets.push(self.bucket(&name)?);
+                    buckets.push(name);
                     continue;
                 }
                 (false, true) if !drives.is_empty() => (FindingKind::Leftover, "too few drives have this bucket"),
@@ -74,6 +85,16 @@ impl Volume {
         Ok(names)
     }
 
+    /// Returns whether a directory is a drive of another deployment, and has no settings as a bucket of this one. In
+    /// the format `fs`, the files of such a drive are objects.
+    fn is_other_drive(&self, name: &str, drives: &[usize]) -> Result<bool> {
+        let is_nested = |drive: &usize| is_drive(&self.drives()[*drive].join(name)).unwrap_or_default();
+        if self.is_plain() || drives.is_empty() || !drives.iter().all(is_nested) {
+            return Ok(false);
+        }
+        Ok(self.settings(name)?.is_none())
+    }
+
     /// Returns whether a directory that was created by hand served as a bucket. The snapshots and recycle bins of file
     /// servers, such as `.zfs` and `#recycle`, did not.
     fn has_objects(&self, name: &str) -> Result<bool> {
@@ -91,17 +112,43 @@ impl Volume {
         Ok(self.is_plain() && files::list(&path)?.any(|entry| entry.is_ok_and(is_setting)))
     }
 
-    fn bucket(&self, name: &str) -> Result<Bucket> {
+    /// Returns the bytes of a bucket's settings. Unreadable ones are empty.
+    fn settings(&self, name: &str) -> Result<Option<Vec<u8>>> {
         match self.system_object(&format!("buckets/{name}/.metadata.bin")) {
-            Ok(Some(bytes)) => Ok(Bucket::decode(name, &bytes)),
-            Ok(None) if self.has_early_settings(name)? => {
-                let mut bucket = Bucket::new(name);
-                bucket.omit("the settings are in separate files: start and stop a MinIO of 2021 or 2022 first");
-                Ok(bucket)
-            }
-            Ok(None) => Ok(Bucket::new(name)),
-            Err(Error::Unreadable { .. }) => Ok(Bucket::decode(name, &[])),
-            Err(error) => Err(error),
+            Err(Error::Unreadable { .. }) => Ok(Some(Vec::new())),
+            found => found,
         }
+    }
+
+    fn bucket(&self, name: &str) -> Result<Bucket> {
+        let settings = self.settings(name)?;
+        if let Some(bucket) = settings.as_ref().and_then(|bytes| Bucket::decode(name, bytes)) {
+            return Ok(bucket);
+        }
+        let usage = self.usage(name)?;
+        if settings.is_some() || Usage::Versions <= usage {
+            return Ok(Bucket::with_lost_settings(name, usage));
+        }
+        let mut bucket = Bucket::new(name);
+        if self.has_early_settings(name)? {
+            bucket.omit("the settings are in separate files: start and stop a MinIO of 2021 or 2022 first");
+        }
+        bucket.is_bare = usage == Usage::Nothing && bucket.findings.is_empty();
+        Ok(bucket)
+    }
+
+    /// Walks a bucket until its versions show which settings they need.
+    fn usage(&self, name: &str) -> Result<Usage> {
+        let highest = if self.is_plain() { Usage::Objects } else { Usage::Locks };
+        let mut usage = Usage::Nothing;
+        for key in self.keys(name) {
+            let key = key?;
+            let least = if key.hashes.is_empty() { Usage::Nothing } else { Usage::Objects };
+            usage = key.versions.iter().map(Usage::of).fold(usage.max(least), Usage::max);
+            if highest <= usage {
+                break;
+            }
+        }
+        Ok(usage.min(highest))
     }
 }

@@ -139,22 +139,25 @@ impl Secret {
 }
 
 impl SealedKey<'_> {
-    pub(crate) fn unseal(mut self, key: Option<&StaticKey>) -> Result<Secret, KeyError> {
+    /// Tries each key. Only the right one authenticates, so a key may have another name than it had in MinIO.
+    pub(crate) fn unseal(mut self, keys: &[StaticKey]) -> Result<Secret, KeyError> {
         let [path, name] = [self.path, self.name].map(str::to_owned);
         let envelope = Envelope::decode(self.bytes);
         // `MINIO_KMS_MASTER_KEY` seals a data key as one DARE package.
         if envelope.is_none() && dare::package_size(self.bytes) != Some(self.bytes.len()) {
             return Err(KeyError::Unsupported { path, form: "a key of KES or of Vault" });
         }
-        let Some(StaticKey(key)) = key else { return Err(KeyError::Missing { path, name }) };
+        if keys.is_empty() {
+            return Err(KeyError::Missing { path, name });
+        }
         self.context.entry(self.bucket.to_owned()).or_insert_with(|| path.clone());
         let entries = self.context.iter().map(|(name, value)| format!(r#""{}":"{}""#, escape(name), escape(value)));
         let associated = format!("{{{}}}", Vec::from_iter(entries).join(","));
-        let data_key = match envelope {
+        let data_key = keys.iter().find_map(|StaticKey(key)| match &envelope {
             Some(envelope) => envelope.open(key, &associated),
             None => dare::decrypt(key.derive(format!("{name}{associated}").as_bytes()), self.bytes)
                 .and_then(|plain| Secret::new(&plain)),
-        };
+        });
         data_key.ok_or(KeyError::Wrong { path, name })
     }
 }
@@ -180,7 +183,7 @@ impl Envelope {
         })
     }
 
-    fn open(self, key: &Secret, associated: &str) -> Option<Secret> {
+    fn open(&self, key: &Secret, associated: &str) -> Option<Secret> {
         let cipher = if self.is_chacha {
             key.hchacha20(&self.iv).cipher(&CHACHA20_POLY1305)
         } else {

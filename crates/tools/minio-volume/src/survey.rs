@@ -20,9 +20,7 @@ pub struct Survey {
     pub version_count: u64,
     /// The sum of their sizes.
     pub size: u64,
-    /// The number of versions with a body of at most 16 KiB.
-    pub small_count: u64,
-    /// The sum of the sizes of these bodies.
+    /// The sum of the sizes of the bodies of at most 16 KiB.
     pub small_size: u64,
     /// The findings of the drives, buckets, keys and identities.
     pub findings: Findings,
@@ -62,12 +60,14 @@ impl Volume {
         identities.files.iter().for_each(|(name, file)| fingerprint.add(&[b"identities", name.as_bytes(), file]));
         fingerprint.add_omitted(&identities.findings);
         let findings = [identities.findings, self.findings()?].concat();
-        let buckets = self.buckets()?;
+        let buckets = self.served_buckets()?;
         report(&mut survey, &findings)?;
 
         for bucket in buckets {
             survey.bucket_count += 1;
-            fingerprint.add(&[b"bucket", bucket.name.as_bytes()]);
+            if !bucket.is_bare {
+                fingerprint.add(&[b"bucket", bucket.name.as_bytes()]);
+            }
             bucket.documents.iter().for_each(|(name, file)| fingerprint.add(&[b"setting", name.as_bytes(), file]));
             fingerprint.add_omitted(&bucket.findings);
             report(&mut survey, &bucket.findings)?;
@@ -105,8 +105,7 @@ impl Survey {
     fn count(&mut self, version: &Version) {
         self.version_count += 1;
         self.size = self.size.saturating_add(version.size);
-        if !version.is_marker && version.size <= SMALL_SIZE_MAX {
-            self.small_count += 1;
+        if version.size <= SMALL_SIZE_MAX {
             self.small_size += version.size;
         }
     }

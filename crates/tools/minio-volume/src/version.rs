@@ -47,12 +47,7 @@ pub(crate) struct Source {
 }
 
 impl Version {
-    pub(crate) fn new(
-        bucket: &str,
-        key: &str,
-        candidate: Candidate,
-        static_key: Option<&StaticKey>,
-    ) -> Result<Self, Fault> {
+    pub(crate) fn new(bucket: &str, key: &str, candidate: Candidate, static_keys: &[StaticKey]) -> Result<Self, Fault> {
         let Candidate { write, user, system, shards, .. } = candidate;
         let size = write.stored_size();
         let Some(layout) = write.layout else { return Ok(Self::marker(&write.id, write.modified_nanos)) };
@@ -65,7 +60,7 @@ impl Version {
         tags.sort();
         let part_sizes = Vec::from_iter(layout.parts.iter().map(|part| part.size));
         let stored = Stored { bucket, key, etag: &etag, size, system: &system, part_sizes: &part_sizes };
-        let content = Content::new(&stored, static_key)?;
+        let content = Content::new(&stored, static_keys)?;
         Ok(Self {
             id: write.id,
             modified_nanos: write.modified_nanos,

@@ -1,5 +1,6 @@
 //! [`Volume`]: the drives of one MinIO deployment.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ const SYSTEM_OBJECT_SIZE_MAX: u64 = 64 << 20;
 #[derive(Clone, Debug)]
 pub struct Volume {
     pub(crate) drives: Arc<Drives>,
-    static_key: Option<StaticKey>,
+    pub(crate) static_keys: Arc<[StaticKey]>,
     pub(crate) root: Option<RootPassword>,
 }
 
@@ -25,7 +26,16 @@ impl Volume {
     ///
     /// If the directories are not one whole deployment in a supported format. The message has the remedy.
     pub fn open(paths: &[PathBuf], static_key: Option<StaticKey>) -> Result<Self> {
-        let volume = Self { drives: Arc::new(Drives::open(paths)?), static_key, root: None };
+        Self::open_with_keys(paths, Vec::from_iter(static_key))
+    }
+
+    /// Opens the drives like [`Self::open`]. Each record is decrypted with the one of `keys` that has sealed it.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Self::open`].
+    pub fn open_with_keys(paths: &[PathBuf], keys: Vec<StaticKey>) -> Result<Self> {
+        let volume = Self { drives: Arc::new(Drives::open(paths)?), static_keys: keys.into(), root: None };
         volume.check_pools()?;
         Ok(volume)
     }
@@ -51,12 +61,7 @@ impl Volume {
         self.drives.sets.iter().map(|set| set.drive_count).sum()
     }
 
-    /// Returns the ID of the deployment.
-    pub fn deployment(&self) -> &str {
-        &self.drives.deployment
-    }
-
-    /// Returns the keys of one of [`Self::buckets`], in byte order.
+    /// Returns the keys of one of [`Self::served_buckets`], in byte order.
     pub fn keys(&self, bucket: &str) -> Keys {
         Keys::new(self, bucket, "")
     }
@@ -73,10 +78,6 @@ impl Volume {
     /// Returns the client's bytes of one of this volume's versions. A delete marker has none.
     pub fn read(&self, version: &Version) -> Body {
         Body::new(self.drives.clone(), version)
-    }
-
-    pub(crate) fn static_key(&self) -> Option<&StaticKey> {
-        self.static_key.as_ref()
     }
 
     /// Returns the keys of MinIO's own objects in the directory `prefix`.
@@ -97,10 +98,10 @@ impl Volume {
         self.read(version).into_bytes().map(Some)
     }
 
-    /// Compares the number of pools with `pool.bin`. Returns a finding if that is impossible.
+    /// Compares the number of pools with `pool.bin`. Returns a finding if that is impossible or not conclusive.
     pub(crate) fn check_pools(&self) -> Result<Option<Finding>> {
         let (kind, state) = match self.system_object("pool.bin").map(|found| found.map(|bytes| pools(&bytes))) {
-            Ok(Some(Some(expected))) if expected.len() == self.drives.pool_count => return Ok(None),
+            Ok(Some(Some(expected))) if expected.len() == self.drives.pool_count => return self.compare_pools(),
             Ok(Some(Some(expected))) => return Err(Error::Pools { expected, found_count: self.drives.pool_count }),
             Ok(None) => (FindingKind::Drive, "absent"),
             Ok(Some(None)) | Err(Error::Unreadable { .. }) => (FindingKind::Lost, "unreadable"),
@@ -110,6 +111,24 @@ impl Volume {
         let is_single = self.drives.sets.iter().all(|set| set.drive_count == 1);
         let detail = format!("the list of pools is {state}, so an omitted pool cannot be detected");
         Ok((!is_single).then(|| Finding::new(kind, ".minio.sys/pool.bin", detail)))
+    }
+
+    /// Compares the copies of `pool.bin`. Each pool has one, and a pool that was removed keeps its last one.
+    fn compare_pools(&self) -> Result<Option<Finding>> {
+        let mut lists = BTreeSet::new();
+        for set in &self.drives.sets {
+            let drives = Arc::new(Drives { sets: vec![set.clone()], ..Drives::clone(&self.drives) });
+            let alone = Self { drives, ..self.clone() };
+            match alone.system_object("pool.bin") {
+                Err(Error::Unreadable { .. }) => {}
+                found => lists.extend(found?.and_then(|bytes| pools(&bytes))),
+            }
+        }
+        let detail = format!(
+            "the pools have different lists of pools, {lists:?}, so a former pool may be given instead of a current \
+             one: give the drives of MinIO's last command line"
+        );
+        Ok((1 < lists.len()).then(|| Finding::new(FindingKind::Lost, ".minio.sys/pool.bin", detail)))
     }
 }
 

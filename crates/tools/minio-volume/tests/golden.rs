@@ -41,7 +41,7 @@ impl Golden {
 
     fn check_objects(&self, volume: &Volume) {
         let buckets = entries(&self.served["buckets"]);
-        assert!(volume.buckets().unwrap().iter().map(|bucket| &bucket.name).eq(buckets.keys()));
+        assert!(volume.served_buckets().unwrap().iter().map(|bucket| &bucket.name).eq(buckets.keys()));
         for (bucket, served) in buckets {
             let keys = Vec::from_iter(volume.keys(bucket).map(Result::unwrap).filter(|key| !key.versions.is_empty()));
             assert_eq!(Vec::from_iter(keys.iter().map(|key| &key.name)), Vec::from_iter(entries(served).keys()));
@@ -252,6 +252,8 @@ fn the_fingerprints_that_stores_keep_do_not_change() {
         ("older", "6fc9e10095079af4"),
         ("omissions", "dcd09fd7001958de"),
         ("large", "016cbccb4e165017"),
+        ("meta10", "61fbc2d3e1b7f93f"),
+        ("meta12", "79c2a6a5b5cb6a33"),
     ] {
         assert_eq!(&survey(&Golden::unpack(name).open()).unwrap().fingerprint[..16], start, "{name}");
     }
@@ -268,5 +270,15 @@ fn the_inventory_has_all_files_of_minio_except_the_format() {
             Ok(entries) => pending.extend(entries.map(|entry| entry.unwrap().path())),
             Err(_) => assert_ne!(inventory.contains(&drive, &path).unwrap(), path.ends_with(".minio.sys/format.json")),
         }
+    }
+}
+
+#[test]
+fn each_record_is_decrypted_with_the_key_that_sealed_it() {
+    for golden in ["encrypted", "meta10"].map(Golden::unpack) {
+        let other = format!("fresh:{}=", "A".repeat(43));
+        let keys = [&other, golden.served["static_key"].as_str().unwrap()].map(|key| StaticKey::parse(key).unwrap());
+        let volume = Volume::open_with_keys(golden.open().drives(), keys.into()).unwrap();
+        assert_eq!(survey(&volume.with_root("root", "rootsecret")).unwrap().findings.omissions().next(), None);
     }
 }

@@ -43,6 +43,7 @@ fn each_change_by_a_client_changes_the_fingerprint() {
         assert!(is_new());
     }
     deployment.create(0..1, "second/file", b"");
+    deployment.write_settings("second");
     assert!(is_new());
     let settings = map([("Name", binary(b"bucket")), ("PolicyConfigJSON", binary(b"{}"))]);
     deployment.write_system("buckets/bucket/.metadata.bin", &[vec![1, 0, 1, 0], settings].concat());
@@ -66,4 +67,16 @@ fn the_stamp_follows_the_times_of_the_temporary_directories_in_any_order() {
     deployment.create(0..4, ".stonecrop/file", b"");
     deployment.paths.reverse();
     assert_eq!(Stamp::read(&deployment.paths).unwrap(), before);
+}
+
+#[test]
+fn a_directory_without_settings_and_versions_is_no_change() {
+    let deployment = Deployment::new(1, "1+0");
+    deployment.write(0..1, "key", &[&Put::new(0, 1, "body")]);
+    let before = deployment.survey().unwrap().fingerprint;
+    deployment.create(0..1, "certs/CAs/public.crt", b"");
+    assert_eq!(deployment.survey().unwrap().fingerprint, before);
+    let volume = deployment.open();
+    assert!(volume.buckets().unwrap().iter().map(|bucket| &bucket.name).eq(["bucket"]));
+    assert!(volume.served_buckets().unwrap().iter().map(|bucket| &bucket.name).eq(["bucket", "certs"]));
 }

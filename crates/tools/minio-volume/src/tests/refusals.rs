@@ -3,7 +3,7 @@
 use std::fs;
 use std::ops::ControlFlow;
 
-use super::writer::{Deployment, map};
+use super::writer::{Deployment, Put, map};
 use crate::fuzzing::{binary, seal};
 use crate::{Error, FindingKind};
 
@@ -68,4 +68,33 @@ fn lost_system_objects_are_omissions() {
 fn a_cancelled_survey_has_no_result() {
     let deployment = Deployment::new(1, "1+0");
     assert!(matches!(deployment.open().survey(|_, _| ControlFlow::Break(())), Err(Error::Cancelled)));
+}
+
+#[test]
+fn a_bucket_with_lost_settings_keeps_its_versions_and_locks() {
+    let held = Put { user: vec![("X-Amz-Object-Lock-Legal-Hold", b"ON")], ..Put::new(1, 1, "body") };
+    let retained = Put { user: vec![("x-amz-object-lock-mode", b"COMPLIANCE")], ..held.clone() };
+    for is_absent in [true, false] {
+        for (put, expected) in [
+            (&Put::new(1, 1, "body"), &["versioning.xml"][..]),
+            (&held, &["object-lock.xml", "versioning.xml"]),
+            (&retained, &["object-lock.xml", "versioning.xml"]),
+        ] {
+            let deployment = Deployment::new(1, "1+0");
+            deployment.write(0..1, "a", &[&Put::new(0, 1, "body")]);
+            deployment.write(0..1, "b", &[put]);
+            if !is_absent {
+                deployment.write_system("buckets/bucket/.metadata.bin", b"junk");
+            }
+            assert!(deployment.open().buckets().unwrap()[0].documents.keys().eq(expected), "{is_absent} {expected:?}");
+            assert!(deployment.findings().iter().map(|finding| finding.kind).eq([FindingKind::Setting]));
+        }
+    }
+}
+
+#[test]
+fn a_former_pool_in_place_of_a_current_one_is_an_omission() {
+    let deployment = Deployment::new(2, "2+2");
+    deployment.write_pools(4..8, 1..3);
+    assert!(matches!(&deployment.findings()[..], [one] if one.kind.is_omission() && one.detail.contains("pool2")));
 }

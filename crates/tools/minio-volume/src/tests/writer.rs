@@ -110,14 +110,27 @@ impl Deployment {
             fs::create_dir(path.join("bucket")).unwrap();
         }
         let deployment = Self { paths, codec, _root: root };
-        let pools = array((0..pool_count).map(|pool| map([("cl", binary(format!("pool{pool}").as_bytes()))])));
-        deployment.write_system("pool.bin", &[vec![1, 0, 1, 0], map([("pls", pools)])].concat());
+        deployment.write_pools(0..pool_count * size, 0..pool_count);
         deployment
+    }
+
+    /// Writes a `pool.bin` that lists the pools with these `numbers`.
+    pub(super) fn write_pools(&self, drives: Range<usize>, numbers: Range<usize>) {
+        let time = numbers.end;
+        let pools = array(numbers.map(|pool| map([("cl", binary(format!("pool{pool}").as_bytes()))])));
+        let parts = vec![[vec![1, 0, 1, 0], map([("pls", pools)])].concat()];
+        self.write_at(drives, ".minio.sys/pool.bin", &[&Put { time, parts, is_inline: true, ..Put::default() }]);
     }
 
     pub(super) fn write_system(&self, name: &str, bytes: &[u8]) {
         let put = Put { time: 1, parts: vec![bytes.to_vec()], is_inline: true, ..Put::default() };
         self.write_at(0..self.paths.len(), &format!(".minio.sys/{name}"), &[&put]);
+    }
+
+    /// Writes the settings that CreateBucket leaves.
+    pub(super) fn write_settings(&self, bucket: &str) {
+        let settings = [vec![1, 0, 1, 0], map([("Name", binary(bucket.as_bytes()))])].concat();
+        self.write_system(&format!("buckets/{bucket}/.metadata.bin"), &settings);
     }
 
     /// Replaces the `xl.meta` of a key of `bucket`, and adds its part files. The oldest version is the first.

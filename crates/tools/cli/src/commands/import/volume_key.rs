@@ -17,8 +17,9 @@ use crate::transfer::Sequence;
 use crate::{Error, Result};
 
 /// The error codes with which a target refuses the key or the attributes of one version.
-const REFUSALS: [&str; 6] = [
+const REFUSALS: [&str; 7] = [
     "InvalidArgument",
+    "InvalidRequest",
     "InvalidTag",
     "InvalidURI",
     "KeyTooLongError",
@@ -31,6 +32,7 @@ pub(super) struct VolumeBucket {
     pub(super) volume: Volume,
     pub(super) name: String,
     pub(super) is_versioned: bool,
+    pub(super) has_lock: bool,
     pub(super) has_default_encryption: bool,
     /// One permit for each body that is being read.
     pub(super) readers: Arc<Semaphore>,
@@ -49,12 +51,12 @@ pub(super) struct VolumeKey {
 impl VolumeKey {
     pub(super) fn new(bucket: Arc<VolumeBucket>, mut key: Key) -> Self {
         let surveyed_count = key.findings.len();
-        // A bucket whose settings are lost can have versions without versioning.
+        // A bucket whose settings are outdated can have versions without versioning.
         while !bucket.is_versioned && 1 < key.versions.len() {
             key.omit(0, "the version is not current, and the bucket has no versioning configuration");
         }
         key.versions.retain(|version| bucket.is_versioned || !version.is_marker);
-        Self { listed: list(&bucket, &key), bucket, key, surveyed_count }
+        Self { listed: list(&bucket, &key, 0), bucket, key, surveyed_count }
     }
 
     /// Returns the attributes with which a version is written. A conversion keeps expired retentions too, because it
@@ -101,11 +103,17 @@ impl VolumeKey {
 
     /// Fails as a copy of the version would, but writes nothing.
     async fn rehearse(&self, import: &Import, index: usize, target: &Remote) -> Result<()> {
-        let mut headers = self.written_details(import, index)?.headers().map_err(target.error())?;
+        let details = self.written_details(import, index)?;
+        let mut headers = details.headers().map_err(target.error())?;
         import.mover.checksum(self.open(index, None).await).await?;
         // Only the target of a conversion is known to validate the headers first, and then to observe the condition.
         if !import.report.is_conversion() {
             return Ok(());
+        }
+        // The target may check the lock only after the condition.
+        if !self.bucket.has_lock && (details.is_held || details.retention.is_some()) {
+            let reason = "the version has a retention or a legal hold, but its bucket has no object lock";
+            return Err(minio_volume::Error::Unreadable { reason }.into());
         }
         let absent = Object { etag: format!("{:032x}", import.env.random_u128()), ..Object::default() };
         headers.extend(self.listed[index].replica_headers(Some(&absent)).map_err(target.error())?);
@@ -159,7 +167,8 @@ impl SourceKey for VolumeKey {
 
     fn omit_if_hopeless<'a>(&'a mut self, import: &'a Import, index: usize, target: &'a Remote) -> Reading<'a, bool> {
         Box::pin(async move {
-            if self.listed[index].is_marker() {
+            // Without its newest marker, a deleted key would return. Any other marker is tested as an empty object.
+            if self.listed[index].is_marker() && 0 < index && index + 1 == self.listed.len() {
                 return Ok(false);
             }
             let (kind, reason) = match self.rehearse(import, index, &target.at(self.name())).await {
@@ -176,7 +185,9 @@ impl SourceKey for VolumeKey {
             if let Some(finding) = self.key.findings.last_mut() {
                 finding.kind = kind;
             }
-            self.listed = list(&self.bucket, &self.key);
+            self.listed.remove(index);
+            let cover = list(&self.bucket, &self.key, self.listed.len());
+            self.listed.extend(cover);
             Ok(true)
         })
     }
@@ -192,8 +203,9 @@ impl SourceKey for VolumeKey {
     }
 }
 
-fn list(bucket: &VolumeBucket, key: &Key) -> Vec<Object> {
-    let versions = key.versions.iter().zip(1..).map(|(version, number)| Object {
+/// Returns the versions of `key` from the index `first` on.
+fn list(bucket: &VolumeBucket, key: &Key, first: usize) -> Vec<Object> {
+    let versions = key.versions[first..].iter().zip(first + 1..).map(|(version, number)| Object {
         key: key.name.clone(),
         size: version.size,
         modified: version.modified(),

@@ -38,7 +38,7 @@ impl VolumeSource {
     /// Reads the buckets of `volume`. A volume does not record the name of its `root_user`.
     pub(super) async fn open(env: &Env, volume: Volume, root_user: Option<String>) -> Result<Self> {
         let reader = volume.clone();
-        let buckets = env.blocking(move || reader.buckets()).await?;
+        let buckets = env.blocking(move || reader.served_buckets()).await?;
         let buckets = buckets.into_iter().map(|bucket| (bucket.name.clone(), bucket)).collect();
         Ok(Self { env: env.clone(), volume, buckets, root_user, readers: Arc::new(Semaphore::new(BODIES_AT_ONCE)) })
     }
@@ -109,13 +109,13 @@ impl Source for VolumeSource {
     fn keys(&self, bucket: &str, is_versioned: bool) -> SourceKeys {
         let start = (self.volume.keys(bucket), VecDeque::<Key>::new());
         let env = self.env.clone();
+        let has = |file: &str| self.bucket(bucket).is_ok_and(|found| found.documents.contains_key(file));
         let bucket = Arc::new(VolumeBucket {
             volume: self.volume.clone(),
             name: bucket.to_owned(),
             is_versioned,
-            has_default_encryption: self
-                .bucket(bucket)
-                .is_ok_and(|it| it.documents.contains_key("bucket-encryption.xml")),
+            has_lock: has("object-lock.xml"),
+            has_default_encryption: has("bucket-encryption.xml"),
             readers: self.readers.clone(),
         });
         Box::pin(stream::try_unfold(start, move |(keys, batch)| {
