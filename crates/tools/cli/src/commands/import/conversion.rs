@@ -57,10 +57,6 @@ pub(super) struct Tally {
 
 /// The result of a conversion. It does not depend on whether the conversion was interrupted.
 pub struct Outcome {
-    /// The number of versions and delete markers in the target.
-    pub version_count: u64,
-    /// The number of imported identities.
-    pub identity_count: u64,
     /// The findings that a survey of the volume does not have.
     pub findings: Findings,
 }

@@ -12,7 +12,7 @@ use futures_util::future::select;
 use s3_client::{Histories, KeyRange, Object, count};
 use tokio::sync::watch;
 
-use super::plan::Plan;
+use super::plan::{Matcher, Plan};
 use super::report::Kind;
 use super::source::{SourceKey, SourceKeys};
 use super::{Import, StaleTarget};
@@ -140,14 +140,20 @@ impl Import {
     async fn omit_gaps(&self, pair: &Pair, pass: Pass, key: &mut KeyPair) -> Result<()> {
         let Some(theirs) = &mut key.theirs else { return Ok(()) };
         let follows_copy = pass == Pass::Compare && self.acts();
-        loop {
-            let plan = Plan::new(theirs.versions(), &key.ours);
-            let index = plan.same.len();
-            let is_gap = !plan.missing.is_empty() && (follows_copy || !plan.extra.is_empty());
+        let matcher = Matcher::new(&key.ours);
+        let (mut index, mut start) = (0, 0);
+        while index < theirs.versions().len() {
+            if let Some(at) = matcher.find(&theirs.versions()[index], start) {
+                index += 1;
+                start = at + 1;
+                continue;
+            }
+            let is_gap = follows_copy || index < key.ours.len();
             if !is_gap || !theirs.omit_if_hopeless(self, index, &pair.target).await? {
-                return Ok(());
+                break;
             }
         }
+        Ok(())
     }
 
     /// Reports what the listings show about a key. Returns whether the pass needs requests for it.

@@ -19,16 +19,22 @@ pub(super) struct Plan<'a> {
     pub(super) extra: Vec<&'a Object>,
 }
 
+/// An index of the versions of one key in the target.
+pub(super) struct Matcher<'a> {
+    by_id: BTreeMap<(Option<&'a str>, Identity<'a>), usize>,
+    by_identity: BTreeSet<(Identity<'a>, usize)>,
+}
+
+/// The timestamp, and unless the version is a delete marker, the ETag and the size.
+type Identity<'a> = (UnixMillis, Option<(&'a str, u64)>);
+
 impl<'a> Plan<'a> {
     pub(super) fn new(theirs: &'a [Object], ours: &'a [Object]) -> Self {
         let mut plan = Self { missing: theirs, ..Self::default() };
-        let positions: BTreeMap<_, _> =
-            ours.iter().zip(0..).map(|(own, at)| ((own.version_id(), identity(own)), at)).collect();
-        for (own, at) in ours.iter().zip(0_usize..) {
-            // Among versions that differ only in their IDs, the one with the source's ID is the match.
-            let follows = |next: &'a Object| Some(&at) < positions.get(&(next.version_id(), identity(next)));
+        let matcher = Matcher::new(ours);
+        for (at, own) in ours.iter().enumerate() {
             match plan.missing.split_first() {
-                Some((next, rest)) if identity(next) == identity(own) && !follows(next) => {
+                Some((next, rest)) if matcher.find(next, at) == Some(at) => {
                     plan.same.push((next, own));
                     plan.missing = rest;
                 }
@@ -75,7 +81,24 @@ impl<'a> Plan<'a> {
     }
 }
 
-fn identity(version: &Object) -> (UnixMillis, Option<(&str, u64)>) {
+impl<'a> Matcher<'a> {
+    pub(super) fn new(ours: &'a [Object]) -> Self {
+        Self {
+            by_id: ours.iter().enumerate().map(|(at, own)| ((own.version_id(), identity(own)), at)).collect(),
+            by_identity: ours.iter().enumerate().map(|(at, own)| (identity(own), at)).collect(),
+        }
+    }
+
+    /// Returns the first position from `start` on that matches a `version` of the source.
+    pub(super) fn find(&self, version: &'a Object, start: usize) -> Option<usize> {
+        let wanted = identity(version);
+        // Among versions that differ only in their IDs, the one with the source's ID is the match.
+        let start = self.by_id.get(&(version.version_id(), wanted)).map_or(start, |at| start.max(*at));
+        self.by_identity.range((wanted, start)..=(wanted, usize::MAX)).next().map(|(_, at)| *at)
+    }
+}
+
+fn identity(version: &Object) -> Identity<'_> {
     (version.modified, (!version.is_marker()).then_some((&version.etag, version.size)))
 }
 
@@ -100,6 +123,16 @@ mod tests {
                 assert!(if plan.missing.is_empty() { is_kept(&ours.last().unwrap()) } else { !is_resumed });
                 ours = [&ours, plan.missing].concat();
             }
+        }
+    }
+
+    #[test]
+    fn successive_matches_are_those_of_the_plan() {
+        for (theirs, ours) in (0..64 * 64).map(|bits| (history(bits / 64), history(bits % 64))) {
+            let matcher = Matcher::new(&ours);
+            let mut start = 0;
+            let matches = theirs.iter().map_while(|version| matcher.find(version, start).inspect(|at| start = at + 1));
+            assert_eq!(matches.count(), Plan::new(&theirs, &ours).same.len());
         }
     }
 

@@ -201,8 +201,7 @@ impl Report {
     }
 
     pub(super) fn outcome(&self) -> Outcome {
-        let findings = self.findings.lock().clone();
-        Outcome { version_count: self.same.load(Relaxed), identity_count: self.identities.load(Relaxed), findings }
+        Outcome { findings: self.findings.lock().clone() }
     }
 
     fn summary(&self, output: &Output, status: &'static str) -> Summary {
