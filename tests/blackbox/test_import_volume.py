@@ -8,9 +8,10 @@ import tarfile
 import pytest
 from botocore.exceptions import ClientError
 
-from migration import run, start
-from stonecrop import s3_client
+from migration import environment, run, start
+from stonecrop import binary, s3_client
 from support.gateway import Gateway, refusal
+from support.terminal import Session
 
 ARCHIVES = pathlib.Path(__file__).parents[1] / "minio-volumes"
 
@@ -149,3 +150,14 @@ def test_mistakes_are_refused_before_any_write(target, tmp_path):
     assert not target.client().list_buckets()["Buckets"]
     (tmp_path / "key").write_text(volume.served["static_key"] + "\n")
     volume.run(target, "--no-objects", MINIO_KMS_SECRET_KEY="", MINIO_KMS_SECRET_KEY_FILE=str(tmp_path / "key"))
+
+
+def test_a_converted_volume_is_imported_again_only_after_a_confirmation(target, tmp_path):
+    volume = Volume("lenient", tmp_path)
+    (volume.root / "drive1/.stonecrop-converted").touch()
+    variables = environment(target, target.root) | volume.variables
+    with Session.interactive([binary(), "import", *volume.drives], "n", env=variables) as session:
+        assert session.process.wait(120) != 0
+    assert b"[y/N]" in session.shown and not target.client().list_buckets()["Buckets"]
+    assert "already converted" not in volume.run(target, "--dry-run", code=1)
+    assert "access keys that were deleted" in volume.run(target, "--yes", "--no-objects")

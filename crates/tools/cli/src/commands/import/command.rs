@@ -25,6 +25,8 @@ use crate::{Error, Result, Shell};
 
 /// The interval between two checks for a running MinIO.
 const STAMP_INTERVAL: Duration = Duration::from_secs(1);
+/// The file with which a server marks the drives that it has converted.
+const CONVERTED: &str = ".stonecrop-converted";
 
 impl Shell {
     /// Imports a service or the drives of a MinIO volume into `s3://`. Returns the number of remaining differences.
@@ -74,6 +76,9 @@ impl Shell {
         if let (Some(user), Some(password)) = (&root_user, self.minio_variable("MINIO_ROOT_PASSWORD")?) {
             volume = volume.with_root(user, &password);
         }
+        if options.mode == Mode::Act {
+            self.confirm_converted(&drives).await?;
+        }
         let stamp = self.stamp(&drives).await?;
         let source = VolumeSource::open(&self.env, volume.clone(), root_user).await?;
         let import = self.prepare_import(Box::new(source), "MinIO's volume", options)?;
@@ -88,6 +93,20 @@ impl Shell {
         let done = self.run_import(&import, watch).await;
         check().await.and(done)?;
         Ok(import)
+    }
+
+    /// Warns about a volume that a server has converted, because the target may be that server's store.
+    async fn confirm_converted(&self, drives: &[PathBuf]) -> Result<()> {
+        let marks = Vec::from_iter(drives.iter().map(|drive| drive.join(CONVERTED)));
+        let files = self.env.files.clone();
+        if !self.env.blocking(move || marks.iter().any(|mark| matches!(files.exists(mark), Ok(true)))).await {
+            return Ok(());
+        }
+        self.output.notice(
+            "a server has already converted this volume. An import into its store restores the objects, users and \
+             access keys that were deleted since. With --bucket, it restores no users and no access keys",
+        );
+        self.consent.confirm("Import the volume again?")
     }
 
     async fn stamp(&self, drives: &[PathBuf]) -> Result<Stamp> {
