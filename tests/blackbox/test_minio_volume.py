@@ -340,3 +340,19 @@ def test_a_volume_of_an_early_release_is_served_with_its_permissions(unpack, nam
             with contextlib.nullcontext() if path in volume.served["readable"][key] else pytest.raises(ClientError):
                 s3.head_object(Bucket="plain", Key=path)
     assert volume.files_of_minio() == files
+
+
+def test_expired_retentions_and_future_times_are_converted(unpack):
+    volume = unpack("meta10")  # Its records have no checksum, so they can be edited.
+    retention = ("x-amz-object-lock-mode", "COMPLIANCE", "x-amz-object-lock-retain-until-date", "2001-01-01T00:00:00.000Z")
+    entries = b"".join(bytes([0xD9, len(text)]) + text.encode() for text in retention)
+    for drive in volume.disks:
+        held, deleted = drive / "locked/held/xl.meta", drive / "history/deleted/xl.meta"
+        before, name, after = held.read_bytes().partition(b"MetaUsr")
+        held.write_bytes(before + name + bytes([after[0] + 2]) + entries + after[1:])
+        deleted.write_bytes(deleted.read_bytes().replace(b"MTime\xd3\x18", b"MTime\xd3\x38"))  # This adds 73 years.
+    s3 = volume.start().client()
+    kept = s3.get_object_retention(Bucket="locked", Key="held")["Retention"]
+    assert (kept["Mode"], kept["RetainUntilDate"].year) == ("COMPLIANCE", 2001)
+    listing = s3.list_object_versions(Bucket="history", Prefix="deleted")
+    assert [item["LastModified"].year for item in listing["Versions"] + listing["DeleteMarkers"]] == [2100, 2100]
