@@ -132,6 +132,8 @@ impl Adoption {
             Network { spawn: self.env.spawn.clone(), s3: target.s3.clone(), admin: target.admin.clone(), closed };
         let env = Env { net: Arc::new(network), ..target.env.clone() };
         let report = self.start_report(surveyed).await?;
+        let before =
+            if volume.is_plain() { Some(self.read_files(volume.clone(), BTreeSet::new()).await?) } else { None };
         let late = report.clone();
         let omitted = Arc::new(Mutex::new(BTreeSet::new()));
         let subjects = volume.is_plain().then(|| omitted.clone());
@@ -156,9 +158,9 @@ impl Adoption {
         let mut findings = self.reporting(describe, cli::convert(&env, conversion)).await?.findings;
         findings.merge(survey.findings.clone());
         self.finish_report(report, &findings).await?;
-        if volume.is_plain() {
+        if let Some(before) = before {
             let omitted = std::mem::take(&mut *omitted.lock());
-            self.take_inventory(surveyed, omitted).await?;
+            self.take_inventory(&target.stack.cluster, surveyed, before, omitted).await?;
         }
         Ok(findings)
     }

@@ -169,7 +169,8 @@ impl Freeing {
             "only MinIO's files hold {omitted}: copy what you need, and then pass --discard-omitted"
         );
         if surveyed.volume.is_plain() {
-            self.adoption.blocking(|this| inventory::read(&this.drives()[0]).map(drop)).await?;
+            let drive = surveyed.volume.drives()[0].clone();
+            self.adoption.blocking(move |_| inventory::read(&drive).map(drop)).await?;
         }
         Ok(surveyed.volume)
     }

@@ -166,17 +166,14 @@ fn a_sweep_resumes_and_keeps_all_foreign_files() {
 
 #[test]
 fn a_sweep_of_plain_files_deletes_only_those_that_were_converted() {
-    let files = |pairs: &[(&str, &str)]| {
-        Tree::from_iter(pairs.iter().map(|(path, text)| (Path::new("drive1").join(path), text.as_bytes().to_vec())))
-    };
-    let before = files(&[
-        (".minio.sys/format.json", r#"{"format":"fs","fs":{"version":"2"}}"#),
+    let before = plain(&[
+        (".minio.sys/format.json", PLAIN_FORMAT),
         (".minio.sys/buckets/history/a/fs.json", ""),
         ("history/a", "a"),
         ("history/b/c", "c"),
         ("history/edited", "old"),
     ]);
-    let mut later = files(&[("history/edited", "new"), ("history/added", "a")]);
+    let mut later = plain(&[("history/edited", "new"), ("history/added", "a")]);
     let record = golden("single").remove(Path::new("drive1/history/restored/xl.meta")).unwrap();
     later.insert("drive1/history/b/xl.meta".into(), record);
     at_each_stop(|files| {
@@ -244,4 +241,29 @@ fn keeping_the_store_adds_only_the_consent() {
         assert!(consents.len() == 4 && rest == before);
         is_done
     });
+}
+
+const PLAIN_FORMAT: &str = r#"{"format":"fs","fs":{"version":"2"}}"#;
+
+fn plain(pairs: &[(&str, &str)]) -> Tree {
+    Tree::from_iter(pairs.iter().map(|(path, text)| (Path::new("drive1").join(path), text.as_bytes().to_vec())))
+}
+
+#[test]
+fn a_plain_file_that_the_store_lacks_or_that_changed_unseen_is_not_recorded() {
+    let (_root, drives) =
+        plant(&plain(&[(".minio.sys/format.json", PLAIN_FORMAT), ("one/a", "a"), ("xn--two/b", "b")]));
+    let volume = Volume::open(&drives, None).unwrap();
+    let read = |omitted: &BTreeSet<String>| volume.inventory(omitted, |_| ControlFlow::Continue(())).unwrap();
+    let before = read(&BTreeSet::new());
+    let absent = inventory::absent_keys(&volume, 2, |bucket, _| Ok(bucket == "one")).unwrap();
+    assert!(!read(&absent).contains(&drives[0], &drives[0].join("xn--two/b")).unwrap());
+    assert!(inventory::absent_keys(&volume, 3, |_, _| Ok(true)).is_err());
+    inventory::check_unchanged(&before, &read(&absent)).unwrap();
+
+    let path = drives[0].join("one/a");
+    let time = fs::metadata(&path).unwrap().modified().unwrap();
+    fs::write(&path, "c").unwrap();
+    fs::File::open(&path).unwrap().set_modified(time).unwrap();
+    assert!(inventory::check_unchanged(&before, &read(&absent)).is_err());
 }

@@ -30,6 +30,7 @@ enum Bug {
     NoPermanentFence,
     NoLift,
     ListOmitted,
+    NoFirstReading,
     DeleteByName,
 }
 
@@ -263,14 +264,14 @@ fn generator(mut random: u64) -> impl FnMut(usize) -> usize {
     }
 }
 
-/// Runs one history of the format `fs`, in which a person may write or delete a file before each step. All other
-/// conditions of `free` count as met. Returns whether a file was deleted.
+/// Runs one history of the format `fs`, in which a person may write or delete a file before each step. No write changes
+/// the fingerprint. All other conditions of `free` count as met. Returns whether a file was deleted.
 fn run_plain(seed: u64, bug: Option<Bug>) -> Result<bool, &'static str> {
     const FILES: usize = 3;
     let mut below = generator(seed);
     let omitted = below(2 * FILES);
     let mut files = [Some(0); FILES];
-    let (mut surveyed, mut copied, mut inventory) = (files, [None; FILES], [None; FILES]);
+    let (mut before, mut copied, mut inventory) = (files, [None; FILES], [None; FILES]);
     let mut has_deleted = false;
     let mut step = 0;
     for content in 1..STEPS {
@@ -280,10 +281,12 @@ fn run_plain(seed: u64, bug: Option<Bug>) -> Result<bool, &'static str> {
         let (phase, file) = (step / FILES, step % FILES);
         step += 1;
         match phase {
-            0 => surveyed[file] = files[file],
+            0 => before[file] = files[file],
             1 => copied[file] = files[file].filter(|_| file != omitted),
             2 => inventory[file] = files[file].filter(|_| file != omitted || bug == Some(Bug::ListOmitted)),
-            3 if surveyed[file] != files[file] && bug != Some(Bug::NoSecondFingerprint) => step = 0,
+            3 if inventory[file].is_some() && inventory[file] != before[file] && bug != Some(Bug::NoFirstReading) => {
+                step = 0
+            }
             3 => {}
             _ if files[file].is_none() || inventory[file].is_none() => {}
             _ if inventory[file] == files[file] || bug == Some(Bug::DeleteByName) => {
@@ -335,7 +338,7 @@ fn each_rule_is_needed() {
 fn no_history_loses_a_plain_file_and_each_rule_is_needed() {
     let deletes = |seed: &u64| run_plain(*seed, None).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"));
     assert!(SEEDS / 4 < (0..SEEDS).filter(deletes).count() as u64, "too few histories delete a file");
-    for bug in [Bug::NoSecondFingerprint, Bug::ListOmitted, Bug::DeleteByName] {
+    for bug in [Bug::NoFirstReading, Bug::ListOmitted, Bug::DeleteByName] {
         assert!((0..SEEDS).any(|seed| run_plain(seed, Some(bug)) == Err(COPIED)), "{bug:?} was not detected");
     }
 }
