@@ -4,7 +4,7 @@
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use env::{Files, OpenMode, UserFiles};
 use minio_volume::{Format, SYSTEM_DIRECTORY};
 use serde::{Deserialize, Serialize};
@@ -48,13 +48,17 @@ impl Fence {
 /// Fences all `drives` provisionally. Durable on return.
 pub(super) fn raise(files: &dyn Files, drives: &[PathBuf], store: &str, buckets: &[String]) -> anyhow::Result<()> {
     drives.iter().try_for_each(|drive| {
+        let is_plain = Format::read(drive)?.is_some_and(|format| format.is_plain());
+        // A running MinIO ignores a fence in the format `fs`, but it locks the file. Some file systems have no locks.
+        let lock = is_plain.then(|| files.try_lock(&drive.join(SYSTEM_DIRECTORY).join(FILE_NAME)));
+        ensure!(!matches!(lock, Some(Ok(None))), "MinIO is running on {drive:?}: stop it, and repeat the command");
         let fence = Fence {
             version: "1".to_owned(),
             format: FORMAT.to_owned(),
             store: store.to_owned(),
             drive_count: drives.len(),
             buckets: buckets.to_vec(),
-            is_plain: Format::read(drive)?.is_some_and(|format| format.is_plain()),
+            is_plain,
             minio: match Fence::read(drive)? {
                 Some(earlier) => earlier.minio,
                 None => Some(String::from_utf8(read(drive)?)?),

@@ -267,3 +267,13 @@ fn a_plain_file_that_the_store_lacks_or_that_changed_unseen_is_not_recorded() {
     fs::File::open(&path).unwrap().set_modified(time).unwrap();
     assert!(inventory::check_unchanged(&before, &read(&absent)).is_err());
 }
+
+#[test]
+fn a_running_minio_prevents_the_fence_of_plain_files() {
+    let before = plain(&[(".minio.sys/format.json", PLAIN_FORMAT)]);
+    let (root, drives) = plant(&before);
+    let format = fs::File::open(drives[0].join(".minio.sys/format.json")).unwrap();
+    format.lock_shared().unwrap();
+    assert!(raise(&whole(), &drives, "own").unwrap_err().to_string().starts_with("MinIO is running"));
+    assert!(tree(root.path()) == before);
+}
