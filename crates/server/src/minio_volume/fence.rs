@@ -105,5 +105,10 @@ fn write(files: &dyn Files, drive: &Path, text: &str) -> anyhow::Result<()> {
         files.rename(&fresh, &path)?;
         files.sync_directory(&directory)
     };
-    replace().with_context(|| format!("cannot replace {path:?}"))
+    replace().map_err(|error| {
+        drop(files.remove(&fresh));
+        let is_full = matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
+        let remedy = if is_full { " (free 1 MiB on its file system, and repeat the command)" } else { "" };
+        anyhow::Error::new(error).context(format!("cannot replace {path:?}{remedy}"))
+    })
 }

@@ -19,11 +19,11 @@ use tokio_util::sync::CancellationToken;
 use super::sweep::Sweep;
 use super::{fence, inventory, keep};
 
-/// The real file system, whose changes all fail after a number of them.
-struct Stopping(Arc<dyn Files>, AtomicI64);
+/// The real file system, whose changes all fail after a number of them. A full one fails only once.
+struct Stopping(Arc<dyn Files>, AtomicI64, io::ErrorKind);
 
 fn stop_after(count: i64) -> Stopping {
-    Stopping(Env::real().files, AtomicI64::new(count))
+    Stopping(Env::real().files, AtomicI64::new(count), io::ErrorKind::Other)
 }
 
 fn whole() -> Stopping {
@@ -34,7 +34,10 @@ macro_rules! forward {
     ($cost:literal: $($name:ident($($argument:ident: $kind:ty),*) -> $output:ty;)*) => {$(
         fn $name(&self, $($argument: $kind),*) -> io::Result<$output> {
             if self.1.fetch_sub($cost, Ordering::Relaxed) < $cost {
-                return Err(io::Error::other("stopped"));
+                if self.2 == io::ErrorKind::StorageFull {
+                    self.1.store(i64::MAX, Ordering::Relaxed);
+                }
+                return Err(self.2.into());
             }
             self.0.$name($($argument),*)
         }
@@ -275,5 +278,14 @@ fn a_running_minio_prevents_the_fence_of_plain_files() {
     let format = fs::File::open(drives[0].join(".minio.sys/format.json")).unwrap();
     format.lock_shared().unwrap();
     assert!(raise(&whole(), &drives, "own").unwrap_err().to_string().starts_with("MinIO is running"));
+    assert!(tree(root.path()) == before);
+}
+
+#[test]
+fn a_fence_on_a_full_drive_leaves_no_file_and_names_a_remedy() {
+    let before = golden("single");
+    let (root, drives) = plant(&before);
+    let full = Stopping(Env::real().files, AtomicI64::new(1), io::ErrorKind::StorageFull);
+    assert!(raise(&full, &drives, "own").unwrap_err().to_string().contains("free 1 MiB"));
     assert!(tree(root.path()) == before);
 }
