@@ -289,3 +289,21 @@ fn a_fence_on_a_full_drive_leaves_no_file_and_names_a_remedy() {
     assert!(raise(&full, &drives, "own").unwrap_err().to_string().contains("free 1 MiB"));
     assert!(tree(root.path()) == before);
 }
+
+#[test]
+fn a_sweep_enters_no_other_volume_or_disk_and_no_directory_of_the_operator() {
+    let mut before = golden("single");
+    let nested = Tree::from_iter(golden("four").into_iter().flat_map(|(path, bytes)| {
+        ["drive1/backup", "drive1/history/copy"].map(|place| (Path::new(place).join(&path), bytes.clone()))
+    }));
+    before.extend(nested.clone());
+    before.insert("drive1/history/disk/superblock-0".into(), Vec::new());
+    let (root, drives) = plant(&before);
+    let empty = ["certs/CAs", "history/disk/extents"].map(|path| drives[0].join(path));
+    empty.iter().for_each(|path| fs::create_dir_all(path).unwrap());
+    let buckets = fence::buckets(&whole(), &Volume::open(&drives, None).unwrap()).unwrap();
+    fence::raise(&whole(), &drives, "own", &buckets).unwrap();
+    sweep(&whole(), &drives).unwrap();
+    assert!(nested.keys().all(|path| root.path().join(path).exists()));
+    assert!(empty.iter().all(|path| path.exists()) && !drives[0].join("history/restored").exists());
+}

@@ -1,12 +1,14 @@
 //! [`Sweep`]: deletes MinIO's files from fenced drives. All calls block.
 //!
-//! Invariant: a sweep follows no symbolic link, and enters no other file system. It can be repeated after any step.
+//! Invariant: a sweep follows no symbolic link, and enters no other file system, volume or disk. It can be repeated
+//! after any step.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use admin_wire::minio_volume::FreeStatus;
 use anyhow::{Context, ensure};
+use cluster::holds_disk;
 use env::{FileKind, Files, UserFiles};
 use minio_volume::{Inventory, SYSTEM_DIRECTORY, object_files};
 use parking_lot::Mutex;
@@ -97,7 +99,7 @@ impl Sweep<'_> {
 
     /// Deletes MinIO's files below `path`, and the directories that are then empty. A bucket has the `depth` 1.
     fn free_directory(&self, drive: &Drive, path: &Path, depth: usize) -> anyhow::Result<()> {
-        if DEPTH_MAX < depth || !drive.has_directory(path)? {
+        if DEPTH_MAX < depth || !drive.has_directory(path)? || self.is_other_store(path) {
             self.keep(path);
             return Ok(());
         }
@@ -125,6 +127,12 @@ impl Sweep<'_> {
             _ => Err(error),
         });
         removed.with_context(|| format!("cannot delete {path:?}"))
+    }
+
+    /// Returns whether `path` is a drive of another MinIO, or a disk of Stonecrop.
+    fn is_other_store(&self, path: &Path) -> bool {
+        let format = UserFiles.stat_entry(&path.join(SYSTEM_DIRECTORY).join(fence::FILE_NAME));
+        format.is_ok_and(|found| found.kind != FileKind::Directory) || holds_disk(self.files, path)
     }
 
     fn delete(&self, path: &Path) -> anyhow::Result<()> {

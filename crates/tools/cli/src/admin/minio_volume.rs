@@ -71,7 +71,7 @@ fn confirm(
     let omitted = if omitted.is_empty() { omitted } else { format!(" The store also lacks {omitted}.") };
     let consent = if arguments.yes { Consent::Given } else { Consent::Ask };
     let answer = consent.confirm(&format!(
-        "{}: Incomplete uploads and leftovers of failed writes were not copied (`stonecrop minio-volume check` lists \
+        "{}: Incomplete uploads and the records of failed writes were not copied (`stonecrop minio-volume check` lists \
          them).{omitted} Permanently delete these and all other files of MinIO in {}, and give up the rollback?",
         session.url,
         status.drives.join(", ")
@@ -88,7 +88,7 @@ fn describe(FreeStatus { deleted_files, kept_count, kept, .. }: &FreeStatus) -> 
         _ => format!("The volume is freed: deleted {} of MinIO.\n", count(*deleted_files, "file")),
     };
     if 0 < *kept_count {
-        text += &format!("Kept {}:\n", count(*kept_count, "unrecognized path"));
+        text += &format!("Left {} in place:\n", count(*kept_count, "path"));
         text.extend(kept.iter().map(|path| format!("  {path}\n")));
     }
     if (kept.len() as u64) < *kept_count {
