@@ -156,12 +156,9 @@ impl Freeing {
         let record = self.record().await?;
         let surveyed = self.adoption.survey(record.stamp.clone()).await?;
         ensure!(!self.adoption.sensor.has_changed(&record.stamp).await, "{WAITING}: repeat the command after that");
-        ensure!(
-            surveyed.survey.fingerprint == record.fingerprint,
-            "MinIO's files have changed since the conversion. Stop the server, and choose a state with `stonecrop \
-             minio-volume keep minio {0}` or `stonecrop minio-volume keep stonecrop {0}`",
-            self.adoption.arguments()
-        );
+        if surveyed.survey.fingerprint != record.fingerprint {
+            return Err(self.adoption.conflict("MinIO's files have changed since the conversion"));
+        }
         let omission_count = record.omission_count.max(surveyed.survey.findings.omission_count());
         let omitted = omitted(&Record { omission_count, ..record }).join(" and ");
         ensure!(

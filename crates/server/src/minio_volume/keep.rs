@@ -2,15 +2,18 @@
 //!
 //! Invariant: neither choice deletes a file of MinIO or of a store.
 
+use std::ffi::OsStr;
+use std::io::{BufReader, Read};
+use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use cli::arguments::read_text;
-use cluster::Cluster;
-use env::{FileLock, Files};
+use cluster::{Cluster, holds_disk};
+use env::{FileLock, Files, UserFiles};
 use minio_volume::{Stamp, Volume};
 
-use super::disks::{SUBDIRECTORY, is_of_minio};
+use super::disks::{SUBDIRECTORY, is_of_cluster, is_of_minio};
 use super::presence::CONVERTED;
 use super::record::Record;
 use super::stamp::is_newer;
@@ -76,8 +79,7 @@ impl Adoption {
     pub(super) async fn apply_consent(&self, cluster: &Cluster, record: &Record) -> anyhow::Result<()> {
         let stamp = self.sensor.read().await;
         let consents = self.blocking(|this| {
-            let texts = this.consent_files().filter_map(|path| read_text(this.env.files.as_ref(), &path).ok());
-            Vec::from_iter(texts.filter_map(|text| serde_json::from_str::<Stamp>(&text).ok()))
+            Vec::from_iter(this.consent_files().filter_map(|path| read_consent(this.env.files.as_ref(), &path)))
         });
         if consents.await.iter().all(|consent| is_newer(&stamp, consent)) {
             return Ok(());
@@ -102,6 +104,13 @@ impl Adoption {
     fn consent_files(&self) -> impl Iterator<Item = PathBuf> {
         self.drives().iter().map(|drive| drive.join(SUBDIRECTORY).join(CONSENT))
     }
+}
+
+/// Returns the stamp in a consent file, which has no maximum size. Blocks.
+pub(super) fn read_consent(files: &dyn Files, path: &Path) -> Option<Stamp> {
+    // Only the call through `files` has a deadline.
+    files.exists(path).ok().filter(|exists| *exists)?;
+    serde_json::from_reader(BufReader::new(UserFiles.open(path).ok()?)).ok()
 }
 
 /// Takes the lock of each storage directory, which a running server holds.
@@ -133,6 +142,7 @@ fn check_complete(files: &dyn Files, drives: &[PathBuf], number: u32) -> anyhow:
         let disk = drive.join(SUBDIRECTORY);
         if files.exists(&disk)? {
             ensure!(!files.directory_id(&disk)?.is_mount_point, "{disk:?} is a mount point: mount an empty disk there");
+            check_store(files, drives, &disk)?;
         } else {
             ensure!(
                 is_of_minio(files, drive) || files.exists(&aside(drive, number))?,
@@ -143,7 +153,35 @@ fn check_complete(files: &dyn Files, drives: &[PathBuf], number: u32) -> anyhow:
     Ok(())
 }
 
-fn check_count(volume: &Volume, drives: &[PathBuf]) -> anyhow::Result<()> {
+/// Fails if the store of `disk` has other nodes, or a disk that is not on one of `drives`.
+fn check_store(files: &dyn Files, drives: &[PathBuf], disk: &Path) -> anyhow::Result<()> {
+    ensure!(
+        !is_of_cluster(files, disk),
+        "{disk:?} belongs to a node of a cluster, which cannot be set aside: run `stonecrop minio-volume keep \
+         stonecrop`, and copy MinIO's changes with `stonecrop import`"
+    );
+    let named = Vec::from_iter(drives.iter().filter_map(|drive| files.canonical(&drive.join(SUBDIRECTORY)).ok()));
+    for added in added_disks(disk).iter().filter(|added| holds_disk(files, added)) {
+        ensure!(
+            named.contains(&files.canonical(added)?),
+            "the store also has the disk {added:?}: add {:?} to the directories of this command",
+            added.parent().unwrap_or(added)
+        );
+    }
+    Ok(())
+}
+
+/// Returns the paths in the file `added-disks` (`docs/formats/node-document.md`). An unreadable file has none.
+fn added_disks(disk: &Path) -> Vec<PathBuf> {
+    let mut bytes = Vec::new();
+    drop(UserFiles.open(&disk.join("added-disks")).and_then(|mut file| file.read_to_end(&mut bytes)));
+    match postcard::from_bytes::<(u8, Vec<(u128, Vec<u8>)>)>(&bytes) {
+        Ok((1, list)) => list.iter().map(|(_, path)| PathBuf::from(OsStr::from_bytes(path))).collect(),
+        Ok(_) | Err(_) => Vec::new(),
+    }
+}
+
+pub(super) fn check_count(volume: &Volume, drives: &[PathBuf]) -> anyhow::Result<()> {
     let count = volume.drive_count();
     ensure!(count <= drives.len(), "the volume has {count} drives: name all of them, including lost ones");
     Ok(())

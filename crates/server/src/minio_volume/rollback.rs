@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::anyhow;
 use cluster::Cluster;
 use env::size_text;
 use minio_volume::Stamp;
@@ -69,11 +69,22 @@ impl Adoption {
                 format!("MinIO has used the volume since its conversion, and it cannot be compared ({error:#})")
             }
         };
+        Err(self.conflict(&finding))
+    }
+
+    /// Returns the error for a volume that differs from its store, with the commands that choose a state.
+    pub(super) fn conflict(&self, finding: &str) -> anyhow::Error {
         let drives = self.arguments();
-        bail!(
-            "{finding}. The two states are never merged. Stop MinIO, and run one of these commands, which delete \
-             nothing:\n  stonecrop minio-volume keep minio {drives}  # convert again, without Stonecrop's changes\n  \
-             stonecrop minio-volume keep stonecrop {drives}  # serve this store, without MinIO's changes"
+        let keep_minio = match self.config.cluster.node {
+            None => {
+                format!("\n  stonecrop minio-volume keep minio {drives}  # convert again, without Stonecrop's changes")
+            }
+            Some(_) => String::new(),
+        };
+        anyhow!(
+            "{finding}. The two states are never merged. Stop MinIO and this server, and choose a state, which deletes \
+             nothing:{keep_minio}\n  stonecrop minio-volume keep stonecrop {drives}  # serve this store, without \
+             MinIO's changes"
         )
     }
 

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::{fs, io};
 
 use env::{DirectoryId, Env, File, FileLock, Files, OpenMode, Space};
-use minio_volume::Volume;
+use minio_volume::{Stamp, Volume};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
@@ -306,4 +306,28 @@ fn a_sweep_enters_no_other_volume_or_disk_and_no_directory_of_the_operator() {
     sweep(&whole(), &drives).unwrap();
     assert!(nested.keys().all(|path| root.path().join(path).exists()));
     assert!(empty.iter().all(|path| path.exists()) && !drives[0].join("history/restored").exists());
+}
+
+#[test]
+fn no_part_of_a_larger_store_is_set_aside() {
+    let mut files = golden("single");
+    files.insert("new/.stonecrop/superblock-0".into(), Vec::new());
+    let (_root, drives) = plant(&files);
+    let disks = Vec::from_iter(drives.iter().map(|drive| drive.join(".stonecrop")));
+    let list = (1_u8, vec![(300_u128, disks[1].to_str().unwrap().as_bytes().to_vec())]);
+    fs::write(disks[0].join("added-disks"), postcard::to_stdvec(&list).unwrap()).unwrap();
+    assert!(keep::minio(&whole(), &drives[..1]).unwrap_err().to_string().contains("also has the disk"));
+    fs::write(disks[0].join("node"), "").unwrap();
+    assert!(keep::minio(&whole(), &drives).unwrap_err().to_string().contains("node of a cluster"));
+    fs::remove_file(disks[0].join("node")).unwrap();
+    assert_eq!(keep::minio(&whole(), &drives).unwrap().len(), 2);
+}
+
+#[test]
+fn a_large_consent_is_read() {
+    let root = tempfile::tempdir().unwrap();
+    let path = root.path().join("keep-stonecrop");
+    let stamp = Stamp((u64::MAX - 60_000..u64::MAX).collect());
+    fs::write(&path, serde_json::to_vec(&stamp).unwrap()).unwrap();
+    assert!(keep::read_consent(&whole(), &path) == Some(stamp));
 }
