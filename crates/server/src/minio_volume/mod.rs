@@ -31,6 +31,8 @@ mod rollback;
 mod space;
 mod stamp;
 #[cfg(test)]
+mod start_tests;
+#[cfg(test)]
 mod stop_tests;
 mod survey;
 mod sweep;
@@ -95,6 +97,14 @@ impl Adoption {
             let (files, disks) = (this.env.files.as_ref(), &this.config.cluster.disks);
             disks::check_access(files, disks)?;
             keep::refuse_unfinished(files, this.drives())?;
+            // Opening an unfinished copy with a node address would make it a cluster, which cannot resume it.
+            if this.config.cluster.node.is_some()
+                && this.has_files()
+                && this.refuse_converted().is_ok()
+                && !disks.iter().any(|disk| disks::is_of_cluster(files, disk))
+            {
+                this.check_settings()?;
+            }
             discard::finish(files, disks)?;
             anyhow::Ok(this.has_files() && disks.iter().all(|disk| disks::is_blank(files, disk)))
         });

@@ -8,6 +8,7 @@ use s3_client::shell_word;
 
 use super::Adoption;
 use super::disks::{SUBDIRECTORY, is_of_minio, nearest_existing};
+use super::keep::check_count;
 use crate::secret_file::replace_file;
 
 /// The file on each drive of a volume whose store has admitted clients. It is outside the store, to outlive it.
@@ -43,13 +44,10 @@ impl Adoption {
         Ok(())
     }
 
-    /// Fails if the other drives could get a second store, or if a later mount could hide a new disk. Blocks.
+    /// Fails if a drive is not named, or if a later mount could hide a new disk. Blocks.
     pub(super) fn check_drives(&self, volume: &Volume) -> anyhow::Result<()> {
-        let (files, count) = (self.env.files.as_ref(), volume.drive_count());
-        ensure!(
-            count < 2 * self.drives().len(),
-            "the volume has {count} drives: name all of them, including lost ones"
-        );
+        let files = self.env.files.as_ref();
+        check_count(volume, self.drives())?;
         let ids = Vec::from_iter(volume.drives().iter().filter_map(|drive| files.directory_id(drive).ok()));
         let is_present = |drive: &PathBuf| {
             let place = nearest_existing(files, drive);

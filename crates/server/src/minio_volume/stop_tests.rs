@@ -83,11 +83,16 @@ fn tree(root: &Path) -> Tree {
     found
 }
 
-/// Returns the files of a golden volume that belong to its format or to one object. Adds a store to each drive.
-fn golden(name: &str) -> Tree {
+pub(super) fn unpack(name: &str) -> TempDir {
     let root = tempfile::tempdir().unwrap();
     let archive = format!("{}/../../tests/minio-volumes/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
     assert!(std::process::Command::new("tar").args(["xzf", &archive]).current_dir(&root).status().unwrap().success());
+    root
+}
+
+/// Returns the files of a golden volume that belong to its format or to one object. Adds a store to each drive.
+fn golden(name: &str) -> Tree {
+    let root = unpack(name);
     let mut files = tree(root.path());
     let wanted = [".sys/format.json", "/pool.bin/", "/history/restored/"];
     files.retain(|path, _| wanted.iter().any(|part| path.to_str().unwrap().contains(part)));

@@ -128,12 +128,13 @@ impl Adoption {
         Ok(self.reporting(describe, walking).await?)
     }
 
-    /// Opens the volume. Its static key is the key of SSE-S3, from `MINIO_KMS_SECRET_KEY` or from a key file. Blocks.
+    /// Opens the volume with all local keys, from `MINIO_KMS_SECRET_KEY` or from a key file. Blocks.
     pub(super) fn open_volume(&self) -> anyhow::Result<Volume> {
         let keys = crate::keys::local_keys(&self.env, self.config.keys.service.as_ref())?;
-        let key = keys.iter().find(|(name, _)| Some(name.as_str()) == self.config.keys.s3_key.as_deref());
-        let text = key.map(|(name, key)| Zeroizing::new(format!("{name}:{}", STANDARD.encode(key.expose()))));
-        let volume = Volume::open(self.drives(), text.and_then(|text| StaticKey::parse(&text)))?;
+        let keys = keys.iter().filter_map(|(name, key)| {
+            StaticKey::parse(&Zeroizing::new(format!("{name}:{}", STANDARD.encode(key.expose()))))
+        });
+        let volume = Volume::open_with_keys(self.drives(), keys.collect())?;
         Ok(match &self.config.root.credentials {
             Some(root) => volume.with_root(root.access_key.as_str(), root.secret_key.expose()),
             None => volume,

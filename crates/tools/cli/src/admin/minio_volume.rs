@@ -87,6 +87,7 @@ fn describe(FreeStatus { deleted_files, kept_count, kept, .. }: &FreeStatus) -> 
         0 => "The volume is freed.\n".to_owned(),
         _ => format!("The volume is freed: deleted {} of MinIO.\n", count(*deleted_files, "file")),
     };
+    text += "If MinIO had MINIO_KMS_SECRET_KEY, keep that key: encrypted objects still need it.\n";
     if 0 < *kept_count {
         text += &format!("Left {} in place:\n", count(*kept_count, "path"));
         text.extend(kept.iter().map(|path| format!("  {path}\n")));

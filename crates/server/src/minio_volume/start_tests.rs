@@ -1,0 +1,58 @@
+//! The steps of a start that need no store, on drives that MinIO wrote.
+
+#![expect(clippy::disallowed_methods, reason = "the reader of volumes needs real directories")]
+
+use std::fs;
+use std::path::Path;
+
+use clap::{Args, FromArgMatches};
+use env::Env;
+use minio_volume::Stamp;
+
+use super::Adoption;
+use super::presence::CONVERTED;
+use super::stop_tests::unpack;
+use crate::arguments::ServerArguments;
+use crate::config::Config;
+
+/// Returns the adoption of a server with `flags` on the first `drive_count` drives in `root`.
+fn adoption(root: &Path, drive_count: usize, flags: &[&str]) -> Adoption {
+    let env = Env::real();
+    let drives = (1..=drive_count).map(|number| format!("{}/drive{number}", root.display()));
+    let words = ["server"].iter().chain(flags).map(ToString::to_string).chain(drives);
+    let matches = ServerArguments::augment_args(clap::Command::new("server")).try_get_matches_from(words).unwrap();
+    let config = Config::load(&ServerArguments::from_arg_matches(&matches).unwrap(), env.files.as_ref()).unwrap();
+    Adoption::new(&env, &config)
+}
+
+#[test]
+fn a_conversion_needs_all_drives_named() {
+    let root = unpack("four");
+    for (count, is_admitted) in [(3, false), (4, true)] {
+        let adoption = adoption(root.path(), count, &[]);
+        assert_eq!(adoption.check_drives(&adoption.open_volume().unwrap()).is_ok(), is_admitted);
+    }
+}
+
+#[tokio::test]
+async fn an_unfinished_copy_never_becomes_a_cluster() {
+    let root = unpack("single");
+    fs::create_dir(root.path().join("drive1/.stonecrop")).unwrap();
+    fs::write(root.path().join("drive1/.stonecrop/lock"), "").unwrap();
+    let adoption = adoption(root.path(), 1, &["--init", "--node-address", "127.0.0.1:9"]);
+    assert!(adoption.prepare().await.is_err_and(|error| error.to_string().contains("single node first")));
+    fs::write(root.path().join("drive1").join(CONVERTED), "").unwrap();
+    assert!(adoption.prepare().await.is_ok());
+}
+
+#[tokio::test]
+async fn the_key_of_minio_need_not_be_the_default() {
+    let root = unpack("encrypted");
+    let served: serde_json::Value =
+        serde_json::from_slice(&fs::read(root.path().join("served.json")).unwrap()).unwrap();
+    let (name, key) = served["static_key"].as_str().unwrap().split_once(':').unwrap();
+    let path = root.path().join("keys.toml");
+    fs::write(&path, format!("[keys]\nfresh = \"{}A=\"\n{name} = \"{key}\"\n", "C".repeat(42))).unwrap();
+    let adoption = adoption(root.path(), 1, &["--key-file", path.to_str().unwrap(), "--sse-s3-key", "fresh"]);
+    assert_eq!(adoption.survey(Stamp::default()).await.unwrap().survey.findings.omission_count(), 0);
+}
