@@ -12,6 +12,8 @@ use super::Adoption;
 use super::record::{Record, State};
 use super::stamp::{REST, WAITING, is_newer};
 
+const CHANGED: &str = "MinIO has changed the volume since its conversion";
+
 impl Adoption {
     /// Fails if MinIO has changed the volume. Pauses writes if MinIO may still be running.
     pub(super) async fn check_at_start(&self, cluster: &Cluster) -> anyhow::Result<()> {
@@ -25,6 +27,19 @@ impl Adoption {
             let has_rested = REST <= self.sensor.age(&stamp);
             self.compare(cluster, &stamp).await?;
             if has_rested { record_stamp(cluster, &stamp).await } else { self.pause_writes() }
+        }
+        if let Some(record) = serving(cluster)?.filter(|_| stamp == Stamp::default()) {
+            self.compare_unstamped(&record.fingerprint).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a volume without a stamp has another `fingerprint`. Its files may also be lost, which is no conflict.
+    pub(super) async fn compare_unstamped(&self, fingerprint: &str) -> anyhow::Result<()> {
+        if self.blocking(Self::has_files).await
+            && self.survey(Stamp::default()).await.is_ok_and(|surveyed| surveyed.survey.fingerprint != fingerprint)
+        {
+            return Err(self.conflict(CHANGED));
         }
         Ok(())
     }
@@ -64,7 +79,7 @@ impl Adoption {
         let Some(record) = serving(cluster)? else { return Ok(()) };
         let finding = match found {
             Ok(fingerprint) if fingerprint == record.fingerprint => return Ok(()),
-            Ok(_) => "MinIO has changed the volume since its conversion".to_owned(),
+            Ok(_) => CHANGED.to_owned(),
             Err(error) => {
                 format!("MinIO has used the volume since its conversion, and it cannot be compared ({error:#})")
             }

@@ -56,3 +56,15 @@ async fn the_key_of_minio_need_not_be_the_default() {
     let adoption = adoption(root.path(), 1, &["--key-file", path.to_str().unwrap(), "--sse-s3-key", "fresh"]);
     assert_eq!(adoption.survey(Stamp::default()).await.unwrap().survey.findings.omission_count(), 0);
 }
+
+#[tokio::test]
+async fn a_volume_without_a_stamp_is_compared() {
+    let root = unpack("single");
+    let adoption = adoption(root.path(), 1, &[]);
+    let fingerprint = adoption.survey(Stamp::default()).await.unwrap().survey.fingerprint;
+    adoption.compare_unstamped(&fingerprint).await.unwrap();
+    fs::remove_dir_all(root.path().join("drive1/history/restored")).unwrap();
+    assert!(adoption.compare_unstamped(&fingerprint).await.is_err());
+    fs::remove_file(root.path().join("drive1/.minio.sys/format.json")).unwrap();
+    adoption.compare_unstamped(&fingerprint).await.unwrap();
+}
