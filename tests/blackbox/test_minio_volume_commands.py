@@ -149,7 +149,7 @@ def test_omissions_need_consent_and_a_damaged_store_frees_nothing(on_volume):
     server.flags += run(server, "check", *server.disks, code=1).split()[-2:]
     before = files(server)
     s3 = server.start().client()
-    assert "omitted item" in run(server, "free", "--yes", code=1)
+    assert "minio-report.txt" in run(server, "free", "--yes", code=1)
     body = os.urandom(100_000)
     s3.create_bucket(Bucket="fresh")
     s3.put_object(Bucket="fresh", Key="key", Body=body)

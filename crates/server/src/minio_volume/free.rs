@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::record::{Record, State};
 use super::stamp::WAITING;
 use super::sweep::Sweep;
-use super::{Adoption, disks, fence, inventory};
+use super::{Adoption, disks, fence, inventory, report};
 use crate::stack::Stack;
 
 /// The time for a running MinIO to notice the fences. It was observed to take one second.
@@ -238,7 +238,10 @@ impl Adoption {
 
 /// Describes what only MinIO's files hold.
 fn omitted(record: &Record) -> Vec<String> {
-    let omissions = (0 < record.omission_count).then(|| count(record.omission_count, "omitted item"));
+    let omissions = (0 < record.omission_count).then(|| {
+        let items = count(record.omission_count, "omitted item");
+        format!("{items} (listed in {}/{} on each drive)", disks::SUBDIRECTORY, report::NAME)
+    });
     let changes = record.is_diverged.then(|| "the changes that MinIO made after the conversion".to_owned());
     omissions.into_iter().chain(changes).collect()
 }

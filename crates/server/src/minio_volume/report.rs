@@ -1,4 +1,4 @@
-//! The file that lists all findings of a conversion, and the refusal of omissions.
+//! The file that lists the findings of a conversion, and the refusal of omissions.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -14,7 +14,8 @@ use parking_lot::Mutex;
 use super::Adoption;
 use super::survey::Surveyed;
 
-const NAME: &str = "minio-report.txt";
+/// The name of the file on each disk.
+pub(super) const NAME: &str = "minio-report.txt";
 
 /// A report that is being written, or the first error. Clones share the file.
 #[derive(Clone)]
@@ -41,16 +42,15 @@ impl Adoption {
         self.config.cluster.disks[0].join(NAME)
     }
 
-    /// Replaces the report with the findings of the survey.
+    /// Replaces the report with the omissions of the survey, and at least its first notes.
     pub(super) async fn start_report(&self, surveyed: &Surveyed) -> anyhow::Result<ReportFile> {
         let path = self.report_path();
         let create = move || UserFiles.create_or_open(&path).and_then(|file| file.set_len(0).map(|()| file));
         let file = self.env.blocking(create).await.with_context(|| format!("cannot write {:?}", self.report_path()))?;
         let report = ReportFile(Arc::new(Mutex::new(Ok(BufWriter::new(file)))));
         let findings = &surveyed.survey.findings;
-        let rows = Vec::from_iter(findings.omissions().chain(findings.notes()));
-        if rows.len() as u64 == findings.counts().values().sum::<u64>() {
-            rows.iter().for_each(|row| report.add(row));
+        if findings.omissions().count() as u64 == findings.omission_count() {
+            findings.omissions().chain(findings.notes()).for_each(|row| report.add(row));
         } else {
             // The first survey could write no file, and has kept only some rows.
             let report = report.clone();
@@ -59,14 +59,21 @@ impl Adoption {
         Ok(report)
     }
 
-    /// Ends the report with a summary of all `findings`. Durable on return.
+    /// Ends the report with a summary of all `findings`, and copies it to all disks. Durable on return.
     pub(super) async fn finish_report(&self, report: ReportFile, findings: &Findings) -> anyhow::Result<()> {
         report.add(&format!("Findings: {}.", counts(findings)));
         let closed = self.blocking(move |this| {
             report.close()?;
-            this.env.files.sync_directory(&this.config.cluster.disks[0])
+            let disks = &this.config.cluster.disks;
+            for disk in &disks[1..] {
+                let mut copy = UserFiles.create_or_open(&disk.join(NAME))?;
+                copy.set_len(0)?;
+                io::copy(&mut UserFiles.open(&this.report_path())?, &mut copy)?;
+                copy.sync_all()?;
+            }
+            disks.iter().try_for_each(|disk| this.env.files.sync_directory(disk))
         });
-        closed.await.with_context(|| format!("cannot write {:?}", self.report_path()))
+        closed.await.with_context(|| format!("cannot write {NAME} to each disk"))
     }
 
     /// Fails if there are omissions, unless the operator has accepted exactly these. `source` lists all of them.

@@ -68,3 +68,15 @@ async fn a_volume_without_a_stamp_is_compared() {
     fs::remove_file(root.path().join("drive1/.minio.sys/format.json")).unwrap();
     adoption.compare_unstamped(&fingerprint).await.unwrap();
 }
+
+#[tokio::test]
+async fn each_disk_has_the_report() {
+    let root = unpack("four");
+    let disks = [1, 2, 3, 4].map(|number| root.path().join(format!("drive{number}/.stonecrop")));
+    disks.iter().for_each(|disk| fs::create_dir(disk).unwrap());
+    let adoption = adoption(root.path(), 4, &[]);
+    let surveyed = adoption.survey(Stamp::default()).await.unwrap();
+    let report = adoption.start_report(&surveyed).await.unwrap();
+    adoption.finish_report(report, &surveyed.survey.findings).await.unwrap();
+    assert!(disks.iter().all(|disk| fs::read_to_string(disk.join("minio-report.txt")).unwrap().contains("Findings:")));
+}
