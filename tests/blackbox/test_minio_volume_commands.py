@@ -157,7 +157,8 @@ def test_omissions_need_consent_and_a_damaged_store_frees_nothing(on_volume):
         with extent.open("r+b") as file:
             if 0 <= (offset := file.read(4 << 20).find(body[:32])):
                 os.pwrite(file.fileno(), bytes(32), offset)
-    assert "1 unreadable shard" in run(server, "free", "--yes", "--discard-omitted", code=1)
+    refusal = run(server, "free", "--yes", "--discard-omitted", code=1)
+    assert "1 unreadable shard" in refusal and "the only intact copy" in refusal
     assert files(server) == before
     s3.delete_object(Bucket="fresh", Key="key")
     run(server, "free", "--yes", "--discard-omitted")

@@ -10,7 +10,7 @@ use minio_volume::{Format, SYSTEM_DIRECTORY, Volume};
 use serde::{Deserialize, Serialize};
 
 pub(super) const FILE_NAME: &str = "format.json";
-const FORMAT: &str = "stonecrop";
+pub(super) const FORMAT: &str = "stonecrop";
 const SIZE_MAX: u64 = 64 << 20;
 
 /// The content of a fence. It must not have a member `xl`, because a running MinIO checks only the drive's ID there.

@@ -2,16 +2,17 @@
 //!
 //! The job belongs to the server, so it does not depend on the connection of the client that has asked for it.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use admin::MinioVolumeAdmin;
 use admin_wire::minio_volume::{FreeStatus, FreeVolume};
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 use cluster::{Cluster, LocalMetadata};
 use jobs::Group;
-use minio_volume::Volume;
+use minio_volume::{Error, Format, Volume};
 use parking_lot::Mutex;
 use s3_client::count;
 use s3_wire::snapshots::KeyUsagePage;
@@ -80,10 +81,11 @@ impl Freeing {
         })
     }
 
-    /// Starts the job, which first resumes an interrupted deletion. Call it before the admin API has clients.
+    /// Starts the job, which first resumes an interrupted deletion, or looks for drives that have returned after it.
+    /// Call it before the admin API has clients.
     pub(crate) fn start(self: Arc<Self>, group: &Group) {
         let mut requests = self.request.subscribe();
-        if let Ok(Some(Record { state: State::Freeing, .. })) = Record::newest(&self.cluster) {
+        if let Ok(Some(Record { state: State::Freeing | State::Freed, .. })) = Record::newest(&self.cluster) {
             self.free(FreeVolume::default());
         }
         group.draining_service("minio-volume", |job, stop| async move {
@@ -106,7 +108,13 @@ impl Freeing {
             State::Converting => bail!("the conversion is unfinished"),
             State::Serving => self.end_rollback(request, stop).await.context("nothing was deleted")?,
             State::Freeing => {}
-            State::Freed => return Ok(()),
+            State::Freed => {
+                let kept = self.adoption.blocking(Adoption::unfenced_drives).await;
+                let mut status = self.status.lock();
+                status.kept_count = kept.len() as u64;
+                status.kept = kept;
+                return Ok(());
+            }
         }
         self.announce("deleting MinIO's files");
         let (store, status, stop) = (self.store_id(), self.status.clone(), stop.clone());
@@ -154,7 +162,7 @@ impl Freeing {
     /// Fails if MinIO is running, or if its files hold anything that is neither converted nor given up.
     async fn compare(&self, request: FreeVolume) -> anyhow::Result<Volume> {
         let record = self.record().await?;
-        let surveyed = self.adoption.survey(record.stamp.clone()).await?;
+        let surveyed = self.adoption.survey(record.stamp.clone()).await.map_err(explain_loss)?;
         ensure!(!self.adoption.sensor.has_changed(&record.stamp).await, "{WAITING}: repeat the command after that");
         if surveyed.survey.fingerprint != record.fingerprint {
             return Err(self.adoption.conflict("MinIO's files have changed since the conversion"));
@@ -190,9 +198,12 @@ impl Freeing {
         ensure!(
             report.is_clean(),
             "the store has {} and {}: run `stonecrop admin scrub start` and `stonecrop admin heal start --wait`, and \
-             repeat the command while clients write little",
+             repeat the command while clients write little. If the damage remains, MinIO's files may hold the only \
+             intact copy: before you delete the object, fetch it by running `stonecrop import {}` against another \
+             server",
             count(report.missing_shards + report.corrupt_shards + report.unreachable_shards, "unreadable shard"),
-            count(report.inconsistent_manifests + report.inconsistent_versions, "inconsistent record")
+            count(report.inconsistent_manifests + report.inconsistent_versions, "inconsistent record"),
+            self.adoption.arguments()
         );
         let rows = KeyUsagePage::sum_all(|after| async move { s3::key_usage_page(&self.store, &after).await }).await?;
         if let Some(row) = rows.iter().find(|row| 0 < row.unreadable) {
@@ -222,6 +233,15 @@ impl Freeing {
 }
 
 impl Adoption {
+    /// Returns the drives that MinIO could use. Blocks.
+    pub(super) fn unfenced_drives(&self) -> Vec<String> {
+        let is_unfenced = |drive: &&PathBuf| {
+            disks::is_of_minio(self.env.files.as_ref(), drive)
+                && Format::read(drive).is_ok_and(|format| format.is_some_and(|format| format.format != fence::FORMAT))
+        };
+        self.drives().iter().filter(is_unfenced).map(|drive| drive.display().to_string()).collect()
+    }
+
     /// Makes a rollback possible again after an attempt that has not recorded `freeing`.
     pub(super) async fn lift_fences(&self) {
         let lifted = self.blocking(|this| {
@@ -233,6 +253,17 @@ impl Adoption {
         if let Err(error) = lifted.await {
             tracing::warn!("MinIO may be unable to use a drive until the next start: {error:#}");
         }
+    }
+}
+
+/// Adds a remedy to the error of a volume that may have lost too many drives to be compared ever again.
+pub(super) fn explain_loss(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref::<Error>() {
+        Some(Error::BelowQuorum { .. } | Error::Pools { .. }) => anyhow!(
+            "{error}. If the other drives were replaced, MinIO's remaining files cannot be compared: delete .minio.sys \
+             and the directories of the buckets by hand, and keep .stonecrop"
+        ),
+        _ => error,
     }
 }
 

@@ -80,3 +80,13 @@ async fn each_disk_has_the_report() {
     adoption.finish_report(report, &surveyed.survey.findings).await.unwrap();
     assert!(disks.iter().all(|disk| fs::read_to_string(disk.join("minio-report.txt")).unwrap().contains("Findings:")));
 }
+
+#[tokio::test]
+async fn the_last_drive_of_minio_is_listed_and_has_a_remedy() {
+    let root = unpack("four");
+    (1..4).for_each(|number| fs::remove_dir_all(root.path().join(format!("drive{number}/.minio.sys"))).unwrap());
+    let adoption = adoption(root.path(), 4, &[]);
+    assert_eq!(adoption.unfenced_drives(), [root.path().join("drive4").display().to_string()]);
+    let surveyed = adoption.survey(Stamp::default()).await.map_err(super::free::explain_loss);
+    assert!(surveyed.is_err_and(|error| error.to_string().contains("by hand")));
+}
