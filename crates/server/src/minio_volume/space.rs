@@ -38,7 +38,9 @@ pub(super) fn needs(files: &dyn Files, config: &ClusterConfig, survey: &Survey) 
     }
     let needs = systems.into_values().map(|(directory, space, count)| Need {
         directory: directory.to_owned(),
-        needed: data_size(survey, profile, count, disk_count as u64).saturating_add(reserve(space, count)),
+        needed: data_size(survey, profile, count, disk_count as u64).saturating_add(
+            reserve(space, count) + log_size(space, mirror_count(profile, count), config.meta.log_segment_bytes),
+        ),
         available: space.available,
     });
     Ok(needs.collect())
@@ -49,9 +51,21 @@ pub(super) fn needs(files: &dyn Files, config: &ClusterConfig, survey: &Survey) 
 fn data_size(survey: &Survey, profile: Profile, count: u64, disk_count: u64) -> u64 {
     let shard_size = survey.size.saturating_sub(survey.small_size).div_ceil(profile.data().into());
     let shards = shard_size.saturating_mul(profile.shards() as u64 * count).div_ceil(disk_count);
-    let mirror_count = (u64::from(profile.parity()) + 1).max(3).min(count);
     // A disk keeps half the size of its mirror free.
-    shards.saturating_add(mirror_count * (survey.version_count * VERSION_SIZE + survey.small_size) * 3 / 2)
+    shards.saturating_add(
+        mirror_count(profile, count) * (survey.version_count * VERSION_SIZE + survey.small_size) * 3 / 2,
+    )
+}
+
+/// Returns the highest number of mirrors on `count` disks.
+fn mirror_count(profile: Profile, count: u64) -> u64 {
+    (u64::from(profile.parity()) + 1).max(3).min(count)
+}
+
+/// Returns the bytes for the metadata log. Each mirror preallocates one segment, and accepts changes only while another
+/// one fits beside the reserve of the metadata.
+fn log_size(space: Space, mirror_count: u64, segment_size: u64) -> u64 {
+    2 * mirror_count * segment_size + (space.total / 32).min(128 * MIB)
 }
 
 /// Returns the bytes that `count` disks keep free or preallocate on a file system with `space`.
@@ -63,6 +77,15 @@ fn reserve(space: Space, count: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn even_an_empty_volume_needs_space_for_the_log() {
+        let root = tempfile::tempdir().unwrap();
+        let files = env::Env::real().files;
+        let config = ClusterConfig::new(vec![root.path().to_owned()]);
+        let needed = needs(files.as_ref(), &config, &Survey::default()).unwrap()[0].needed;
+        assert!(reserve(files.space(root.path()).unwrap(), 1) + 2 * config.meta.log_segment_bytes <= needed);
+    }
 
     #[test]
     fn disks_on_one_file_system_add_up() {
