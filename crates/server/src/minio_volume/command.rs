@@ -10,7 +10,7 @@ use clap::{Args, FromArgMatches};
 use cli::exit;
 use cli::terminal::{self, plain};
 use env::{Env, size_text};
-use minio_volume::Survey;
+use minio_volume::{FindingKind, Survey};
 use s3_client::{count, shell_word};
 use serde_json::{Value, json};
 
@@ -63,7 +63,8 @@ fn check(env: &Env, arguments: &DriveArguments) -> anyhow::Result<ExitCode> {
     let adoption = Adoption::new(env, &config);
     let volume = adoption.open_volume()?;
     let survey = volume.survey(|_, findings| {
-        for finding in findings.iter().filter(|_| !arguments.json) {
+        // Current SDKs cause a note on the checksum of nearly every version. The summary counts them.
+        for finding in findings.iter().filter(|finding| !arguments.json && finding.kind != FindingKind::Checksum) {
             terminal::print(&format!("{}: {finding}\n", if finding.kind.is_omission() { "omission" } else { "note" }));
         }
         ControlFlow::Continue(())
@@ -110,6 +111,7 @@ fn summary(survey: &Survey, needs: &[Need]) -> String {
     }));
     if needs.is_empty() {
         lines.push("The drives already have a store, so the space was not checked.".to_owned());
+        lines.push("The server refuses to start if MinIO has changed the volume since its conversion.".to_owned());
     }
     lines.push(match survey.findings.omission_count() {
         0 => "The records show no omission. The conversion also verifies the bodies and the settings.".to_owned(),
