@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use env::{Files, OpenMode, UserFiles};
-use minio_volume::{Format, SYSTEM_DIRECTORY, Volume};
+use minio_volume::{Format, SYSTEM_DIRECTORY};
 use serde::{Deserialize, Serialize};
 
 pub(super) const FILE_NAME: &str = "format.json";
@@ -43,17 +43,6 @@ impl Fence {
     pub(super) fn seal(&self, files: &dyn Files, drive: &Path) -> anyhow::Result<()> {
         write(files, drive, &serde_json::to_string(&Self { minio: None, ..self.clone() })?)
     }
-}
-
-/// Returns the buckets that have settings or a version. Any other directory may be the operator's.
-pub(super) fn buckets(files: &dyn Files, volume: &Volume) -> anyhow::Result<Vec<String>> {
-    let has_settings = |name: &str| {
-        let path = Path::new(SYSTEM_DIRECTORY).join("buckets").join(name);
-        volume.drives().iter().any(|drive| files.exists(&drive.join(&path)).unwrap_or(false))
-    };
-    let has_version = |name: &str| volume.keys(name).any(|key| key.is_ok_and(|key| !key.versions.is_empty()));
-    let names = volume.buckets()?.into_iter().map(|bucket| bucket.name);
-    Ok(names.filter(|name| has_settings(name) || has_version(name)).collect())
 }
 
 /// Fences all `drives` provisionally. Durable on return.

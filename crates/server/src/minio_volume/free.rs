@@ -149,7 +149,7 @@ impl Freeing {
         let drives = volume.drives().to_vec();
         let store = self.store_id();
         let raised = self.adoption.blocking(move |this| {
-            let buckets = fence::buckets(this.env.files.as_ref(), &volume)?;
+            let buckets = Vec::from_iter(volume.buckets()?.into_iter().map(|bucket| bucket.name));
             fence::raise(this.env.files.as_ref(), volume.drives(), &store, &buckets)
         });
         raised.await?;

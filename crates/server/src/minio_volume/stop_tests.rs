@@ -306,7 +306,8 @@ fn a_sweep_enters_no_other_volume_or_disk_and_no_directory_of_the_operator() {
     let (root, drives) = plant(&before);
     let empty = ["certs/CAs", "history/disk/extents"].map(|path| drives[0].join(path));
     empty.iter().for_each(|path| fs::create_dir_all(path).unwrap());
-    let buckets = fence::buckets(&whole(), &Volume::open(&drives, None).unwrap()).unwrap();
+    let buckets = Volume::open(&drives, None).unwrap().buckets().unwrap();
+    let buckets = Vec::from_iter(buckets.into_iter().map(|bucket| bucket.name));
     fence::raise(&whole(), &drives, "own", &buckets).unwrap();
     sweep(&whole(), &drives).unwrap();
     assert!(nested.keys().all(|path| root.path().join(path).exists()));
