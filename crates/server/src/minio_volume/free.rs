@@ -164,9 +164,11 @@ impl Freeing {
         let record = self.record().await?;
         let surveyed = self.adoption.survey(record.stamp.clone()).await.map_err(explain_loss)?;
         ensure!(!self.adoption.sensor.has_changed(&record.stamp).await, "{WAITING}: repeat the command after that");
-        if surveyed.survey.fingerprint != record.fingerprint {
-            return Err(self.adoption.conflict("MinIO's files have changed since the conversion"));
-        }
+        ensure!(
+            surveyed.survey.fingerprint == record.fingerprint,
+            "MinIO's files have changed since the conversion. Stop the server, and choose a state with {}",
+            Vec::from_iter(self.adoption.choices().iter().map(|(command, _)| format!("`{command}`"))).join(" or ")
+        );
         let omission_count = record.omission_count.max(surveyed.survey.findings.omission_count());
         let omitted = omitted(&Record { omission_count, ..record }).join(" and ");
         ensure!(

@@ -87,19 +87,22 @@ impl Adoption {
         Err(self.conflict(&finding))
     }
 
-    /// Returns the error for a volume that differs from its store, with the commands that choose a state.
-    pub(super) fn conflict(&self, finding: &str) -> anyhow::Error {
-        let drives = self.arguments();
-        let keep_minio = match self.config.cluster.node {
-            None => {
-                format!("\n  stonecrop minio-volume keep minio {drives}  # convert again, without Stonecrop's changes")
-            }
-            Some(_) => String::new(),
-        };
+    /// Returns the commands that choose a state, with their effects. A node of a cluster cannot convert again.
+    pub(super) fn choices(&self) -> Vec<(String, &'static str)> {
+        let command = |side: &str| format!("stonecrop minio-volume keep {side} {}", self.arguments());
+        let mut choices = Vec::new();
+        if self.config.cluster.node.is_none() {
+            choices.push((command("minio"), "convert again, without Stonecrop's changes"));
+        }
+        choices.push((command("stonecrop"), "serve this store, without MinIO's changes"));
+        choices
+    }
+
+    fn conflict(&self, finding: &str) -> anyhow::Error {
+        let rows = Vec::from_iter(self.choices().iter().map(|(command, effect)| format!("  {command}  # {effect}")));
         anyhow!(
-            "{finding}. The two states are never merged. Stop MinIO and this server, and choose a state, which deletes \
-             nothing:{keep_minio}\n  stonecrop minio-volume keep stonecrop {drives}  # serve this store, without \
-             MinIO's changes"
+            "{finding}. The two states are never merged. Stop MinIO, and choose a state, which deletes nothing:\n{}",
+            rows.join("\n")
         )
     }
 

@@ -43,6 +43,7 @@ async fn an_unfinished_copy_never_becomes_a_cluster() {
     assert!(adoption.prepare().await.is_err_and(|error| error.to_string().contains("single node first")));
     fs::write(root.path().join("drive1").join(CONVERTED), "").unwrap();
     assert!(adoption.prepare().await.is_ok());
+    assert!(adoption.choices().iter().all(|(command, _)| command.contains("keep stonecrop")));
 }
 
 #[tokio::test]
