@@ -52,8 +52,8 @@ impl Adoption {
                 Ok(query::object_without_body(view.as_ref(), bucket.id, key)?.is_some())
             })
         });
-        omitted
-            .extend(self.reporting(|_| "listing the converted files of the MinIO volume".to_owned(), listing).await?);
+        let describe = |_| "listing the converted files of the MinIO volume".to_owned();
+        omitted.extend(self.reporting(describe, listing).await?);
         let inventory = self.read_files(surveyed.volume.clone(), omitted).await?;
         // The stamp does not reveal a change without MinIO.
         let fingerprint = self.walk(surveyed.volume.clone(), |_| {}).await?.fingerprint;
@@ -80,7 +80,7 @@ pub(super) fn absent_keys(
         for key in volume.keys(&bucket.name) {
             let key = key?;
             found_count += key.versions.len() as u64;
-            if !is_stored(&bucket.name, &key.name)? {
+            if key.versions.is_empty() || !is_stored(&bucket.name, &key.name)? {
                 absent.insert(format!("{}/{}", bucket.name, key.name));
             }
         }

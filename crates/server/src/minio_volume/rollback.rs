@@ -132,9 +132,9 @@ impl Adoption {
                 count => format!(" and {}", s3_client::count(count, "omitted item")),
             };
             format!(
-                "MinIO's files still hold {} of objects{omitted} (if MinIO still has its quorum of drives, it serves the state \
-                 before the switch, including objects and access keys deleted since; `stonecrop minio-volume free` \
-                 deletes the files)",
+                "MinIO's files still hold {} of objects{omitted} (if MinIO still has its quorum of drives, it serves \
+                 the state before the switch, including objects and access keys deleted since; `stonecrop \
+                 minio-volume free` deletes the files)",
                 size_text(bytes)
             )
         }))
