@@ -50,11 +50,6 @@ pub(crate) fn is_of_minio(files: &dyn Files, drive: &Path) -> bool {
     files.exists(&drive.join(SYSTEM_DIRECTORY)).unwrap_or(false)
 }
 
-/// Returns whether `disk` has the file of a node of a cluster (`docs/formats/node-file.md`).
-pub(super) fn is_of_cluster(files: &dyn Files, disk: &Path) -> bool {
-    files.exists(&disk.join("node")).unwrap_or(false)
-}
-
 /// Returns whether `disk` is known to be empty or missing.
 pub(super) fn is_blank(files: &dyn Files, disk: &Path) -> bool {
     files.list(disk).map_or_else(|error| error.kind() == ErrorKind::NotFound, |names| names.is_empty())

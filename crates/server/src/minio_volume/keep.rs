@@ -2,18 +2,16 @@
 //!
 //! Invariant: neither choice deletes a file of MinIO or of a store.
 
-use std::ffi::OsStr;
-use std::io::{BufReader, Read};
-use std::os::unix::ffi::OsStrExt;
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use cli::arguments::read_text;
-use cluster::{Cluster, holds_disk};
+use cluster::{Cluster, added_disks, is_of_cluster};
 use env::{FileLock, Files, UserFiles};
 use minio_volume::{Stamp, Volume};
 
-use super::disks::{SUBDIRECTORY, is_of_cluster, is_of_minio};
+use super::disks::{SUBDIRECTORY, is_of_minio};
 use super::presence::CONVERTED;
 use super::record::Record;
 use super::stamp::is_newer;
@@ -161,7 +159,7 @@ fn check_store(files: &dyn Files, drives: &[PathBuf], disk: &Path) -> anyhow::Re
          stonecrop`, and copy MinIO's changes with `stonecrop import`"
     );
     let named = Vec::from_iter(drives.iter().filter_map(|drive| files.canonical(&drive.join(SUBDIRECTORY)).ok()));
-    for added in added_disks(disk).iter().filter(|added| holds_disk(files, added)) {
+    for added in &added_disks(files, disk) {
         ensure!(
             named.contains(&files.canonical(added)?),
             "the store also has the disk {added:?}: add {:?} to the directories of this command",
@@ -169,16 +167,6 @@ fn check_store(files: &dyn Files, drives: &[PathBuf], disk: &Path) -> anyhow::Re
         );
     }
     Ok(())
-}
-
-/// Returns the paths in the file `added-disks` (`docs/formats/node-document.md`). An unreadable file has none.
-fn added_disks(disk: &Path) -> Vec<PathBuf> {
-    let mut bytes = Vec::new();
-    drop(UserFiles.open(&disk.join("added-disks")).and_then(|mut file| file.read_to_end(&mut bytes)));
-    match postcard::from_bytes::<(u8, Vec<(u128, Vec<u8>)>)>(&bytes) {
-        Ok((1, list)) => list.iter().map(|(_, path)| PathBuf::from(OsStr::from_bytes(path))).collect(),
-        Ok(_) | Err(_) => Vec::new(),
-    }
 }
 
 pub(super) fn check_count(volume: &Volume, drives: &[PathBuf]) -> anyhow::Result<()> {

@@ -101,7 +101,7 @@ impl Adoption {
             if this.config.cluster.node.is_some()
                 && this.has_files()
                 && this.refuse_converted().is_ok()
-                && !disks.iter().any(|disk| disks::is_of_cluster(files, disk))
+                && !disks.iter().any(|disk| cluster::is_of_cluster(files, disk))
             {
                 this.check_settings()?;
             }

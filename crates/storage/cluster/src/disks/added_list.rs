@@ -9,7 +9,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
-use env::Env;
+use env::{Env, Files};
 use placement::DiskId;
 
 use super::monitor::Monitor;
@@ -34,8 +34,8 @@ fn encode(roster: &Roster) -> Vec<u8> {
 }
 
 /// Returns the list on `disk`. A file that is unreadable or has another version counts as empty. Blocks.
-pub(crate) fn read(env: &Env, disk: &Path) -> Vec<(DiskId, PathBuf)> {
-    let bytes = small_file::read(env, disk, NAME).ok().flatten().unwrap_or_default();
+pub(crate) fn read(files: &dyn Files, disk: &Path) -> Vec<(DiskId, PathBuf)> {
+    let bytes = small_file::read_from(files, disk, NAME).ok().flatten().unwrap_or_default();
     match postcard::from_bytes::<(u8, List)>(&bytes) {
         Ok((VERSION, list)) => list.into_iter().map(|(id, path)| (id, OsStr::from_bytes(&path).into())).collect(),
         Ok(_) | Err(_) => Vec::new(),

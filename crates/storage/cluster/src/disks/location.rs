@@ -11,6 +11,12 @@ pub fn holds_disk(files: &dyn Files, directory: &Path) -> bool {
     ["superblock-0", "superblock-1"].iter().any(|name| is_file(directory.join(name)))
 }
 
+/// Returns the directories of the disks that were added to the node of `disk` at run time, and still exist. Blocks.
+pub fn added_disks(files: &dyn Files, disk: &Path) -> Vec<PathBuf> {
+    let listed = super::added_list::read(files, disk).into_iter().map(|(_, path)| path);
+    listed.filter(|path| holds_disk(files, path)).collect()
+}
+
 /// Returns the storage directory for `named`, on a node that keeps its disks in `subdirectory`. Blocks.
 pub(super) fn locate(files: &dyn Files, named: PathBuf, subdirectory: Option<&str>) -> PathBuf {
     match subdirectory {

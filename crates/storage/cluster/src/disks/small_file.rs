@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use env::{Env, OpenMode};
+use env::{Env, Files, OpenMode};
 
 /// Read limit for the small files in a disk's directory, far above the size of any of them.
 const SIZE_MAX: u64 = 1 << 20;
@@ -14,11 +14,16 @@ const SIZE_MAX: u64 = 1 << 20;
 ///
 /// The file system's errors.
 pub(crate) fn read(env: &Env, disk: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
+    read_from(env.files.as_ref(), disk, name)
+}
+
+/// As [`read`], without an environment.
+pub(super) fn read_from(files: &dyn Files, disk: &Path, name: &str) -> io::Result<Option<Vec<u8>>> {
     let path = disk.join(name);
-    if !env.files.exists(&path)? {
+    if !files.exists(&path)? {
         return Ok(None);
     }
-    let file = env.files.open(&path, OpenMode::Read)?;
+    let file = files.open(&path, OpenMode::Read)?;
     let size = file.size()?.min(SIZE_MAX);
     let mut bytes = vec![0; usize::try_from(size).unwrap_or(0)];
     file.read_exact_at(&mut bytes, 0)?;

@@ -23,6 +23,7 @@ pub(crate) use announcement::Announcement;
 pub(crate) use authorities::{AUTHORITY, Authorities, CA_ROTATION, Stage, Step};
 pub(crate) use certificate_authority::{CertificateAuthority, LIFETIME, PublicKey};
 pub(crate) use identity::{NodeCredentials, NodeKey, Trust, node_of_certificate, server_name};
+pub use node_file::is_of_cluster;
 pub(crate) use node_file::{NodeFile, read_node_file, write_node_file};
 pub use shared_secret::ClusterSecret;
 pub(crate) use token::{JoinToken, TokenRecord, fingerprint};

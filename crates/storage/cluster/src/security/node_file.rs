@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use env::Env;
+use env::{Env, Files};
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,11 @@ const FIRST_VERSION: u8 = 1;
 const VERSION: u8 = 2;
 const CONTEXT: &str = "stonecrop 2026 node file v1";
 const HASH_SIZE: usize = 32;
+
+/// Returns whether `disk` is known to belong to a node of a cluster. Blocks.
+pub fn is_of_cluster(files: &dyn Files, disk: &Path) -> bool {
+    files.exists(&disk.join(NAME)).unwrap_or(false)
+}
 
 /// The information that a node needs before it can read any metadata.
 #[derive(Clone, Debug)]

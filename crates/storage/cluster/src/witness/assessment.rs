@@ -58,7 +58,8 @@ impl Context {
         }
         // For the disks of an earlier release, only the roster shows whether they were moved or copied.
         let (env, sites) = (self.env.clone(), named.clone());
-        let lists_disks = move || sites.iter().any(|site| !crate::disks::added_list::read(&env, &site.path).is_empty());
+        let lists_disks =
+            move || sites.iter().any(|site| !crate::disks::added_list::read(env.files.as_ref(), &site.path).is_empty());
         let own = survey.mirrors_on(is_named);
         let mirrors = if own.is_empty() { survey.mirrors_on(|_| true) } else { own };
         if mirrors.is_empty() || !self.env.blocking(lists_disks).await {

@@ -237,5 +237,5 @@ fn listed(env: &Env, disk: &Path, relocation: Option<&Relocation>) -> Vec<(DiskI
     let candidates = |(disk, path): (DiskId, PathBuf)| {
         Relocation::candidates(env, relocation, &path).into_iter().map(move |path| (disk, path))
     };
-    added_list::read(env, disk).into_iter().flat_map(candidates).collect()
+    added_list::read(env.files.as_ref(), disk).into_iter().flat_map(candidates).collect()
 }
