@@ -125,7 +125,9 @@ impl Import {
                 Err(Error::Service { place, source })
                     if let Some(refusal) = source.refusal().filter(|_| self.is_difference(&source)) =>
                 {
-                    Some((Kind::Missing, format!("{place} returned an error: {}", refusal.message)))
+                    let text =
+                        format!("no part of the setting is imported: {place} returned an error: {}", refusal.message);
+                    Some((Kind::Missing, text))
                 }
                 Ok(None) if is_late && self.acts() && setting.name == "encryption" => {
                     default_key::failure(&pair.target).await.map(|detail| (Kind::Differs, detail))
