@@ -105,8 +105,8 @@ def test_random_etags_and_lenient_settings_convert_and_public_objects_stay_publi
     volume.check_objects()
     s3 = volume.client()
     assert len(s3.get_bucket_lifecycle_configuration(Bucket="public")["Rules"]) == 1
-    assert s3.put_object(Bucket="public", Key="new", Body=b"")["ServerSideEncryption"] == "aws:kms"
-    for key in ("before", "after"):
+    assert s3.put_object(Bucket="public", Key="new", Body=b"line")["ServerSideEncryption"] == "AES256"
+    for key in ("before", "after", "new"):
         with urllib.request.urlopen(f"{s3.meta.endpoint_url}/public/{key}", timeout=30) as response:
             assert response.read().startswith(b"line")
 
@@ -356,3 +356,14 @@ def test_expired_retentions_and_future_times_are_converted(unpack):
     assert (kept["Mode"], kept["RetainUntilDate"].year) == ("COMPLIANCE", 2001)
     listing = s3.list_object_versions(Bucket="history", Prefix="deleted")
     assert [item["LastModified"].year for item in listing["Versions"] + listing["DeleteMarkers"]] == [2100, 2100]
+
+
+def test_a_refused_marker_and_a_lock_without_object_lock_are_omissions(unpack):
+    volume = unpack("single")
+    drive = volume.disks[0]
+    shutil.copytree(drive / "history/deleted", drive.joinpath("history", *["long" * 60] * 5))
+    shutil.copytree(drive / "locked/held", drive / "history/held")
+    message = volume.refusal()
+    assert "no object lock" in message and "refuses the version" in message
+    volume.flags = ["--accept-omissions", digest_in(message)]
+    volume.start().check_objects()

@@ -9,11 +9,11 @@ use crate::{Finding, FindingKind, Version};
 
 /// The fields of the map, and their file names in MinIO's bucket export.
 const DOCUMENTS: [(&str, &str); 9] = [
-    ("EncryptionConfigXML", "bucket-encryption.xml"),
+    ("EncryptionConfigXML", ENCRYPTION),
     ("LifecycleConfigXML", "lifecycle.xml"),
     ("NotificationConfigXML", "notification.xml"),
     ("ObjectLockConfigXML", OBJECT_LOCK),
-    ("PolicyConfigJSON", "policy.json"),
+    ("PolicyConfigJSON", POLICY),
     ("QuotaConfigJSON", "quota.json"),
     ("ReplicationConfigXML", "replication.xml"),
     ("TaggingConfigXML", "tagging.xml"),
@@ -21,6 +21,11 @@ const DOCUMENTS: [(&str, &str); 9] = [
 ];
 const VERSIONING: &str = "versioning.xml";
 const ENABLED: &[u8] = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
+const POLICY: &str = "policy.json";
+const ENCRYPTION: &str = "bucket-encryption.xml";
+const SSE_S3: &[u8] = b"<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>\
+    <SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>\
+    </ServerSideEncryptionConfiguration>";
 const OBJECT_LOCK: &str = "object-lock.xml";
 const LOCKED: &[u8] =
     b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
@@ -32,7 +37,7 @@ pub struct Bucket {
     pub name: String,
     /// The settings that the bucket has, by their file names in MinIO's bucket export, such as `policy.json`.
     pub documents: BTreeMap<&'static str, Vec<u8>>,
-    /// The settings that `documents` omits.
+    /// The settings that `documents` omits or changes.
     pub findings: Vec<Finding>,
     /// Whether the directory has neither settings nor versions, as after `mkdir`.
     pub(crate) is_bare: bool,
@@ -91,6 +96,13 @@ impl Bucket {
         if has_exclusions && versioning.contains("<Status>Enabled<") {
             bucket.omit("prefixes and folders cannot be excluded from versioning");
             bucket.documents.insert(VERSIONING, ENABLED.to_vec());
+        }
+        // MinIO's bucket policies are for anonymous clients, which S3 does not allow to read objects with SSE-KMS.
+        let encryption = String::from_utf8_lossy(bucket.documents.get(ENCRYPTION).map_or(&[], Vec::as_slice));
+        if encryption.contains(">aws:kms<") && bucket.documents.contains_key(POLICY) {
+            let detail = "the default encryption becomes SSE-S3, so that anonymous clients can read new objects";
+            bucket.findings.push(Finding::new(FindingKind::Kms, name, detail));
+            bucket.documents.insert(ENCRYPTION, SSE_S3.to_vec());
         }
         Some(bucket)
     }

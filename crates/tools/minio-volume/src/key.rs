@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use crate::content::{Encryption, Fault};
+use crate::plain::UNKNOWN_ETAG;
 use crate::quorum::{Candidate, Verdict};
 use crate::shards::TOO_FEW_SHARDS;
 use crate::survey::Fingerprint;
@@ -12,6 +13,9 @@ use crate::{Finding, FindingKind, KeyError, Result, StaticKey, Version};
 
 const NO_KEY: &str = "its key is missing: set MINIO_KMS_SECRET_KEY as MinIO had it, or to its MINIO_KMS_MASTER_KEY as \
                       NAME:BASE64. With KES, import from a running MinIO";
+const PURGED: &str = "its deletion was not yet replicated; the copy lacks it, so an older version can be current";
+/// The prefix of the tags that S3 reserves and MinIO accepts.
+const RESERVED_TAG: &str = "aws:";
 /// The ID of a delete marker that replaces versions without any record.
 const UNKNOWN_ID: &str = "00000000-0000-4000-8000-000000000000";
 
@@ -42,10 +46,11 @@ impl Key {
         // Several pools, or both halves of a set, can have the same ID. The newest write wins.
         candidates.sort_by_key(|found| Reverse((found.write.modified_nanos, found.verdict, found.has_shards())));
         let mut ids = BTreeSet::new();
-        candidates.retain(|Candidate { write, verdict, .. }| {
-            let is_current = *verdict != Verdict::Leftover && ids.insert(write.id.clone());
+        candidates.retain(|found| {
+            let is_current = found.verdict != Verdict::Leftover && ids.insert(found.write.id.clone());
             if !is_current {
-                key.report_version(FindingKind::Leftover, &write.id, "a failed, replaced or deleted write left files");
+                let detail = if found.is_purged() { PURGED } else { "a failed, replaced or deleted write left files" };
+                key.report_version(FindingKind::Leftover, &found.write.id, detail);
             }
             is_current
         });
@@ -100,7 +105,10 @@ impl Key {
         let (kind, reason) = match candidate.verdict {
             Verdict::Lost | Verdict::Leftover => (FindingKind::Lost, "too few drives have an intact record"),
             Verdict::Tied => (FindingKind::Tied, "equally many drives have different tags, locks or headers"),
-            Verdict::Agreed if candidate.is_tiered() => (FindingKind::Tiered, "the data is in a remote tier"),
+            // A restored version has local shards.
+            Verdict::Agreed if candidate.is_tiered() && !candidate.has_shards() => {
+                (FindingKind::Tiered, "the data is in a remote tier")
+            }
             Verdict::Agreed if !candidate.has_shards() => (FindingKind::Lost, TOO_FEW_SHARDS),
             Verdict::Agreed => match Version::new(&self.bucket, &self.name, candidate, static_keys) {
                 // MinIO also runs without the key of some objects, so that key may no longer exist.
@@ -110,7 +118,14 @@ impl Key {
                 Err(Fault::Key(error)) => return Err(error.into()),
                 Err(Fault::CustomerKey) => (FindingKind::CustomerKey, "only the client has the key"),
                 Err(Fault::Undecodable(reason)) => (FindingKind::Undecodable, reason),
-                Ok(version) => {
+                Ok(mut version) => {
+                    for (name, _) in version.tags.extract_if(.., |(name, _)| name.starts_with(RESERVED_TAG)) {
+                        self.report_version(
+                            FindingKind::Difference,
+                            &id,
+                            &format!("the reserved tag {name} is not copied"),
+                        );
+                    }
                     for change in changes {
                         self.report_version(FindingKind::Difference, &id, &change);
                     }
@@ -125,7 +140,7 @@ impl Key {
 
     fn note_changes(&mut self, version: &Version) {
         let Some(source) = &version.source else { return };
-        if 1 < source.layout.parts.len() {
+        if 1 < source.layout.parts.len() || version.etag.ends_with("-1") && version.etag != UNKNOWN_ETAG {
             self.report_version(FindingKind::Parts, &version.id, "the copy keeps the ETag, but not the parts");
         }
         if version.checksum.as_ref().is_some_and(|checksum| checksum.header() != "x-amz-checksum-crc64nvme") {

@@ -54,7 +54,7 @@ impl Keys {
             return Ok(key);
         }
         let path = path_of(&self.bucket, &name);
-        let Directory { mut drives, candidates, mut object_sets, is_lost, mut children, part_files, links, mut strays } =
+        let Directory { drives, candidates, mut object_sets, is_lost, mut children, part_files, links, mut strays } =
             Directory::read(&self.volume.drives, &parent.drives, &path)?;
         let last = &name[parent.prefix.len()..];
         strays.retain(|file| !parent.part_files.contains(&format!("{last}/{file}")));
@@ -63,6 +63,7 @@ impl Keys {
         if is_lost {
             key.omit_unknown();
         }
+        let mut drives = drives;
         if children.contains(SYSTEM_DIRECTORY) {
             key.findings.extend(self.skip_other_drives(&path, &mut drives, &mut children)?);
         }

@@ -20,7 +20,7 @@ use crate::{Error, Finding, FindingKind, Key, Result, SYSTEM_DIRECTORY, Volume, 
 const SIDECAR_SIZE_MAX: u64 = 16 << 20;
 const BLOCK_SIZE: u64 = 1 << 20;
 /// The ETags that MinIO serves for a file without `fs.json`, and for an empty directory.
-const UNKNOWN_ETAG: &str = "00000000000000000000000000000000-1";
+pub(crate) const UNKNOWN_ETAG: &str = "00000000000000000000000000000000-1";
 const EMPTY_ETAG: &str = "d41d8cd98f00b204e9800998ecf8427e";
 const NOT_COPIED: &str = "a symbolic link, a special file or a name that is not UTF-8 is not copied";
 

@@ -72,10 +72,9 @@ impl Ballot {
         let (user, systems) = ranking.pop().expect("a write has a vote");
         let is_tied = ranking.last().is_some_and(|(_, second)| total(second) == total(&systems));
         let (system, _) = systems.into_iter().max_by_key(|(_, count)| *count).expect("a write has a vote");
-        let is_purged = system.get("purgestatus").is_some_and(|status| !status.is_empty());
-        let is_deleted = is_purged || system.contains_key("free-version");
 
         let mut candidate = Candidate { write, verdict: Verdict::Leftover, position, user, system, shards };
+        let is_deleted = candidate.is_purged() || candidate.system.contains_key("free-version");
         let data_count = candidate.write.layout.as_ref().map_or(0, |layout| layout.geometry.data_count());
         let has_data = 0 < candidate.write.stored_size() && !candidate.is_tiered();
         let read_quorum = if has_data { data_count } else { set.half() };
@@ -98,6 +97,11 @@ impl Ballot {
 }
 
 impl Candidate {
+    /// Returns whether a client has deleted the version, and MinIO keeps it until the deletion is replicated.
+    pub(crate) fn is_purged(&self) -> bool {
+        self.system.get("purgestatus").is_some_and(|status| !status.is_empty())
+    }
+
     pub(crate) fn is_tiered(&self) -> bool {
         self.system.get("transition-status").is_some_and(|status| status == b"complete")
     }

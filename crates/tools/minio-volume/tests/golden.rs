@@ -248,7 +248,7 @@ fn the_fingerprints_that_stores_keep_do_not_change() {
         ("four", "17bf0133b00e11f4"),
         ("pools", "c002a9b83d1e8b74"),
         ("encrypted", "0e960153d504a1fd"),
-        ("lenient", "74df73eae61ed2cf"),
+        ("lenient", "b00f0bf8ae364bc4"),
         ("older", "6fc9e10095079af4"),
         ("omissions", "dcd09fd7001958de"),
         ("large", "016cbccb4e165017"),
@@ -281,4 +281,12 @@ fn each_record_is_decrypted_with_the_key_that_sealed_it() {
         let volume = Volume::open_with_keys(golden.open().drives(), keys.into()).unwrap();
         assert_eq!(survey(&volume.with_root("root", "rootsecret")).unwrap().findings.omissions().next(), None);
     }
+}
+
+#[test]
+fn a_public_bucket_gets_sse_s3_instead_of_a_default_of_sse_kms() {
+    let buckets = Golden::unpack("lenient").open().buckets().unwrap();
+    let public = buckets.iter().find(|bucket| bucket.name == "public").unwrap();
+    assert!(str::from_utf8(&public.documents["bucket-encryption.xml"]).unwrap().contains("AES256"));
+    assert!(public.findings.iter().map(|finding| finding.kind).eq([FindingKind::Kms]));
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use super::writer::{Deployment, Put};
 use crate::Error;
-use crate::FindingKind::{CustomerKey, Difference, Leftover, Lost, Tied, Tiered};
+use crate::FindingKind::{CustomerKey, Difference, Leftover, Lost, Parts, Tied, Tiered};
 
 /// Returns four drives on which `key` had the history `before`. Some of them have `after` instead.
 fn changed(before: &[&Put], drive_count: usize, after: &[&Put]) -> Deployment {
@@ -86,7 +86,6 @@ fn a_version_that_cannot_be_copied_exactly_has_a_finding() {
     let old = &Put::new(1, 1, "old");
     for (name, bodies, kind) in [
         ("X-Minio-Internal-Server-Side-Encryption-Sealed-Key", &["old", "-"][..], CustomerKey),
-        ("x-minio-internal-transition-status", &["old", "-"], Tiered),
         ("x-minio-internal-free-version", &["old"], Leftover),
         ("x-minio-internal-purgestatus", &["old"], Leftover),
     ] {
@@ -164,4 +163,31 @@ fn a_header_that_cannot_be_sent_unchanged_does_not_cost_its_version() {
     let deployment = changed(&[], 4, &[&Put { user, ..Put::new(1, 1, "body") }]);
     deployment.check(&["body"], &[Difference, Difference]);
     assert_eq!(deployment.open().key("bucket", "key").unwrap().versions[0].headers["x-amz-meta-a"], "a b c");
+}
+
+#[test]
+fn a_tiered_version_is_copied_while_it_is_restored() {
+    let tiered = &Put { system: vec![("x-minio-internal-transition-status", b"complete")], ..Put::new(2, 2, "new") };
+    let deployment = changed(&[], 4, &[&Put::new(1, 1, "old"), tiered]);
+    deployment.check(&["old", "new"], &[]);
+    for drive in &deployment.paths {
+        fs::remove_dir_all(drive.join("bucket/key").join(tiered.directory())).unwrap();
+    }
+    deployment.check(&["old", "-"], &[Tiered]);
+}
+
+#[test]
+fn a_reserved_tag_does_not_cost_its_version() {
+    let put = &Put { user: vec![("X-Amz-Tagging", b"aws%3Ax=1&a=b")], ..Put::new(1, 1, "body") };
+    let deployment = changed(&[], 4, &[put]);
+    deployment.check(&["body"], &[Difference]);
+    assert_eq!(deployment.open().key("bucket", "key").unwrap().versions[0].tags, [("a".into(), "b".into())]);
+}
+
+#[test]
+fn a_pending_deletion_and_an_upload_of_one_part_have_notes() {
+    let purged = &Put { system: vec![("purgestatus", b"arn=PENDING;")], ..Put::new(1, 1, "body") };
+    assert!(changed(&[], 4, &[purged]).findings()[0].detail.contains("replicated"));
+    let one_part = &Put { user: vec![("etag", b"0123456789abcdef0123456789abcdef-1")], ..Put::new(1, 1, "body") };
+    changed(&[], 4, &[one_part]).check(&["body"], &[Parts]);
 }
