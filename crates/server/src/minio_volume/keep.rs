@@ -9,10 +9,9 @@ use anyhow::{Context, ensure};
 use cli::arguments::read_text;
 use cluster::{Cluster, added_disks, is_of_cluster};
 use env::{FileLock, Files, UserFiles};
-use minio_volume::{Stamp, Volume};
+use minio_volume::{CONVERTED, Stamp, Volume};
 
 use super::disks::{SUBDIRECTORY, is_of_minio};
-use super::presence::CONVERTED;
 use super::record::Record;
 use super::stamp::is_newer;
 use super::{Adoption, fence};

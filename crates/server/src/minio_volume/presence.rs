@@ -3,16 +3,13 @@
 use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
-use minio_volume::Volume;
+use minio_volume::{CONVERTED, Volume};
 use s3_client::shell_word;
 
 use super::Adoption;
 use super::disks::{SUBDIRECTORY, is_of_minio, nearest_existing};
 use super::keep::check_count;
 use crate::secret_file::replace_file;
-
-/// The file on each drive of a volume whose store has admitted clients. It is outside the store, to outlive it.
-pub(super) const CONVERTED: &str = ".stonecrop-converted";
 
 impl Adoption {
     /// Marks MinIO's drives as converted. A full or read-only drive does not prevent the start.

@@ -7,10 +7,9 @@ use std::path::Path;
 
 use clap::{Args, FromArgMatches};
 use env::Env;
-use minio_volume::Stamp;
+use minio_volume::{CONVERTED, Stamp};
 
 use super::Adoption;
-use super::presence::CONVERTED;
 use super::stop_tests::unpack;
 use crate::arguments::ServerArguments;
 use crate::config::Config;

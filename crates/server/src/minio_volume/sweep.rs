@@ -10,14 +10,13 @@ use admin_wire::minio_volume::FreeStatus;
 use anyhow::{Context, ensure};
 use cluster::holds_disk;
 use env::{FileKind, Files, UserFiles};
-use minio_volume::{Inventory, SYSTEM_DIRECTORY, object_files};
+use minio_volume::{CONVERTED, Inventory, SYSTEM_DIRECTORY, object_files};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::disks::{SUBDIRECTORY, is_of_minio};
 use super::fence::{self, Fence};
 use super::inventory;
-use super::presence::CONVERTED;
 
 /// The paths in `.minio.sys` at and below which MinIO keeps files that no `xl.meta` names.
 const SCRATCH: [&str; 5] = ["tmp", "tmp-old", "multipart", "buckets/.heal", "buckets/.healing.bin"];

@@ -11,6 +11,8 @@ use crate::{Error, Finding, FindingKind, Result, files};
 
 /// The directory of a drive in which MinIO keeps its own objects.
 pub const SYSTEM_DIRECTORY: &str = ".minio.sys";
+/// The file on each drive of a volume whose store has admitted clients. It is outside the store, to outlive it.
+pub const CONVERTED: &str = ".stonecrop-converted";
 pub(crate) const OTHER_DRIVE: &str = "the directory belongs to another MinIO deployment, and is not copied";
 const FORMAT_SIZE_MAX: u64 = 4 << 20;
 

@@ -48,7 +48,7 @@ mod tests;
 pub use body::Body;
 pub use bucket::Bucket;
 pub use checksum::Checksum;
-pub use drives::{Format, SYSTEM_DIRECTORY};
+pub use drives::{CONVERTED, Format, SYSTEM_DIRECTORY};
 pub use error::{Error, Result};
 pub use finding::{Finding, FindingKind, Findings};
 pub use identities::Identities;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{pending, select};
-use minio_volume::{Stamp, StaticKey, Volume};
+use minio_volume::{CONVERTED, Stamp, StaticKey, Volume};
 use parking_lot::Mutex;
 use s3_client::Service;
 use zeroize::Zeroizing;
@@ -25,8 +25,6 @@ use crate::{Error, Result, Shell};
 
 /// The interval between two checks for a running MinIO.
 const STAMP_INTERVAL: Duration = Duration::from_secs(1);
-/// The file with which a server marks the drives that it has converted.
-const CONVERTED: &str = ".stonecrop-converted";
 
 impl Shell {
     /// Imports a service or the drives of a MinIO volume into `s3://`. Returns the number of remaining differences.
