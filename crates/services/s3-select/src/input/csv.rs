@@ -58,7 +58,7 @@ pub(super) fn scan(scan: Scan<'_>, format: &CsvInput, sink: &mut Sink<'_>) -> Re
     reader.text.enter_range(&format.dialect.record_delimiter)?;
     reader.is_in_first_line &= reader.text.is_at_start();
     // Editors append a final LF, after which the whole text would be the header or a comment.
-    if !reader.find_record()? {
+    if !reader.find_record()? && reader.text.range_has_start() {
         return reader.refuse_other_line_ends();
     }
     while reader.find_record()? && reader.text.is_in_range() {

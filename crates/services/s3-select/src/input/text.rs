@@ -80,6 +80,11 @@ impl<'a> Text<'a> {
         self.position < self.range.end || self.is_at_start()
     }
 
+    /// Returns whether the scan range includes the start of the text.
+    pub(super) fn range_has_start(&self) -> bool {
+        self.range.start == 0
+    }
+
     pub(super) fn is_at_start(&self) -> bool {
         self.position == self.first_position
     }

@@ -51,7 +51,8 @@ fn each_record_belongs_to_one_scan_range_wherever_they_meet() {
     let table = "\u{feff}a,b\r\n1,ä\n\n# note\n2,\"y\"\r\n3,z";
     let windows = "<CSV><RecordDelimiter>\r\n</RecordDelimiter></CSV>";
     let lines = "\u{feff}{\"a\":1}\r\n\n  {\"a\":2} 5\n{\"a\":3}\n";
-    for (format, object) in [(CSV, table), (NAMED_CSV, table), (windows, table), (LINES, lines)] {
+    let doubled = "a,b\r\r\n1,2\r\r\n";
+    for (format, object) in [(CSV, table), (NAMED_CSV, table), (windows, table), (LINES, lines), (NAMED_CSV, doubled)] {
         let whole = select_text(&query(ALL, format, JSON), object);
         for cut in 1..object.len() + 2 {
             assert_eq!(halves(format, object.as_bytes(), cut).concat(), whole, "{format} at {cut}");
