@@ -19,7 +19,15 @@ use super::fence::{self, Fence};
 use super::inventory;
 
 /// The paths in `.minio.sys` at and below which MinIO keeps files that no `xl.meta` names.
-const SCRATCH: [&str; 5] = ["tmp", "tmp-old", "multipart", "buckets/.heal", "buckets/.healing.bin"];
+const SCRATCH: [&str; 7] = [
+    "tmp",
+    "tmp-old",
+    "multipart",
+    "buckets/.heal",
+    "buckets/.healing.bin",
+    "buckets/.tracker.bin",
+    "ilm/deletion-journal.bin",
+];
 
 /// The depth of the longest key, which has 1,024 bytes, with its bucket and its directory of parts.
 const DEPTH_MAX: usize = 514;

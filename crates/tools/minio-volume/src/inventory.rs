@@ -44,8 +44,7 @@ impl Volume {
         }
         for key in self.system_keys("buckets").chain(self.system_keys("config")) {
             let name = key?.name;
-            // The `fs.json` of a bucket's object belongs to that object.
-            if !name.ends_with("/fs.json") || name.starts_with("buckets/.minio.sys/") {
+            if is_of_minio(&name) {
                 add(&format!("{SYSTEM_DIRECTORY}/{name}"))?;
             }
         }
@@ -76,6 +75,17 @@ impl Inventory {
     }
 }
 
+/// Returns whether MinIO keeps its settings, identities or caches under this `name` in its system directory. The
+/// `fs.json` of a bucket's object belongs to that object instead.
+fn is_of_minio(name: &str) -> bool {
+    match name.split('/').collect::<Vec<_>>()[..] {
+        ["config", "config.json"] | ["config", "iam" | "history", ..] => true,
+        ["buckets", file] | ["buckets", _, file] if file.starts_with('.') => true,
+        ["buckets", directory, ..] => directory == SYSTEM_DIRECTORY,
+        _ => false,
+    }
+}
+
 /// Returns `None` unless the path is a regular file that does not change while it is read.
 fn hash(drive: &Path, relative: &Path) -> Result<Option<[u8; 16]>> {
     let path = drive.join(relative);
@@ -88,4 +98,18 @@ fn hash(drive: &Path, relative: &Path) -> Result<Option<[u8; 16]>> {
     let mut hash = Fingerprint::default();
     hash.add(&[relative.as_os_str().as_bytes(), content.map_err(Error::io(&path))?.as_bytes()]);
     Ok(hash.finish().first_chunk().copied().filter(|_| state().is_ok_and(|after| after == before)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_files_in_the_system_directory_are_not_recorded() {
+        let own = ["config/config.json", "config/iam/users/ann/identity.json", "buckets/logs/.metadata.bin"];
+        assert!(own.into_iter().all(is_of_minio));
+        assert!(
+            !["config/notes.txt", "buckets/logs/policy.json", "buckets/logs/.a/fs.json"].into_iter().any(is_of_minio)
+        );
+    }
 }

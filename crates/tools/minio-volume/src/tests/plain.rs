@@ -95,8 +95,10 @@ fn a_file_that_changes_while_it_is_copied_is_never_complete() {
 #[test]
 fn an_inventory_contains_only_converted_and_unchanged_files() {
     let customer = r#"{"version":"1.0.2","meta":{"X-Minio-Internal-Server-Side-Encryption-Sealed-Key":"AA=="}}"#;
-    let converted = [("bucket/a/b", "a"), (".minio.sys/buckets/bucket/a/b/fs.json", ""), (".minio.sys/config/x", "")];
+    let converted =
+        [("bucket/a/b", "a"), (".minio.sys/buckets/bucket/a/b/fs.json", ""), (".minio.sys/config/config.json", "{}")];
     let others = [
+        (".minio.sys/config/notes", "a"),
         ("bucket/edited", "a"),
         ("bucket/refused", "a"),
         ("bucket/secret", "a"),
