@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use admin::{TraceQuery, TraceReader, TraceWait};
+use admin::{TraceReader, TraceWait};
+use admin_wire::query::TraceQuery;
 use admin_wire::trace::{Trace, TracedRequest};
 use futures_util::FutureExt;
 use s3::RequestTrace;

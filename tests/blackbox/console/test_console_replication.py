@@ -87,7 +87,7 @@ def test_a_bucket_is_replicated_paused_and_promoted(sites, open_tab):
     tab.go("replication")
     tab.press("Replicate a bucket")
     assert "only the name" in tab.attempt("Start", {"Source bucket": "s3://photos"})
-    assert "Overwrite the target" in tab.attempt("Start", {"Source bucket": "photos"})
+    assert "option to overwrite it" in tab.attempt("Start", {"Source bucket": "photos"})
     tab.fill({"Overwrite": True})
     tab.press("Start")
     cancel(tab, "not in photos: 1.")
@@ -114,7 +114,7 @@ def test_a_paused_pair_has_conflicts_and_a_site_keeps_its_options(sites, open_ta
 
     tab.go("bucket-replication", bucket="photos")
     tab.press("Replicate this bucket")
-    assert "choose “Two-way, last writer wins”" in tab.attempt("Start", {"Mode": "Two-way (needs versioning)"})
+    assert "let the last writer win" in tab.attempt("Start", {"Mode": "Two-way (needs versioning)"})
     tab.audit("replication-start")
     tab.submit("Start", {"Mode": "Two-way, last writer wins"}, confirm=True)
     settle(run)

@@ -30,7 +30,7 @@ pub use api::master_key::{MasterKeyAdmin, MasterKeyError};
 pub use api::minio_volume::MinioVolumeAdmin;
 pub use api::root::RootRotator;
 pub use api::services::ServiceReports;
-pub use api::trace::{TraceQuery, TraceReader, TraceWait};
+pub use api::trace::{TraceReader, TraceWait};
 pub use api::{AdminState, api_routes};
 pub use health::{health_routes, refuse_while_waiting, starting_routes};
 pub use local::{Local, PeerAddress};

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use admin_wire::query::TraceQuery;
 use admin_wire::work::SilentNode;
 use cluster::Topic;
 use futures_util::FutureExt;
@@ -10,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::api::AdminState;
-use crate::api::trace::{TraceQuery, TraceWait};
+use crate::api::trace::TraceWait;
 use crate::key_ranking::{SHARED_MAX, notable};
 
 /// A query to the other nodes.

@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 use crate::failure::{Failure, Result};
 use crate::login::terminal::Grants;
 use crate::page_request::PageRequest;
+use crate::runs::Runs;
 use crate::session::Sessions;
 use crate::{assets, guard, login, pages};
 
@@ -67,6 +68,7 @@ pub struct Console {
     pub(crate) config: Config,
     pub(crate) sessions: Sessions,
     pub(crate) grants: Grants,
+    pub(crate) runs: Runs,
     /// The memory that zip files may still reserve, in bytes.
     pub(crate) zip_memory: Arc<Semaphore>,
     /// The permits to parse the metadata of a table.
@@ -78,7 +80,15 @@ impl Console {
     pub fn new(env: Env, config: Config) -> Self {
         let zip_memory = Arc::new(Semaphore::new(pages::zip::MEMORY_MAX));
         let table_parsers = Arc::new(Semaphore::new(pages::tables::PARSERS_MAX));
-        Self { env, config, zip_memory, table_parsers, sessions: Sessions::default(), grants: Grants::default() }
+        Self {
+            env,
+            config,
+            zip_memory,
+            table_parsers,
+            sessions: Sessions::default(),
+            grants: Grants::default(),
+            runs: Runs::default(),
+        }
     }
 
     /// Handles a request for `/console` or a path under it. Errors are converted into responses.

@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use maud::html;
-use s3_client::printable;
+use s3_client::{Refusal, printable};
 
 use crate::page_request::PageRequest;
 use crate::view::text::short;
@@ -15,7 +15,7 @@ const LOGGED_OUT: [&str; 4] = ["InvalidAccessKeyId", "InvalidClientTokenId", "In
 pub(crate) type Result<T> = std::result::Result<T, Failure>;
 
 /// An error from an API or from the console itself.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Failure {
     /// The HTTP status of the error. 401 asks the user to log in, and 428 asks for a confirmation.
     pub(crate) status: StatusCode,
@@ -105,7 +105,27 @@ impl From<s3_wire::Error> for Failure {
 
 impl From<s3_client::Error> for Failure {
     fn from(error: s3_client::Error) -> Self {
-        Self::invalid(error.to_string())
+        use s3_client::Error::{InvalidResponse, NotStonecrop, Refused, Request};
+        match (&error, error.refusal()) {
+            (Refused { status, body, .. }, Some(Refusal { code, message })) if !body.is_empty() => {
+                Self { status: *status, code, message }
+            }
+            (Refused { status, .. }, _) => Self::new(*status, format!("The server returned {status}.")),
+            (InvalidResponse { .. } | NotStonecrop, _) => Self::unreadable(),
+            (Request(_), _) => {
+                Self::invalid("A name or value is too long, or contains characters that are invalid in HTTP.")
+            }
+            _ => Self::invalid(error.to_string()),
+        }
+    }
+}
+
+impl From<replication_client::Error> for Failure {
+    fn from(error: replication_client::Error) -> Self {
+        match error {
+            replication_client::Error::Request(error) => error.into(),
+            error => Self::new(StatusCode::BAD_GATEWAY, error.to_string()),
+        }
     }
 }
 

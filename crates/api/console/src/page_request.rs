@@ -103,6 +103,11 @@ impl PageRequest {
         self.query.get(name).unwrap_or_default()
     }
 
+    /// Returns a query parameter unless it is empty.
+    pub(crate) fn given(&self, name: &str) -> Option<String> {
+        self.query.get_non_empty(name).map(str::to_owned)
+    }
+
     /// Returns a form field without surrounding whitespace.
     pub(crate) fn field(&self, name: &str) -> &str {
         self.form.get(name).unwrap_or_default().trim_start_matches('\u{feff}').trim()

@@ -6,6 +6,7 @@ use http::HeaderName;
 use http::header::{ALLOW, LAST_MODIFIED};
 use identity::LookUpError;
 pub use s3_wire::ErrorCode;
+use s3_wire::Reason;
 use s3_wire::timestamp;
 use store::bucket::{SNAPSHOT_COUNT_MAX, SNAPSHOT_TOTAL_MAX};
 use store::{BodyError, DeleteMarker};
@@ -138,6 +139,7 @@ impl From<store::Error> for Error {
             Store::HasSnapshots => {
                 let message = "The bucket you tried to delete has snapshots. Delete them first.";
                 Self::with_message(ErrorCode::BucketNotEmpty, message)
+                    .detail(Reason::ELEMENT, Reason::HasSnapshots.name())
             }
             Store::IsSnapshot => Self::with_message(ErrorCode::MethodNotAllowed, "Snapshots are read-only."),
             Store::SnapshotLocked => Self::with_message(
@@ -261,6 +263,7 @@ impl From<replication::Error> for Error {
 impl From<replication_wire::message::Malformed> for Error {
     fn from(error: replication_wire::message::Malformed) -> Self {
         Self::with_message(ErrorCode::InvalidRequest, error.to_string())
+            .detail(Reason::ELEMENT, Reason::UnknownMessage.name())
     }
 }
 

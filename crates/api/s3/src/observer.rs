@@ -111,7 +111,7 @@ impl RedactedHead {
 
     pub(crate) fn add_parameters(&mut self, query: &Query) {
         let is_own = ["/admin/v2/", "/minio/admin/"].iter().any(|prefix| self.path.starts_with(prefix))
-            || query.pairs().iter().any(|(name, _)| name.starts_with("stonecrop-"));
+            || query.pairs().iter().any(|(name, _)| name.starts_with(s3_wire::extension::PREFIX));
         let harmless: &[&str] = if is_own { &[PARAMETERS, OWN_PARAMETERS] } else { &[PARAMETERS] };
         for (name, value) in query.pairs() {
             // A query that was escaped twice parses as one long name that contains the signature, so truncate the name.

@@ -170,20 +170,7 @@ impl Request {
     ///
     /// `InvalidArgument` for a value that is not a number, is negative, or is 2^31 or more, as on AWS.
     pub(crate) fn limit(&self, name: &'static str, max: u16) -> Result<u16> {
-        let Some(text) = self.query.get_non_empty(name) else { return Ok(max) };
-        match text.parse::<i64>() {
-            Ok(number) if number < 0 || i64::from(i32::MAX) < number => Err(Error::invalid_argument(
-                format!("Argument {name} must be an integer between 0 and 2147483647"),
-                name,
-                text,
-            )),
-            Ok(number) => Ok(u16::try_from(number).map_or(max, |number| number.min(max))),
-            Err(_) => Err(Error::invalid_argument(
-                format!("Provided {name} not an integer or within integer range"),
-                name,
-                text,
-            )),
-        }
+        Ok(s3_wire::uri::read_limit(name, self.query.get(name).unwrap_or_default(), max)?)
     }
 
     /// Parses a part number marker, after which a listing starts. Returns 0 if it is missing.
@@ -207,33 +194,6 @@ impl Request {
         self.query
             .get_non_empty(name)
             .ok_or_else(|| Error::invalid_argument(format!("The parameter {name} is missing"), name, ""))
-    }
-
-    /// Rejects query parameters of an extension operation that are repeated or not in `known`. For example, a misspelt
-    /// `prefix` must not restore a whole bucket.
-    ///
-    /// # Errors
-    ///
-    /// `InvalidArgument`.
-    pub(crate) fn check_parameters(&self, known: &[&str]) -> Result<()> {
-        let is_known =
-            |name: &str| known.contains(&name) || name.starts_with("stonecrop-") || name.starts_with("X-Amz-");
-        match self.query.pairs().iter().find(|(name, _)| !is_known(name) || self.query.get_single(name).is_none()) {
-            Some((name, _)) => Err(Error::invalid_argument("The parameter is unknown or repeated", "parameter", name)),
-            None => Ok(()),
-        }
-    }
-
-    /// Returns whether a query parameter without a value is present.
-    ///
-    /// # Errors
-    ///
-    /// `InvalidArgument` if it has a value.
-    pub(crate) fn flag(&self, name: &'static str) -> Result<bool> {
-        match self.query.get_non_empty(name) {
-            Some(value) => Err(Error::invalid_argument(format!("The parameter {name} takes no value"), name, value)),
-            None => Ok(self.query.has(name)),
-        }
     }
 
     /// Returns whether listed keys must be percent-encoded.

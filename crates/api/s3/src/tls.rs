@@ -21,7 +21,8 @@ pub(crate) const HANDSHAKE: u8 = 22;
 
 /// The response body for a client that uses plain HTTP on the TLS port. SDKs display the message.
 const HTTPS_ONLY: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>InvalidRequest</Code>\
-    <Message>This server accepts only HTTPS: use an endpoint URL that starts with https://</Message></Error>";
+    <Message>This server accepts only HTTPS: use an endpoint URL that starts with https://</Message>\
+    <StonecropReason>HttpsRequired</StonecropReason></Error>";
 
 /// Returns the client's TLS certificate, if it presented one.
 pub(crate) fn client_certificate(wire: &Wire) -> Option<ClientCertificate> {

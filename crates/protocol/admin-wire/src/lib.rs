@@ -5,8 +5,9 @@
 //! contain fields and enumeration values that a client does not know, because later releases add both. A field that an
 //! earlier release does not send is an `Option`.
 //!
-//! Invariant: this crate depends neither on HTTP nor on the crates that execute the requests.
+//! Invariant: this crate depends neither on an HTTP library nor on the crates that execute the requests.
 
+mod v1;
 mod words;
 
 pub mod accounts;
@@ -17,6 +18,7 @@ pub mod bundles;
 pub mod class_change;
 pub mod classes;
 pub mod cluster;
+pub mod console;
 pub mod disks;
 pub mod imports;
 pub mod jobs;
@@ -27,7 +29,9 @@ pub mod minio_volume;
 pub mod notify;
 pub mod permissions;
 pub mod plans;
+pub mod query;
 pub mod refusal;
+pub mod request;
 pub mod root;
 pub mod services;
 pub mod shadows;
@@ -36,3 +40,4 @@ pub mod trace;
 pub mod work;
 
 pub use refusal::Refusal;
+pub use request::Request;

@@ -7,9 +7,11 @@
 
 mod equivalent;
 mod error;
+mod operation;
 mod payload;
 pub mod s2;
 
 pub use equivalent::equivalent;
 pub use error::{Error, Result};
+pub use operation::Operation;
 pub use payload::{decrypt, decrypt_chunks, encrypt};

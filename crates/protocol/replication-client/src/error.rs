@@ -1,6 +1,7 @@
 //! Errors of operations on a bucket in a remote cluster (a peer): fatal errors, and failures of individual versions.
 
 use replication_wire::message::Malformed;
+use s3_wire::Reason;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of characters kept from a remote server's error message.
@@ -51,8 +52,7 @@ impl Error {
 
     /// Returns whether the remote cluster runs an older release that does not support the request.
     pub fn is_unknown_request(&self) -> bool {
-        let Self::Request(error) = self else { return false };
-        error.refusal().is_some_and(|it| it.code == "InvalidRequest" && it.message == Malformed.to_string())
+        matches!(self, Self::Request(error) if error.has_reason(Reason::UnknownMessage))
     }
 }
 
@@ -80,6 +80,9 @@ fn explain(error: &s3_client::Error) -> String {
                 "{} Check that the bucket is on a Stonecrop server that supports replication and backup.",
                 refusal.message
             )
+        }
+        Some(refusal) if refusal.code == "NotFound" => {
+            format!("{}. Check that this is the site's S3 address, and not its console", refusal.message)
         }
         Some(refusal) => format!("{} ({})", refusal.message, refusal.code),
         None => {

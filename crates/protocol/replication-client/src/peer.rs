@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::Method;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{
     Cluster, Description, Excerpt, Export, Lookup, Outcomes, Pairing, READS_KMS_KEYS, Receive, Settings, SnapshotPin,
@@ -11,7 +10,9 @@ use replication_wire::protocol::{
 use replication_wire::readability::{Depth, Inspection, Position, Readability};
 use replication_wire::settings::Comparison;
 use replication_wire::{Name, Page, Record, SetDigest, Span};
-use s3_client::{Endpoint, Service};
+use s3_client::Service;
+use s3_wire::extension::Route;
+use s3_wire::extension::replication::{CLUSTER, EXPORT, HELLO, RECEIVE};
 use serde::de::DeserializeOwned;
 
 use crate::error::Result;
@@ -92,7 +93,7 @@ impl Peer {
 
     /// Promotes the replica to an ordinary bucket, and applies the settings of its source.
     pub async fn promote_with_settings(&self) -> Result<Comparison> {
-        Ok(message::decode(&self.post("receive", message::encode(&Receive::PromoteWithSettings)).await?)?)
+        Ok(message::decode(&self.post(RECEIVE, message::encode(&Receive::PromoteWithSettings)).await?)?)
     }
 
     /// Takes a pinned snapshot of the remote bucket that expires after `time`.
@@ -149,7 +150,7 @@ impl Peer {
         pin: SnapshotPin,
         excerpts: &[Excerpt],
     ) -> Result<Vec<std::result::Result<Bytes, String>>> {
-        let response = self.post("export", message::encode(&Export::Read(pin, excerpts.to_vec()))).await?;
+        let response = self.post(EXPORT, message::encode(&Export::Read(pin, excerpts.to_vec()))).await?;
         let (outcomes, mut payload): (Outcomes, _) = message::decode_with(&response)?;
         if outcomes.len() != excerpts.len() {
             return Err(Malformed.into());
@@ -166,12 +167,12 @@ impl Peer {
 
     /// Sends a request that changes the remote bucket, has no payload and returns no value.
     pub async fn order(&self, request: &Receive) -> Result<()> {
-        Ok(message::decode(&self.post("receive", message::encode(request)).await?)?)
+        Ok(message::decode(&self.post(RECEIVE, message::encode(request)).await?)?)
     }
 
     async fn export<T: DeserializeOwned>(&self, request: &Export) -> Result<T> {
         let request = message::encode_with(request, &[Bytes::from_static(READS_KMS_KEYS)]);
-        Ok(message::decode(&self.post("export", request).await?)?)
+        Ok(message::decode(&self.post(EXPORT, request).await?)?)
     }
 
     async fn export_if_known<T: DeserializeOwned>(&self, request: &Export) -> Result<Option<T>> {
@@ -181,12 +182,9 @@ impl Peer {
         }
     }
 
-    pub(crate) async fn post(&self, name: &str, message: Vec<u8>) -> Result<Bytes> {
-        Ok(self.service.administer(Method::POST, &self.path(name), message).await?)
-    }
-
-    pub(crate) fn path(&self, name: &str) -> String {
-        format!("{}?stonecrop-{name}", Endpoint::bucket_path(&self.bucket))
+    pub(crate) async fn post(&self, route: Route, message: Vec<u8>) -> Result<Bytes> {
+        let path = route.path(&self.bucket);
+        Ok(self.service.administer(route.method, &path, message).await?)
     }
 }
 
@@ -196,7 +194,7 @@ impl Peer {
 ///
 /// Fails if the peer rejects the request, the connection fails, or the response is malformed.
 pub async fn request_cluster<T: DeserializeOwned>(service: &Service, request: &Cluster) -> Result<T> {
-    Ok(message::decode(&service.administer(Method::POST, "/?stonecrop-cluster", message::encode(request)).await?)?)
+    Ok(message::decode(&service.administer(CLUSTER.method, &CLUSTER.path(""), message::encode(request)).await?)?)
 }
 
 /// Returns whether an S3 service supports the replication protocol. Other services treat the probe as ListBuckets.
@@ -205,7 +203,7 @@ pub async fn request_cluster<T: DeserializeOwned>(service: &Service, request: &C
 ///
 /// Fails if the service rejects the credentials, or the connection fails.
 pub async fn is_stonecrop(service: &Service) -> Result<bool> {
-    match service.administer(Method::GET, "/?stonecrop-hello", Vec::new()).await {
+    match service.administer(HELLO.method, &HELLO.path(""), Vec::new()).await {
         Err(error) if error.has_code(&["AccessDenied"]) => Ok(false),
         response => Ok(message::decode::<()>(&response?).is_ok()),
     }

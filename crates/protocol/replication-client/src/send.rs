@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use replication_wire::protocol::{Excerpt, FencingToken, Outcomes, Receive, Write, batches};
 use replication_wire::{Name, Record, message};
+use s3_wire::extension::replication::{RECEIVE, VERSION};
 
 use crate::error::{Error, Result};
 use crate::peer::Peer;
@@ -79,7 +80,7 @@ impl Sender<'_> {
         let needs_binding = writes.iter().any(needs_binding);
         let request = message::encode_with(&Receive::Write(self.binding, writes), &payload);
         drop(payload);
-        let outcomes: Outcomes = message::decode(&self.target.post("receive", request).await?)?;
+        let outcomes: Outcomes = message::decode(&self.target.post(RECEIVE, request).await?)?;
         failed.extend(names.into_iter().zip(outcomes).filter_map(|(name, reason)| Some((name, reason?))));
         if needs_binding { self.unless_fatal(failed).await } else { Ok(failed) }
     }
@@ -93,7 +94,7 @@ impl Sender<'_> {
         let head = Bytes::from([&(head.len() as u64).to_be_bytes()[..], &head].concat());
         let size = head.len() as u64 + write.size();
         let body = stream::iter([Ok(head)]).chain(self.payload(&write)).map_err(io::Error::other).boxed();
-        let sent = self.target.service.post_stream(&self.target.path("version"), size, body).await;
+        let sent = self.target.service.post_stream(&VERSION.path(&self.target.bucket), size, body).await;
         let failed = Vec::from_iter(sent.err().map(|error| (write.name().clone(), Error::from(error).to_string())));
         if needs_binding(&write) { self.unless_fatal(failed).await } else { Ok(failed) }
     }

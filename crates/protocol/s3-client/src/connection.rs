@@ -165,7 +165,7 @@ impl Connection {
     }
 
     /// Sends `call` and waits for the complete response, whose body is counted and discarded.
-    pub(crate) async fn transfer(&mut self, call: &Call) -> Result<Response> {
+    pub async fn transfer(&mut self, call: &Call) -> Result<Response> {
         let request = self.signed(call, call.cover)?;
         self.exchange(request, Keep::Nothing).await
     }

@@ -249,7 +249,7 @@ impl Endpoint {
 
     /// Returns the escaped request path of an object.
     pub fn object_path(bucket: &str, key: &str) -> String {
-        format!("/{bucket}/{}", utf8_percent_encode(key, PATH))
+        format!("{}/{}", Self::bucket_path(bucket), utf8_percent_encode(key, PATH))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Errors of S3 requests.
 
+use s3_wire::Reason;
 use s3_wire::xml::Element;
 
 const UNTRUSTED: &str =
@@ -73,6 +74,9 @@ pub enum Error {
         /// Path of the request.
         path: String,
     },
+    /// The service has taken an extension of Stonecrop for a standard S3 request.
+    #[error("the service does not support this request, which is specific to Stonecrop")]
+    NotStonecrop,
     /// The response is incomplete or malformed.
     #[error("invalid response to {operation}: expected {what}")]
     InvalidResponse {
@@ -95,11 +99,12 @@ impl Error {
         // IAM and STS wrap the error in another element.
         let root = ["Error", "ErrorResponse"].iter().find_map(|root| Element::parse(body.as_bytes(), root).ok());
         let document = root.as_ref().map(|root| root.children("Error").next().unwrap_or(root));
-        // MinIO's admin protocol has the same fields in JSON. The Iceberg catalog has other names for them.
+        // MinIO's admin protocol has the same fields in JSON. The admin API and the Iceberg catalog have other names.
         let json: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
         let in_xml = |name| document?.child_text(name).ok()?;
-        let text = |name, in_catalog: &str| {
-            in_xml(name).or(json[name].as_str()).or(json["error"][in_catalog].as_str()).map(str::to_owned)
+        let text = |name: &'static str, in_catalog: &str| {
+            let in_json = [&json[name], &json[name.to_lowercase()], &json["error"][in_catalog]];
+            in_xml(name).or(in_json.into_iter().find_map(serde_json::Value::as_str)).map(str::to_owned)
         };
         Some(Refusal {
             // Responses to HEAD have no body.
@@ -125,6 +130,12 @@ impl Error {
     /// Returns whether the server responded with one of these error codes.
     pub fn has_code(&self, codes: &[&str]) -> bool {
         self.refusal().is_some_and(|refusal| codes.contains(&refusal.code.as_str()))
+    }
+
+    /// Returns whether the server has refused the request for this reason.
+    pub fn has_reason(&self, reason: Reason) -> bool {
+        let Self::Refused { body, .. } = self else { return false };
+        Element::parse(body.as_bytes(), "Error").is_ok_and(|document| reason.is_stated(&document))
     }
 
     /// Returns whether the server's certificate was not trusted.

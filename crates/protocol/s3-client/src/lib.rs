@@ -1,9 +1,9 @@
 //! Stonecrop's S3 client, which works with any S3 endpoint.
 //!
-//! An [`Endpoint`] holds the address and the credentials. A [`Connection`] sends one signed request at a time, and
-//! [`load`] is a load generator that uses such connections. [`Service`] has one method per operation. It pools
-//! connections (`pool`) and retries transient failures. [`Histories`] lists keys with all their versions, and
-//! `replicas` supports writing those versions to another store.
+//! An [`Endpoint`] holds the address and the credentials. A [`Connection`] sends one signed request at a time.
+//! [`Service`] has one method per operation, and [`Service::call`] for Stonecrop's extensions. It pools connections
+//! (`pool`) and retries transient failures, or calls a server [`InProcess`]. [`Run`] drives a diff, a restore or a
+//! merge. [`Histories`] lists keys with all their versions, and `replicas` supports writing those to another store.
 //!
 //! A request adapts to the service on its way: `fallback` omits features that the service refuses, `route` and `region`
 //! choose the host and the signing region, `transcoding` avoids decompression, and `retry` classifies failures.
@@ -12,7 +12,6 @@
 
 mod amazon;
 mod attempts;
-pub mod catalog;
 mod checksum;
 pub mod configuration;
 mod connection;
@@ -22,10 +21,10 @@ mod error;
 mod fallback;
 pub mod fork;
 mod histories;
+mod in_process;
 mod keys;
 mod learned;
 mod listing;
-pub mod load;
 mod minio_admin;
 mod object_access;
 mod object_size;
@@ -37,6 +36,7 @@ mod region;
 mod replicas;
 mod retry;
 mod route;
+mod run;
 pub mod search;
 pub mod select;
 mod service;
@@ -60,14 +60,16 @@ pub use credential_cache::Issued;
 pub use endpoint::{ETags, Endpoint};
 pub use error::{Error, Refusal, Result};
 pub use histories::{Histories, History, KeyRange};
+pub use in_process::{InProcess, Pieces};
 pub use keys::Keys;
-pub use listing::{Next, Object, Page, Scope, Version};
+pub use listing::{Listed, Next, Object, Page, Scope, Version};
 pub use objects::{Description, ObjectName, Undeleted, hex_md5, is_md5};
 pub use pool::Download;
 pub use replicas::Details;
 pub use route::Addressing;
+pub use run::{Operation, Run, Totals};
 pub use service::{BucketEntry, Service};
-pub use sign::Cover;
+pub use sign::{Call, Cover};
 pub use tally::Tally;
 pub use text::{count, number, printable, printable_json, shell_word, size};
 pub use uploads::{Part, Upload};

@@ -18,6 +18,23 @@ pub struct Scope<'a> {
     pub is_folded: bool,
 }
 
+impl Scope<'_> {
+    fn query(self, from: Option<&Next>) -> String {
+        let delimiter = if self.is_folded { "&delimiter=%2F" } else { "" };
+        let cursor = from.map(|Next(from)| format!("&{from}")).unwrap_or_default();
+        format!("prefix={}{delimiter}{cursor}", encode(self.prefix))
+    }
+}
+
+/// The entries of a listing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listed {
+    /// The current objects.
+    Objects,
+    /// All versions and delete markers.
+    Versions,
+}
+
 /// An object, or one version of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Object {
@@ -31,6 +48,8 @@ pub struct Object {
     pub etag: String,
     /// The storage class.
     pub storage_class: String,
+    /// The tags as a query string, if the listing has asked for MinIO's `metadata`.
+    pub tags: String,
     /// The version attributes, in version listings only.
     pub version: Option<Version>,
 }
@@ -91,13 +110,7 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn list(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
-        let response = request_list(self, bucket, "list-type=2", scope, from).await?;
-        let page = document(&response, "ListBucketResult", "ListObjectsV2")?;
-        let keys = Keys::of(&page);
-        let objects = page.children("Contents").map(|entry| object(entry, &keys)).collect::<Result<_>>()?;
-        let next = Some(text(&page, "NextContinuationToken")).filter(|_| text(&page, "IsTruncated") == "true");
-        let next = next.map(|token| Next(format!("continuation-token={}", encode(&token))));
-        Ok(Page { objects, folders: folders(&page, &keys)?, next })
+        self.list_page(bucket, Listed::Objects, &format!("list-type=2&{}", scope.query(from))).await
     }
 
     /// Lists the next page of versions in `bucket` after `from`, at most 1000.
@@ -106,19 +119,42 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn list_versions(&self, bucket: &str, scope: Scope<'_>, from: Option<&Next>) -> Result<Page> {
-        let response = request_list(self, bucket, "versions", scope, from).await?;
-        let page = document(&response, "ListVersionsResult", "ListObjectVersions")?;
-        let keys = Keys::of(&page);
-        let mut objects = Vec::new();
-        for entry in page.all_children().iter().filter(|entry| matches!(entry.name(), "Version" | "DeleteMarker")) {
-            let (id, is_marker) = (text(entry, "VersionId"), entry.name() == "DeleteMarker");
-            let version = Version { id, is_latest: text(entry, "IsLatest") == "true", is_marker };
-            objects.push(Object { version: Some(version), ..object(entry, &keys)? });
-        }
+        let mut page = self.list_page(bucket, Listed::Versions, &scope.query(from)).await?;
         // Some servers list versions and delete markers separately. Sorting restores the order, newest first.
         let order = |object: &Object| (object.key.clone(), !object.is_latest(), std::cmp::Reverse(object.modified.0));
-        objects.sort_by_cached_key(order);
+        page.objects.sort_by_cached_key(order);
+        Ok(page)
+    }
+
+    /// Lists one page in the server's order. `query` has the escaped parameters.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::buckets`].
+    pub async fn list_page(&self, bucket: &str, listed: Listed, query: &str) -> Result<Page> {
+        let (flag, root, operation) = match listed {
+            Listed::Objects => ("", "ListBucketResult", "ListObjectsV2"),
+            Listed::Versions => ("versions&", "ListVersionsResult", "ListObjectVersions"),
+        };
+        let page = document(&request_list(self, bucket, &format!("{flag}{query}")).await?, root, operation)?;
+        let keys = Keys::of(&page);
+        let mut objects = Vec::new();
+        for entry in page.all_children() {
+            let is_marker = match (listed, entry.name()) {
+                (Listed::Objects, "Contents") => None,
+                (Listed::Versions, "Version") => Some(false),
+                (Listed::Versions, "DeleteMarker") => Some(true),
+                _ => continue,
+            };
+            let is_latest = || text(entry, "IsLatest") == "true";
+            let version =
+                is_marker.map(|is_marker| Version { id: text(entry, "VersionId"), is_latest: is_latest(), is_marker });
+            objects.push(Object { version, ..object(entry, &keys)? });
+        }
         let next = (text(&page, "IsTruncated") == "true").then(|| {
+            if listed == Listed::Objects {
+                return Next(format!("continuation-token={}", encode(&text(&page, "NextContinuationToken"))));
+            }
             let [key, version] = ["NextKeyMarker", "NextVersionIdMarker"].map(|name| text(&page, name));
             // The response escapes the marker like a key, which differs slightly from query escaping.
             let key = keys.read(&key).unwrap_or(key);
@@ -133,28 +169,15 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn keys_of_uploads(&self, bucket: &str, prefix: &str) -> Result<Vec<String>> {
-        let response = request_list(self, bucket, "uploads", Scope { prefix, is_folded: false }, None).await?;
+        let response = request_list(self, bucket, &format!("uploads&prefix={}", encode(prefix))).await?;
         let page = document(&response, "ListMultipartUploadsResult", "ListMultipartUploads")?;
         let keys = Keys::of(&page);
         page.children("Upload").map(|upload| keys.read(&text(upload, "Key"))).collect()
     }
 }
 
-async fn request_list(
-    service: &Service,
-    bucket: &str,
-    kind: &str,
-    scope: Scope<'_>,
-    from: Option<&Next>,
-) -> Result<bytes::Bytes> {
-    let mut path = format!("{}?{kind}&encoding-type=url&prefix={}", bucket_path(bucket), encode(scope.prefix));
-    if scope.is_folded {
-        path.push_str("&delimiter=%2F");
-    }
-    if let Some(Next(from)) = from {
-        path.push('&');
-        path.push_str(from);
-    }
+async fn request_list(service: &Service, bucket: &str, query: &str) -> Result<bytes::Bytes> {
+    let path = format!("{}?{query}&encoding-type=url", bucket_path(bucket));
     Ok(service.pool.request(&Call::new(Method::GET, path)).await?.into_body())
 }
 
@@ -185,6 +208,7 @@ fn object(entry: &Element, keys: &Keys) -> Result<Object> {
         modified: child_time(entry, "LastModified"),
         etag: text(entry, "ETag").trim_matches('"').to_owned(),
         storage_class: text(entry, "StorageClass"),
+        tags: text(entry, "UserTags"),
         version: None,
     })
 }

@@ -9,17 +9,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::{Backoff, Env, Jitter};
 use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use http::response::Parts;
 use http::{HeaderMap, Response, StatusCode};
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
 use parking_lot::Mutex;
 
 use crate::attempts::Attempts;
 use crate::route::Route;
-use crate::sign::Call;
+use crate::sign::{Call, Cover};
 use crate::skew::Skew;
-use crate::{Connection, Endpoint, Error, Result, retry};
+use crate::{Connection, Endpoint, Error, InProcess, Result, retry};
 
 /// How often one attempt is repeated at once with another region, addressing style or credentials.
 const CORRECTIONS_MAX: u32 = 2;
@@ -53,6 +54,8 @@ pub(crate) struct Pool(Arc<Shared>);
 struct Shared {
     env: Env,
     endpoint: Endpoint,
+    /// The server that takes the place of connections.
+    in_process: Option<Arc<dyn InProcess>>,
     idle: Mutex<Vec<Connection>>,
     /// Whether the server has ever responded. If not, it is probably absent, and connect errors are not retried.
     has_responded: AtomicBool,
@@ -62,21 +65,24 @@ struct Shared {
 
 /// A response whose body is streamed.
 pub struct Download {
-    pub(crate) status: StatusCode,
+    /// The status.
+    pub status: StatusCode,
     /// The response headers.
     pub headers: HeaderMap,
-    body: Incoming,
+    /// The mutex makes the type `Sync`. It is never locked.
+    body: Mutex<BoxStream<'static, Result<Bytes>>>,
     connection: Option<Connection>,
     pool: Pool,
 }
 
 impl Pool {
     /// Creates an empty pool. Connections are opened on demand.
-    pub(crate) fn new(env: &Env, endpoint: Endpoint) -> Self {
+    pub(crate) fn new(env: &Env, endpoint: Endpoint, in_process: Option<Arc<dyn InProcess>>) -> Self {
         let (env, idle) = (env.clone(), Mutex::default());
         Self(Arc::new(Shared {
             env,
             endpoint,
+            in_process,
             idle,
             has_responded: AtomicBool::new(false),
             successes: AtomicU64::new(0),
@@ -142,6 +148,9 @@ impl Pool {
 
     /// Makes one attempt. A request that was refused for its route or for expired credentials is corrected at once.
     async fn begin(&self, call: &Call) -> Result<Download> {
+        if let Some(server) = &self.0.in_process {
+            return self.begin_in_process(server.as_ref(), call).await;
+        }
         let (Shared { env, endpoint, .. }, mut corrections) = (&*self.0, 0);
         loop {
             endpoint.refresh_credentials(env).await?;
@@ -174,6 +183,19 @@ impl Pool {
         }
     }
 
+    async fn begin_in_process(&self, server: &dyn InProcess, call: &Call) -> Result<Download> {
+        let cover = if call.cover == Cover::Head { server.cover() } else { call.cover };
+        let request = self.0.endpoint.signed(call, cover, self.0.env.clock.now())?.map(|_| call.body.clone());
+        let (Parts { status, headers, .. }, body) = server.handle(request).await.into_parts();
+        let cut_off = |_| Error::InvalidResponse { operation: "the request", what: "a complete body" };
+        let body = Mutex::new(body.map_err(cut_off).boxed());
+        let download = Download { status, headers, body, connection: None, pool: self.clone() };
+        if status.is_success() {
+            return Ok(download);
+        }
+        Err(Error::refused(call.method.clone(), call.path.clone(), status, download.finish().await?.body()))
+    }
+
     /// Sends `call` on a pooled connection, and returns the response head, whatever its status.
     pub(crate) fn exchange<'a>(&'a self, call: &'a Call, route: &'a Route) -> BoxFuture<'a, Result<Download>> {
         Box::pin(async move {
@@ -192,6 +214,7 @@ impl Pool {
             };
             self.0.has_responded.store(true, Ordering::Relaxed);
             let (Parts { status, headers, .. }, body) = begun.into_parts();
+            let body = Mutex::new(body.into_data_stream().err_into().boxed());
             Ok(Download { status, headers, body, connection: Some(connection), pool: self.clone() })
         })
     }
@@ -220,6 +243,7 @@ impl Pool {
     /// Records a failed attempt, and returns whether to make another.
     fn is_worth_another(&self, call: &Call, error: &Error, attempts: &mut Attempts) -> bool {
         let may_pass = match error {
+            _ if self.0.in_process.is_some() => false,
             // A certificate error is not transient, so it is not retried.
             Error::Connect { .. } if self.0.has_responded.load(Ordering::Relaxed) => !error.is_untrusted(),
             _ if self.0.endpoint.skew.is_some() && error.has_code(&[Skew::CODE]) => true,
@@ -242,19 +266,17 @@ impl Download {
     ///
     /// Connection errors, and [`Error::Silent`] on a timeout.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
-        loop {
-            let frame = async { Ok(self.body.frame().await) };
-            let Some(frame) = self.pool.within_silence(frame).await? else {
-                // The connection can be reused only after the whole body has been read.
-                if let Some(connection) = self.connection.take() {
-                    self.pool.0.idle.lock().push(connection);
-                }
-                return Ok(None);
-            };
-            if let Ok(data) = frame?.into_data() {
-                return Ok(Some(data));
-            }
+        let piece = self.pool.within_silence(self.body.get_mut().try_next()).await?;
+        // The connection can be reused only after the whole body has been read.
+        if let Some(connection) = self.connection.take_if(|_| piece.is_none()) {
+            self.pool.0.idle.lock().push(connection);
         }
+        Ok(piece)
+    }
+
+    /// Returns the pieces of the body.
+    pub fn into_stream(self) -> impl Stream<Item = Result<Bytes>> + Send + 'static {
+        stream::try_unfold(self, async |mut download| Ok(download.next().await?.map(|piece| (piece, download))))
     }
 
     /// Reads the rest of the body into memory, and returns it with the status and the headers.

@@ -6,13 +6,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::{Env, UnixMillis};
 use http::{HeaderMap, Method, Response};
+use s3_wire::extension::replication::ChangeSite;
+use s3_wire::extension::{RELATED_TO, Request};
+use s3_wire::sites::{NewSite, SiteEntry};
 use s3_wire::timestamp;
 use s3_wire::uri::encode;
 use s3_wire::xml::{Element, Writer};
+use serde::de::DeserializeOwned;
 
 use crate::pool::Pool;
 use crate::sign::{Call, Cover};
-use crate::{Endpoint, Error, Result};
+use crate::{Download, Endpoint, Error, InProcess, Result};
 
 /// A client for an S3 service, with one method per operation. Clones share their connections.
 #[derive(Clone)]
@@ -32,7 +36,12 @@ pub struct BucketEntry {
 impl Service {
     /// Creates a client for `endpoint`.
     pub fn new(env: &Env, endpoint: Endpoint) -> Self {
-        Self { pool: Pool::new(env, endpoint) }
+        Self { pool: Pool::new(env, endpoint, None) }
+    }
+
+    /// Creates a client for a server in this process. `endpoint` signs the requests.
+    pub fn in_process(env: &Env, endpoint: Endpoint, server: Arc<dyn InProcess>) -> Self {
+        Self { pool: Pool::new(env, endpoint, Some(server)) }
     }
 
     /// Returns the endpoint.
@@ -80,7 +89,7 @@ impl Service {
     pub async fn related_buckets(&self, bucket: &str) -> Result<Vec<String>> {
         let mut names = Vec::new();
         for prefix in ["", "deleted_"] {
-            let path = format!("/?prefix={prefix}&stonecrop-related-to={}", encode(bucket));
+            let path = format!("/?prefix={prefix}&{RELATED_TO}={}", encode(bucket));
             let response = self.pool.request(&Call::new(Method::GET, path)).await?;
             let document = document(response.body(), "ListAllMyBucketsResult", "ListBuckets")?;
             if text(&document, "RelatedTo") != bucket {
@@ -180,21 +189,42 @@ impl Service {
         self.pool.request(&Call::new(method, path).with_document(document.unwrap_or_default())?).await.map(drop)
     }
 
-    /// Sends a request of Stonecrop's S3 extensions, such as `snapshots`, and returns the response body.
+    /// Sends a request of Stonecrop's S3 extensions for `bucket`, or for the service if the name is empty.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::buckets`]; [`Error::NotStonecrop`] if the service has taken it for another request.
+    pub async fn call<R: Request>(&self, bucket: &str, request: &R) -> Result<R::Response> {
+        let cover = if bucket.is_empty() { Cover::Body } else { Cover::Head };
+        decode(self.send(&Call { cover, ..Call::new(R::ROUTE.method, request.path(bucket)) }).await?.body())
+    }
+
+    /// Adds or changes a replication site.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::call`].
+    pub async fn save_site(&self, site: &NewSite) -> Result<SiteEntry> {
+        let body = serde_json::to_vec(site).expect("plain values always serialize");
+        decode(&self.administer(ChangeSite::ROUTE.method, &ChangeSite::default().path(""), body).await?)
+    }
+
+    /// Sends a request that has no method of its own, and reads the whole response.
     ///
     /// # Errors
     ///
     /// Same as [`Service::buckets`].
-    pub async fn extension(
-        &self,
-        method: Method,
-        bucket: &str,
-        name: &str,
-        parameters: &[(&str, String)],
-    ) -> Result<Bytes> {
-        let mut path = format!("{}?stonecrop-{name}", bucket_path(bucket));
-        path.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
-        self.pool.request(&Call::new(method, path)).await.map(Response::into_body)
+    pub async fn send(&self, call: &Call) -> Result<Response<Bytes>> {
+        self.pool.request(call).await
+    }
+
+    /// Like [`Service::send`], but returns once the head of the response has arrived.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::buckets`].
+    pub async fn open(&self, call: &Call) -> Result<Download> {
+        self.pool.download(call).await
     }
 
     /// Sends an admin API request, whose signature covers its body, and returns the response body.
@@ -255,6 +285,11 @@ impl Service {
         path += &format!("&response-content-type={}", encode(content_type));
         self.endpoint().presign(&Call::new(Method::GET, path), valid, self.pool.env().clock.now())
     }
+}
+
+/// Parses the response to an extension. An empty body stands for null.
+fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
+    serde_json::from_slice(if body.is_empty() { b"null" } else { body }).map_err(|_| Error::NotStonecrop)
 }
 
 fn is_without_bucket(error: &Error) -> bool {

@@ -11,7 +11,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use env::UnixMillis;
-use http::{HeaderMap, Method, Request};
+use http::{HeaderMap, HeaderName, Method, Request};
 use http_body_util::Full;
 use md5::{Digest, Md5};
 
@@ -36,26 +36,26 @@ pub enum Cover {
 
 /// A request before it is signed.
 #[derive(Clone, Debug)]
-pub(crate) struct Call {
+pub struct Call {
     /// The HTTP method.
-    pub(crate) method: Method,
+    pub method: Method,
     /// The path and query of the request, escaped.
-    pub(crate) path: String,
+    pub path: String,
     /// The headers other than `Host`. All of them are signed.
-    pub(crate) headers: HeaderMap,
+    pub headers: HeaderMap,
     /// The request body, which is empty if there is none.
-    pub(crate) body: Bytes,
+    pub body: Bytes,
     /// How much of the request is signed when a connection pool sends it.
-    pub(crate) cover: Cover,
+    pub cover: Cover,
     /// Whether the response may be encoded with gzip.
-    pub(crate) accepts_gzip: bool,
+    pub accepts_gzip: bool,
     /// Whether the body is delayed, so that the server can refuse the request first (`Expect: 100-continue`).
-    pub(crate) delays_body: bool,
+    pub delays_body: bool,
 }
 
 impl Call {
     /// Creates a request without extra headers or a body.
-    pub(crate) fn new(method: Method, path: impl Into<String>) -> Self {
+    pub fn new(method: Method, path: impl Into<String>) -> Self {
         Self {
             method,
             path: path.into(),
@@ -83,18 +83,18 @@ impl Call {
     }
 
     /// Creates an IAM API request with the URL-encoded parameters in `form`.
-    pub(crate) fn of_iam(form: String) -> Result<Self> {
+    pub fn of_iam(form: String) -> Result<Self> {
         let call = Self { cover: Cover::IamCall, ..Self::new(Method::POST, "/").with_body(form) };
         call.with_header("content-type", "application/x-www-form-urlencoded")
     }
 
     /// Sets the body.
-    pub(crate) fn with_body(self, body: impl Into<Bytes>) -> Self {
+    pub fn with_body(self, body: impl Into<Bytes>) -> Self {
         Self { body: body.into(), ..self }
     }
 
     /// Sets the body and its `Content-MD5`, which servers require for most XML documents.
-    pub(crate) fn with_document(self, body: impl Into<Bytes>) -> Result<Self> {
+    pub fn with_document(self, body: impl Into<Bytes>) -> Result<Self> {
         let body = body.into();
         Ok(self.with_header("content-md5", &STANDARD.encode(Md5::digest(&body)))?.with_body(body))
     }
@@ -104,7 +104,8 @@ impl Call {
     /// # Errors
     ///
     /// [`Error::Request`] if `value` is not a valid header value.
-    pub(crate) fn with_header(mut self, name: &'static str, value: &str) -> Result<Self> {
+    pub fn with_header(mut self, name: &str, value: &str) -> Result<Self> {
+        let name = HeaderName::try_from(name).map_err(http::Error::from)?;
         self.headers.insert(name, value.parse().map_err(http::Error::from)?);
         Ok(self)
     }

@@ -1,7 +1,7 @@
 //! Listings of incomplete multipart uploads.
 
 use env::UnixMillis;
-use http::{HeaderMap, Method};
+use http::Method;
 use s3_wire::uri::encode;
 
 use crate::service::{bucket_path, child_time, document, text};
@@ -25,10 +25,7 @@ impl Service {
         let response = self.pool.request(&Call::new(Method::GET, path)).await?;
         let page = document(response.body(), "ListMultipartUploadsResult", "ListMultipartUploads")?;
         let uploads = page.children("Upload").map(|entry| {
-            let (key, id) = (text(entry, "Key"), text(entry, "UploadId"));
-            let upload =
-                Upload { bucket: bucket.to_owned(), key, id, completion: HeaderMap::new(), deferred_tags: None };
-            (upload, child_time(entry, "Initiated"))
+            (Upload::new(bucket, &text(entry, "Key"), text(entry, "UploadId")), child_time(entry, "Initiated"))
         });
         let next = (text(&page, "IsTruncated") == "true").then(|| {
             let [key, id] = ["NextKeyMarker", "NextUploadIdMarker"].map(|name| text(&page, name));

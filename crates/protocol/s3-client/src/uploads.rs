@@ -1,11 +1,11 @@
 //! Multipart uploads.
 
-use std::fmt::Write;
 use std::ops::Range;
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method};
 use s3_wire::uri::encode;
+use s3_wire::xml::Writer;
 
 use crate::checksum::Checksum;
 use crate::fallback::{Feature, TAGGING};
@@ -23,6 +23,8 @@ pub struct Upload {
     pub key: String,
     /// The upload id that the server has assigned.
     pub id: String,
+    /// The XML element with the checksum of a part.
+    pub checksum_element: &'static str,
     /// Extra headers for CompleteMultipartUpload, such as preconditions.
     pub completion: HeaderMap,
     /// The `x-amz-tagging` header, if the server has refused it. These tags are set after the completion.
@@ -43,6 +45,12 @@ pub struct Part {
 }
 
 impl Upload {
+    /// Refers to an upload whose parts may have a [`ChecksumKind::Crc64Nvme`] checksum.
+    pub fn new(bucket: &str, key: &str, id: String) -> Self {
+        let (bucket, key, completion) = (bucket.to_owned(), key.to_owned(), HeaderMap::new());
+        Self { bucket, key, id, checksum_element: "ChecksumCRC64NVME", completion, deferred_tags: None }
+    }
+
     fn path(&self) -> String {
         format!("{}?uploadId={}", object_path(&self.bucket, &self.key, None), encode(&self.id))
     }
@@ -53,15 +61,15 @@ impl Upload {
 
     /// Builds the CompleteMultipartUpload request.
     fn completing(&self, parts: &[Part], whole: Option<Checksum>) -> Result<Call> {
-        let mut body = String::from("<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
+        let mut body = Writer::new("CompleteMultipartUpload");
         for Part { number, etag, checksum, .. } in parts {
-            let sum = checksum.as_ref().map(|sum| format!("<ChecksumCRC64NVME>{sum}</ChecksumCRC64NVME>"));
-            let sum = sum.unwrap_or_default();
-            write!(body, "<Part><PartNumber>{number}</PartNumber><ETag>&quot;{etag}&quot;</ETag>{sum}</Part>")
-                .expect("writing to a string cannot fail");
+            body.open("Part");
+            body.value("PartNumber", number);
+            body.text("ETag", &format!("\"{etag}\""));
+            checksum.iter().for_each(|sum| body.text(self.checksum_element, sum));
+            body.close();
         }
-        body.push_str("</CompleteMultipartUpload>");
-        let mut call = Call::new(Method::POST, self.path()).with_body(body);
+        let mut call = Call::new(Method::POST, self.path()).with_body(body.finish());
         call.headers.clone_from(&self.completion);
         if let Some(whole) = whole {
             assert_eq!(whole.kind, ChecksumKind::Crc64Nvme, "multipart uploads are created with CRC64NVME");
@@ -92,13 +100,7 @@ impl Service {
         if id.is_empty() {
             return Err(Error::InvalidResponse { operation: "CreateMultipartUpload", what: "UploadId" });
         }
-        Ok(Upload {
-            bucket: name.bucket.to_owned(),
-            key: name.key.to_owned(),
-            id,
-            completion: HeaderMap::new(),
-            deferred_tags,
-        })
+        Ok(Upload { deferred_tags, ..Upload::new(name.bucket, name.key, id) })
     }
 
     /// Uploads one part of a multipart upload.
@@ -130,7 +132,7 @@ impl Service {
         let range_text = format!("bytes={}-{}", range.start, range.end - 1);
         let response = self.pool.request(&call.with_header("x-amz-copy-source-range", &range_text)?).await?;
         let copied = document(response.body(), "CopyPartResult", "UploadPartCopy")?;
-        let checksum = Some(text(&copied, "ChecksumCRC64NVME")).filter(|sum| !sum.is_empty());
+        let checksum = Some(text(&copied, upload.checksum_element)).filter(|sum| !sum.is_empty());
         let etag = text(&copied, "ETag").trim_matches('"').to_owned();
         Ok(Part { number, size: range.end - range.start, etag, checksum })
     }
@@ -142,14 +144,17 @@ impl Service {
     /// Same as [`Service::buckets`]; `NoSuchUpload` if the upload was completed or aborted.
     pub async fn parts(&self, upload: &Upload) -> Result<Vec<Part>> {
         let (mut parts, mut marker) = (Vec::new(), String::from("0"));
+        // The response repeats the key, and XML cannot represent every character.
+        let is_plain = upload.key.chars().all(|it| !it.is_control() && !matches!(it, '\u{fffe}' | '\u{ffff}'));
+        let encoding = if is_plain { "" } else { "&encoding-type=url" };
         loop {
-            let path = format!("{}&part-number-marker={}", upload.path(), encode(&marker));
+            let path = format!("{}&part-number-marker={}{encoding}", upload.path(), encode(&marker));
             let response = self.pool.request(&Call::new(Method::GET, path)).await?;
             let page = document(response.body(), "ListPartsResult", "ListParts")?;
             let before = parts.len();
             parts.extend(page.children("Part").filter_map(|part| {
                 let etag = text(part, "ETag").trim_matches('"').to_owned();
-                let checksum = Some(text(part, "ChecksumCRC64NVME")).filter(|sum| !sum.is_empty());
+                let checksum = Some(text(part, upload.checksum_element)).filter(|sum| !sum.is_empty());
                 let (number, size) = (text(part, "PartNumber").parse().ok()?, text(part, "Size").parse().ok()?);
                 Some(Part { number, size, etag, checksum })
             }));

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use crate::ErrorCode;
+use crate::xml::Element;
 
 /// The result of parsing client input.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -14,6 +15,39 @@ pub struct Error {
     code: ErrorCode,
     message: Cow<'static, str>,
     details: Vec<(&'static str, String)>,
+}
+
+/// The cause of an error that a client treats differently from others with the same code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// `BucketNotEmpty`: the bucket has snapshots.
+    HasSnapshots,
+    /// `InvalidRequest`: the replication message is damaged, or of a newer release.
+    UnknownMessage,
+    /// `InvalidRequest`: the listener accepts only HTTPS.
+    HttpsRequired,
+}
+
+impl Reason {
+    /// The element of an error document that holds the name of the reason.
+    pub const ELEMENT: &str = "StonecropReason";
+
+    /// Returns the name in an error document.
+    pub fn name(self) -> String {
+        format!("{self:?}")
+    }
+
+    /// Returns whether an error document states this reason. Releases up to 0.7 state it only in their message.
+    pub fn is_stated(self, document: &Element) -> bool {
+        let text = |name| document.child_text(name).ok().flatten();
+        let released = match self {
+            Self::HasSnapshots => "The bucket you tried to delete has snapshots",
+            Self::UnknownMessage => "a message is damaged, or of a newer release",
+            Self::HttpsRequired => "accepts only HTTPS",
+        };
+        let is_in_message = || text("Message").is_some_and(|message| message.contains(released));
+        text(Self::ELEMENT).map_or_else(is_in_message, |name| name == self.name())
+    }
 }
 
 impl Error {

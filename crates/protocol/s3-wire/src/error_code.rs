@@ -22,7 +22,7 @@ macro_rules! error_codes {
             }
 
             /// Returns the default text of `Error/Message`.
-            pub(crate) fn message(self) -> &'static str {
+            pub fn message(self) -> &'static str {
                 match self { $(Self::$variant => $message,)* }
             }
         }

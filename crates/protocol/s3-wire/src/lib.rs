@@ -11,6 +11,7 @@ mod encoding;
 mod error;
 mod error_code;
 pub mod events;
+pub mod extension;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 pub mod inventory;
@@ -25,7 +26,7 @@ pub mod xml;
 
 pub use bucket_name::is_valid_bucket_name;
 pub use encoding::read_text;
-pub use error::{Error, Result};
+pub use error::{Error, Reason, Result};
 pub use error_code::ErrorCode;
 
 /// The header that makes a change of a bucket's rules conditional. Its value is the hexadecimal MD5 of the document

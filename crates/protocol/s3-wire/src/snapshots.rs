@@ -16,6 +16,33 @@ pub struct SnapshotList {
     /// The name of the snapshot that undoes the last restore or merge.
     #[serde(default)]
     pub undo: Option<String>,
+    /// The restores and merges that have changed the bucket, and have not finished.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unfinished: Vec<UnfinishedRun>,
+}
+
+/// A restore or a merge that is in progress, was interrupted, or has skipped keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnfinishedRun {
+    /// The snapshot that a restore returns to. It is absent if the snapshot was deleted.
+    pub to: Option<String>,
+    /// The fork, or the snapshot of a fork, that a merge copies from. It is absent if that was deleted.
+    pub from: Option<String>,
+    /// The prefix of the selected keys. It is empty if all keys, one key or one table are selected.
+    pub prefix: String,
+    /// The only selected key.
+    pub key: Option<String>,
+    /// The levels of the name of the only selected table or view.
+    pub table: Option<Vec<String>>,
+    /// The snapshot from before the first change.
+    pub undo: String,
+}
+
+/// The response to a request about the mark of an import.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct ImportMark {
+    /// Whether a check has found a mark, or no objects.
+    pub checked: bool,
 }
 
 /// A snapshot.

@@ -56,6 +56,23 @@ fn hexadecimal(digit: u8) -> Option<u8> {
     }
 }
 
+/// Parses the size of a page, such as `max-keys`, and reduces it to `max`. An empty value stands for `max`.
+///
+/// # Errors
+///
+/// `InvalidArgument` unless the value is an integer from 0 to 2^31 - 1.
+pub fn read_limit(name: &'static str, text: &str, max: u16) -> Result<u16> {
+    let message = match text.parse::<i64>() {
+        _ if text.is_empty() => return Ok(max),
+        Ok(number) if number < 0 || i64::from(i32::MAX) < number => {
+            format!("Argument {name} must be an integer between 0 and 2147483647")
+        }
+        Ok(number) => return Ok(u16::try_from(number).map_or(max, |number| number.min(max))),
+        Err(_) => format!("Provided {name} not an integer or within integer range"),
+    };
+    Err(Error::invalid_argument(message, name, text))
+}
+
 /// The decoded query parameters of a request, in their original order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {

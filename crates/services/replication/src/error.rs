@@ -10,7 +10,7 @@ pub enum Error {
     #[error("{0}")]
     Invalid(&'static str),
     /// No replication site has this name. The operator must add it first.
-    #[error("site {name:?} does not exist: add it with `stonecrop site create`")]
+    #[error("site {name:?} does not exist: the root user must add it first (`stonecrop site create`)")]
     NoSite {
         /// The requested site name.
         name: String,
@@ -22,7 +22,7 @@ pub enum Error {
         bucket: String,
     },
     /// Replicating would destroy data at the target. The operator must decide which side is authoritative.
-    #[error("{0}. Nothing is sent. To replace the target, run `stonecrop replicate BUCKET SITE --overwrite`")]
+    #[error("{0}. Nothing is sent. To replace the target, start again with the option to overwrite it (--overwrite)")]
     Occupied(&'static str),
     /// The replica failed verification after all changes were sent. No action is needed: the next round does a full
     /// comparison.

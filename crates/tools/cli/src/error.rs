@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use s3_client::{Refusal, count, printable};
+use s3_wire::{ErrorCode, Reason};
 
 const BUCKET_NAME_RULE: &str = "a bucket name has 3 to 63 lowercase letters, digits, dots and dashes, starts and ends \
                                 with a letter or digit, and is neither an IP address nor reserved by S3";
@@ -336,11 +337,11 @@ fn explain(place: &str, error: &s3_client::Error) -> String {
             )
         }
         "AccessDenied" | "Forbidden" => format!("{place}: access denied"),
-        "InvalidBucketName" if message.starts_with("The specified bucket is not valid") => {
+        "InvalidBucketName" if message.starts_with(ErrorCode::InvalidBucketName.message().trim_end_matches('.')) => {
             format!("{place}: {BUCKET_NAME_RULE} (InvalidBucketName)")
         }
         "BucketAlreadyOwnedByYou" => format!("{place}: the bucket already exists"),
-        "BucketNotEmpty" if !message.contains("snapshots") => {
+        "BucketNotEmpty" if !error.has_reason(Reason::HasSnapshots) => {
             format!("{place}: the bucket is not empty: pass --force to delete its contents")
         }
         _ => format!("{place}: {} ({})", printable(message.trim_end_matches('.')), printable(&code)),

@@ -1,8 +1,8 @@
 //! [`Sandbox`]: the fork that stands in for one bucket and receives all writes (decision 0066).
 
 use futures_util::future::LocalBoxFuture;
-use http::Method;
 use s3_client::{ObjectName, Service, shell_word};
+use s3_wire::extension::snapshots::{Diff, Selection};
 use s3_wire::is_valid_bucket_name;
 use s3_wire::xml::Element;
 
@@ -120,11 +120,11 @@ impl Sandbox {
             return Err(unrelated());
         }
         // A tag can be copied, and the origin can be replaced. The server compares only buckets of one ancestry.
-        let comparison = [("from", self.origin.clone()), ("key", MARK.to_owned()), ("sandbox", String::new())];
-        let mut compared = service.extension(Method::GET, &self.fork, "diff", &comparison).await;
-        // Release 0.7 does not know the last parameter.
+        let diff = Diff { from: self.origin.clone(), keys: Selection::Key(MARK.to_owned()), is_sandbox: true };
+        let mut compared = service.call(&self.fork, &diff).await;
+        // Release 0.7 does not know sandboxes.
         if compared.as_ref().is_err_and(|error| error.has_code(&["InvalidArgument"])) {
-            compared = service.extension(Method::GET, &self.fork, "diff", &comparison[..2]).await;
+            compared = service.call(&self.fork, &Diff { is_sandbox: false, ..diff }).await;
         }
         match compared {
             Err(error) if error.has_code(&["InvalidRequest", "InvalidArgument"]) => Err(unrelated()),

@@ -7,6 +7,8 @@
 use env::Env;
 use http::{HeaderValue, Method, header};
 use s3_client::Endpoint;
+use s3_wire::extension::Request as _;
+use s3_wire::extension::snapshots::ScheduleSnapshots;
 use s3_wire::xml::Writer;
 
 use crate::node::{Node, Request, field};
@@ -46,7 +48,7 @@ impl Bucket {
         }
         bucket.id = bucket.read_id(node).await?;
         bucket.check_unversioned(node).await?;
-        let path = format!("{}?stonecrop-schedule&rules=off", bucket.path);
+        let path = ScheduleSnapshots { rules: "off".to_owned() }.path(name);
         let result = node.send(Request::new("PutSnapshotSchedule", Method::POST, path)).await;
         result.map_err(|error| failed("turn off the bucket's snapshot schedule", node, &error))?;
         Ok(bucket)

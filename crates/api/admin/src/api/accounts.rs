@@ -2,6 +2,7 @@
 
 use admin_wire::accounts::{Account, Accounts, ChangedAccount, CreatedAccount, NewAccount};
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use axum::Json;
 use axum::extract::{Path, State};
 use http::StatusCode;
@@ -12,7 +13,7 @@ use crate::permission::Caller;
 use crate::refused::Refused;
 
 /// Lists all accounts with their ids.
-#[utoipa::path(get, path = "/admin/v2/accounts", tag = "accounts", responses((status = 200, body = Accounts)))]
+#[utoipa::path(get, path = request::list_accounts::PATH, tag = "accounts", responses((status = 200, body = Accounts)))]
 pub(crate) async fn list_accounts(State(state): State<AdminState>) -> ApiResult<Accounts> {
     let accounts = state.directory.accounts().list().await?;
     Ok(Json(Accounts { accounts: accounts.iter().map(describe).collect() }))
@@ -23,7 +24,7 @@ pub(crate) async fn list_accounts(State(state): State<AdminState>) -> ApiResult<
 /// The response contains the secret key of the account's root user, which cannot be retrieved again.
 #[utoipa::path(
     post,
-    path = "/admin/v2/accounts",
+    path = request::create_account::PATH,
     tag = "accounts",
     request_body = NewAccount,
     responses((status = 200, body = CreatedAccount))
@@ -45,7 +46,7 @@ pub(crate) async fn create_account(
 /// Removes an account. The account must own no buckets and have no users, groups, roles or policies.
 #[utoipa::path(
     delete,
-    path = "/admin/v2/accounts/{name}",
+    path = request::remove_account::PATH,
     tag = "accounts",
     params(("name" = String, Path, description = "The account name")),
     responses((status = 200, body = ChangedAccount))

@@ -1,6 +1,7 @@
 //! Rotation of the certificate authority.
 
 use admin_wire::authority::{CaRotation, NewCaRotation};
+use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use cluster::SecretPolicy;
@@ -8,7 +9,7 @@ use cluster::SecretPolicy;
 use super::{AdminState, ApiResult, Sent};
 
 /// Returns the state of the rotation of the certificate authority.
-#[utoipa::path(get, path = "/admin/v2/ca-rotation", tag = "cluster", responses((status = 200, body = CaRotation)))]
+#[utoipa::path(get, path = request::ca_rotation::PATH, tag = "cluster", responses((status = 200, body = CaRotation)))]
 pub(crate) async fn ca_rotation(State(state): State<AdminState>) -> ApiResult<CaRotation> {
     state.cluster.consensus().read().await.map_err(cluster::Error::from)?;
     Ok(Json(encode(state.cluster.ca_rotation()?)))
@@ -20,7 +21,7 @@ pub(crate) async fn ca_rotation(State(state): State<AdminState>) -> ApiResult<Ca
 /// work has ended when `step` is null and `finished` exceeds the value in this response.
 #[utoipa::path(
     post,
-    path = "/admin/v2/ca-rotation",
+    path = request::rotate_ca::PATH,
     tag = "cluster",
     request_body = NewCaRotation,
     responses((status = 200, body = CaRotation))

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use admin_wire::buckets::{BucketQuota, Buckets, IncompleteUploads, ListedBucket, NewQuota, Quota, Usage};
+use admin_wire::query::BucketSelection;
+use admin_wire::request;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use futures_util::future::BoxFuture;
-use serde::Deserialize;
 use store::bucket;
-use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
@@ -19,30 +19,17 @@ const PAGE_SIZE: usize = 1000;
 /// Returns whether the named bucket is public, or `None` if that cannot be determined.
 pub(crate) type PublicReader = Arc<dyn Fn(String) -> BoxFuture<'static, Option<bool>> + Send + Sync>;
 
-/// The filters of a bucket listing.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct Selection {
-    /// Return only buckets whose names start with this prefix.
-    #[serde(default)]
-    prefix: String,
-    /// Return only buckets whose names sort after this name.
-    after: Option<String>,
-    /// The maximum number of buckets to return, from 1 to 1000.
-    limit: Option<usize>,
-}
-
 /// Lists all buckets, or one page of them, with their quotas and usage.
 #[utoipa::path(
     get,
-    path = "/admin/v2/buckets",
+    path = request::list_buckets::PATH,
     tag = "buckets",
-    params(Selection),
+    params(BucketSelection),
     responses((status = 200, body = Buckets))
 )]
 pub(crate) async fn list_buckets(
     State(state): State<AdminState>,
-    Query(Selection { prefix, after, limit }): Query<Selection>,
+    Query(BucketSelection { prefix, after, limit }): Query<BucketSelection>,
 ) -> ApiResult<Buckets> {
     let store = &state.store;
     let found = match limit {
@@ -72,7 +59,7 @@ pub(crate) async fn list_buckets(
 /// Returns the quota and usage of a bucket.
 #[utoipa::path(
     get,
-    path = "/admin/v2/buckets/{bucket}/quota",
+    path = request::bucket_quota::PATH,
     tag = "buckets",
     params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = BucketQuota))
@@ -95,7 +82,7 @@ pub(crate) async fn bucket_quota(
 /// Sets the quota of a bucket. Without limits, the bucket can use all available space.
 #[utoipa::path(
     put,
-    path = "/admin/v2/buckets/{bucket}/quota",
+    path = request::set_bucket_quota::PATH,
     tag = "buckets",
     params(("bucket" = String, Path, description = "The bucket name")),
     request_body = NewQuota,

@@ -1,13 +1,15 @@
 //! The route that converts small objects into bundles, and the report about small objects.
 
 use admin_wire::bundles::{Bodies, Conversion, SmallObjects};
+use admin_wire::query::Continuation;
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use axum::Json;
 use axum::extract::{Query, State};
 use http::StatusCode;
 use store::{BundleReport, ConversionCursor, Packer, Unbundled};
 
-use super::work::Continuation;
+use super::work::cursor;
 use super::{AdminState, ApiResult};
 use crate::refused::Refused;
 
@@ -17,7 +19,7 @@ use crate::refused::Refused;
 /// turned off again. Snapshots are not converted.
 #[utoipa::path(
     post,
-    path = "/admin/v2/bundle",
+    path = request::convert::PATH,
     tag = "work",
     params(Continuation),
     responses((status = 200, body = Conversion))
@@ -26,7 +28,7 @@ pub(crate) async fn convert(
     State(state): State<AdminState>,
     Query(query): Query<Continuation>,
 ) -> ApiResult<Conversion> {
-    let done = state.maintenance.packer().convert(query.cursor(ConversionCursor::decode)?).await.map_err(explain)?;
+    let done = state.maintenance.packer().convert(cursor(query, ConversionCursor::decode)?).await.map_err(explain)?;
     Ok(Json(Conversion { converted: bodies(done.converted), next: done.next.map(|next| hex::encode(next.encode())) }))
 }
 

@@ -2,37 +2,22 @@
 
 use admin_wire::class_change::{ANY_DISK, ClassPlan, NewClass, Sweep, Swept, Tier};
 use admin_wire::classes::{CLASS_NAMES, Classes, RewriteRate};
+use admin_wire::query::ChangeOptions;
+use admin_wire::request;
 use admin_wire::work::Done;
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use store::Freshness;
 use store::class::{ClassRequest, Consent, DiskRequest, Profile, StorageClass};
 use store::tier::{SweepMode, SweepReport, TierRequest};
-use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult, Sent};
 use crate::class_report;
 use crate::permission::{Caller, Permission};
 use crate::refused::Refused;
 
-/// The query of a request that changes a storage class. Unknown parameters are rejected, because a misspelled `dry_run`
-/// would make the change.
-#[derive(Clone, Copy, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct ChangeOptions {
-    /// Whether to report the effects of the change without making it.
-    #[serde(default)]
-    dry_run: bool,
-    /// Whether to proceed if some data will tolerate the loss of fewer disks, nodes or racks, or if a tier gets
-    /// a new address while its former one fails.
-    #[serde(default)]
-    lower_tolerance: bool,
-}
-
 /// Lists the storage classes and their closed pools with the sizes of the last count, and the progress of the rewrite.
-#[utoipa::path(get, path = "/admin/v2/classes", tag = "classes", responses((status = 200, body = Classes)))]
+#[utoipa::path(get, path = request::list_classes::PATH, tag = "classes", responses((status = 200, body = Classes)))]
 pub(crate) async fn list_classes(State(state): State<AdminState>) -> ApiResult<Classes> {
     list(&state, Freshness::LastPass).await
 }
@@ -40,7 +25,7 @@ pub(crate) async fn list_classes(State(state): State<AdminState>) -> ApiResult<C
 /// Counts the data of all pools, and then lists the storage classes.
 ///
 /// After 10 seconds, the response has the sizes of the last completed count, and the count continues in the background.
-#[utoipa::path(post, path = "/admin/v2/rewrite/count", tag = "classes", responses((status = 200, body = Classes)))]
+#[utoipa::path(post, path = request::count_pools::PATH, tag = "classes", responses((status = 200, body = Classes)))]
 pub(crate) async fn count_pools(State(state): State<AdminState>) -> ApiResult<Classes> {
     list(&state, Freshness::Now).await
 }
@@ -55,7 +40,7 @@ async fn list(state: &AdminState, freshness: Freshness) -> ApiResult<Classes> {
 /// A request that sets a remote tier also requires admin:SetTier.
 #[utoipa::path(
     put,
-    path = "/admin/v2/classes/{class}",
+    path = request::set_class::PATH,
     tag = "classes",
     params(("class" = String, Path, description = "The name of the storage class"), ChangeOptions),
     request_body = NewClass,
@@ -77,7 +62,7 @@ pub(crate) async fn set_class(
 /// Removes a storage class. Its data is moved to the pool of `STANDARD` in the background.
 #[utoipa::path(
     delete,
-    path = "/admin/v2/classes/{class}",
+    path = request::remove_class::PATH,
     tag = "classes",
     params(("class" = String, Path, description = "The name of the storage class"), ChangeOptions),
     responses((status = 200, body = ClassPlan))
@@ -133,7 +118,7 @@ fn tier_request(Tier { url, region, access_key, secret_key }: Tier) -> TierReque
 /// Sets the rate limit of the rewriter for the whole cluster. The setting persists across restarts.
 #[utoipa::path(
     put,
-    path = "/admin/v2/rewrite/rate",
+    path = request::set_rewrite_rate::PATH,
     tag = "classes",
     request_body = RewriteRate,
     responses((status = 200, body = Done))
@@ -151,7 +136,7 @@ pub(crate) async fn set_rewrite_rate(
 /// A copy of a store refuses the request without `claim`, because it would delete the data of the original.
 #[utoipa::path(
     post,
-    path = "/admin/v2/tiers/sweep",
+    path = request::sweep_tier::PATH,
     tag = "classes",
     request_body = Sweep,
     responses((status = 200, body = Swept))

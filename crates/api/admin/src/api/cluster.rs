@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use admin_wire::cluster::{JoinToken, MetricsToken, Overview, Table, Upgrade};
+use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use store::Freshness;
@@ -16,7 +17,7 @@ use crate::{class_report, disk_report, metrics, report, start_command};
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 
 /// Returns the nodes, disks, health status and background work of the cluster.
-#[utoipa::path(get, path = "/admin/v2/cluster", tag = "cluster", responses((status = 200, body = Overview)))]
+#[utoipa::path(get, path = request::overview::PATH, tag = "cluster", responses((status = 200, body = Overview)))]
 pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overview> {
     let mut overview = state.cluster.overview().await?;
     let metadata = async {
@@ -50,7 +51,7 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
 }
 
 /// Creates a token with which nodes can join the cluster for 24 hours.
-#[utoipa::path(post, path = "/admin/v2/join-tokens", tag = "cluster", responses((status = 200, body = JoinToken)))]
+#[utoipa::path(post, path = request::create_join_token::PATH, tag = "cluster", responses((status = 200, body = JoinToken)))]
 pub(crate) async fn create_join_token(State(state): State<AdminState>) -> ApiResult<JoinToken> {
     let token = state.cluster.create_join_token(TOKEN_VALIDITY).await?;
     Ok(Json(JoinToken { token }))
@@ -59,7 +60,7 @@ pub(crate) async fn create_join_token(State(state): State<AdminState>) -> ApiRes
 /// Creates a token for scraping metrics that contain bucket names.
 ///
 /// The token is valid while the access key that requested it keeps its secret, is valid and has the permission.
-#[utoipa::path(post, path = "/admin/v2/metrics-tokens", tag = "cluster", responses((status = 200, body = MetricsToken)))]
+#[utoipa::path(post, path = request::create_metrics_token::PATH, tag = "cluster", responses((status = 200, body = MetricsToken)))]
 pub(crate) async fn create_metrics_token(caller: Caller) -> ApiResult<MetricsToken> {
     let signer = caller.known;
     if signer.is_temporary() {
@@ -69,13 +70,13 @@ pub(crate) async fn create_metrics_token(caller: Caller) -> ApiResult<MetricsTok
 }
 
 /// Returns the placement table, which assigns the shards of each placement group to disks.
-#[utoipa::path(get, path = "/admin/v2/table", tag = "cluster", responses((status = 200, body = Table)))]
+#[utoipa::path(get, path = request::table::PATH, tag = "cluster", responses((status = 200, body = Table)))]
 pub(crate) async fn table(State(state): State<AdminState>) -> ApiResult<Table> {
     Ok(Json(report::table(state.cluster.table_overview())))
 }
 
 /// Returns the feature level of the cluster, and the highest level that each node supports.
-#[utoipa::path(get, path = "/admin/v2/upgrade", tag = "cluster", responses((status = 200, body = Upgrade)))]
+#[utoipa::path(get, path = request::upgrade::PATH, tag = "cluster", responses((status = 200, body = Upgrade)))]
 pub(crate) async fn upgrade(State(state): State<AdminState>) -> ApiResult<Upgrade> {
     Ok(Json(report::upgrade(state.cluster.upgrade().await?)))
 }
@@ -83,7 +84,7 @@ pub(crate) async fn upgrade(State(state): State<AdminState>) -> ApiResult<Upgrad
 /// Raises the feature level of the cluster to the highest level that all nodes support.
 ///
 /// A downgrade to the previous release is not possible afterwards.
-#[utoipa::path(post, path = "/admin/v2/upgrade/finish", tag = "cluster", responses((status = 200, body = Upgrade)))]
+#[utoipa::path(post, path = request::finish_upgrade::PATH, tag = "cluster", responses((status = 200, body = Upgrade)))]
 pub(crate) async fn finish_upgrade(State(state): State<AdminState>) -> ApiResult<Upgrade> {
     Ok(Json(report::upgrade(state.cluster.finish_upgrade().await?)))
 }

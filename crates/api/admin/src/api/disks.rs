@@ -5,6 +5,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
 use admin_wire::disks::{ChangedDisk, DiskLabel, NewDisk};
+use admin_wire::request;
 use axum::Json;
 use axum::extract::{Path, State};
 use cluster::DiskCommand;
@@ -15,7 +16,7 @@ use crate::start_command;
 /// Adds a directory as a disk of a running node.
 #[utoipa::path(
     post,
-    path = "/admin/v2/nodes/{node}/disks",
+    path = request::add_disk::PATH,
     tag = "disks",
     params(("node" = u64, Path, description = "The node number")),
     request_body = NewDisk,
@@ -35,7 +36,7 @@ pub(crate) async fn add_disk(
 /// The response waits until the disk can be detached.
 #[utoipa::path(
     delete,
-    path = "/admin/v2/disks/{disk}",
+    path = request::remove_disk::PATH,
     tag = "disks",
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
@@ -48,7 +49,7 @@ pub(crate) async fn remove_disk(State(state): State<AdminState>, Path(disk): Pat
 /// Moves the data of a disk to other disks. The disk's state is `empty` when the move is complete.
 #[utoipa::path(
     post,
-    path = "/admin/v2/disks/{disk}/drain",
+    path = request::drain_disk::PATH,
     tag = "disks",
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
@@ -60,7 +61,7 @@ pub(crate) async fn drain_disk(State(state): State<AdminState>, Path(disk): Path
 /// Returns a draining or drained disk to normal use, so that it receives its share of the data again.
 #[utoipa::path(
     post,
-    path = "/admin/v2/disks/{disk}/undrain",
+    path = request::undrain_disk::PATH,
     tag = "disks",
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
@@ -72,7 +73,7 @@ pub(crate) async fn undrain_disk(State(state): State<AdminState>, Path(disk): Pa
 /// Takes a disk offline. After 15 minutes its shards are rebuilt on other disks.
 #[utoipa::path(
     post,
-    path = "/admin/v2/disks/{disk}/offline",
+    path = request::take_disk_offline::PATH,
     tag = "disks",
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
@@ -87,7 +88,7 @@ pub(crate) async fn take_disk_offline(
 /// Brings an offline disk back online.
 #[utoipa::path(
     post,
-    path = "/admin/v2/disks/{disk}/online",
+    path = request::take_disk_online::PATH,
     tag = "disks",
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = ChangedDisk))
@@ -102,7 +103,7 @@ pub(crate) async fn take_disk_online(
 /// Sets the kind of a disk. The data of storage classes that are restricted to its former kind moves to other disks.
 #[utoipa::path(
     put,
-    path = "/admin/v2/disks/{disk}/kind",
+    path = request::label_disk::PATH,
     tag = "disks",
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     request_body = DiskLabel,

@@ -1,6 +1,7 @@
 //! Import of identities from another object store.
 
 use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
+use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use iam::{Action, AdminRule, SecretKey};
@@ -14,7 +15,7 @@ use crate::refused::Refused;
 /// Imports a policy, group, user or access key from another object store, unless its name already exists.
 #[utoipa::path(
     post,
-    path = "/admin/v2/imports",
+    path = request::import_identity::PATH,
     tag = "accounts",
     request_body = IdentityImport,
     responses((status = 200, body = Imported))

@@ -1,6 +1,7 @@
 //! The status of the background jobs of all nodes, and the warning about those that fail.
 
 use admin_wire::jobs::{ClusterJobs, Job, JobState};
+use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use jobs::{JobStatus, Jobs};
@@ -9,7 +10,7 @@ use super::{AdminState, ApiResult};
 use crate::peers::PeerQuery;
 
 /// Returns the state, the last success and the last error of each background job on each node.
-#[utoipa::path(get, path = "/admin/v2/jobs", tag = "cluster", responses((status = 200, body = ClusterJobs)))]
+#[utoipa::path(get, path = request::list_jobs::PATH, tag = "cluster", responses((status = 200, body = ClusterJobs)))]
 pub(crate) async fn list_jobs(State(state): State<AdminState>) -> ApiResult<ClusterJobs> {
     Ok(Json(of_cluster(&state).await))
 }

@@ -2,6 +2,7 @@
 
 use admin_wire::master_key::{MasterKeyStatus, NewMasterKey};
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use futures_util::future::BoxFuture;
@@ -57,7 +58,7 @@ impl From<MasterKeyError> for Refused {
 }
 
 /// Lists the fingerprints of the master keys, and the key that each node uses.
-#[utoipa::path(get, path = "/admin/v2/master-key", tag = "cluster", responses((status = 200, body = MasterKeyStatus)))]
+#[utoipa::path(get, path = request::master_key_status::PATH, tag = "cluster", responses((status = 200, body = MasterKeyStatus)))]
 pub(crate) async fn master_key_status(State(state): State<AdminState>) -> ApiResult<MasterKeyStatus> {
     Ok(Json(state.master_keys.status().await?))
 }
@@ -68,7 +69,7 @@ pub(crate) async fn master_key_status(State(state): State<AdminState>) -> ApiRes
 /// of each node in the response is the fingerprint of this key.
 #[utoipa::path(
     put,
-    path = "/admin/v2/master-key",
+    path = request::rotate_master_key::PATH,
     tag = "cluster",
     request_body = NewMasterKey,
     responses((status = 200, body = MasterKeyStatus))

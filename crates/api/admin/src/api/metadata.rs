@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use admin_wire::metadata::{Claimed, Doubt, Doubts, MetadataConfirmation};
+use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use cluster::DoubtId;
@@ -11,7 +12,7 @@ use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
 /// Lists the open doubts, which are signs that the metadata may lack acknowledged changes.
-#[utoipa::path(get, path = "/admin/v2/metadata/doubts", tag = "cluster", responses((status = 200, body = Doubts)))]
+#[utoipa::path(get, path = request::list_doubts::PATH, tag = "cluster", responses((status = 200, body = Doubts)))]
 pub(crate) async fn list_doubts(State(state): State<AdminState>) -> ApiResult<Doubts> {
     Ok(Json(listed(cluster::Doubts::current(&state.cluster).await?.open)))
 }
@@ -22,7 +23,7 @@ pub(crate) async fn list_doubts(State(state): State<AdminState>) -> ApiResult<Do
 /// data that the metadata does not reference is deleted permanently.
 #[utoipa::path(
     post,
-    path = "/admin/v2/metadata/confirm",
+    path = request::confirm_metadata::PATH,
     tag = "cluster",
     request_body = MetadataConfirmation,
     responses((status = 200, body = Doubts))
@@ -39,7 +40,7 @@ pub(crate) async fn confirm_metadata(
 }
 
 /// Declares that this store is the only remaining copy, so that it replicates and deletes data at its tiers again.
-#[utoipa::path(post, path = "/admin/v2/metadata/claim", tag = "cluster", responses((status = 200, body = Claimed)))]
+#[utoipa::path(post, path = request::claim_store::PATH, tag = "cluster", responses((status = 200, body = Claimed)))]
 pub(crate) async fn claim_store(State(state): State<AdminState>) -> ApiResult<Claimed> {
     Ok(Json(Claimed { was_copy: state.store.tiers().claim().await? }))
 }

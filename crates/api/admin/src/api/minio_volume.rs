@@ -2,6 +2,7 @@
 
 use admin_wire::minio_volume::{FreeStatus, FreeVolume};
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
@@ -24,7 +25,7 @@ fn volume(state: &AdminState) -> Result<&dyn MinioVolumeAdmin, Refused> {
 }
 
 /// Reports the progress of the deletion of MinIO's files on this node.
-#[utoipa::path(get, path = "/admin/v2/minio-volume", tag = "cluster", responses((status = 200, body = FreeStatus)))]
+#[utoipa::path(get, path = request::minio_volume_status::PATH, tag = "cluster", responses((status = 200, body = FreeStatus)))]
 pub(crate) async fn minio_volume_status(State(state): State<AdminState>) -> ApiResult<FreeStatus> {
     Ok(Json(volume(&state)?.status()))
 }
@@ -35,7 +36,7 @@ pub(crate) async fn minio_volume_status(State(state): State<AdminState>) -> ApiR
 /// true, or the request must be repeated.
 #[utoipa::path(
     post,
-    path = "/admin/v2/minio-volume/free",
+    path = request::free_minio_volume::PATH,
     tag = "cluster",
     request_body = FreeVolume,
     responses((status = 200, body = FreeStatus))

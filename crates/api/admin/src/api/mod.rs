@@ -279,4 +279,19 @@ mod tests {
         assert_eq!(routed, documented);
         assert!(20 < routed.len());
     }
+
+    #[test]
+    fn the_clients_have_the_methods_and_the_types_of_the_handlers() {
+        let document = serde_json::to_value(documented().into_openapi()).unwrap();
+        let schema = |part: &serde_json::Value| {
+            let reference = part["content"]["application/json"]["schema"]["$ref"].as_str().unwrap_or_default();
+            reference.rsplit('/').next().unwrap().to_owned()
+        };
+        let operations = document["paths"].as_object().unwrap().values().flat_map(|path| path.as_object().unwrap());
+        let served = BTreeSet::from_iter(operations.map(|(method, it)| {
+            let name = it["operationId"].as_str().unwrap().to_owned();
+            [name, method.to_uppercase(), schema(&it["requestBody"]), schema(&it["responses"]["200"])]
+        }));
+        assert_eq!(served, admin_wire::request::ROUTES.iter().map(|route| route.map(str::to_owned)).collect());
+    }
 }

@@ -2,6 +2,7 @@
 
 use admin_wire::cluster::Safety;
 use admin_wire::disks::ChangedNode;
+use admin_wire::request;
 use axum::Json;
 use axum::extract::{Path, State};
 use cluster::NodeCommand;
@@ -11,7 +12,7 @@ use super::{AdminState, ApiResult};
 /// Drains the disks of a node, then removes the node permanently.
 #[utoipa::path(
     delete,
-    path = "/admin/v2/nodes/{node}",
+    path = request::remove_node::PATH,
     tag = "nodes",
     params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
@@ -23,7 +24,7 @@ pub(crate) async fn remove_node(State(state): State<AdminState>, Path(node): Pat
 /// Moves the data of a node to other disks. The node continues to serve requests.
 #[utoipa::path(
     post,
-    path = "/admin/v2/nodes/{node}/drain",
+    path = request::drain_node::PATH,
     tag = "nodes",
     params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
@@ -35,7 +36,7 @@ pub(crate) async fn drain_node(State(state): State<AdminState>, Path(node): Path
 /// Returns the disks of a node to normal use, and cancels a pending removal of the node.
 #[utoipa::path(
     post,
-    path = "/admin/v2/nodes/{node}/undrain",
+    path = request::undrain_node::PATH,
     tag = "nodes",
     params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = ChangedNode))
@@ -47,7 +48,7 @@ pub(crate) async fn undrain_node(State(state): State<AdminState>, Path(node): Pa
 /// Checks whether a node can be stopped now without affecting clients.
 #[utoipa::path(
     get,
-    path = "/admin/v2/nodes/{node}/safe-to-stop",
+    path = request::safe_to_stop::PATH,
     tag = "nodes",
     params(("node" = u64, Path, description = "The node number")),
     responses((status = 200, body = Safety))

@@ -1,6 +1,7 @@
 //! The permissions of routes in the OpenAPI document, and the route that reports those of the caller.
 
 use admin_wire::permissions::Permissions;
+use admin_wire::request;
 use axum::Json;
 use axum::routing::{MethodFilter, MethodRouter};
 use iam::{Action, Guarded};
@@ -40,7 +41,7 @@ pub(super) fn guard((schemas, mut paths, route): Route, needed: Permission) -> U
 }
 
 /// Returns the admin permissions of the caller.
-#[utoipa::path(get, path = "/admin/v2/permissions", tag = "accounts", responses((status = 200, body = Permissions)))]
+#[utoipa::path(get, path = request::own_permissions::PATH, tag = "accounts", responses((status = 200, body = Permissions)))]
 pub(crate) async fn own_permissions(caller: Caller) -> Json<Permissions> {
     let allowed = Action::ALL.iter().filter(|action| action.is_admin() && caller.may(**action));
     Json(Permissions {

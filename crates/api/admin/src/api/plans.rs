@@ -2,6 +2,7 @@
 
 use admin_wire::plans::{NewPlan, PlanAction, PlanChange, PlanReport};
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use http::StatusCode;
@@ -16,7 +17,7 @@ use crate::refused::Refused;
 /// The request can be repeated. Check `matches` in the response.
 #[utoipa::path(
     post,
-    path = "/admin/v2/plans",
+    path = request::apply_plan::PATH,
     tag = "accounts",
     request_body = NewPlan,
     responses((status = 200, body = PlanReport))

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use admin_wire::root::{NewRootSecret, Rotation};
 use axum::Json;
 use axum::extract::State;
@@ -22,7 +23,7 @@ pub type RootRotator = Arc<dyn Fn(SecretKey, SecretKey) -> BoxFuture<'static, Re
 /// All nodes must be running. The request can be repeated. Check `error` of each node in the response.
 #[utoipa::path(
     put,
-    path = "/admin/v2/root-secret",
+    path = request::rotate_root_secret::PATH,
     tag = "accounts",
     request_body = NewRootSecret,
     responses((status = 200, body = Rotation))

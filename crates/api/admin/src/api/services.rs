@@ -1,13 +1,13 @@
 //! Routes that list the replication, backups and shadows of all buckets.
 
+use admin_wire::query::ReplicationScope;
+use admin_wire::request;
 use admin_wire::services::{Backups, Replications, Shadows};
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use futures_util::future::BoxFuture;
-use serde::Deserialize;
 use store::bucket::Bucket;
-use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult, shadows};
 use crate::refused::Refused;
@@ -24,18 +24,10 @@ pub trait ServiceReports: Send + Sync {
     fn backups(&self, buckets: Vec<Bucket>) -> BoxFuture<'_, store::Result<Backups>>;
 }
 
-/// The parts of the replication report to compute.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct ReplicationScope {
-    /// Whether to list the replicas, which reads the record of every bucket. The default is true.
-    replicas: Option<bool>,
-}
-
 /// Lists the sites and the replicated buckets, with the outcome of their last rounds. No site is contacted.
 #[utoipa::path(
     get,
-    path = "/admin/v2/replication",
+    path = request::list_replications::PATH,
     tag = "buckets",
     params(ReplicationScope),
     responses((status = 200, body = Replications))
@@ -50,13 +42,13 @@ pub(crate) async fn list_replications(
 }
 
 /// Lists the age of each bucket's last backup. The backup repositories are not checked.
-#[utoipa::path(get, path = "/admin/v2/backups", tag = "buckets", responses((status = 200, body = Backups)))]
+#[utoipa::path(get, path = request::list_backups::PATH, tag = "buckets", responses((status = 200, body = Backups)))]
 pub(crate) async fn list_backups(State(state): State<AdminState>) -> ApiResult<Backups> {
     Ok(Json(state.reports.backups(all_buckets(&state).await?).await?))
 }
 
 /// Lists the buckets that have or had a shadow.
-#[utoipa::path(get, path = "/admin/v2/shadows", tag = "buckets", responses((status = 200, body = Shadows)))]
+#[utoipa::path(get, path = request::list_shadows::PATH, tag = "buckets", responses((status = 200, body = Shadows)))]
 pub(crate) async fn list_shadows(State(state): State<AdminState>) -> ApiResult<Shadows> {
     let mut shadows = Vec::new();
     for bucket in all_buckets(&state).await? {

@@ -1,6 +1,7 @@
 //! Routes for shadows, which migrate a bucket from another object store while serving it.
 
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowProblem, ShadowState};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -14,7 +15,7 @@ use crate::refused::Refused;
 /// Returns the progress of a bucket's shadow, or the outcome of its last shadow.
 #[utoipa::path(
     get,
-    path = "/admin/v2/buckets/{bucket}/shadow",
+    path = request::shadow_status::PATH,
     tag = "buckets",
     params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = Shadow))
@@ -45,7 +46,7 @@ pub(super) async fn find(state: &AdminState, bucket: Bucket) -> store::Result<Op
 /// The bucket must be empty. It is created if it does not exist.
 #[utoipa::path(
     put,
-    path = "/admin/v2/buckets/{bucket}/shadow",
+    path = request::begin_shadow::PATH,
     tag = "buckets",
     params(("bucket" = String, Path, description = "The bucket name")),
     request_body = NewShadow,
@@ -76,7 +77,7 @@ pub(crate) async fn begin_shadow(
 /// Pauses, resumes or rate-limits the background copy of a shadow.
 #[utoipa::path(
     post,
-    path = "/admin/v2/buckets/{bucket}/shadow",
+    path = request::pace_shadow::PATH,
     tag = "buckets",
     params(("bucket" = String, Path, description = "The bucket name")),
     request_body = ShadowPace,
@@ -96,7 +97,7 @@ pub(crate) async fn pace_shadow(
 /// Ends a shadow immediately. Objects that have not been copied remain only in the migration source.
 #[utoipa::path(
     delete,
-    path = "/admin/v2/buckets/{bucket}/shadow",
+    path = request::abandon_shadow::PATH,
     tag = "buckets",
     params(("bucket" = String, Path, description = "The bucket name")),
     responses((status = 200, body = Shadow))

@@ -1,5 +1,6 @@
 //! Routes for speed tests.
 
+use admin_wire::request;
 use admin_wire::speed::{DiskSpeed, LinkSpeed, OwnNode};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -8,7 +9,7 @@ use super::{AdminState, ApiResult};
 use crate::refused::Refused;
 
 /// Returns the number and the S3 address of this node.
-#[utoipa::path(get, path = "/admin/v2/node", tag = "nodes", responses((status = 200, body = OwnNode)))]
+#[utoipa::path(get, path = request::own_node::PATH, tag = "nodes", responses((status = 200, body = OwnNode)))]
 pub(crate) async fn own_node(State(state): State<AdminState>) -> Json<OwnNode> {
     Json(OwnNode { node: state.cluster.node().0, s3_address: state.s3_address.to_string() })
 }
@@ -18,7 +19,7 @@ pub(crate) async fn own_node(State(state): State<AdminState>) -> Json<OwnNode> {
 /// Writes up to 128 MiB and reads the data back, for up to one second each. No data remains on the disk.
 #[utoipa::path(
     post,
-    path = "/admin/v2/disks/{disk}/speedtest",
+    path = request::measure_disk::PATH,
     tag = "disks",
     params(("disk" = String, Path, description = "A unique prefix of the disk id")),
     responses((status = 200, body = DiskSpeed))
@@ -31,7 +32,7 @@ pub(crate) async fn measure_disk(State(state): State<AdminState>, Path(disk): Pa
 /// Measures the link between two nodes by sending at full speed for one second.
 #[utoipa::path(
     post,
-    path = "/admin/v2/nodes/{node}/links/{target}/speedtest",
+    path = request::measure_link::PATH,
     tag = "nodes",
     params(
         ("node" = u64, Path, description = "The number of the sending node"),

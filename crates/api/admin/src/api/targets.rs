@@ -2,6 +2,7 @@
 
 use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use axum::Json;
 use axum::extract::{Path, State};
 use http::StatusCode;
@@ -12,7 +13,7 @@ use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
 /// Lists the notification targets and their queued events.
-#[utoipa::path(get, path = "/admin/v2/notify", tag = "notify", responses((status = 200, body = NotifyTargets)))]
+#[utoipa::path(get, path = request::notify_status::PATH, tag = "notify", responses((status = 200, body = NotifyTargets)))]
 pub(crate) async fn notify_status(State(state): State<AdminState>) -> ApiResult<NotifyTargets> {
     let target = |(name, TargetStatus { server, backlog, lag })| {
         let arn = format!("arn:stonecrop:sqs::{name}");
@@ -27,7 +28,7 @@ pub(crate) async fn notify_status(State(state): State<AdminState>) -> ApiResult<
 /// Connects from this node to a target, and sends it a test event unless it is a database.
 #[utoipa::path(
     post,
-    path = "/admin/v2/notify/{target}/test",
+    path = request::test_target::PATH,
     tag = "notify",
     params(("target" = String, Path, description = "The target, as NAME or NAME:kind")),
     responses((status = 200, body = NotifyTest))
@@ -43,7 +44,7 @@ pub(crate) async fn test_target(State(state): State<AdminState>, Path(name): Pat
 /// Discards the oldest queued events of a target. They are never delivered.
 #[utoipa::path(
     post,
-    path = "/admin/v2/notify/{target}/discard",
+    path = request::discard_events::PATH,
     tag = "notify",
     params(("target" = String, Path, description = "The target, as NAME or NAME:kind")),
     request_body = Discard,

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use admin_wire::query::ClusterTraceQuery;
+use admin_wire::query::TraceQuery;
+use admin_wire::request;
 use admin_wire::trace::{ClusterTrace, Trace};
 use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use futures_util::future::BoxFuture;
-use serde::{Deserialize, Serialize};
-use utoipa::IntoParams;
 
 use super::{AdminState, ApiResult};
 use crate::peers::PeerQuery;
@@ -19,40 +20,6 @@ use crate::refused::Refused;
 /// The time for which a trace of the cluster waits for the first request, and its polling interval.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PERIOD: Duration = Duration::from_millis(250);
-
-/// The cursor and filters of a trace request.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
-pub struct TraceQuery {
-    /// The value of `next` in the previous response. If it is omitted, the response contains only the starting cursor.
-    pub after: Option<u64>,
-    /// Return only requests that were rejected or have failed.
-    #[serde(default)]
-    pub errors: bool,
-    /// Return only requests for this bucket.
-    pub bucket: Option<String>,
-    /// Return only requests that took at least this many milliseconds.
-    #[serde(default)]
-    pub slower: u64,
-}
-
-/// The cursor and filters of a request for the trace of all nodes.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ClusterTraceQuery {
-    /// The value of `next` in the previous response. If it is omitted, the response contains only the starting cursor.
-    after: Option<String>,
-    /// Return only requests that were rejected or have failed.
-    #[serde(default)]
-    errors: bool,
-    /// Return only requests for this bucket.
-    bucket: Option<String>,
-    /// Return only requests that took at least this many milliseconds.
-    #[serde(default)]
-    slower: u64,
-}
 
 /// Whether a read of the trace waits if no request matches.
 #[derive(Clone, Copy, Debug)]
@@ -71,7 +38,7 @@ pub type TraceReader = Arc<dyn Fn(TraceQuery, TraceWait) -> BoxFuture<'static, T
 /// Waits up to five seconds for the first request.
 #[utoipa::path(
     get,
-    path = "/admin/v2/trace",
+    path = request::trace::PATH,
     tag = "cluster",
     params(TraceQuery),
     responses((status = 200, body = Trace))
@@ -89,7 +56,7 @@ pub(crate) async fn trace(
 /// Waits up to five seconds for the first request.
 #[utoipa::path(
     get,
-    path = "/admin/v2/cluster/trace",
+    path = request::cluster_trace::PATH,
     tag = "cluster",
     params(ClusterTraceQuery),
     responses((status = 200, body = ClusterTrace))

@@ -1,9 +1,11 @@
 //! Paginated listings of keys and object versions.
 
-use http::Method;
+use s3_client::{Listed, Object};
+use s3_wire::timestamp::iso_8601;
 use s3_wire::uri::decode;
 
-use super::{Call, Parameters, Xml};
+use super::Parameters;
+use super::call::pairs;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 
@@ -38,13 +40,12 @@ pub(crate) struct Listing {
 impl Listing {
     /// Calls ListObjects. Its `marker` may be any entry, so an oversized page can be cut at any point.
     pub(crate) async fn keys(request: &PageRequest, parameters: Parameters<'_>) -> Result<Self> {
-        Self::read(request.api().bucket(Method::GET, request.required("bucket")?).with(parameters), "ListBucketResult")
-            .await
+        Self::read(request, Listed::Objects, parameters).await
     }
 
     /// Calls ListObjectVersions.
     pub(crate) async fn versions(request: &PageRequest, parameters: Parameters<'_>) -> Result<Self> {
-        Self::read(request.bucket(Method::GET, "versions")?.with(parameters), "ListVersionsResult").await
+        Self::read(request, Listed::Versions, parameters).await
     }
 
     /// Returns at most `count` versions of `key` that are older than the version `after`, which may be empty.
@@ -61,28 +62,23 @@ impl Listing {
         self.entries.last().map(|entry| entry.key.clone())
     }
 
-    async fn read(call: Call<'_>, root: &str) -> Result<Self> {
-        let page = call.with(&[("encoding-type", "url")]).xml(root).await?;
-        let mut entries = Vec::new();
-        for entry in page.all_children() {
-            let (kind, key) = match entry.name() {
-                "CommonPrefixes" => (Kind::Folder, entry.at("Prefix")),
-                "Contents" | "Version" => (Kind::Object, entry.at("Key")),
-                "DeleteMarker" => (Kind::DeleteMarker, entry.at("Key")),
-                _ => continue,
-            };
-            entries.push(Entry {
-                kind,
-                key: decode_key(key)?,
-                size: entry.at("Size").parse().unwrap_or_default(),
-                modified: entry.at("LastModified").to_owned(),
-                version: entry.at("VersionId").to_owned(),
-                is_latest: entry.at("IsLatest") != "false",
-                tags: entry.at("UserTags").to_owned(),
-            });
-        }
+    async fn read(request: &PageRequest, listed: Listed, parameters: Parameters<'_>) -> Result<Self> {
+        let query = Vec::from_iter(pairs(parameters)).join("&");
+        let page = request.api().service().list_page(request.required("bucket")?, listed, &query).await?;
+        let folders = page.folders.into_iter().map(|key| Entry::new(Kind::Folder, Object { key, ..Object::default() }));
+        let kind = |object: &Object| if object.is_marker() { Kind::DeleteMarker } else { Kind::Object };
+        let mut entries =
+            Vec::from_iter(page.objects.into_iter().map(|object| Entry::new(kind(&object), object)).chain(folders));
         entries.sort_by(|one, other| one.key.cmp(&other.key));
-        Ok(Self { entries, has_more: page.at("IsTruncated") == "true" })
+        Ok(Self { entries, has_more: page.next.is_some() })
+    }
+}
+
+impl Entry {
+    fn new(kind: Kind, Object { key, size, modified, tags, version, .. }: Object) -> Self {
+        let (version, is_latest) = version.map_or((String::new(), true), |version| (version.id, version.is_latest));
+        let modified = if kind == Kind::Folder { String::new() } else { iso_8601(modified) };
+        Self { kind, key, size, modified, version, is_latest, tags }
     }
 }
 

@@ -3,19 +3,27 @@
 
 mod call;
 pub(crate) mod listing;
-mod throttling;
+mod transport;
 mod xml;
 
+use std::sync::Arc;
+
+use axum::Router;
 use http::Method;
-use s3_client::{Cover, Keys};
-use s3_wire::uri::{encode, encode_path};
+use s3_client::{Endpoint, Keys, Service};
+use s3_wire::uri::encode;
 use s3_wire::xml::Element;
 use serde::de::DeserializeOwned;
 
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
-pub(crate) use call::{Call, endpoint};
+pub(crate) use call::Call;
+use transport::{Content, Transport};
 pub(crate) use xml::Xml;
+
+/// The host in the console's signed API requests. It is an IP address, so it is never taken for a bucket or website
+/// domain.
+const SERVER: &str = "http://127.0.0.1";
 
 /// Name-value pairs.
 pub(crate) type Parameters<'a> = &'a [(&'a str, &'a str)];
@@ -29,41 +37,61 @@ pub(crate) struct Api<'a> {
 }
 
 impl<'a> Api<'a> {
+    /// Returns the client of the S3 address. It outlives the browser's request.
+    pub(crate) fn service(self) -> Service {
+        self.service_at(&self.request.console.config.s3, None)
+    }
+
+    fn service_at(self, router: &Router, upload: Option<(Content, u64)>) -> Service {
+        let PageRequest { console, browser, .. } = self.request;
+        let endpoint = Endpoint::anonymous(SERVER, &console.config.region).expect("the address is valid");
+        let endpoint = self.keys.cloned().into_iter().fold(endpoint, Endpoint::with_keys);
+        let transport =
+            Transport { env: console.env.clone(), router: router.clone(), browser: browser.extensions.clone(), upload };
+        Service::in_process(&console.env, endpoint, Arc::new(transport))
+    }
+
+    /// Starts a request that `s3-client` or `catalog-client` has built.
+    pub(crate) fn prepared(self, call: s3_client::Result<s3_client::Call>) -> Call<'a> {
+        Call { api: self, call, upload: None }
+    }
+
     /// Starts a request for a bucket, or for the service root if the name is empty.
     pub(crate) fn bucket(self, method: Method, bucket: &str) -> Call<'a> {
-        Call::new(self, &self.request.console.config.s3, method, format!("/{}", encode(bucket)))
+        self.prepared(Ok(s3_client::Call::new(method, Endpoint::bucket_path(bucket))))
     }
 
     pub(crate) fn object(self, method: Method, bucket: &str, key: &str) -> Call<'a> {
-        Call::new(self, &self.request.console.config.s3, method, format!("/{}/{}", encode(bucket), encode_path(key)))
+        self.prepared(Ok(s3_client::Call::new(method, Endpoint::object_path(bucket, key))))
     }
 
-    /// Starts a request to the Iceberg catalog. `route` is an escaped path and query below the warehouse `bucket`.
-    pub(crate) fn catalog(self, method: Method, bucket: &str, route: &str) -> Call<'a> {
-        Call::new(self, &self.request.console.config.s3, method, format!("/_iceberg/v1/{}/{route}", encode(bucket)))
+    /// Sends a request of Stonecrop's S3 extensions for `bucket`, or for the service if the name is empty.
+    pub(crate) async fn call<R: s3_wire::extension::Request>(self, bucket: &str, request: R) -> Result<R::Response> {
+        Ok(self.service().call(bucket, &request).await?)
     }
 
-    /// Starts a request for the path with these segments under `/admin/v2`.
-    pub(crate) fn admin(self, method: Method, segments: &[&str]) -> Call<'a> {
-        let path: String = segments.iter().map(|segment| format!("/{}", encode(segment))).collect();
-        Call::new(self, &self.request.console.config.admin, method, format!("/admin/v2{path}"))
-    }
-
-    /// Fetches the admin API resource `topic`.
-    pub(crate) async fn status<T: DeserializeOwned>(self, topic: &str) -> Result<T> {
-        self.admin(Method::GET, &[topic]).json().await
+    /// Sends a request of the admin API.
+    pub(crate) async fn admin<T: DeserializeOwned>(self, request: admin_wire::Request<T>) -> Result<T> {
+        let service = self.service_at(&self.request.console.config.admin, None);
+        let method = request.method.parse().expect("a route has a valid method");
+        serde_json::from_slice(&service.administer(method, &request.path, request.body).await?)
+            .map_err(|_| Failure::unreadable())
     }
 
     /// Calls an IAM or STS action. In the response, the path `*` selects the result element.
     pub(crate) async fn iam(self, action: &str, parameters: Parameters<'_>) -> Result<Element> {
         let mut form = format!("Action={action}");
         form.extend(parameters.iter().map(|(name, value)| format!("&{name}={}", encode(value))));
-        let call = self.bucket(Method::POST, "").header("content-type", "application/x-www-form-urlencoded");
-        call.body(form).covering(Cover::IamCall).xml(&format!("{action}Response")).await
+        self.prepared(s3_client::Call::of_iam(form)).xml(&format!("{action}Response")).await
     }
 }
 
 impl PageRequest {
+    /// Sends a request of Stonecrop's S3 extensions for the page's bucket.
+    pub(crate) async fn call<R: s3_wire::extension::Request>(&self, request: R) -> Result<R::Response> {
+        self.api().call(self.required("bucket")?, request).await
+    }
+
     /// Starts a request for a subresource, such as `policy`, of the page's bucket.
     pub(crate) fn bucket(&self, method: Method, subresource: &str) -> Result<Call<'_>> {
         Ok(self.api().bucket(method, self.required("bucket")?).flag(subresource))

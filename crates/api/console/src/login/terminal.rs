@@ -4,67 +4,21 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use admin_wire::console::{Grant, TerminalLogin};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use maud::html;
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
-use crate::view::{Page, form, url};
+use crate::view::{Page, form};
 
 /// How long the credentials granted to `stonecrop login` are kept until the terminal collects them. `COUNT_MAX` limits
 /// the number of such grants.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 const COUNT_MAX: usize = 256;
-
-/// One run of `stonecrop login`.
-pub struct TerminalLogin {
-    /// A random secret known only to the terminal. It is posted to [`TerminalLogin::GRANT_PATH`] as the field `secret`.
-    pub secret: String,
-}
-
-impl TerminalLogin {
-    /// The path that `stonecrop login` polls. It returns 204 until the user approves, and then returns a [`Grant`]
-    /// once.
-    pub const GRANT_PATH: &str = "/console/terminal/grant";
-
-    /// Returns the path and query that the user opens in a browser to approve the terminal's login.
-    pub fn path(&self) -> String {
-        url("terminal", &[("request", &self.request())])
-    }
-
-    /// Returns the code that the user must enter, so that clicking another person's link does not approve a login.
-    pub fn code(&self) -> String {
-        code(&self.request())
-    }
-
-    fn request(&self) -> String {
-        hex::encode(&Sha256::digest(&self.secret)[..16])
-    }
-}
-
-fn code(login: &str) -> String {
-    hex::encode_upper(&Sha256::digest(login)[..3])
-}
-
-/// The endpoint and temporary credentials issued to a terminal.
-#[derive(Serialize, Deserialize)]
-pub struct Grant {
-    /// The S3 URL.
-    pub endpoint: String,
-    /// The region for which the terminal must sign its requests.
-    pub region: String,
-    /// The temporary access key.
-    pub access_key: String,
-    /// The temporary secret key.
-    pub secret_key: String,
-    /// The session token to send with each request.
-    pub session_token: String,
-}
 
 /// The credentials that terminals have not collected yet, each with its request id and its monotonic expiry time.
 #[derive(Default)]
@@ -84,7 +38,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 
 pub(crate) async fn allow(request: &PageRequest) -> Result<Response> {
     let login = request.parameter("request");
-    if !request.field("code").eq_ignore_ascii_case(&code(login)) {
+    if !request.field("code").eq_ignore_ascii_case(&TerminalLogin::code_of(login)) {
         return Err(Failure::invalid("The code does not match the code shown in the terminal."));
     }
     let keys = match request.session()?.keys.clone() {

@@ -1,7 +1,8 @@
 //! The overview page: health status, capacity, request statistics and buckets.
 
-use admin_wire::activity::{Activity, ClusterRequests, Growth, Requests};
+use admin_wire::activity::{ClusterRequests, Growth, Requests};
 use admin_wire::cluster::{Capacity, Overview};
+use admin_wire::request;
 use axum::response::Response;
 use iam::Action;
 use maud::{Markup, html};
@@ -20,8 +21,8 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     let mut status = html! {};
     let mut is_available = true;
     if request.may(Action::AdminServerInfo) {
-        let cluster: Overview = request.api().status("cluster").await?;
-        let activity: Activity = request.api().status("activity").await?;
+        let cluster = request.api().admin(request::overview()).await?;
+        let activity = request.api().admin(request::activity()).await?;
         is_available = health_status::is_available(&cluster);
         status = html! {
             div id="verdict" data-live { (health_status::banner(request, &cluster)) }

@@ -6,11 +6,13 @@
 pub(crate) mod folders;
 mod rules;
 
+use std::collections::BTreeMap;
+
+use admin_wire::console::possible_actions;
+use admin_wire::request;
 use futures_util::future::try_join;
-use http::Method;
 use iam::Action;
 
-use crate::api::Call;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use rules::Needs;
@@ -30,6 +32,7 @@ pub(crate) const BUCKET_PAGES: &[&str] = &[
     "table-restore",
     "time",
     "changes",
+    "run",
     "forks",
     "merge",
     "bucket-replication",
@@ -46,20 +49,22 @@ impl PageRequest {
     pub(crate) async fn load_permissions(&mut self) -> Result<()> {
         let is_transfer = matches!(self.page(), "upload" | "download" | "zip");
         if self.session.is_some() && !is_transfer && self.field("do") != "log-out" {
-            let (admin, others) =
-                try_join(self.api().status("permissions"), self.possible_actions().json::<Vec<String>>()).await?;
+            let (admin, others) = try_join(
+                self.api().admin(request::own_permissions()),
+                self.api().admin(possible_actions(&self.subject())),
+            )
+            .await?;
             self.permissions = admin;
             self.permissions.actions.extend(others);
         }
         Ok(())
     }
 
-    /// Builds the request for the S3 and IAM actions that may be allowed on the subject of the page.
-    fn possible_actions(&self) -> Call<'_> {
-        let call = self.api().admin(Method::GET, &["possible-actions"]);
+    /// Returns the resources of the page. An empty user name stands for the caller.
+    fn subject(&self) -> BTreeMap<&str, &str> {
         let subject: &[(&str, &str)] = match self.page() {
-            "keys" => return call.flag("UserName"),
-            "key" if !self.query.has("user") => return call.flag("UserName"),
+            "keys" => return BTreeMap::from([("UserName", "")]),
+            "key" if !self.query.has("user") => return BTreeMap::from([("UserName", "")]),
             "key" | "user" | "group" | "role" | "policy" => {
                 &[("UserName", "user"), ("GroupName", "group"), ("RoleName", "role"), ("PolicyArn", "arn")]
             }
@@ -67,7 +72,7 @@ impl PageRequest {
             page if BUCKET_PAGES.contains(&page) => &[("bucket", "bucket"), ("prefix", "prefix")],
             _ => &[],
         };
-        subject.iter().fold(call, |call, &(name, parameter)| call.with(&[(name, self.parameter(parameter))]))
+        subject.iter().filter_map(|&(name, parameter)| Some((name, self.query.get_non_empty(parameter)?))).collect()
     }
 
     /// Returns whether `action` may be allowed on the subject of the page. The result is exact for admin actions.

@@ -1,6 +1,7 @@
 //! Routing: selects the operation of a request.
 
 use http::Method;
+use s3_wire::extension::{self, Request, Route, replication, snapshots};
 use s3_wire::uri::Query;
 
 use super::Operation;
@@ -93,6 +94,36 @@ const CONFIGURATIONS: [(&str, [Option<Operation>; 3]); 24] = {
     ]
 };
 
+/// The extensions that address the service.
+static SERVICE_EXTENSIONS: [(Route, Operation); 5] = [
+    (replication::HELLO, Operation::GreetPeer),
+    (replication::ListSites::ROUTE, Operation::ListSites),
+    (snapshots::ListKeyUsage::ROUTE, Operation::ListKeyUsage),
+    (replication::ChangeSite::ROUTE, Operation::ChangeSite),
+    (replication::CLUSTER, Operation::AskCluster),
+];
+
+/// The extensions that address a bucket.
+static BUCKET_EXTENSIONS: [(Route, Operation); 17] = [
+    (snapshots::ListSnapshots::ROUTE, Operation::ListSnapshots),
+    (snapshots::ReadChanges::ROUTE, Operation::ReadChanges),
+    (snapshots::Diff::ROUTE, Operation::DiffBucket),
+    (snapshots::TakeSnapshot::ROUTE, Operation::CreateSnapshot),
+    (snapshots::LockSnapshot::ROUTE, Operation::LockSnapshot),
+    (snapshots::ExpireSnapshot::ROUTE, Operation::PutSnapshotExpiry),
+    (snapshots::ScheduleSnapshots::ROUTE, Operation::PutSnapshotSchedule),
+    (snapshots::Restore::ROUTE, Operation::RestoreBucket),
+    (snapshots::Fork::ROUTE, Operation::ForkBucket),
+    (snapshots::Merge::ROUTE, Operation::MergeBucket),
+    (snapshots::MarkImport::ROUTE, Operation::MarkImport),
+    (snapshots::RemoveBucket::ROUTE, Operation::RemoveBucket),
+    (replication::GetReplication::ROUTE, Operation::GetReplicationStatus),
+    (replication::StartReplication::ROUTE, Operation::ChangeReplication),
+    (replication::EXPORT, Operation::ExportBucket),
+    (replication::RECEIVE, Operation::ReceiveReplica),
+    (replication::VERSION, Operation::ReceiveVersion),
+];
+
 impl Operation {
     /// Selects the operation by method, target and query.
     ///
@@ -110,13 +141,9 @@ impl Operation {
 }
 
 fn choose_for_service(Call { method, query, .. }: &Call<'_>) -> Result<Operation> {
-    match method.as_str() {
-        "GET" if query.has("stonecrop-hello") => Ok(Operation::GreetPeer),
-        "GET" if query.has("stonecrop-sites") => Ok(Operation::ListSites),
-        "GET" if query.has("stonecrop-keys") => Ok(Operation::ListKeyUsage),
-        "GET" => Ok(Operation::ListBuckets),
-        "POST" if query.has("stonecrop-sites") => Ok(Operation::ChangeSite),
-        "POST" if query.has("stonecrop-cluster") => Ok(Operation::AskCluster),
+    match SERVICE_EXTENSIONS.iter().find(|(route, _)| route.matches(method, query)) {
+        Some((_, operation)) => Ok(*operation),
+        None if *method == Method::GET => Ok(Operation::ListBuckets),
         _ => Err(method_not_allowed(method, "SERVICE")),
     }
 }
@@ -141,8 +168,9 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
         let found = METADATA_CONFIGURATION.iter().find(|(name, verb, _)| has(name) && method.as_str() == *verb);
         return found.map(|(.., operation)| *operation).ok_or_else(|| method_not_allowed(method, "BUCKET"));
     }
-    if let Some(name) = query.pairs().iter().find_map(|(name, _)| name.strip_prefix("stonecrop-")) {
-        return choose_own(method, name);
+    if let Some(name) = query.pairs().iter().find_map(|(name, _)| name.strip_prefix(extension::PREFIX)) {
+        let found = BUCKET_EXTENSIONS.iter().find(|(route, _)| route.method == *method && route.name == name);
+        return found.map(|(_, operation)| *operation).ok_or_else(|| method_not_allowed(method, "BUCKET"));
     }
     if let Some((_, [read, set, remove])) = CONFIGURATIONS.iter().find(|(name, _)| query.has(name)) {
         let operation = match method.as_str() {
@@ -167,31 +195,6 @@ fn choose_for_bucket(call: &Call<'_>) -> Result<Operation> {
         "PUT" => Ok(Operation::CreateBucket),
         "DELETE" => Ok(Operation::DeleteBucket),
         "POST" if has("delete") => Ok(Operation::DeleteObjects),
-        _ => Err(method_not_allowed(method, "BUCKET")),
-    }
-}
-
-/// Selects a Stonecrop extension. All modifying extensions use POST, because a server that does not know the parameter
-/// would treat a PUT as CreateBucket and a DELETE as DeleteBucket.
-fn choose_own(method: &Method, name: &str) -> Result<Operation> {
-    match (method.as_str(), name) {
-        ("GET", "snapshots") => Ok(Operation::ListSnapshots),
-        ("GET", "changes") => Ok(Operation::ReadChanges),
-        ("GET", "diff") => Ok(Operation::DiffBucket),
-        ("POST", "snapshots") => Ok(Operation::CreateSnapshot),
-        ("POST", "lock") => Ok(Operation::LockSnapshot),
-        ("POST", "expiry") => Ok(Operation::PutSnapshotExpiry),
-        ("POST", "schedule") => Ok(Operation::PutSnapshotSchedule),
-        ("GET", "replication") => Ok(Operation::GetReplicationStatus),
-        ("POST", "replication") => Ok(Operation::ChangeReplication),
-        ("POST", "export") => Ok(Operation::ExportBucket),
-        ("POST", "receive") => Ok(Operation::ReceiveReplica),
-        ("POST", "version") => Ok(Operation::ReceiveVersion),
-        ("POST", "restore") => Ok(Operation::RestoreBucket),
-        ("POST", "fork") => Ok(Operation::ForkBucket),
-        ("POST", "merge") => Ok(Operation::MergeBucket),
-        ("POST", "import") => Ok(Operation::MarkImport),
-        ("POST", "remove") => Ok(Operation::RemoveBucket),
         _ => Err(method_not_allowed(method, "BUCKET")),
     }
 }

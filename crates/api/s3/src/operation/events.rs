@@ -3,6 +3,8 @@
 use bucket_config::{Document, Notifications};
 use http::StatusCode;
 use s3_wire::events::{FeedChange, FeedPage};
+use s3_wire::extension::snapshots::ReadChanges;
+use s3_wire::extension::{Limit, Request as _};
 use s3_wire::timestamp::iso_8601;
 use store::events::{Event, Position, Start};
 
@@ -12,9 +14,6 @@ use crate::operation::bucket_configuration;
 use crate::request::Request;
 use crate::response::{self, Response};
 use crate::settings::{kind, services};
-
-/// The maximum number of changes in one page of a bucket's change feed.
-const PAGE_SIZE: u16 = 1000;
 
 /// GetBucketNotificationConfiguration.
 pub(super) async fn get_notifications(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
@@ -39,14 +38,14 @@ pub(super) async fn put_notifications(frontend: &Permitted<'_>, mut request: Req
 
 /// `GET ?stonecrop-changes`.
 pub(super) async fn read_changes(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    request.check_parameters(&["after", "max-keys"])?;
+    let ReadChanges { after, limit } = ReadChanges::parse(&request.query)?;
     let invalid = |text| Error::invalid_argument("The value must be a change feed cursor or 'now'", "after", text);
-    let start = match request.query.get("after") {
+    let start = match after.as_deref() {
         None => Start::Oldest,
         Some("now") => Start::Now,
         Some(text) => Start::After(Position::parse(text).ok_or_else(|| invalid(text))?),
     };
-    let limit = request.limit("max-keys", PAGE_SIZE)?.max(1).into();
+    let limit = limit.unwrap_or(Limit::MAX).0.into();
     let page =
         frontend.store.events().read_feed(request.found(), start, limit).await?.ok_or(ErrorCode::ExpiredCursor)?;
     let (cursor, truncated) = (page.cursor.to_string(), page.events.len() == limit);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use s3_wire::extension::RELATED_TO;
 use s3_wire::timestamp;
 use s3_wire::xml::Writer;
 use store::Store;
@@ -25,10 +26,10 @@ pub(super) async fn list_buckets(frontend: &Permitted<'_>, request: Request) -> 
     let owner = request.caller.account.canonical_id().to_owned();
     let region = request.query.get_non_empty("bucket-region").map(str::to_owned);
     let own_region = frontend.config.region.clone();
-    let relative = request.query.get("stonecrop-related-to");
+    let relative = request.query.get(RELATED_TO);
     let origins = match relative {
         Some(name) if !s3_wire::is_valid_bucket_name(deleted::former_name(name).unwrap_or(name)) => {
-            return Err(Error::invalid_argument("The value is not a bucket name", "stonecrop-related-to", name));
+            return Err(Error::invalid_argument("The value is not a bucket name", RELATED_TO, name));
         }
         Some(name) => Some(origins_of(frontend.store, &owner, name).await?),
         None => None,

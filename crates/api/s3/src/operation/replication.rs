@@ -4,6 +4,11 @@ use bucket_config::{Replication, ReplicationRule};
 use http::StatusCode;
 use iam::{Account, Action};
 use replication::{Existing, Overwrites};
+use s3_wire::extension::Request as _;
+use s3_wire::extension::replication::{
+    ChangeSite, GetReplication, Link, ListConflicts, ListSites, PauseReplication, PreviewOverwrite, ResumeReplication,
+    StartReplication, StopReplication,
+};
 use store::bucket::Versioning;
 
 use crate::access::{Permitted, denial};
@@ -41,24 +46,26 @@ pub(super) async fn delete_bucket_replication(frontend: &Permitted<'_>, request:
 
 /// `GET ?stonecrop-replication`.
 pub(super) async fn get_replication_status(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    if request.flag("overwrite")? {
-        request.check_parameters(&["overwrite", "site", "to", "keep-deleted"])?;
+    if let Some(PreviewOverwrite { link }) = PreviewOverwrite::parse_if_flagged(&request.query)? {
         request.caller.require_operator()?;
-        let target = (request.required("site")?, request.query.get("to").unwrap_or(request.bucket()));
+        let target = (link.site.as_str(), link.to.as_deref().unwrap_or(request.bucket()));
         let mut warnings = frontend.sites.kept_settings(request.found(), target).await?;
-        if !request.flag("keep-deleted")? {
+        if !link.keeps_deleted {
             let counted = frontend.sites.removal_warning(request.found(), target).await;
             let failed = |error| Some(format!("cannot count the versions that exist only on the target: {error}"));
             warnings.extend(counted.unwrap_or_else(failed));
         }
         return Ok(response::json(&warnings));
     }
-    request.check_parameters(&["conflicts"])?;
+    let lists_conflicts = ListConflicts::parse_if_flagged(&request.query)?.is_some();
+    if !lists_conflicts {
+        GetReplication::parse(&request.query)?;
+    }
     // Require the permission to list versions, because the report of replication conflicts contains object keys.
     if !request.caller.is_operator() {
         frontend.check_bucket(&request, request.access(), Action::ListBucketVersions)?;
     }
-    if request.flag("conflicts")? {
+    if lists_conflicts {
         return Ok(response::json(&frontend.sites.conflicts(request.found()).await?));
     }
     Ok(response::json(&frontend.sites.status(request.found()).await?))
@@ -66,36 +73,33 @@ pub(super) async fn get_replication_status(frontend: &Permitted<'_>, request: Re
 
 /// `POST ?stonecrop-replication`.
 pub(super) async fn change_replication(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    if request.flag("pause")? {
-        request.check_parameters(&["site", "pause"])?;
+    if let Some(PauseReplication { site }) = PauseReplication::parse_if_flagged(&request.query)? {
         if !request.caller.is_operator() {
             denial::check_target(frontend, &request, Action::PauseReplication)?;
         }
-        frontend.sites.pauses().pause(request.found(), request.required("site")?).await?;
+        frontend.sites.pauses().pause(request.found(), &site).await?;
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
-    if request.flag("resume")? {
-        request.check_parameters(&["site", "resume"])?;
+    if let Some(ResumeReplication { site }) = ResumeReplication::parse_if_flagged(&request.query)? {
         check_uses_sites(frontend, &request)?;
-        frontend.sites.pauses().resume(request.found(), request.required("site")?).await?;
+        frontend.sites.pauses().resume(request.found(), &site).await?;
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
-    request.check_parameters(&["site", "to", "keep-deleted", "overwrite", "two-way", "last-writer-wins", "stop"])?;
-    let site = request.required("site")?.to_owned();
-    if request.flag("stop")? {
+    if let Some(StopReplication { site }) = StopReplication::parse_if_flagged(&request.query)? {
         frontend.sites.stop(request.found(), &site).await?;
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
-    if request.flag("two-way")? || request.flag("last-writer-wins")? {
-        return pair(frontend, request, &site).await;
+    let start = StartReplication::parse(&request.query)?;
+    if start.is_two_way || start.last_writer_wins {
+        return pair(frontend, request, start).await;
     }
     check_uses_sites(frontend, &request)?;
-    let existing = if request.flag("overwrite")? { Existing::Overwrite } else { refusal(&request) };
+    let existing = if start.overwrites { Existing::Overwrite } else { refusal(&request) };
     if existing == Existing::Overwrite {
         request.caller.require_operator()?;
     }
-    let (bucket, removes) =
-        (request.query.get("to").unwrap_or(request.bucket()).to_owned(), !request.flag("keep-deleted")?);
+    let Link { site, to, keeps_deleted } = start.link;
+    let (bucket, removes) = (to.unwrap_or_else(|| request.bucket().to_owned()), !keeps_deleted);
     let (id, prefix) = (format!("{site}/{bucket}"), String::new());
     let rule =
         ReplicationRule { id, priority: 0, is_enabled: true, prefix, site, bucket, sends_markers: removes, removes };
@@ -106,24 +110,22 @@ pub(super) async fn change_replication(frontend: &Permitted<'_>, request: Reques
 
 /// Starts two-way replication. Only the operator may do so, because any writer to the site's bucket then also writes to
 /// this bucket, regardless of its policies.
-async fn pair(frontend: &Permitted<'_>, request: Request, site: &str) -> Result<Response> {
+async fn pair(frontend: &Permitted<'_>, request: Request, start: StartReplication) -> Result<Response> {
     request.caller.require_operator()?;
-    if !request.flag("two-way")? || request.flag("keep-deleted")? || request.flag("overwrite")? {
+    if !start.is_two_way || start.link.keeps_deleted || start.overwrites {
         let message =
             "last-writer-wins requires two-way, and two-way cannot be combined with keep-deleted or overwrite";
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
     }
-    let overwrites =
-        if request.flag("last-writer-wins")? { Overwrites::LastWriterWins } else { Overwrites::KeptAsVersions };
-    let target = request.query.get("to").unwrap_or(request.bucket());
-    frontend.sites.start_pair(request.found(), (site, target), overwrites).await?;
+    let overwrites = if start.last_writer_wins { Overwrites::LastWriterWins } else { Overwrites::KeptAsVersions };
+    let target = start.link.to.as_deref().unwrap_or(request.bucket());
+    frontend.sites.start_pair(request.found(), (&start.link.site, target), overwrites).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
 /// `GET /?stonecrop-sites`.
 pub(super) async fn list_sites(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    request.check_parameters(&["site"])?;
-    let sites = match request.query.get("site") {
+    let sites = match &ListSites::parse(&request.query)?.site {
         Some(name) => Vec::from_iter(frontend.sites.find(name).await?),
         None => frontend.sites.list().await?,
     };
@@ -132,8 +134,7 @@ pub(super) async fn list_sites(frontend: &Permitted<'_>, request: Request) -> Re
 
 /// `POST /?stonecrop-sites`.
 pub(super) async fn change_site(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
-    request.check_parameters(&["remove"])?;
-    if let Some(name) = request.query.get("remove") {
+    if let Some(name) = &ChangeSite::parse(&request.query)?.removed {
         frontend.sites.remove(name).await?;
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }

@@ -183,7 +183,7 @@ impl Sites {
             if found.versioning == Versioning::Never && overwrites == Overwrites::KeptAsVersions {
                 return Err(Error::Invalid(
                     "without versioning, only one of two conflicting writes to a key is kept: enable versioning, or \
-                     pass --last-writer-wins",
+                     let the last writer win (--last-writer-wins)",
                 ));
             }
             self.in_time(lifecycle::check_new_pair(&buckets, &pair.value, &found)).await?;

@@ -230,6 +230,12 @@ impl Journal {
         snapshots.iter().find(is_undone).filter(|_| !run.is_finished).or(Some(first))
     }
 
+    /// Returns the source, the keys and the first undo snapshot of each unfinished restore or merge that has one.
+    pub(super) fn unfinished<'a>(&self, snapshots: &'a [Snapshot]) -> Vec<(BucketId, KeySelection, &'a Snapshot)> {
+        let open = self.runs.iter().filter(|run| !run.is_finished && !run.is_lease());
+        open.filter_map(|run| Some((run.source, run.scope.selection(), run.first_snapshot(snapshots)?))).collect()
+    }
+
     /// Removes the restores, merges and merge bases that no later request can need from the journal.
     pub(super) fn prune(&mut self, snapshots: &[Snapshot]) {
         self.runs.retain(|run| !run.is_finished || run.first_snapshot(snapshots).is_some());

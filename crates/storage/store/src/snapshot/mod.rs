@@ -42,6 +42,7 @@ pub use self::journal::Attempt;
 pub use self::key_usage::KeyUsage;
 pub use self::keys::{Conflicts, KeyOutcome, Plan};
 pub use self::readable::MissingKeys;
+pub use self::run::UnfinishedRun;
 pub use self::schedule::{Schedule, is_time_name, time_name};
 pub(crate) use self::shared_bases::{RENEWAL_MILLIS, shared_bases};
 pub use self::table_step::{FilePage, RecordBases, SettledRecords, UndoSnapshots};

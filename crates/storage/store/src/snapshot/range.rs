@@ -21,6 +21,15 @@ impl KeyRange {
         }
     }
 
+    /// Returns the selection whose [scope](KeyRange::scope) this range is.
+    pub(super) fn selection(&self) -> KeySelection {
+        if self.end == Some(successor(&self.start)) {
+            KeySelection::Key(self.start.clone())
+        } else {
+            KeySelection::Page { prefix: self.start.clone(), after: None, limit: 0 }
+        }
+    }
+
     /// Returns the range of the keys that start with `prefix`.
     pub(super) fn below(prefix: &str) -> Self {
         Self { start: prefix.to_owned(), end: prefix_end(prefix) }

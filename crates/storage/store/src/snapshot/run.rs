@@ -63,7 +63,37 @@ impl State {
     }
 }
 
+/// A restore or a merge that may have changed its bucket, and has not finished.
+pub struct UnfinishedRun {
+    /// The snapshot or the fork that it copies from, unless that was deleted.
+    pub source: Option<Bucket>,
+    /// The keys that it selects.
+    pub keys: KeySelection,
+    /// The name of the snapshot that undoes it.
+    pub undo: String,
+}
+
 impl Snapshots<'_> {
+    /// Lists the unfinished restores and merges of `bucket` that can still be undone, the latest last.
+    ///
+    /// # Errors
+    ///
+    /// Only server errors.
+    pub async fn unfinished_runs(self, bucket: &Bucket) -> Result<Vec<UnfinishedRun>> {
+        let (id, reading) = (bucket.id, self.metadata.read().await?);
+        let found_at = reading.index;
+        let list = move |view: &dyn View| {
+            let State { journal, snapshots, .. } = State::read(view, id, found_at)?;
+            let describe = |(id, keys, undo): (BucketId, KeySelection, &Snapshot)| {
+                let source =
+                    query::bucket_by_id(view, id)?.map(|record| Bucket::of(query::Bucket { id, record }, found_at));
+                Ok(UnfinishedRun { source, keys, undo: undo.name().to_owned() })
+            };
+            journal.unfinished(&snapshots).into_iter().map(describe).collect()
+        };
+        self.metadata.query_on(reading, list).await
+    }
+
     /// Returns the name of the snapshot that undoes the last restore or merge of any of `keys` in `bucket`.
     ///
     /// # Errors

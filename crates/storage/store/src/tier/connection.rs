@@ -203,9 +203,7 @@ impl Connection {
                 Error::LostAtTier { reason: format!("the bucket of the tier {} does not exist", self.address) }
             }
             TierError::NoBucket => unavailable(&self.address, "the bucket does not exist (NoSuchBucket)"),
-            TierError::Failed { reason } => {
-                unavailable(&self.address, format_args!("{} failed: {reason}", operation.to_uppercase()))
-            }
+            TierError::Failed { reason } => unavailable(&self.address, super::failed(operation) + &reason),
         })
     }
 }

@@ -258,6 +258,16 @@ fn settings_of(classes: &Classes, pool: PoolId) -> Option<&TierPool> {
     classes.tier(*chosen)
 }
 
+/// Returns the words that precede the cause of a failed request.
+fn failed(operation: &str) -> String {
+    format!("{} failed: ", operation.to_uppercase())
+}
+
+/// Returns whether `phrase` reports a failed upload to a tier. Nodes exchange their obstacles only as phrases.
+pub(crate) fn is_failed_put(phrase: &str) -> bool {
+    phrase.contains(&failed("put"))
+}
+
 fn unavailable(url: impl std::fmt::Display, cause: impl std::fmt::Display) -> Error {
     Error::TierUnavailable { reason: format!("{url}: {cause}") }
 }

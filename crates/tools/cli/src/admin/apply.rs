@@ -5,9 +5,9 @@ use std::process::ExitCode;
 
 use admin_wire::plans::{NewPlan, PlanAction, PlanChange, PlanReport};
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use anyhow::{Context, ensure};
 
-use super::request::Request;
 use super::session::{Rejected, Session};
 use super::text;
 use crate::arguments::{AdminArguments, ApplyArguments};
@@ -31,7 +31,7 @@ pub(super) async fn run(
     let content = read_text(&path).context(UsageError("cannot read the plan"))?;
     let secrets = (session.hooks.read_plan_secrets)(&session.env, &path, &content)?;
     let file_name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let request = Request::post("plans").with(&NewPlan { name, content, file_name, secrets, prune, replace, dry_run });
+    let request = request::apply_plan(&NewPlan { name, content, file_name, secrets, prune, replace, dry_run });
     ensure!(request.body.len() <= REQUEST_SIZE_MAX, UsageError("the plan exceeds 2 MiB: split it into several plans"));
     if !https::is_confidential(&session.url) {
         eprintln!("stonecrop: the plan and its secrets are sent without TLS");

@@ -4,10 +4,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use admin_wire::authority::{CaRotation, NewCaRotation};
+use admin_wire::request;
 use anyhow::{Context, ensure};
 
 use super::exposure;
-use super::request::Request;
 use super::session::Session;
 use super::text;
 use crate::arguments::AdminArguments;
@@ -23,7 +23,7 @@ pub(super) async fn rotate(
     timeout: Duration,
 ) -> anyhow::Result<ExitCode> {
     let warnings = exposure::of_authority(session).await?;
-    let mut response = session.request(Request::post("ca-rotation").with(&wanted)).await?;
+    let mut response = session.request(request::rotate_ca(&wanted)).await?;
     let mut rotation: CaRotation = text::read(&terminal::plain_response(&response))?;
     let (before, clock) = (rotation.finished, &session.env.clock);
     let deadline = clock.monotonic().saturating_add(timeout);
@@ -31,7 +31,7 @@ pub(super) async fn rotate(
     while rotation.step.is_some() && clock.monotonic() < deadline {
         status.set(rotation.warning().unwrap_or_default());
         clock.sleep(POLL_INTERVAL).await;
-        let polled = session.request(Request::get("ca-rotation")).await;
+        let polled = session.request(request::ca_rotation()).await;
         response = polled.context("the rotation continues, and `stonecrop admin info` warns until it has finished")?;
         rotation = text::read(&terminal::plain_response(&response))?;
     }

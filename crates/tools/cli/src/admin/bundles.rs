@@ -3,11 +3,11 @@
 use std::process::ExitCode;
 
 use admin_wire::bundles::{Bodies, Conversion, SmallObjects};
+use admin_wire::query::Continuation;
+use admin_wire::request;
 use admin_wire::work::{Reclaimed, ReclaimedMembers};
 
-use super::request::Request;
 use super::session::Session;
-use super::text::read;
 use crate::arguments::AdminArguments;
 use crate::terminal;
 use crate::terminal::quantity::bytes;
@@ -17,15 +17,15 @@ const ADVISED_BYTES_MIN: u64 = 16 << 20;
 
 /// Converts the small objects of all buckets, one request after the other. A terminal shows the progress.
 pub(super) async fn convert(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
-    let (mut request, mut total) = (Request::of(&arguments.command), Bodies::default());
+    let (mut page, mut total) = (Continuation::default(), Bodies::default());
     loop {
-        let Conversion { converted, next } = read(&session.request(request).await?)?;
+        let Conversion { converted, next } = session.fetch(request::convert(&page)).await?;
         total = Bodies { objects: total.objects + converted.objects, bytes: total.bytes + converted.bytes };
         let Some(next) = next else { break };
         if terminal::is_watched() && !arguments.json {
             terminal::print(&format!("converted so far: {}\n", amount(total)));
         }
-        request = Request::of(&arguments.command).with_query(&format!("after={next}"));
+        page.after = Some(next);
     }
     if arguments.json {
         terminal::print_json(&Conversion { converted: total, next: None })?;

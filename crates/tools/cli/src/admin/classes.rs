@@ -6,14 +6,13 @@ use std::process::ExitCode;
 use admin_wire::class_change::{ClassPlan, NewClass, Sweep, Swept, Tier};
 use admin_wire::classes::{Classes, RewriteRate};
 use admin_wire::cluster::Overview;
+use admin_wire::query::ChangeOptions;
 use admin_wire::refusal::Code;
+use admin_wire::{Request, request};
 use anyhow::Context;
-use http::Method;
-use s3_wire::uri::encode;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::request::Request;
 use super::session::{Rejected, Session};
 use super::text::read;
 use super::wait::{LOOKS_PER_LINE, PERIOD};
@@ -29,6 +28,9 @@ use crate::terminal::{self, Consent, StatusLine};
 /// outlasts a restart of the queried node.
 const FAILED_LOOKS_MAX: u64 = 600;
 
+/// Builds the request that sets or removes a class.
+type Change<'a> = &'a dyn Fn(&ChangeOptions) -> Request<ClassPlan>;
+
 pub(super) async fn run(
     session: &Session,
     arguments: &AdminArguments,
@@ -37,22 +39,25 @@ pub(super) async fn run(
     match action {
         ClassAction::List(watch) => return list(session, arguments, *watch).await,
         ClassAction::Set { change, settings } => {
-            let request = class_request(Method::PUT, change).with(&new_class(settings)?);
-            apply(session, arguments, change, request).await?;
+            let (name, new) = (change.class.to_ascii_uppercase(), new_class(settings)?);
+            apply(session, arguments, change, &|options| request::set_class(&name, options, &new)).await?;
         }
-        ClassAction::Remove(change) => apply(session, arguments, change, class_request(Method::DELETE, change)).await?,
+        ClassAction::Remove(change) => {
+            let name = change.class.to_ascii_uppercase();
+            apply(session, arguments, change, &|options| request::remove_class(&name, options)).await?;
+        }
         ClassAction::Sweep { tier, credentials_file, dry_run, claim } => {
             if *claim {
                 super::metadata::confirm_claim(arguments)?;
             }
             if !dry_run && Consent::if_attended(arguments.yes) == Consent::Ask {
                 let trial = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: true, claim: false };
-                let found: Swept = read(&session.request_scan(Request::post("tiers/sweep").with(&trial)).await?)?;
+                let found: Swept = read(&session.request_scan(request::sweep_tier(&trial)).await?)?;
                 let objects = s3_client::count(found.objects, "unknown object");
                 Consent::Ask.confirm(&format!("Permanently delete {objects} ({}) at {tier}?", bytes(found.bytes)))?;
             }
             let sweep = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: *dry_run, claim: *claim };
-            report(arguments, &session.request_scan(Request::post("tiers/sweep").with(&sweep)).await?)?;
+            report(arguments, &session.request_scan(request::sweep_tier(&sweep)).await?)?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -60,15 +65,11 @@ pub(super) async fn run(
 
 async fn list(session: &Session, arguments: &AdminArguments, watch: Watch) -> anyhow::Result<ExitCode> {
     // Only the first request counts, so that `--watch` does not scan all manifests at every interval.
-    let response = session.request(Request::post("rewrite/count")).await?;
+    let response = session.request(request::count_pools()).await?;
     match watch.period() {
         Some(period) => super::follow(session, arguments, period).await,
         None => report(arguments, &response).map(|()| ExitCode::SUCCESS),
     }
-}
-
-fn class_request(method: Method, change: &ClassChange) -> Request {
-    Request::new(method, &format!("classes/{}", encode(&change.class.to_ascii_uppercase())))
 }
 
 fn new_class(settings: &ClassSettings) -> anyhow::Result<NewClass> {
@@ -92,12 +93,12 @@ async fn apply(
     session: &Session,
     arguments: &AdminArguments,
     change: &ClassChange,
-    request: Request,
+    request: Change<'_>,
 ) -> anyhow::Result<()> {
     if change.dry_run {
-        return report(arguments, &preview(session, &request).await?);
+        return report(arguments, &preview(session, request).await?);
     }
-    let response = submit(session, change, &request).await?;
+    let response = submit(session, change, request).await?;
     report(arguments, &response)?;
     if !change.wait {
         return Ok(());
@@ -118,32 +119,32 @@ async fn apply(
 /// uploads whose data has not moved yet.
 async fn count_again(session: &Session) -> anyhow::Result<()> {
     let fetch = async |request| poll::<Classes>(session, request).await;
-    let before = fetch(Request::get("classes")).await?;
+    let before = fetch(request::list_classes()).await?;
     if before.classes.len() + before.closed_pools.len() == 1 {
         return Ok(());
     }
-    let mut seen = fetch(Request::post("rewrite/count")).await?;
+    let mut seen = fetch(request::count_pools()).await?;
     if seen.counted == before.counted {
         eprintln!("checking for remaining data");
     }
     while seen.counted == before.counted {
         session.env.clock.sleep(PERIOD).await;
-        seen = fetch(Request::get("classes")).await?;
+        seen = fetch(request::list_classes()).await?;
     }
     Ok(())
 }
 
-async fn preview(session: &Session, request: &Request) -> anyhow::Result<Value> {
-    session.request_scan(request.clone().with_query("dry_run=true")).await
+async fn preview(session: &Session, request: Change<'_>) -> anyhow::Result<Value> {
+    session.request_scan(request(&ChangeOptions { dry_run: true, lower_tolerance: false })).await
 }
 
 /// Makes a change, after a confirmation if it needs one.
 ///
 /// Each request scans the write index, so a preview is made only for a confirmation or a new rate limit.
-async fn submit(session: &Session, change: &ClassChange, request: &Request) -> anyhow::Result<Value> {
-    let send = |query: String| session.request_scan(request.clone().with_query(&query));
+async fn submit(session: &Session, change: &ClassChange, request: Change<'_>) -> anyhow::Result<Value> {
+    let send = |lower_tolerance| session.request_scan(request(&ChangeOptions { dry_run: false, lower_tolerance }));
     if change.rate.is_none() {
-        match send(format!("lower_tolerance={}", change.yes)).await {
+        match send(change.yes).await {
             Err(error) if needs_confirmation(&error) => {}
             response => return response,
         }
@@ -161,9 +162,9 @@ async fn submit(session: &Session, change: &ClassChange, request: &Request) -> a
     // The rate limit is set after the preview, so that a refused change leaves it as it is, and before the change, so
     // that the rewrite never runs faster.
     if let Some(rate) = change.rate {
-        session.request(Request::new(Method::PUT, "rewrite/rate").with(&RewriteRate { rate })).await?;
+        session.request(request::set_rewrite_rate(&RewriteRate { rate })).await?;
     }
-    send(format!("lower_tolerance={}", change.yes || plan.needs_confirmation())).await
+    send(change.yes || plan.needs_confirmation()).await
 }
 
 fn needs_confirmation(error: &anyhow::Error) -> bool {
@@ -171,12 +172,12 @@ fn needs_confirmation(error: &anyhow::Error) -> bool {
 }
 
 /// Sends a status request, and repeats it while the node is unreachable or has no quorum.
-async fn poll<T: DeserializeOwned>(session: &Session, request: Request) -> anyhow::Result<T> {
+async fn poll<T: DeserializeOwned>(session: &Session, request: Request<T>) -> anyhow::Result<T> {
     let may_pass =
         |error: &anyhow::Error| error.downcast_ref::<Rejected>().is_none_or(|it| it.status.is_server_error());
     let mut failed = 0_u64;
     loop {
-        match session.request(request.clone()).await {
+        match session.request(request.untyped()).await {
             Err(error) if may_pass(&error) && failed < FAILED_LOOKS_MAX => {
                 if failed.is_multiple_of(LOOKS_PER_LINE) {
                     eprintln!("the progress is unknown: {error}");
@@ -194,7 +195,7 @@ async fn wait(session: &Session) -> anyhow::Result<()> {
     let status = StatusLine::with_bar();
     let mut polls = 0_u64;
     loop {
-        let seen: Overview = poll(session, Request::get("cluster")).await?;
+        let seen: Overview = poll(session, request::overview()).await?;
         let progress = match seen.rewrite {
             None => "the progress is unknown, because the metadata is unavailable".to_owned(),
             Some(rewrite) if rewrite.finished => return Ok(()),
@@ -222,7 +223,7 @@ fn read_plain<T: DeserializeOwned>(response: &Value) -> anyhow::Result<T> {
 /// Prints the command that changes STANDARD to a better erasure code, if there is one.
 pub(super) async fn print_suggestion(session: &Session) {
     // The suggestion is only advice, and a server of an older release has no such route, so errors are ignored.
-    let response = session.request(Request::get("classes")).await;
+    let response = session.request(request::list_classes()).await;
     if let Ok(Classes { suggestion: Some(suggestion), .. }) = response.and_then(|response| read_plain(&response)) {
         terminal::print(&class_text::suggestion(&suggestion));
     }

@@ -1,10 +1,10 @@
 //! Asks before an admin command deletes something permanently.
 
 use admin_wire::cluster::Overview;
+use admin_wire::request;
 use s3_client::count;
 
 use super::iam::Iam;
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{
@@ -68,7 +68,7 @@ async fn identity(session: &Session, command: &IdentityCommand) -> Option<String
 }
 
 async fn disk_location(session: &Session, id: &str) -> Option<String> {
-    let seen: Overview = read(&session.request(Request::get("cluster")).await.ok()?).ok()?;
+    let seen: Overview = read(&session.request(request::overview()).await.ok()?).ok()?;
     let [disk] = Vec::from_iter(seen.disks.iter().filter(|disk| disk.id.starts_with(id)))[..] else { return None };
     Some(format!(" ({} on node {})", disk.path, disk.node))
 }

@@ -1,8 +1,8 @@
 //! The warnings with which a rotation ends: what a discarded disk still opens, and which disks get the new keys.
 
 use admin_wire::cluster::{Disk, DiskState, Overview};
+use admin_wire::request;
 
-use super::request::Request;
 use super::session::Session;
 use super::text;
 use crate::terminal;
@@ -52,7 +52,7 @@ pub(super) fn print(warnings: &[String]) {
 }
 
 async fn overview(session: &Session) -> anyhow::Result<Overview> {
-    text::read(&terminal::plain_response(&session.request(Request::get("cluster")).await?))
+    text::read(&terminal::plain_response(&session.request(request::overview()).await?))
 }
 
 /// Warns of a disk that the operator may regard as gone.

@@ -1,6 +1,7 @@
 //! `stonecrop admin user`, `group`, `policy` and `key`: common IAM operations, with names instead of ARNs.
 
 use admin_wire::buckets::Buckets;
+use admin_wire::request;
 use anyhow::{Context, ensure};
 use percent_encoding::percent_decode_str;
 use s3_client::configuration::template;
@@ -9,7 +10,6 @@ use serde_json::{Value, json};
 
 use super::access_keys;
 use super::iam::{Iam, OLDER_RELEASE, Refusal, text};
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{
@@ -75,7 +75,8 @@ pub(super) async fn run(
 
 /// Warns of a mistyped bucket name. The caller may lack access to the admin API, so errors are ignored.
 async fn warn_if_missing(session: &Session, name: &str) {
-    if let Ok(Buckets { buckets }) = session.request(Request::get("buckets")).await.and_then(|listed| read(&listed))
+    if let Ok(Buckets { buckets }) =
+        session.request(request::list_buckets(&Default::default())).await.and_then(|listed| read(&listed))
         && buckets.iter().all(|bucket| bucket.bucket != name)
     {
         eprintln!("stonecrop: the bucket {name} does not exist, and the user cannot create it: see `stonecrop mb`");

@@ -1,11 +1,11 @@
 //! `stonecrop admin disk list` and `node list`, which show parts of the cluster overview, and the join command.
 
 use admin_wire::cluster::{DiskState, JoinToken, NodeState, Overview};
+use admin_wire::request;
 use s3_client::shell_word;
 use serde_json::{Value, json};
 
 use super::overview;
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminCommand, DiskAction, NodeAction};
@@ -54,7 +54,7 @@ pub(super) fn nodes(seen: &Overview) -> String {
 
 /// Prints the command with which a node joins by the token in `response`, if the caller may read the node addresses.
 pub(super) async fn print_join_command(session: &Session, response: &Value) -> anyhow::Result<()> {
-    let Ok(seen) = session.request(Request::get("cluster")).await else { return Ok(()) };
+    let Ok(seen) = session.request(request::overview()).await else { return Ok(()) };
     let (JoinToken { token }, seen) = (read(response)?, read::<Overview>(&seen)?);
     if let Some(node) = seen.nodes.iter().find(|node| node.id == seen.answered_by) {
         let command = format!(

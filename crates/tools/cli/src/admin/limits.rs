@@ -1,12 +1,10 @@
 //! The requests and the text output of `stonecrop admin limit`.
 
 use admin_wire::limits::{ActiveKey, ActiveKeys, LimitScope, RateLimit, RateLimitChange, RateLimits};
-use http::Method;
+use admin_wire::{Request, request};
 use s3_client::count;
-use s3_wire::uri::encode;
 use serde_json::Value;
 
-use super::request::Request;
 use super::text::read;
 use crate::arguments::{LimitAction, LimitRates, LimitSubject};
 use crate::terminal::Column::{Left, Right};
@@ -17,21 +15,24 @@ const RATES: [&str; 4] = ["READS/S", "WRITES/S", "READ BYTES/S", "WRITE BYTES/S"
 
 pub(super) fn request(action: &LimitAction) -> Request {
     match action {
-        LimitAction::List => Request::get("limits"),
+        LimitAction::List => request::list_limits().untyped(),
         LimitAction::Set { subject, rates } => {
             let LimitRates { read_requests, write_requests, read_bytes, write_bytes } = *rates;
             let change = RateLimitChange { read_requests, write_requests, read_bytes, write_bytes };
-            Request::new(Method::PATCH, &path(subject)).with(&change)
+            let (scope, name) = named(subject);
+            request::set_limit(scope, name, &change).untyped()
         }
-        LimitAction::Delete(subject) => Request::new(Method::DELETE, &path(subject)),
-        LimitAction::Status(_) => Request::get("active-keys"),
+        LimitAction::Delete(subject) => {
+            let (scope, name) = named(subject);
+            request::delete_limit(scope, name).untyped()
+        }
+        LimitAction::Status(_) => request::active_keys().untyped(),
     }
 }
 
-fn path(LimitSubject { key, account, bucket }: &LimitSubject) -> String {
+fn named(LimitSubject { key, account, bucket }: &LimitSubject) -> (LimitScope, &String) {
     let flags = [(LimitScope::Key, key), (LimitScope::Account, account), (LimitScope::Bucket, bucket)];
-    let path = flags.into_iter().find_map(|(scope, name)| Some(format!("limits/{scope}/{}", encode(name.as_ref()?))));
-    path.expect("the parser requires one subject")
+    flags.into_iter().find_map(|(scope, name)| Some((scope, name.as_ref()?))).expect("the parser requires one subject")
 }
 
 pub(super) fn text(action: &LimitAction, response: &Value) -> anyhow::Result<String> {

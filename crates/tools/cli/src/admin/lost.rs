@@ -5,9 +5,10 @@ use std::fmt::Write;
 use std::process::ExitCode;
 
 use admin_wire::cluster::Overview;
+use admin_wire::query::Continuation;
+use admin_wire::request;
 use admin_wire::work::{HealStatus, LostVersion, LostVersions, Unreadable};
 
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::AdminArguments;
@@ -21,9 +22,9 @@ const RESTORE: &str = "Restore them from a backup (`stonecrop backup restore`) o
 /// Prints one line for each lost object version. The recovery advice goes to standard error.
 pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow::Result<ExitCode> {
     // The cluster status is read first, so that the list of lost versions has everything that repair had found by then.
-    let seen: Overview = read(&terminal::plain_response(&session.request(Request::get("cluster")).await?))?;
+    let seen: Overview = read(&terminal::plain_response(&session.request(request::overview()).await?))?;
     let (count, unavailable_tiers) = print_versions(session, arguments).await?;
-    let status: HealStatus = read(&terminal::plain_response(&session.request(Request::get("heal")).await?))?;
+    let status: HealStatus = read(&terminal::plain_response(&session.request(request::heal_status()).await?))?;
     if let Some(unreadable) = &status.unreadable {
         // If no version was listed, only unfinished uploads or deleted objects have the unreadable data, so print
         // their names too.
@@ -50,15 +51,15 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
 
 /// Prints the lost versions of all pages. Returns their number, and the tiers that could not be checked.
 async fn print_versions(session: &Session, arguments: &AdminArguments) -> anyhow::Result<(usize, BTreeSet<String>)> {
-    let (mut request, mut count, mut tiers) = (Some(Request::of(&arguments.command)), 0, BTreeSet::new());
-    while let Some(asked) = request.take() {
-        let LostVersions { versions, unavailable_tiers, next } = read(&session.request(asked).await?)?;
+    let (mut page, mut count, mut tiers) = (Some(Continuation::default()), 0, BTreeSet::new());
+    while let Some(asked) = page {
+        let LostVersions { versions, unavailable_tiers, next } = session.fetch(request::lost_versions(&asked)).await?;
         for version in &versions {
             if arguments.json { terminal::print_json_line(version)? } else { terminal::print(&line(version)) }
         }
         count += versions.len();
         tiers.extend(unavailable_tiers);
-        request = next.map(|next| Request::of(&arguments.command).with_query(&format!("after={next}")));
+        page = next.map(|next| Continuation { after: Some(next) });
     }
     Ok((count, tiers))
 }

@@ -5,12 +5,11 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use admin_wire::master_key::{ListedMasterKey, MasterKeyStatus, NewMasterKey, NodeMasterKey};
+use admin_wire::request;
 use anyhow::{Context, ensure};
 use env::UnixMillis;
-use http::Method;
 
 use super::exposure;
-use super::request::Request;
 use super::session::Session;
 use super::text;
 use crate::arguments::{AdminArguments, read_text};
@@ -35,7 +34,7 @@ pub(super) async fn rotate(session: &Session, arguments: &AdminArguments, file: 
     if !https::is_confidential(&session.url) {
         eprintln!("stonecrop: the key is sent without TLS: on an untrusted network, rotate again on a node's machine");
     }
-    let response = session.request(Request::new(Method::PUT, "master-key").with(&NewMasterKey { master_key })).await;
+    let response = session.request(request::rotate_master_key(&NewMasterKey { master_key })).await;
     let mut response = response
         .with_context(|| format!("cannot rotate to the key {fingerprint} (keep {file:?} and the former key's file)"))?;
     let status: MasterKeyStatus = text::read(&terminal::plain_response(&response))?;

@@ -1,10 +1,10 @@
 //! `stonecrop admin metadata`: lists and confirms the doubts about the metadata, and claims a copied store.
 
 use admin_wire::metadata::{Claimed, Doubts, MetadataConfirmation};
+use admin_wire::request;
 use s3_client::count;
 
 use super::report;
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminArguments, MetadataAction};
@@ -18,7 +18,7 @@ const COLLECTION: &str = "It also resumes garbage collection, which permanently 
 
 /// Shows the open doubts on standard error, and confirms exactly those if the user agrees.
 pub(super) async fn confirm(session: &Session, arguments: &AdminArguments) -> anyhow::Result<()> {
-    let response = session.request(Request::of(&arguments.command)).await?;
+    let response = session.request(request::list_doubts()).await?;
     let open: Doubts = read(&terminal::plain_response(&response))?;
     if open.doubts.is_empty() {
         return report(arguments, &response);
@@ -26,7 +26,7 @@ pub(super) async fn confirm(session: &Session, arguments: &AdminArguments) -> an
     eprint!("{}", list(&open));
     consent(arguments.yes).confirm(&format!("{}: Confirm the metadata?", session.url))?;
     let confirmation = MetadataConfirmation { ids: open.doubts.into_iter().map(|doubt| doubt.id).collect() };
-    report(arguments, &session.request(Request::post("metadata/confirm").with(&confirmation)).await?)
+    report(arguments, &session.request(request::confirm_metadata(&confirmation)).await?)
 }
 
 /// Asks whether the store may be claimed.

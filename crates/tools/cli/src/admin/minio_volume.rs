@@ -4,11 +4,11 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use admin_wire::minio_volume::{FreeStatus, FreeVolume};
+use admin_wire::request;
 use anyhow::{Context, bail, ensure};
 use s3_client::count;
 use serde_json::Value;
 
-use super::request::Request;
 use super::session::Session;
 use super::text;
 use crate::Error;
@@ -24,11 +24,11 @@ pub(super) async fn free(
     arguments: &AdminArguments,
     wanted: FreeVolume,
 ) -> anyhow::Result<ExitCode> {
-    let mut response = session.request(Request::get("minio-volume")).await?;
+    let mut response = session.request(request::minio_volume_status()).await?;
     let mut status = read(&response)?;
     if !status.is_freed && status.step.is_none() {
         confirm(session, arguments, wanted, &status)?;
-        response = session.request(Request::post("minio-volume/free").with(&wanted)).await?;
+        response = session.request(request::free_minio_volume(&wanted)).await?;
         status = read(&response)?;
     }
     let mut shown = String::new();
@@ -38,7 +38,7 @@ pub(super) async fn free(
         }
         shown = step;
         session.env.clock.sleep(POLL_INTERVAL).await;
-        let polled = session.request(Request::get("minio-volume")).await;
+        let polled = session.request(request::minio_volume_status()).await;
         response = polled.context("the result is unknown: repeat the command")?;
         status = read(&response)?;
     }

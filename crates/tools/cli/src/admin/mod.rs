@@ -27,8 +27,8 @@ mod overview;
 mod parity;
 mod probe;
 mod reclaim;
-mod request;
 mod root_secret;
+mod routing;
 mod session;
 mod shadow;
 mod speedtest;
@@ -39,7 +39,6 @@ mod targets;
 mod text;
 mod trace;
 mod upgrade;
-mod v1;
 mod wait;
 mod work;
 

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 
 use admin_wire::cluster::Overview;
+use admin_wire::request;
 use anyhow::{Context, ensure};
 use http::Uri;
 use probe::{Config, Event, NodeSummary, Summary, Violation};
@@ -11,10 +12,8 @@ use s3_client::{Endpoint, count};
 use s3_wire::timestamp;
 use serde_json::{Value, json};
 
-use super::request::Request;
 use super::session::Session;
 use super::speedtest::s3_url;
-use super::text::read;
 use crate::arguments::{AdminArguments, AdminCommand, ProbeArguments};
 use crate::exit::{self, UsageError};
 use crate::services::is_on_this_machine;
@@ -75,7 +74,7 @@ pub(super) async fn run(
 
 /// Derives the S3 URLs from the node addresses, because nodes do not know each other's S3 addresses.
 async fn discover(session: &Session, arguments: &AdminArguments) -> anyhow::Result<Vec<String>> {
-    let overview: Overview = read(&session.request(Request::get("cluster")).await?)?;
+    let overview: Overview = session.fetch(request::overview()).await?;
     let mut urls = vec![s3_url(session).await?];
     let first: Uri = urls[0].parse()?;
     let (scheme, port) = (first.scheme_str().unwrap_or_default(), first.port_u16().unwrap_or_default());

@@ -3,9 +3,9 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use admin_wire::request;
 use admin_wire::work::{Compaction, Reclaimed};
 
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use super::{bundles, report};
@@ -29,7 +29,7 @@ pub(super) async fn run(session: &Session, arguments: &AdminArguments) -> anyhow
         // The first response may still have the figures of an earlier request.
         shown = line;
         session.env.clock.sleep(POLL_PERIOD).await;
-        response = session.request(Request::get("reclaim/progress")).await?;
+        response = session.request(request::reclaim_progress()).await?;
         let is_known = read::<Reclaimed>(&response)?.compaction.is_some();
         anyhow::ensure!(is_known, "the server has restarted, which ended the compaction: run the command again");
     }

@@ -4,9 +4,9 @@ use std::io;
 use std::path::Path;
 use std::process::ExitCode;
 
+use admin_wire::request;
 use admin_wire::root::{NewRootSecret, NodeRotation, Rotation};
 use anyhow::{Context, bail, ensure};
-use http::Method;
 use iam::SecretKey;
 use serde_json::json;
 
@@ -14,7 +14,6 @@ use super::access_keys;
 use super::exposure::SEALING_KEY;
 use super::iam::Iam;
 use super::identities::Reply;
-use super::request::Request;
 use super::session::Session;
 use super::text;
 use crate::arguments::{AdminArguments, read_text};
@@ -43,7 +42,7 @@ pub(super) async fn rotate(
     let (secret, is_generated) = read_or_generate(&session, file)?;
     let proof = (session.hooks.rotation_proof)(&current.secret_key, &secret);
     let new = NewRootSecret { secret_key: secret.expose().to_owned(), proof, end_sessions };
-    let response = session.request(Request::new(Method::PUT, "root-secret").with(&new)).await;
+    let response = session.request(request::rotate_root_secret(&new)).await;
     let mut response =
         response.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
     let Rotation { nodes } = text::read(&terminal::plain_response(&response))?;

@@ -2,17 +2,19 @@
 
 use std::time::Duration;
 
-use admin_wire::Refusal;
 use admin_wire::refusal::Code;
+use admin_wire::{Refusal, Request};
 use anyhow::{Context, bail};
 use bytes::Bytes;
 use env::Env;
 use http::StatusCode;
 use s3_client::{Connection, Endpoint, Error};
+use s3_wire::Reason;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::request::Request;
-use super::{connection, v1};
+use super::routing::request_of;
+use super::{connection, text};
 use crate::arguments::{AdminArguments, AdminCommand, DiskAction};
 use crate::discovery::Discovery;
 use crate::hooks::ServerHooks;
@@ -81,11 +83,13 @@ impl Session {
     /// Sends the request for `command`. If the server lacks the route, retries in the format of release 0.1.
     pub(super) async fn send_command(&self, command: &AdminCommand) -> anyhow::Result<Value> {
         let pending = async {
-            match self.send(Request::of(command)).await {
-                Err(Error::Refused { status: StatusCode::NOT_FOUND, body, .. }) if lacks_route(&body) => {
-                    self.send(v1::of(command)).await
+            let request = request_of(command);
+            let result = self.send(&request).await;
+            match (&result, request.in_version_1()) {
+                (Err(Error::Refused { status: StatusCode::NOT_FOUND, body, .. }), Some(older)) if lacks_route(body) => {
+                    self.send(&older).await
                 }
-                result => result,
+                _ => result,
             }
         };
         let may_scan = matches!(
@@ -97,13 +101,18 @@ impl Session {
     }
 
     /// Sends `request` in this release's format, without a fallback.
-    pub(super) async fn request(&self, request: Request) -> anyhow::Result<Value> {
-        self.read(TIME_LIMIT, self.send(request)).await
+    pub(super) async fn request<T>(&self, request: Request<T>) -> anyhow::Result<Value> {
+        self.read(TIME_LIMIT, self.send(&request)).await
+    }
+
+    /// Like [`Session::request`], but returns the typed response.
+    pub(super) async fn fetch<T: DeserializeOwned>(&self, request: Request<T>) -> anyhow::Result<T> {
+        text::read(&self.request(request).await?)
     }
 
     /// Sends a request that scans all manifests, which takes long in a large store.
-    pub(super) async fn request_scan(&self, request: Request) -> anyhow::Result<Value> {
-        self.read(SCAN_TIME_LIMIT, self.send(request)).await
+    pub(super) async fn request_scan<T>(&self, request: Request<T>) -> anyhow::Result<Value> {
+        self.read(SCAN_TIME_LIMIT, self.send(&request)).await
     }
 
     /// Awaits the response for up to `limit` and parses it as JSON. Fields unknown to this release are preserved.
@@ -131,10 +140,10 @@ impl Session {
         }
     }
 
-    async fn send(&self, request: Request) -> s3_client::Result<Bytes> {
+    async fn send<T>(&self, request: &Request<T>) -> s3_client::Result<Bytes> {
         let mut connection = Connection::open(&self.env, &self.endpoint).await?;
-        let Request { method, path, body } = request;
-        Ok(connection.send_whole(method, &path, body).await?.body)
+        let method = request.method.parse().map_err(http::Error::from)?;
+        Ok(connection.send_whole(method, &request.path, request.body.clone().into()).await?.body)
     }
 }
 
@@ -142,7 +151,7 @@ impl Session {
 pub(super) fn failure(url: &str, error: Error) -> anyhow::Error {
     match error {
         // Both listeners refuse plain HTTP with an S3 error.
-        Error::Refused { body, .. } if is_s3(&body) && body.contains("accepts only HTTPS") => {
+        error if error.has_reason(Reason::HttpsRequired) => {
             anyhow::anyhow!(
                 "the server at {url} accepts only HTTPS: use a URL that starts with https://, in --endpoint or STONECROP_ADMIN_URL"
             )

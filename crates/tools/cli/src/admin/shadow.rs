@@ -4,10 +4,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowPass, ShadowState};
-use http::Method;
-use s3_wire::uri::encode;
+use admin_wire::{Request, request};
 
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminArguments, ServiceArguments, ShadowAction, ShadowArguments};
@@ -27,9 +25,8 @@ pub(super) async fn run(
     arguments: &AdminArguments,
     wanted: &ShadowArguments,
 ) -> anyhow::Result<ExitCode> {
-    let path = format!("buckets/{}/shadow", encode(&wanted.name));
-    let request = request(session.hooks, &path, wanted)?;
-    let is_question = request.method == Method::GET || wanted.wait.wait;
+    let request = request(session.hooks, wanted)?;
+    let is_question = request.method == "GET" || wanted.wait.wait;
     let mut response = session.request(request).await?;
     if wanted.from.is_some() && !arguments.json {
         terminal::print(
@@ -44,7 +41,7 @@ pub(super) async fn run(
         }
         line.set(progress_line(&shadow));
         session.env.clock.sleep(LOOK_PERIOD).await;
-        response = session.request(Request::get(&path)).await?;
+        response = session.request(request::shadow_status(&wanted.name)).await?;
     };
     drop(line);
     if arguments.json {
@@ -56,12 +53,12 @@ pub(super) async fn run(
     Ok(exit::of_check(is_verified || !is_question))
 }
 
-fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow::Result<Request> {
+fn request(hooks: &ServerHooks, wanted: &ShadowArguments) -> anyhow::Result<Request<Shadow>> {
     let pace = |paused| ShadowPace { paused, rate: wanted.rate };
     Ok(match (&wanted.from, wanted.action) {
         (Some(from), _) => {
             let new = new_shadow(hooks, &wanted.name, from, pace(wanted.paused.then_some(true)))?;
-            Request::new(Method::PUT, path).with(&new)
+            request::begin_shadow(&wanted.name, &new)
         }
         (None, Some(ShadowAction::Status | ShadowAction::Abandon)) if wanted.rate.is_some() => {
             return Err(UsageError(
@@ -69,11 +66,11 @@ fn request(hooks: &ServerHooks, path: &str, wanted: &ShadowArguments) -> anyhow:
             )
             .into());
         }
-        (None, Some(ShadowAction::Abandon)) => Request::new(Method::DELETE, path),
-        (None, Some(ShadowAction::Pause)) => Request::post(path).with(&pace(Some(true))),
-        (None, Some(ShadowAction::Resume)) => Request::post(path).with(&pace(Some(false))),
-        (None, None) if wanted.rate.is_some() => Request::post(path).with(&pace(None)),
-        (None, Some(ShadowAction::Status) | None) => Request::get(path),
+        (None, Some(ShadowAction::Abandon)) => request::abandon_shadow(&wanted.name),
+        (None, Some(ShadowAction::Pause)) => request::pace_shadow(&wanted.name, &pace(Some(true))),
+        (None, Some(ShadowAction::Resume)) => request::pace_shadow(&wanted.name, &pace(Some(false))),
+        (None, None) if wanted.rate.is_some() => request::pace_shadow(&wanted.name, &pace(None)),
+        (None, Some(ShadowAction::Status) | None) => request::shadow_status(&wanted.name),
     })
 }
 

@@ -3,9 +3,8 @@
 use std::process::ExitCode;
 
 use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
-use s3_wire::uri::encode;
+use admin_wire::request;
 
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminArguments, NotifyAction};
@@ -20,12 +19,12 @@ pub(super) async fn run(
 ) -> anyhow::Result<ExitCode> {
     let (response, text, is_good) = match action {
         NotifyAction::Status => {
-            let response = session.request(Request::get("notify")).await?;
+            let response = session.request(request::notify_status()).await?;
             let NotifyTargets { targets } = read(&terminal::plain_response(&response))?;
             (response, status(&targets), targets.iter().all(|target| target.error.is_none() && target.dropped == 0))
         }
         NotifyAction::Test { name } => {
-            let response = session.request(Request::post(&format!("notify/{}/test", encode(name)))).await?;
+            let response = session.request(request::test_target(name)).await?;
             match read(&terminal::plain_response(&response))? {
                 NotifyTest { error: None } => (response, format!("{name}: test succeeded\n"), true),
                 NotifyTest { error: Some(error) } => (response, format!("{name}: test failed: {error}\n"), false),
@@ -45,10 +44,10 @@ pub(super) async fn run(
 }
 
 async fn discard(session: &Session, name: &str, wanted: usize) -> anyhow::Result<usize> {
-    let (path, mut done) = (format!("notify/{}/discard", encode(name)), 0);
+    let mut done = 0;
     loop {
-        let request = Request::post(&path).with(&Discard { count: wanted.saturating_sub(done) });
-        let Discard { count } = read(&session.request(request).await?)?;
+        let request = request::discard_events(name, &Discard { count: wanted.saturating_sub(done) });
+        let Discard { count } = session.fetch(request).await?;
         done += count;
         if count < Discard::COUNT_MAX || wanted <= done {
             return Ok(done);

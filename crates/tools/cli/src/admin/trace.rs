@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use admin_wire::cluster::Overview;
+use admin_wire::query::{ClusterTraceQuery, TraceQuery};
+use admin_wire::request;
 use admin_wire::trace::{ClusterTrace, Trace, TracedRequest, interleave};
 use anyhow::{Context, bail};
 use http::{StatusCode, Uri};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 use time::OffsetDateTime;
 use tokio::sync::mpsc;
 
-use super::request::Request;
 use super::session::{Rejected, Session};
 use super::text::read;
 use crate::arguments::{AdminArguments, TraceArguments};
@@ -30,7 +30,7 @@ pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &T
     if !wanted.also.is_empty() {
         return run_directly(session, arguments, wanted).await;
     }
-    let mut response = match session.request(Request::get("cluster/trace")).await {
+    let mut response = match session.request(request::cluster_trace(&Default::default())).await {
         Err(error) if error.downcast_ref::<Rejected>().is_some_and(|error| error.status == StatusCode::NOT_FOUND) => {
             return run_directly(session, arguments, wanted).await;
         }
@@ -46,7 +46,8 @@ pub(super) async fn run(session: Session, arguments: &AdminArguments, wanted: &T
             eprintln!("stonecrop: node {} is traced again", trace.node);
         }
         show(&nodes, arguments.json)?;
-        let request = Request::get("cluster/trace").with_query(&format!("after={next}&{}", query(wanted)));
+        let TraceQuery { errors, bucket, slower, .. } = query(wanted);
+        let request = request::cluster_trace(&ClusterTraceQuery { after: Some(next), errors, bucket, slower });
         response = session.request(request).await.with_context(|| format!("tracing of {} has stopped", session.url))?;
     }
 }
@@ -80,8 +81,8 @@ async fn begin(
     arguments: &AdminArguments,
     wanted: &TraceArguments,
 ) -> anyhow::Result<Vec<(Session, Trace)>> {
-    let begun: Trace = read(&first.request(Request::get("trace")).await?)?;
-    let nodes = match first.request(Request::get("cluster")).await {
+    let begun: Trace = first.fetch(request::trace(&Default::default())).await?;
+    let nodes = match first.request(request::overview()).await {
         Err(error) if error.downcast_ref().is_some_and(Rejected::is_denied) => {
             eprintln!("stonecrop: finding the other nodes requires admin:ServerInfo: specify them with --also");
             Vec::new()
@@ -92,7 +93,7 @@ async fn begin(
     let mut known = BTreeSet::from([begun.node]);
     for url in &wanted.also {
         let session = first.beside(url, arguments)?;
-        let begun: Trace = read(&session.request(Request::get("trace")).await?)?;
+        let begun: Trace = session.fetch(request::trace(&Default::default())).await?;
         known.insert(begun.node);
         followed.push((session, begun));
     }
@@ -100,7 +101,7 @@ async fn begin(
         let Some(url) = likely_url(&first.url, &node.address) else { continue };
         let session = first.beside(&url, arguments)?;
         let result = tokio::select! {
-            result = session.request(Request::get("trace")) => result.ok(),
+            result = session.request(request::trace(&Default::default())) => result.ok(),
             () = first.env.clock.sleep(GUESS_TIMEOUT) => None,
         };
         match result.and_then(|response| read::<Trace>(&response).ok()).filter(|begun| begun.node == node.id) {
@@ -124,10 +125,9 @@ fn likely_url(endpoint: &str, address: &str) -> Option<String> {
 }
 
 /// Polls one node for traced requests until a poll fails or the receiver is dropped.
-async fn follow(session: &Session, mut next: u64, query: &str, sender: &mpsc::Sender<anyhow::Result<Trace>>) {
+async fn follow(session: &Session, mut next: u64, query: &TraceQuery, sender: &mpsc::Sender<anyhow::Result<Trace>>) {
     loop {
-        let response = session.request(Request::get("trace").with_query(&format!("after={next}&{query}"))).await;
-        let trace = response.and_then(|response| read::<Trace>(&response));
+        let trace = session.fetch(request::trace(&TraceQuery { after: Some(next), ..query.clone() })).await;
         let trace = trace.with_context(|| format!("tracing of {} has stopped", session.url));
         next = trace.as_ref().map_or(next, |trace| trace.next);
         let is_over = trace.is_err();
@@ -153,12 +153,9 @@ fn show(traces: &[Trace], as_json: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn query(TraceArguments { errors, bucket, slower, .. }: &TraceArguments) -> String {
-    let mut query = format!("errors={errors}&slower={}", slower.unwrap_or(Duration::ZERO).as_millis());
-    if let Some(bucket) = bucket {
-        query.push_str(&format!("&bucket={}", utf8_percent_encode(bucket, NON_ALPHANUMERIC)));
-    }
-    query
+fn query(TraceArguments { errors, bucket, slower, .. }: &TraceArguments) -> TraceQuery {
+    let slower = u64::try_from(slower.unwrap_or_default().as_millis()).unwrap_or(u64::MAX);
+    TraceQuery { after: None, errors: *errors, bucket: bucket.clone(), slower }
 }
 
 /// Formats one request: time, node, status, duration, size, operation and path.

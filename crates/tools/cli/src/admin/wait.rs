@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use admin_wire::cluster::{Disk, DiskState, NodeState, Overview};
 use admin_wire::disks::ChangedDisk;
-use admin_wire::work::{HealStatus, Progress};
+use admin_wire::request;
+use admin_wire::work::Progress;
 use serde_json::Value;
 
-use super::request::Request;
 use super::session::Session;
 use super::text::read;
 use crate::arguments::{AdminCommand, DiskAction, HealAction, NodeAction, RebalanceAction, Wait};
@@ -66,9 +66,9 @@ impl Goal {
         let (mut calm, mut blocked, mut looks) = (0, 0, 0_u64);
         let status = StatusLine::with_bar();
         loop {
-            let seen: Overview = read(&session.request(Request::get("cluster")).await?)?;
+            let seen: Overview = session.fetch(request::overview()).await?;
             let is_reached = match self {
-                Self::Healed => read::<HealStatus>(&session.request(Request::get("heal")).await?)?.complete,
+                Self::Healed => session.fetch(request::heal_status()).await?.complete,
                 _ => self.is_seen(&seen),
             };
             calm = if is_reached { calm + 1 } else { 0 };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 use env::Env;
-use s3_client::load::{self, Load, Operation, Payload, Report};
+use load::{Load, Operation, Payload, Report};
 
 use crate::arguments::{BenchArguments, BenchOperation, BenchPayload};
 use crate::terminal::plain;

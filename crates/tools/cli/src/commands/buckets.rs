@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
 use s3_client::{Checksum, ChecksumKind, Scope, count};
+use s3_wire::Reason;
 use s3_wire::xml::Writer;
 use serde::Serialize;
 
@@ -228,11 +229,9 @@ fn whole_buckets(targets: &[String], locate: impl Fn(&str) -> Result<Remote>) ->
 /// Returns whether the bucket was empty and is removed. Any obstacle other than its objects, such as a shadow or a
 /// missing permission, fails here, before an object is deleted.
 async fn remove_if_empty(bucket: &Remote) -> Result<bool> {
-    let has_objects =
-        |refusal: s3_client::Refusal| refusal.code == "BucketNotEmpty" && !refusal.message.contains("snapshots");
     match bucket.service.delete_bucket(&bucket.bucket).await {
         Ok(()) => Ok(true),
-        Err(error) if error.refusal().is_some_and(has_objects) => Ok(false),
+        Err(error) if error.has_code(&["BucketNotEmpty"]) && !error.has_reason(Reason::HasSnapshots) => Ok(false),
         Err(error) => Err(bucket.error()(error)),
     }
 }

@@ -43,7 +43,7 @@ pub(crate) struct Entry<'a> {
 impl<'a> Entry<'a> {
     /// Creates the entry for an object or a version.
     pub(crate) fn of(object: &'a Object) -> Self {
-        let Object { key, size, modified, etag, storage_class, version } = object;
+        let Object { key, size, modified, etag, storage_class, version, .. } = object;
         let version = version.as_ref();
         Self {
             status: "success",

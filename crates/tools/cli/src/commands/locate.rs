@@ -5,16 +5,14 @@
 use std::collections::BTreeSet;
 
 use futures_util::{Stream, StreamExt, stream};
-use http::Method;
 use replication_wire::protocol::SnapshotPin;
 use s3_client::{Scope, count, printable, shell_word};
-use s3_wire::sites::ReplicationStatus;
-use s3_wire::snapshots::SnapshotList;
+use s3_wire::extension::replication::GetReplication;
+use s3_wire::extension::snapshots::ListSnapshots;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::bulk::pattern::Filter;
-use crate::commands::snapshots::call_extension;
 use crate::services::place::Remote;
 use crate::terminal::output::Output;
 use crate::{Error, Result, Shell};
@@ -169,7 +167,7 @@ impl Family {
     /// Adds a bucket and its snapshots, the newest first, to the locations to search. A deleted bucket has only
     /// snapshots.
     async fn add(&mut self, kind: Kind, bucket: Remote) -> Result<()> {
-        let list: SnapshotList = call_extension(&bucket, Method::GET, "snapshots", &[]).await?;
+        let list = bucket.call(ListSnapshots::default()).await?;
         if !bucket.bucket.starts_with("deleted_") {
             self.places.extend([(kind, bucket.clone()), (Kind::Uploads, bucket.clone())]);
         }
@@ -189,7 +187,7 @@ impl Family {
 
 /// Prints the other sites that have the versions of `bucket`.
 async fn report_replicas(output: &Output, bucket: &Remote) -> Result<()> {
-    let status: ReplicationStatus = match call_extension(bucket, Method::GET, "replication", &[]).await {
+    let status = match bucket.call(GetReplication {}).await {
         Ok(status) => status,
         Err(error) => {
             output.fail(&error);

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use admin_wire::console::{Grant, TerminalLogin};
 use anyhow::{Context, bail};
 use bytes::Bytes;
-use console::{Grant, TerminalLogin};
 use env::Env;
 use http::{Request, StatusCode};
 use https::{Client, Limits, Reach, Roots};

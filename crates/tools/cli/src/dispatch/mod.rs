@@ -59,7 +59,7 @@ fn table(hooks: &ServerHooks, command: &TableCommand) -> anyhow::Result<ExitCode
         TableCommand::Restore(With { own, .. }) => {
             let options = RestoreOptions {
                 to: own.to.clone().filter(|_| !own.undo),
-                keeps_lifecycle: true,
+                keeps_lifecycle: false,
                 allows_unreadable: own.allow_unreadable,
                 allows_unencrypted: own.allow_unencrypted,
                 mode: shell::mode(own.dry_run),

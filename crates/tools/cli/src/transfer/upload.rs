@@ -98,13 +98,7 @@ impl Mover {
         record: Option<&UploadRecord>,
     ) -> Result<(Upload, Vec<Part>)> {
         if let Some(id) = record.and_then(UploadRecord::id) {
-            let upload = Upload {
-                bucket: target.bucket.clone(),
-                key: target.key.clone(),
-                id,
-                completion: HeaderMap::new(),
-                deferred_tags: None,
-            };
+            let upload = Upload::new(&target.bucket, &target.key, id);
             match target.service.parts(&upload).await {
                 Ok(parts) => return Ok((upload, parts)),
                 // The recorded upload was completed or aborted, so a new one is started.

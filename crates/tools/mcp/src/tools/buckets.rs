@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use http::{Method, StatusCode};
 use s3_client::{Connection, Keep, Service};
-use s3_wire::snapshots::{ChangePage, SnapshotList};
+use s3_wire::extension::Limit;
+use s3_wire::extension::snapshots::{Diff, KeyPage, ListSnapshots, Selection};
+use s3_wire::snapshots::SnapshotList;
 use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
 
@@ -35,8 +37,7 @@ pub(crate) async fn list_snapshots(workspace: &Workspace, arguments: &Arguments)
 }
 
 pub(crate) async fn snapshots_of(service: &Service, bucket: &str) -> Result<SnapshotList> {
-    let body = service.extension(Method::GET, bucket, "snapshots", &[]).await?;
-    serde_json::from_slice(&body).map_err(|_| Error::response("the snapshot listing", EXTENSION_RESPONSE))
+    service.call(bucket, &ListSnapshots::default()).await.map_err(refused("the snapshot listing"))
 }
 
 pub(crate) async fn diff(workspace: &Workspace, arguments: &Arguments) -> Result<Value> {
@@ -46,17 +47,17 @@ pub(crate) async fn diff(workspace: &Workspace, arguments: &Arguments) -> Result
     if from == bucket {
         return Err(Error::argument("from", "both sides are the same; omit it to see the changes of a fork"));
     }
-    let mut parameters = vec![("from", from.to_owned()), ("max-keys", arguments.integer("limit").to_string())];
-    parameters.extend(["prefix", "after"].map(|name| (name, arguments.text(name).to_owned())));
-    parameters.retain(|(_, value)| !value.is_empty());
-    let body = match workspace.service.extension(Method::GET, bucket, "diff", &parameters).await {
+    let [prefix, after] =
+        ["prefix", "after"].map(|name| Some(arguments.text(name).to_owned()).filter(|it| !it.is_empty()));
+    let limit = u16::try_from(arguments.integer("limit")).ok().map(Limit);
+    let diff =
+        Diff { from: from.to_owned(), keys: Selection::Page(KeyPage { prefix, after, limit }), is_sandbox: false };
+    let found = match workspace.service.call(bucket, &diff).await {
         Err(error) if error.is_not_found() && given.is_none() && workspace.sandbox_of(bucket).is_none() => {
             return Err(Error::argument("from", "a value is required unless the bucket is an existing fork"));
         }
-        body => body?,
+        found => found.map_err(refused("the diff"))?,
     };
-    let found: ChangePage =
-        serde_json::from_slice(&body).map_err(|_| Error::response("the diff", EXTENSION_RESPONSE))?;
     let mut page = Page::new(arguments.integer("limit"));
     for change in found.changes {
         page.push(change.key.as_str().into(), json!(change));
@@ -67,6 +68,13 @@ pub(crate) async fn diff(workspace: &Workspace, arguments: &Arguments) -> Result
         result["review"] = sandbox.review().into();
     }
     Ok(result)
+}
+
+fn refused(operation: &'static str) -> impl FnOnce(s3_client::Error) -> Error {
+    move |error| match error {
+        s3_client::Error::NotStonecrop => Error::response(operation, EXTENSION_RESPONSE),
+        error => error.into(),
+    }
 }
 
 /// Runs the health checks of the S3 address, which need no permission.

@@ -5,6 +5,7 @@ pub(super) mod usage;
 
 use admin_wire::limits::{LimitScope, RateLimit, RateLimitChange, RateLimits};
 use admin_wire::refusal::Code;
+use admin_wire::request;
 use admission::{Measure, Rates, Scope, Subject, stored};
 use axum::Json;
 use axum::extract::{Path, State};
@@ -15,7 +16,7 @@ use crate::refused::Refused;
 use subjects::Found;
 
 /// Lists all rate limits, including those of deleted access keys, accounts and buckets.
-#[utoipa::path(get, path = "/admin/v2/limits", tag = "limits", responses((status = 200, body = RateLimits)))]
+#[utoipa::path(get, path = request::list_limits::PATH, tag = "limits", responses((status = 200, body = RateLimits)))]
 pub(crate) async fn list_limits(State(state): State<AdminState>) -> ApiResult<RateLimits> {
     let limits = read(&state).await?;
     let found = subjects::find_all(&state, limits.keys().cloned().collect()).await?;
@@ -28,7 +29,7 @@ pub(crate) async fn list_limits(State(state): State<AdminState>) -> ApiResult<Ra
 /// The nodes apply the change within a second.
 #[utoipa::path(
     patch,
-    path = "/admin/v2/limits/{scope}/{name}",
+    path = request::set_limit::PATH,
     tag = "limits",
     params(
         ("scope" = String, Path, description = "`key`, `account` or `bucket`"),
@@ -68,7 +69,7 @@ pub(crate) async fn set_limit(
 /// The request fails only if the subject neither exists nor has limits.
 #[utoipa::path(
     delete,
-    path = "/admin/v2/limits/{scope}/{name}",
+    path = request::delete_limit::PATH,
     tag = "limits",
     params(
         ("scope" = String, Path, description = "`key`, `account` or `bucket`"),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use admin_wire::limits::{ActiveKey, ActiveKeys};
+use admin_wire::request;
 use admission::{KeyUsage, Scope, Subject};
 use axum::Json;
 use axum::extract::State;
@@ -13,7 +14,7 @@ use crate::key_ranking::{BUSIEST, SHOWN_MAX, THROTTLED, top};
 use crate::peers::PeerQuery;
 
 /// Returns the busiest and the throttled access keys of the cluster, with their usage in the last 10 to 20 seconds.
-#[utoipa::path(get, path = "/admin/v2/active-keys", tag = "limits", responses((status = 200, body = ActiveKeys)))]
+#[utoipa::path(get, path = request::active_keys::PATH, tag = "limits", responses((status = 200, body = ActiveKeys)))]
 pub(crate) async fn active_keys(State(state): State<AdminState>) -> ApiResult<ActiveKeys> {
     let (mut reports, silent) = PeerQuery::Keys.send(&state).await;
     reports.insert(state.cluster.node().0, state.gate.usage());

@@ -5,10 +5,12 @@ use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
 use s3_client::size;
-use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Side, Snapshot};
+use s3_wire::extension::snapshots::{Diff, ExpireSnapshot, LockSnapshot, Selection};
+use s3_wire::extension::{Expiry, Limit, Seconds};
+use s3_wire::snapshots::{Change, ChangeKind, Side, Snapshot};
 
-use super::{AT, forks, time, unencrypted};
-use crate::failure::Result;
+use super::{AT, forks, run, time};
+use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
 use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
@@ -20,15 +22,20 @@ const OTHERS_MAX: usize = 50;
 const COLUMNS: [Column; 4] =
     [Column::Text("Key"), Column::Text("Change"), Column::Number("Before"), Column::Number("After")];
 
-pub(super) fn scope(request: &PageRequest) -> [(&str, &str); 2] {
-    ["prefix", "key"].map(|name| (name, request.parameter(name)))
+/// Returns the keys that the page's address selects.
+pub(super) fn selection(request: &PageRequest) -> Result<Selection> {
+    match ["prefix", "key"].map(|name| request.parameter(name)) {
+        [prefix, ""] => Ok(Selection::below(prefix)),
+        ["", key] => Ok(Selection::Key(key.to_owned())),
+        _ => Err(Failure::invalid("Select either a prefix or a key.")),
+    }
 }
 
 pub(super) fn scope_in_words(request: &PageRequest) -> String {
-    match scope(request) {
-        [(_, ""), (_, "")] => "the whole bucket".to_owned(),
-        [(_, prefix), (_, "")] => format!("all objects with the prefix “{prefix}”"),
-        [_, (_, key)] => format!("the object “{key}”"),
+    match ["prefix", "key"].map(|name| request.parameter(name)) {
+        ["", ""] => "the whole bucket".to_owned(),
+        [prefix, ""] => format!("all objects with the prefix “{prefix}”"),
+        [_, key] => format!("the object “{key}”"),
     }
 }
 
@@ -42,10 +49,11 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let all = time::snapshots(request).await?.snapshots;
     let index = all.iter().position(|snapshot| snapshot.name == name).ok_or_else(|| missing("snapshot"))?;
     let sides = [all[index].bucket.as_str(), request.required("with").unwrap_or(bucket)];
-    let limit = if request.parameter("key").is_empty() { "100" } else { "" };
-    let call = request.api().bucket(Method::GET, sides[1]).flag("stonecrop-diff").with(&scope(request));
-    let page: ChangePage =
-        call.with(&[("from", sides[0]), ("after", request.parameter("after")), ("max-keys", limit)]).json().await?;
+    let mut keys = selection(request)?;
+    if let Selection::Page(page) = &mut keys {
+        (page.after, page.limit) = (request.given("after"), Some(Limit(100)));
+    }
+    let page = request.api().call(sides[1], Diff { from: sides[0].to_owned(), keys, is_sandbox: false }).await?;
     let rows = fitting(page.changes.iter().map(|change| row(sides, change)), ROWS_SIZE_MAX * 3 / 4);
     let last =
         if rows.len() < page.changes.len() { Some(&page.changes[rows.len() - 1].key) } else { page.next.as_ref() };
@@ -79,7 +87,7 @@ fn chooser(request: &PageRequest, later: &[Snapshot]) -> Markup {
             @if request.parameter("key").is_empty() {
                 (form::input("Key prefix", "prefix", request.parameter("prefix")))
             }
-            (unencrypted::checkbox(request))
+            (run::unencrypted_checkbox(request))
             button { "Compare" }
         }
     }
@@ -120,7 +128,9 @@ pub(crate) async fn lock(request: &PageRequest) -> Result<Response> {
         "The snapshot cannot be deleted for {}, and the lock cannot be shortened. Lock it?",
         period_in_days(request.required("period")?)
     ))?;
-    set_period(request, "stonecrop-lock").await
+    let name = request.required("snapshot")?.to_owned();
+    request.call(LockSnapshot { name, period: period(request)?.unwrap_or_default() }).await?;
+    request.done("The period was saved.")
 }
 
 pub(crate) async fn expire(request: &PageRequest) -> Result<Response> {
@@ -129,17 +139,12 @@ pub(crate) async fn expire(request: &PageRequest) -> Result<Response> {
     if !warning.is_empty() && request.number("period")?.is_some() {
         request.confirm(format!("{warning}Set an expiry for {}?", time::in_words(name)))?;
     }
-    set_period(request, "stonecrop-expiry").await
+    request.call(ExpireSnapshot { name: name.to_owned(), period: Expiry(period(request)?) }).await?;
+    request.done("The period was saved.")
 }
 
-async fn set_period(request: &PageRequest, subresource: &str) -> Result<Response> {
-    let seconds = request.number("period")?.map_or("never".to_owned(), |days| days.saturating_mul(86_400).to_string());
-    request
-        .bucket(Method::POST, subresource)?
-        .with(&[("name", request.required("snapshot")?), ("seconds", &seconds)])
-        .run()
-        .await?;
-    request.done("The period was saved.")
+fn period(request: &PageRequest) -> Result<Option<Seconds>> {
+    Ok(request.number("period")?.map(|days| Seconds(days.saturating_mul(86_400))))
 }
 
 pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {

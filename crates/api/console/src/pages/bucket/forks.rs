@@ -3,6 +3,8 @@
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
+use s3_wire::extension::RELATED_TO;
+use s3_wire::extension::snapshots::{Fork, RemoveBucket};
 use s3_wire::snapshots::SnapshotList;
 use s3_wire::xml::Element;
 
@@ -22,7 +24,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let bucket = request.required("bucket")?;
     let own = time::snapshots(request).await?;
     let after = ("continuation-token", request.parameter("after"));
-    let page = [("stonecrop-related-to", bucket), ("max-buckets", PAGE_SIZE), after];
+    let page = [(RELATED_TO, bucket), ("max-buckets", PAGE_SIZE), after];
     let listed = permitted(request.api().bucket(Method::GET, "").with(&page).xml("ListAllMyBucketsResult").await)?;
     let mut items = Vec::new();
     for relative in listed.as_ref().map(|listed| listed.all("Buckets/Bucket")).unwrap_or_default() {
@@ -106,7 +108,7 @@ pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
 /// Forks the bucket or snapshot `source` under the name in the form.
 pub(super) async fn create_from(request: &PageRequest, source: &str) -> Result<Response> {
     let name = request.required("name")?;
-    request.api().bucket(Method::POST, source).flag("stonecrop-fork").with(&[("to", name)]).run().await?;
+    request.api().call(source, Fork { to: name.to_owned() }).await?;
     request.done_at(&url("objects", &[("bucket", name)]), format!("The fork {name} was created."))
 }
 
@@ -119,6 +121,6 @@ pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
         "Permanently delete {name} and all its objects? Changes that were not merged are lost, and buckets that were \
          forked from it may lose their merge base."
     ))?;
-    request.bucket(Method::POST, "stonecrop-remove")?.run().await?;
+    request.call(RemoveBucket {}).await?;
     request.done_at("/console/buckets", format!("The fork {name} was deleted."))
 }

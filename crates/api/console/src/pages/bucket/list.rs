@@ -1,6 +1,8 @@
 //! The bucket list, and the creation and deletion of buckets.
 
 use admin_wire::buckets::{Buckets, IncompleteUploads, ListedBucket};
+use admin_wire::query::BucketSelection;
+use admin_wire::request;
 use axum::response::Response;
 use http::Method;
 use iam::Action;
@@ -35,9 +37,9 @@ pub(crate) async fn table_of(request: &PageRequest, limit: usize) -> Result<Mark
 }
 
 async fn with_usage(request: &PageRequest, limit: usize) -> Result<Markup> {
-    let one_more = (limit + 1).to_string();
-    let page = [("prefix", request.parameter("search")), ("after", request.parameter("after")), ("limit", &one_more)];
-    let Buckets { buckets } = request.api().admin(Method::GET, &["buckets"]).with(&page).json().await?;
+    let prefix = request.parameter("search").to_owned();
+    let page = BucketSelection { prefix, after: request.given("after"), limit: Some(limit + 1) };
+    let Buckets { buckets } = request.api().admin(request::list_buckets(&page)).await?;
     let last = (limit < buckets.len()).then(|| buckets[limit - 1].bucket.as_str());
     let columns = [
         Column::Text("Name"),

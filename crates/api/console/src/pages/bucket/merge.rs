@@ -5,15 +5,14 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use http::{Method, StatusCode};
+use catalog_client::Name;
+use http::StatusCode;
 use maud::{Markup, html};
-use s3_client::catalog::Name;
-use s3_client::{count, number, size};
+use s3_client::{Operation, Totals, count, number, size};
+use s3_wire::extension::snapshots::{Merge, Selection, Winner};
 use s3_wire::snapshots::{CatalogEntry, Change, ChangeKind, Outcome, Side};
 
-use super::change_pages::ChangePages;
-use super::unencrypted;
-use crate::api::Call;
+use super::run::{self, Job, undo_text, warning_text};
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::view::table::{Column, ROWS_SIZE_MAX, fitting, pager, table};
@@ -21,17 +20,20 @@ use crate::view::text::{cut, date, short};
 use crate::view::{Tone, card, form, hint, url};
 
 const PREVIEW_TIME_MAX: Duration = Duration::from_secs(2);
-/// The time limit of the dry run, and that of the merge itself.
-const RUN_TIME_MAX: Duration = Duration::from_secs(25);
+/// The time limit for counting the changes for the confirmation prompt. The job then checks all of them.
+const QUESTION_TIME_MAX: Duration = Duration::from_secs(10);
 const ROWS_MAX: usize = 100;
 const COLUMNS: [Column; 4] =
     [Column::Text("Key"), Column::Text("Result"), Column::Number("Source"), Column::Number("Target")];
 
-/// Starts a merge request. Its options come from the page's address, so they are those of the preview.
-fn call(request: &PageRequest) -> Result<Call<'_>> {
-    let options = ["from", "conflicts", "prefix"].map(|name| (name, request.parameter(name)));
-    let call = unencrypted::apply(request, request.bucket(Method::POST, "stonecrop-merge")?).with(&options);
-    Ok(if request.parameter("unreadable") == "true" { call.flag("allow-unreadable") } else { call })
+/// Returns the merge of the keys after `after`. Its options come from the page's address, as those of the preview do.
+fn operation(request: &PageRequest, after: &str) -> Result<Operation> {
+    let winner =
+        |name: String| Winner::named(&name).ok_or_else(|| Failure::invalid("There is no such rule for conflicts."));
+    let mut keys = Selection::below(request.parameter("prefix"));
+    keys.continue_after(Some(after.to_owned()).filter(|key| !key.is_empty()));
+    let (from, conflicts) = (request.required("from")?.to_owned(), request.given("conflicts").map(winner).transpose()?);
+    Ok(Operation::Merge(Merge { from, conflicts, keys, step: run::options(request) }))
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
@@ -60,7 +62,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
                 }
                 (switch("List only conflicts", "only-conflicts"))
                 (switch("Also merge objects that lack their encryption key or too many shards", "unreadable"))
-                (unencrypted::checkbox(request))
+                (run::unencrypted_checkbox(request))
                 button { "Update preview" }
             }
         }
@@ -72,7 +74,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 async fn preview(request: &PageRequest) -> Result<Markup> {
     let position = request.parameter("after");
     let (key, offset) = (position.strip_prefix('.').unwrap_or_default(), position.parse::<usize>().unwrap_or(0));
-    let (mut pages, mut listed, mut earlier) = (ChangePages::starting_after(key), Vec::new(), 0..offset);
+    let (mut listed, mut earlier) = (Vec::new(), 0..offset);
     let lists_all = request.parameter("only-conflicts") != "true";
     let keep = |change: Change| {
         let is_wanted = lists_all || change.outcome != Some(Outcome::Applied);
@@ -80,17 +82,17 @@ async fn preview(request: &PageRequest) -> Result<Markup> {
             listed.push(change);
         }
     };
-    pages.run(request, PREVIEW_TIME_MAX, || Ok(call(request)?.flag("dry-run")), keep).await?;
+    let pages = run::preview(request, &operation(request, key)?, PREVIEW_TIME_MAX, keep).await?;
     let rows = fitting(listed.iter().take(ROWS_MAX).map(|change| row(request, change)), ROWS_SIZE_MAX * 3 / 4);
     let next = match listed[..rows.len()].last().filter(|_| rows.len() < listed.len()) {
         Some(last) if last.entry.is_some() => Some((offset + rows.len()).to_string()),
         Some(last) => Some(format!(".{}", last.key)),
         None => (!pages.after.is_empty()).then(|| format!(".{}", pages.after)),
     };
-    let (tally, is_first) = (pages.tally, key.is_empty());
+    let (tally, is_first) = (pages.keys, key.is_empty());
     let is_empty = is_first && pages.has_ended && tally.changed() + tally.kept + tally.conflicts == 0;
     Ok(html! {
-        @if pages.warning.is_some() { p.notice.fair { (short(&pages.warning_text(), 1000)) } }
+        @if pages.warning.is_some() { p.notice.fair { (short(&warning_text(&pages), 1000)) } }
         @if 0 < tally.conflicts { p.notice.bad { (conflict_text(&pages)) } }
         @if !pages.has_ended && pages.after.is_empty() {
             p.notice.fair {
@@ -114,8 +116,8 @@ async fn preview(request: &PageRequest) -> Result<Markup> {
     })
 }
 
-fn summary(pages: &ChangePages) -> String {
-    let mut text = format!("{}, {} kept", pages.counts(), number(pages.tally.kept));
+fn summary(pages: &Totals) -> String {
+    let mut text = format!("{}{}, {} kept", pages.bound(), pages.keys.text(), number(pages.keys.kept));
     if 0 < pages.entries.changed() {
         let (changes, files) = (count(pages.entries.changed(), "change"), count(pages.table_files, "file"));
         text += &format!(" (including {changes} of tables, views or namespaces, with {files})");
@@ -123,7 +125,7 @@ fn summary(pages: &ChangePages) -> String {
     text
 }
 
-fn conflict_text(pages: &ChangePages) -> String {
+fn conflict_text(pages: &Totals) -> String {
     let (noun, remark) = match pages.entries.conflicts {
         0 => ("key", ""),
         _ => ("item", " A table is taken whole from the winner. Its rows are not combined."),
@@ -131,8 +133,8 @@ fn conflict_text(pages: &ChangePages) -> String {
     format!(
         "Both buckets have changed {}{} in different ways. Choose which side wins a conflict, and update the \
          preview.{remark}",
-        if pages.has_ended { "" } else { "at least " },
-        count(pages.tally.conflicts, noun)
+        pages.bound(),
+        count(pages.keys.conflicts, noun)
     )
 }
 
@@ -187,27 +189,27 @@ pub(crate) async fn run(request: &PageRequest) -> Result<Response> {
         "" => format!("{source} into {target}"),
         prefix => format!("the prefix “{prefix}” of {source} into {target}"),
     };
-    let trial = check(request).await?;
+    let operation = operation(request, "")?;
     let winner = match request.parameter("conflicts") {
         "source" => format!(" In a conflict, {source} wins."),
         "target" => format!(" In a conflict, {target} wins."),
         "newest" => " In a conflict, the newer object wins, and an object wins over a deletion.".to_owned(),
         _ => String::new(),
     };
-    request.confirm(format!("Merge {what}, with {}?{winner}{}", summary(&trial), trial.warning_text()))?;
-    let pages = ChangePages::apply(request, "merge", RUN_TIME_MAX, || call(request)).await?;
-    let notice = format!("Merged {what}: {}.{}", summary(&pages), pages.undo_text());
-    request.done_at(&url("time", &[("bucket", target)]), notice)
+    if !request.form.has("confirmed") {
+        let trial = run::preview(request, &operation, QUESTION_TIME_MAX, drop).await?;
+        check(&trial)?;
+        request.confirm(format!("Merge {what}, with {}?{winner}{}", summary(&trial), warning_text(&trial)))?;
+    }
+    let (subject, page, merge) = (what.clone(), url("time", &[("bucket", target)]), operation.clone());
+    let report =
+        move |done: &Totals, _: &[_]| (page, format!("Merged {what}: {}.{}", summary(done), undo_text(&merge, done)));
+    Job { operation, subject, check, report }.start(request).await
 }
 
-/// Dry-runs all pages. The server checks them against policies, the quota, encryption keys and shards.
-async fn check(request: &PageRequest) -> Result<ChangePages> {
-    let mut trial = ChangePages::default();
-    trial.run(request, RUN_TIME_MAX, || Ok(call(request)?.flag("dry-run")), drop).await?;
-    let reason = match trial.tally.conflicts {
-        0 if trial.has_ended => return Ok(trial),
-        0 => "There are too many changes to check here. Merge one prefix at a time, or use “stonecrop merge”.".into(),
-        _ => conflict_text(&trial),
-    };
-    Err(Failure::new(StatusCode::CONFLICT, format!("Nothing was merged. {reason}")))
+fn check(trial: &Totals) -> Result<()> {
+    match trial.keys.conflicts {
+        0 => Ok(()),
+        _ => Err(Failure::new(StatusCode::CONFLICT, format!("Nothing was merged. {}", conflict_text(trial)))),
+    }
 }

@@ -1,7 +1,6 @@
 //! The bucket pages, and their shared tabs and breadcrumbs.
 
 pub(super) mod access;
-pub(super) mod change_pages;
 pub(super) mod changes;
 pub(super) mod document;
 mod forks;
@@ -10,10 +9,10 @@ mod merge;
 mod restore;
 pub(super) mod routes;
 mod rules;
+pub(super) mod run;
 pub(super) mod settings;
 mod share;
 pub(super) mod time;
-pub(super) mod unencrypted;
 
 use maud::{Markup, html};
 use replication_wire::protocol::SnapshotPin;
@@ -27,7 +26,7 @@ const TABLE_PAGES: &[&str] = &["tables", "table", "view", "table-maintenance", "
 const TABS: [(&str, &[&str]); 8] = [
     ("Objects", &["objects", "object", "search", "unfinished", "share-folder"]),
     ("Tables", TABLE_PAGES),
-    ("Snapshots", &["time", "changes"]),
+    ("Snapshots", &["time", "changes", "run"]),
     ("Forks", &["forks", "merge"]),
     ("Replication", &["bucket-replication"]),
     ("Events", &["events"]),

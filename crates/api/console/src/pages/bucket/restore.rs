@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use http::Method;
-use s3_client::{count, number};
+use s3_client::{Operation, Run, Totals, count, number};
+use s3_wire::extension::snapshots::{Diff, Restore};
 
-use super::change_pages::ChangePages;
-use super::changes::{full_name, scope, scope_in_words};
-use super::{time, unencrypted};
+use super::changes::{full_name, scope_in_words, selection};
+use super::run::{self, Job, undo_text, warning_text};
+use super::time;
 use crate::failure::{Result, permitted};
 use crate::page_request::PageRequest;
 use crate::view::url;
@@ -18,51 +18,45 @@ const COUNTING_TIME_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(request: &PageRequest) -> Result<Response> {
     let (name, what) = (request.required("snapshot")?, scope_in_words(request));
-    let call = || {
-        request
-            .bucket(Method::POST, "stonecrop-restore")
-            .map(|it| unencrypted::apply(request, it).with(&scope(request)).with(&[("to", name)]))
-    };
-    let dry_run = || Ok(call()?.flag("dry-run"));
-    let mut trial = ChangePages::default();
+    let (keys, step) = (selection(request)?, run::options(request));
+    let operation = Operation::Restore(Restore { to: name.to_owned(), keys, step, ..Restore::default() });
     if !request.form.has("confirmed") {
-        trial.run(request, Duration::ZERO, dry_run, drop).await?;
-        if !trial.is_atomic && !trial.has_ended {
-            trial.run(request, COUNTING_TIME_MAX, dry_run, drop).await?;
-        }
-        request.confirm(question(request, &trial).await?)?;
+        request.confirm(question(request, &operation).await?)?;
     }
-    // The server validates all pages before any key changes.
-    trial.run(request, Duration::MAX, dry_run, drop).await?;
-    let pages = ChangePages::apply(request, "restore", Duration::MAX, call).await?;
-    let rules = if pages.is_lifecycle_disabled {
-        " Lifecycle rules were disabled, because they would expire old objects again. Enable them under Settings."
-    } else {
-        ""
+    let subject = format!("{what} to {}", time::in_words(name));
+    let (page, restore) = (url("time", &[("bucket", request.parameter("bucket"))]), operation.clone());
+    let report = move |done: &Totals, _: &[_]| {
+        let rules = if done.is_lifecycle_disabled {
+            " Lifecycle rules were disabled, because they would expire old objects again. Enable them under Settings."
+        } else {
+            ""
+        };
+        let notice = if done.has_changes() {
+            format!("Restored {what}.{}{rules}", undo_text(&restore, done))
+        } else {
+            "There were no changes to restore.".to_owned()
+        };
+        (page, notice + &warning_text(done))
     };
-    let notice = if pages.is_atomic || 0 < pages.tally.changed() + pages.table_files {
-        format!("Restored {what}.{}{rules}{}", pages.undo_text(), pages.warning_text())
-    } else {
-        format!("There were no changes to restore.{}", pages.warning_text())
-    };
-    request.done_at(&url("time", &[("bucket", request.parameter("bucket"))]), notice)
+    Job { operation, subject, check: |_| Ok(()), report }.start(request).await
 }
 
-/// Returns the confirmation prompt. `trial` has the first pages of the dry run, which lists no atomic restore.
-async fn question(request: &PageRequest, trial: &ChangePages) -> Result<String> {
-    let (snapshot, mut diff) = (full_name(request)?, ChangePages::default());
-    let from = [("from", request.required("bucket")?)];
-    let call =
-        || Ok(request.api().bucket(Method::GET, &snapshot).flag("stonecrop-diff").with(&from).with(&scope(request)));
-    let counted = if trial.is_atomic {
-        permitted(diff.run(request, COUNTING_TIME_MAX, call, drop).await)?.map(|()| &diff)
+/// Returns the confirmation prompt, from the first pages of the dry run. That of an atomic restore lists no changes.
+async fn question(request: &PageRequest, restore: &Operation) -> Result<String> {
+    let (service, bucket) = (request.api().service(), request.required("bucket")?);
+    let mut run = Run::preview(&service, bucket, restore);
+    run.next().await?;
+    let counted = if run.totals.is_atomic {
+        let diff = Diff { from: bucket.to_owned(), keys: selection(request)?, is_sandbox: false };
+        let mut diff = Run::preview(&service, &full_name(request)?, &Operation::Diff(diff));
+        permitted(diff.continue_for(COUNTING_TIME_MAX, drop).await.map_err(Into::into))?.map(|()| diff.totals)
     } else {
-        Some(trial)
+        run.continue_for(COUNTING_TIME_MAX, drop).await?;
+        Some(run.totals.clone())
     };
-    let mut effect = match counted {
-        Some(pages) if pages.has_ended && pages.tally.changed() + pages.table_files == 0 => {
-            "No current object differs from it.".to_owned()
-        }
+    let trial = run.totals;
+    let mut effect = match &counted {
+        Some(pages) if pages.has_ended && !pages.has_changes() => "No current object differs from it.".to_owned(),
         Some(pages) if pages.has_ended => format!("This {}.", changes(pages)),
         Some(pages) => format!("Among the first keys alone, this {}.", changes(pages)),
         None => "Objects added since then will be deleted.".to_owned(),
@@ -75,12 +69,12 @@ async fn question(request: &PageRequest, trial: &ChangePages) -> Result<String> 
         "Restore {} to {}? {effect}{}",
         scope_in_words(request),
         time::in_words(request.required("snapshot")?),
-        trial.warning_text()
+        warning_text(&trial)
     ))
 }
 
 /// Describes a restore without the words of the list of changes, which has the opposite direction.
-fn changes(ChangePages { tally, table_files, .. }: &ChangePages) -> String {
+fn changes(Totals { keys: tally, table_files, .. }: &Totals) -> String {
     let (reverted, deleted) = (number(tally.replaced), number(tally.deleted));
     format!("brings back {}, reverts {reverted} and deletes {deleted}", count(tally.added + table_files, "object"))
 }

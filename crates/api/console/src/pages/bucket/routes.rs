@@ -1,6 +1,6 @@
 //! The routes of the pages for buckets and their snapshots.
 
-use super::{access, changes, document, forks, list, merge, restore, rules, settings, share, time};
+use super::{access, changes, document, forks, list, merge, restore, rules, run, settings, share, time};
 use crate::pages::folder::emptying;
 use crate::pages::{pages, tags};
 
@@ -11,6 +11,7 @@ pages! {
         "restore" => restore::run, "fork" => changes::fork, "lock" => changes::lock, "expiry" => changes::expire,
         "delete" => changes::delete,
     }
+    "run" => run::show {}
     "access" => access::show {
         "explain" => access::show, "save" => access::save, "block" => access::block, "choose" => settings::choose,
     }

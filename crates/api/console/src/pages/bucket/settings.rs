@@ -2,13 +2,13 @@
 
 use admin_wire::buckets::{BucketQuota, NewQuota};
 use admin_wire::classes::Classes;
+use admin_wire::request;
 use axum::response::Response;
 use http::Method;
 use iam::Action;
 use maud::{Markup, html};
 use s3_client::{count, size};
 use s3_wire::xml::{Element, Writer};
-use serde_json::json;
 
 use super::{document, rules};
 use crate::api::{Parameters, Xml};
@@ -157,7 +157,7 @@ async fn has_class_choice(request: &PageRequest) -> bool {
     let other = CLASS.options[1].0;
     let defines = |all: Classes| all.classes.iter().any(|class| class.name == other);
     CLASS.get(request).await.is_ok_and(|class| class == other)
-        || request.may_open("classes") && request.api().status("classes").await.is_ok_and(defines)
+        || request.may_open("classes") && request.api().admin(request::list_classes()).await.is_ok_and(defines)
 }
 
 pub(crate) async fn choose(request: &PageRequest) -> Result<Response> {
@@ -168,8 +168,8 @@ pub(crate) async fn choose(request: &PageRequest) -> Result<Response> {
 }
 
 async fn quota(request: &PageRequest) -> Result<Markup> {
-    let call = request.api().admin(Method::GET, &["buckets", request.required("bucket")?, "quota"]);
-    let BucketQuota { quota, usage, .. } = call.json().await?;
+    let BucketQuota { quota, usage, .. } =
+        request.api().admin(request::bucket_quota(request.required("bucket")?)).await?;
     let (bytes, objects) = (size(usage.bytes), count(usage.objects, "object"));
     // Show the quota in the largest unit that needs no rounding.
     let unit = quota.bytes.map_or(3, |bytes| (bytes.trailing_zeros() / 10).min(4));
@@ -189,8 +189,7 @@ pub(crate) async fn limit(request: &PageRequest) -> Result<Response> {
     let unit = 1 << (10 * request.number("unit")?.unwrap_or(0).min(4));
     let bytes = |size: u64| size.checked_mul(unit).ok_or_else(|| Failure::invalid("The size is too large."));
     let quota = NewQuota { bytes: request.number("size")?.map(bytes).transpose()?, objects: request.number("count")? };
-    let call = request.api().admin(Method::PUT, &["buckets", request.required("bucket")?, "quota"]);
-    call.body(json!(quota).to_string()).run().await?;
+    request.api().admin(request::set_bucket_quota(request.required("bucket")?, &quota)).await?;
     request.done("The quota was saved.")
 }
 

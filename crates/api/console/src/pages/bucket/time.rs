@@ -1,12 +1,13 @@
 //! The snapshot timeline of a bucket, newest first.
 
 use axum::response::Response;
-use http::Method;
 use maud::{Markup, html};
 use replication_wire::protocol::SnapshotPin;
+use s3_wire::extension::snapshots::{ListSnapshots, ScheduleSnapshots, TakeSnapshot};
 use s3_wire::snapshots::{Snapshot, SnapshotList, UNDO};
 use s3_wire::timestamp;
 
+use super::run;
 use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
 use crate::view::table::{ROWS_SIZE_MAX, paged};
@@ -22,13 +23,14 @@ const SUGGESTED_SCHEDULE: &str = "hourly:24 daily:30";
 
 /// Returns the bucket's snapshots, newest first.
 pub(crate) async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
-    let mut list: SnapshotList = request.bucket(Method::GET, "stonecrop-snapshots")?.json().await?;
+    let mut list = request.call(ListSnapshots::default()).await?;
     list.snapshots.reverse();
     Ok(list)
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let (bucket, SnapshotList { snapshots, schedule, undo }) = (request.required("bucket")?, snapshots(request).await?);
+    let bucket = request.required("bucket")?;
+    let SnapshotList { snapshots, schedule, undo, unfinished } = snapshots(request).await?;
     let page_of = |name: &str| url("changes", &[("bucket", bucket), ("snapshot", name)]);
     if let Some(snapshot) = find_by_age(request, &snapshots)? {
         return Ok(request.redirect(&page_of(&snapshot.name)));
@@ -37,6 +39,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         paged(request, &snapshots, ROWS_SIZE_MAX, |snapshot| point(bucket, snapshot, undo.as_deref()));
     let name = html! { (form::input("Snapshot name", "name", "")) (hint("The default name is the creation time.")) };
     Ok(super::page(request).tools(form::dialog(request, "take", ["Take a snapshot", "Take"], name)).render(html! {
+        (run::notices(request, &unfinished)?)
         .columns {
             (card("Restore an earlier state", age_form(request, snapshots.last())))
             (card("Schedule", schedule_form(request, schedule.as_deref())))
@@ -176,8 +179,9 @@ pub(super) fn deletion_warning(name: &str) -> &'static str {
 }
 
 pub(crate) async fn take(request: &PageRequest) -> Result<Response> {
-    let call = request.bucket(Method::POST, "stonecrop-snapshots")?.with(&[("name", request.field("name"))]);
-    request.done(format!("The snapshot {} was created.", call.json::<Snapshot>().await?.name))
+    let name = Some(request.field("name").to_owned()).filter(|name| !name.is_empty());
+    let taken = request.call(TakeSnapshot { name, ..TakeSnapshot::default() }).await?;
+    request.done(format!("The snapshot {} was created.", taken.name))
 }
 
 pub(crate) async fn schedule(request: &PageRequest) -> Result<Response> {
@@ -187,6 +191,6 @@ pub(crate) async fn schedule(request: &PageRequest) -> Result<Response> {
         request
             .confirm(format!("Scheduled snapshots that “{rules}” does not keep will be deleted. Save the schedule?"))?;
     }
-    request.bucket(Method::POST, "stonecrop-schedule")?.with(&[("rules", rules)]).run().await?;
+    request.call(ScheduleSnapshots { rules: rules.to_owned() }).await?;
     request.done("The schedule was saved.")
 }

@@ -1,10 +1,9 @@
 //! The accounts page. Each account has its own buckets and users.
 
 use admin_wire::accounts::{Account, Accounts, CreatedAccount, NewAccount};
+use admin_wire::request;
 use axum::response::Response;
-use http::Method;
 use maud::html;
-use serde_json::json;
 
 use crate::failure::Result;
 use crate::page_request::PageRequest;
@@ -17,7 +16,7 @@ const COLUMNS: [Column; 4] =
     [Column::Text("Name"), Column::Text("Account ID"), Column::Extra("Created"), Column::Controls("Actions")];
 
 pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
-    let Accounts { mut accounts } = request.api().status("accounts").await?;
+    let Accounts { mut accounts } = request.api().admin(request::list_accounts()).await?;
     accounts.retain(|account| account.name != iam::Account::root().display_name());
     let row = |account: &Account| {
         html! {
@@ -39,14 +38,13 @@ pub(crate) async fn create(request: &PageRequest) -> Result<Response> {
         name: request.required("name")?.to_owned(),
         email: request.required("email").ok().map(str::to_owned),
     };
-    let created: CreatedAccount =
-        request.api().admin(Method::POST, &["accounts"]).body(json!(new).to_string()).json().await?;
+    let created: CreatedAccount = request.api().admin(request::create_account(&new)).await?;
     Ok(connect::reveal(request, [&created.access_key, &created.secret_key], "", &request.here()))
 }
 
 pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
     let name = request.required("name")?;
     request.confirm(format!("Remove the account {name}?"))?;
-    request.api().admin(Method::DELETE, &["accounts", name]).run().await?;
+    request.api().admin(request::remove_account(name)).await?;
     request.done("The account was removed.")
 }

@@ -1,6 +1,7 @@
 //! The page that lists the TLS certificates of this node.
 
 use admin_wire::activity::{Certificate, Certificates};
+use admin_wire::request;
 use axum::response::Response;
 use maud::{Markup, html};
 
@@ -14,7 +15,7 @@ const COLUMNS: [Column; 4] =
     [Column::Text("Names"), Column::Text("State"), Column::Extra("Expires"), Column::Extra("Renewal")];
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let Certificates { certificates } = request.api().status("certificates").await?;
+    let Certificates { certificates } = request.api().admin(request::certificates()).await?;
     let now = request.console.env.clock.now().0;
     let (rows, pager) = paged(request, &certificates, ROWS_SIZE_MAX, |certificate| row(certificate, now));
     Ok(Page::new(request, "Certificates").render(html! {

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use admin_wire::class_change::{ANY_DISK, ClassPlan, NewClass, Tier};
+use admin_wire::class_change::{ANY_DISK, NewClass, Tier};
 use admin_wire::classes::{CLASS_NAMES, Classes, Medium};
 use admin_wire::cluster::{DiskState, Overview};
+use admin_wire::query::ChangeOptions;
+use admin_wire::request;
 use axum::response::Response;
-use http::Method;
 use maud::{Markup, html};
 use s3_client::{count, size};
-use serde_json::json;
 
 use super::classes;
 use crate::failure::Result;
@@ -35,7 +35,8 @@ fn name(request: &PageRequest) -> Result<&'static str> {
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let (name, api) = (name(request)?, request.api());
-    let (seen, cluster): (Classes, Overview) = (api.status("classes").await?, api.status("cluster").await?);
+    let (seen, cluster): (Classes, Overview) =
+        (api.admin(request::list_classes()).await?, api.admin(request::overview()).await?);
     let present = seen.classes.iter().find(|class| class.name == name).map(|class| &class.pool);
     let is_standard = name == "STANDARD";
     let tools = html! { @if present.is_some() && !is_standard { (form::action(request, "delete", "Remove", &[])) } };
@@ -130,7 +131,7 @@ pub(crate) async fn set_disks(request: &PageRequest) -> Result<Response> {
         survive_rack: Some(request.form.has("survive-rack")),
         tier: None,
     };
-    change(request, Method::PUT, json!(new).to_string()).await
+    change(request, Some(new)).await
 }
 
 pub(crate) async fn set_tier(request: &PageRequest) -> Result<Response> {
@@ -140,23 +141,26 @@ pub(crate) async fn set_tier(request: &PageRequest) -> Result<Response> {
         access_key: request.required("access-key")?.to_owned(),
         secret_key: request.required(form::SECRET_KEY)?.to_owned(),
     };
-    change(request, Method::PUT, json!(NewClass { tier: Some(tier), ..NewClass::default() }).to_string()).await
+    change(request, Some(NewClass { tier: Some(tier), ..NewClass::default() })).await
 }
 
 pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
-    change(request, Method::DELETE, String::new()).await
+    change(request, None).await
 }
 
-/// Shows the effects of a change as a prompt, and makes the change once the user has confirmed it.
-async fn change(request: &PageRequest, method: Method, body: String) -> Result<Response> {
+/// Shows the effects of a change as a prompt, and makes the change once the user has confirmed it. `None` removes the class.
+async fn change(request: &PageRequest, new: Option<NewClass>) -> Result<Response> {
     let name = name(request)?;
-    let call = |flag: &str| request.api().admin(method.clone(), &["classes", name]).flag(flag).body(body.clone());
-    let plan: ClassPlan = call("dry_run=true").json().await?;
+    let call = |options| match &new {
+        Some(new) => request.api().admin(request::set_class(name, &options, new)),
+        None => request.api().admin(request::remove_class(name, &options)),
+    };
+    let plan = call(ChangeOptions { dry_run: true, lower_tolerance: false }).await?;
     if !plan.unchanged {
         request.confirm(format!("{} Make this change?", plan.sentences(size).join(" ")))?;
     }
-    let plan: ClassPlan = call(&format!("lower_tolerance={}", plan.needs_confirmation())).json().await?;
+    let plan = call(ChangeOptions { dry_run: false, lower_tolerance: plan.needs_confirmation() }).await?;
     // The list shows the last count, which may be far older than the plan. The change is made even if this call fails.
-    drop(request.api().admin(Method::POST, &["rewrite", "count"]).run().await);
+    drop(request.api().admin(request::count_pools()).await);
     request.done_at(classes::LINK, plan.sentences(size).join(" "))
 }

@@ -1,11 +1,10 @@
 //! The list of storage classes, with the progress of the rewrite.
 
-use admin_wire::classes::{CLASS_NAMES, Class, Classes, Pool, Rewrite, RewriteRate, Suggestion};
+use admin_wire::classes::{CLASS_NAMES, Class, Pool, Rewrite, RewriteRate, Suggestion};
+use admin_wire::request;
 use axum::response::Response;
-use http::Method;
 use maud::{Markup, html};
 use s3_client::{number, size};
-use serde_json::json;
 
 use super::class;
 use crate::failure::{Failure, Result};
@@ -27,10 +26,10 @@ const COLUMNS: [Column; 6] = [
 ];
 
 pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
-    let mut seen: Classes = request.api().status("classes").await?;
+    let mut seen = request.api().admin(request::list_classes()).await?;
     // The script reloads the page every few seconds, which must not scan all manifests each time.
     if seen.needs_count() && !request.is_scripted() {
-        seen = request.api().admin(Method::POST, &["rewrite", "count"]).json().await?;
+        seen = request.api().admin(request::count_pools()).await?;
     }
     let rows: Vec<Markup> = seen
         .classes
@@ -156,7 +155,6 @@ fn rewrite(request: &PageRequest, rewrite: &Rewrite) -> Markup {
 pub(crate) async fn limit_rate(request: &PageRequest) -> Result<Response> {
     let rate = request.number("rate")?.unwrap_or(0).checked_mul(MIB);
     let rate = rate.ok_or_else(|| Failure::invalid("The rate limit is too large."))?;
-    let body = json!(RewriteRate { rate }).to_string();
-    request.api().admin(Method::PUT, &["rewrite", "rate"]).body(body).run().await?;
+    request.api().admin(request::set_rewrite_rate(&RewriteRate { rate })).await?;
     request.done(if rate == 0 { "The rewrite has no rate limit." } else { "The rate limit was saved." })
 }

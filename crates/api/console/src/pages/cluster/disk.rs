@@ -2,10 +2,9 @@
 
 use admin_wire::cluster::{Disk, DiskState, NodeState, Overview};
 use admin_wire::disks::{ChangedDisk, Directory, DiskLabel, NewDisk};
+use admin_wire::request;
 use axum::response::Response;
-use http::Method;
 use maud::{Markup, html};
-use serde_json::json;
 
 use super::{disk_health, grid, nodes};
 use crate::failure::{Failure, Result};
@@ -43,7 +42,7 @@ fn find<'a>(request: &PageRequest, cluster: &'a Overview) -> Result<&'a Disk> {
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let cluster: Overview = request.api().status("cluster").await?;
+    let cluster = request.api().admin(request::overview()).await?;
     let id = request.required("disk")?;
     let is_successor =
         |disk: &&Disk| disk.events.iter().flat_map(|event| &event.replaces).any(|old| old.starts_with(id));
@@ -143,25 +142,25 @@ async fn add_to(request: &PageRequest, cluster: &Overview, node: &str) -> Result
     let kind = Some(request.field("kind").to_owned()).filter(|kind| !kind.is_empty());
     let new = NewDisk { directory: Directory::from_bytes(request.required("directory")?.into()), kind };
     confirm_more_disks(request, cluster, "Add the disk?")?;
-    request.api().admin(Method::POST, &["nodes", node, "disks"]).body(json!(new).to_string()).json().await
+    request.api().admin(request::add_disk(node, &new)).await
 }
 
 pub(crate) async fn add(request: &PageRequest) -> Result<Response> {
-    let cluster: Overview = request.api().status("cluster").await?;
+    let cluster = request.api().admin(request::overview()).await?;
     add_to(request, &cluster, request.required("node")?).await?;
     request.done("The disk was added. Data is being rebalanced to it.")
 }
 
 pub(crate) async fn replace(request: &PageRequest) -> Result<Response> {
-    let cluster: Overview = request.api().status("cluster").await?;
+    let cluster = request.api().admin(request::overview()).await?;
     let old = find(request, &cluster)?;
     let new = add_to(request, &cluster, &old.node.to_string()).await?;
     // A disk in the directory of a failed disk takes its place at once, which leaves nothing to drain.
-    let after: Overview = request.api().status("cluster").await?;
+    let after = request.api().admin(request::overview()).await?;
     if after.disks.iter().all(|disk| disk.id != old.id) {
         return request.done_at(&link(&new.disk), "The disk was replaced.");
     }
-    let drained = request.api().admin(Method::POST, &["disks", request.required("disk")?, "drain"]).run().await;
+    let drained = request.api().admin(request::drain_disk(request.required("disk")?)).await;
     let explain = |failure: Failure| Failure {
         message: format!("The new disk was added, but the old disk could not be drained: {}", failure.message),
         ..failure
@@ -171,26 +170,31 @@ pub(crate) async fn replace(request: &PageRequest) -> Result<Response> {
 }
 
 pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
-    let command = request.field("do");
-    let notice = match command {
-        "drain" => request.confirm("Move all data on this disk to other disks?").map(|()| "The drain was started.")?,
-        "offline" => request
-            .confirm("Take this disk offline? Objects on it will have one less redundant shard.")
-            .map(|()| "The disk is offline.")?,
-        _ => "The disk is in service again.",
+    let disk = request.required("disk")?;
+    let (change, notice) = match request.field("do") {
+        "drain" => {
+            request.confirm("Move all data on this disk to other disks?")?;
+            (request::drain_disk(disk), "The drain was started.")
+        }
+        "offline" => {
+            request.confirm("Take this disk offline? Objects on it will have one less redundant shard.")?;
+            (request::take_disk_offline(disk), "The disk is offline.")
+        }
+        "undrain" => (request::undrain_disk(disk), "The disk is in service again."),
+        _ => (request::take_disk_online(disk), "The disk is in service again."),
     };
-    request.api().admin(Method::POST, &["disks", request.required("disk")?, command]).run().await?;
+    request.api().admin(change).await?;
     request.done(notice)
 }
 
 pub(crate) async fn label(request: &PageRequest) -> Result<Response> {
-    let body = json!(DiskLabel { kind: request.required("kind")?.to_owned() }).to_string();
-    request.api().admin(Method::PUT, &["disks", request.required("disk")?, "kind"]).body(body).run().await?;
+    let label = DiskLabel { kind: request.required("kind")?.to_owned() };
+    request.api().admin(request::label_disk(request.required("disk")?, &label)).await?;
     request.done("The kind of the disk was saved.")
 }
 
 pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
     request.confirm("Permanently remove this disk from the cluster?")?;
-    request.api().admin(Method::DELETE, &["disks", request.required("disk")?]).run().await?;
+    request.api().admin(request::remove_disk(request.required("disk")?)).await?;
     request.done_at("/console/nodes", "The disk was removed and can be detached.")
 }

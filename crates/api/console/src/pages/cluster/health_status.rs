@@ -62,7 +62,7 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
     } else if let Some(node) = cluster.nodes.iter().find(|node| node.state == NodeState::Down) {
         link(&format!("Check node {}", node.id), &nodes::link(node.id))
     } else if cluster.heal.paused {
-        work::button(request, "heal/start", "Resume repair")
+        work::button(request, "repair", "Resume repair")
     } else if let Some(offline) = disk_in(&[DiskState::Offline]) {
         change(Action::AdminDecommission, "Bring the disk online", &disk::link(&offline.id))
     } else if let Some(failed) = cluster.disks.iter().find(needs_operator) {
@@ -74,7 +74,7 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
     } else if is_repairing {
         link("View repair progress", "/console/work")
     } else if cluster.rebalance.paused {
-        work::button(request, "rebalance/resume", "Resume rebalancing")
+        work::button(request, "resume-rebalancing", "Resume rebalancing")
     } else if 0 < cluster.slots_moving {
         link("View rebalancing progress", "/console/work")
     } else if let Some(unused) = disk_in(&[DiskState::Empty, DiskState::Out]).filter(|_| cluster.slots_vacant == 0) {

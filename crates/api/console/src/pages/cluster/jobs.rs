@@ -1,6 +1,7 @@
 //! The page that lists the background jobs of all nodes.
 
 use admin_wire::jobs::{ClusterJobs, Job};
+use admin_wire::request;
 use axum::response::Response;
 use maud::{Markup, html};
 
@@ -20,7 +21,7 @@ const COLUMNS: [Column; 6] = [
 ];
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let ClusterJobs { mut jobs, silent } = request.api().status("jobs").await?;
+    let ClusterJobs { mut jobs, silent } = request.api().admin(request::list_jobs()).await?;
     jobs.sort_by_key(|job| (!job.failing, job.failures == 0));
     let (rows, pager) = paged(request, &jobs, ROWS_SIZE_MAX, row);
     Ok(Page::new(request, "Jobs").render(html! {

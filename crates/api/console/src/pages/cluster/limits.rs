@@ -1,15 +1,13 @@
 //! The pages that list and edit rate limits.
 
 use admin_wire::limits::{LimitScope, RateLimit, RateLimitChange, RateLimits};
+use admin_wire::request;
 use axum::response::Response;
 use env::size_text;
-use http::Method;
 use maud::{Markup, html};
 use s3_client::count;
-use serde_json::json;
 
 use super::active_keys;
-use crate::api::Call;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::view::amount::Unit;
@@ -21,8 +19,8 @@ const COLUMNS: [Column; 3] = [Column::Text("Applies to"), Column::Number("Reads/
 const SCOPES: [(&str, &str); 3] = [("key", "Access key"), ("account", "Account"), ("bucket", "Bucket")];
 
 pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
-    let RateLimits { limits } = request.api().status("limits").await?;
-    let active = request.api().status("active-keys").await?;
+    let RateLimits { limits } = request.api().admin(request::list_limits()).await?;
+    let active = request.api().admin(request::active_keys()).await?;
     // The tables of the active keys take the rest of the page's size.
     let (rows, pager) = paged(request, &limits, ROWS_SIZE_MAX / 2, |limit| row(request, limit));
     let fields = html! {
@@ -81,7 +79,7 @@ fn label(scope: &str) -> Option<&'static str> {
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let (scope, name) = (request.required("scope")?, request.required("name")?);
     let kind = label(scope).ok_or_else(|| Failure::invalid("The scope must be key, account or bucket."))?;
-    let RateLimits { limits } = request.api().status("limits").await?;
+    let RateLimits { limits } = request.api().admin(request::list_limits()).await?;
     let limit = limits.iter().find(|limit| limit.scope.as_str() == scope && limit.name == name);
     let is_deleted = limit.is_some_and(|limit| !limit.exists);
     let fields = html! {
@@ -132,21 +130,21 @@ pub(crate) async fn save(request: &PageRequest) -> Result<Response> {
         _ => rates.map(Some),
     };
     let change = RateLimitChange { read_requests, write_requests, read_bytes, write_bytes };
-    call(request, Method::PATCH)?.body(json!(change).to_string()).run().await?;
+    request.api().admin(request::set_limit(request.required("scope")?, subject(request)?, &change)).await?;
     request.done_at(&url("limits", &[]), "The limits were saved.")
 }
 
 pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
     let (scope, name) = (request.required("scope")?, request.required("name")?);
     request.confirm(format!("Remove all rate limits of the {scope} {name}?"))?;
-    call(request, Method::DELETE)?.run().await?;
+    request.api().admin(request::delete_limit(scope, subject(request)?)).await?;
     request.done_at(&url("limits", &[]), "The limits were removed.")
 }
 
-fn call(request: &PageRequest, method: Method) -> Result<Call<'_>> {
+fn subject(request: &PageRequest) -> Result<&str> {
     let name = request.required("name")?;
     if name.contains('/') {
         return Err(Failure::invalid("Enter an access key ID, an account name or a bucket name, without a slash."));
     }
-    Ok(request.api().admin(method, &["limits", request.required("scope")?, name]))
+    Ok(name)
 }

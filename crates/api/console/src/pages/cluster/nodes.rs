@@ -1,9 +1,9 @@
 //! The node list and the page of one node.
 
-use admin_wire::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview, Safety, Upgrade};
+use admin_wire::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview, Safety};
+use admin_wire::request;
 use admin_wire::work::SilentNode;
 use axum::response::Response;
-use http::Method;
 use maud::{Markup, html};
 use s3_client::{shell_word, size};
 
@@ -64,12 +64,9 @@ pub(crate) fn omitted(silent: &[SilentNode]) -> Markup {
 }
 
 pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
-    let cluster: Overview = request.api().status("cluster").await?;
-    let upgrade = if health_status::is_available(&cluster) {
-        request.api().status::<Upgrade>("upgrade").await.ok()
-    } else {
-        None
-    };
+    let cluster = request.api().admin(request::overview()).await?;
+    let upgrade =
+        if health_status::is_available(&cluster) { request.api().admin(request::upgrade()).await.ok() } else { None };
     let (rows, pager) = paged(request, &cluster.nodes, ROWS_SIZE_MAX, |node| grid::row(&cluster, node));
     Ok(Page::new(request, "Nodes and disks").tools(form::action(request, "join", "Add a node", &[])).render(html! {
         (hint("Select a node to add a disk. Select a disk to see its events, or to replace or remove it."))
@@ -92,7 +89,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let (cluster, id): (Overview, _) = (request.api().status("cluster").await?, request.required("node")?);
+    let (cluster, id): (Overview, _) = (request.api().admin(request::overview()).await?, request.required("node")?);
     let node = cluster.nodes.iter().find(|node| node.id.to_string() == id).ok_or_else(|| missing("node"))?;
     let safety = match health_status::is_available(&cluster) {
         true => safety(request, id).await,
@@ -123,12 +120,12 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 
 /// Asks whether the node `id` can be stopped, unless each refresh of the page would read all manifests.
 async fn safety(request: &PageRequest, id: &str) -> Result<Safety> {
-    let upgrade: Upgrade = request.api().status("upgrade").await?;
+    let upgrade = request.api().admin(request::upgrade()).await?;
     if upgrade.level < upgrade.highest {
         let id = shell_word(id);
         return Err(Failure::invalid(format!("use `stonecrop admin safe-to-stop {id}` until the upgrade is finished")));
     }
-    request.api().admin(Method::GET, &["nodes", id, "safe-to-stop"]).json().await
+    request.api().admin(request::safe_to_stop(id)).await
 }
 
 fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Markup {
@@ -174,24 +171,27 @@ pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
         request
             .confirm(format!("Move all data on node {node} to other nodes? The node continues to serve requests."))?;
     }
-    request.api().admin(Method::POST, &["nodes", node, command]).run().await?;
+    request
+        .api()
+        .admin(if command == "drain" { request::drain_node(node) } else { request::undrain_node(node) })
+        .await?;
     request.done(if command == "drain" { "The node is being drained." } else { "The node is in service again." })
 }
 
 pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
     let node = request.required("node")?;
     request.confirm(format!("Move all data on node {node} to other nodes, then permanently remove the node?"))?;
-    request.api().admin(Method::DELETE, &["nodes", node]).run().await?;
+    request.api().admin(request::remove_node(node)).await?;
     request.done_at("/console/nodes", format!("Node {node} will be removed when its disks are empty."))
 }
 
 pub(crate) async fn invite(request: &PageRequest) -> Result<Response> {
-    let cluster: Overview = request.api().status("cluster").await?;
+    let cluster = request.api().admin(request::overview()).await?;
     let own = cluster.nodes.iter().find(|node| node.id == cluster.answered_by && !node.address.is_empty());
     let own =
         own.ok_or_else(|| Failure::invalid("To add nodes, start this server with --node-address HOST:PORT --init."))?;
     disk::confirm_more_disks(request, &cluster, "Add a node?")?;
-    let JoinToken { token } = request.api().admin(Method::POST, &["join-tokens"]).json().await?;
+    let JoinToken { token } = request.api().admin(request::create_join_token()).await?;
     let command = format!(
         "stonecrop server --node-address HOST:PORT --join {} --token {token} DISK...",
         shell_word(&own.address)
@@ -204,6 +204,6 @@ pub(crate) async fn invite(request: &PageRequest) -> Result<Response> {
 
 pub(crate) async fn finish_upgrade(request: &PageRequest) -> Result<Response> {
     request.confirm("Finish the upgrade? You cannot downgrade to the previous release afterwards.")?;
-    let upgrade: Upgrade = request.api().admin(Method::POST, &["upgrade", "finish"]).json().await?;
+    let upgrade = request.api().admin(request::finish_upgrade()).await?;
     request.done(format!("The cluster is at feature level {}.", upgrade.level))
 }

@@ -1,16 +1,17 @@
 //! The live trace of requests that all nodes complete. With `after`, the page waits for new requests, and the script
 //! polls it (long polling).
 
-use admin_wire::trace::{ClusterTrace, TracedRequest, interleave};
+use admin_wire::query::ClusterTraceQuery;
+use admin_wire::request;
+use admin_wire::trace::{TracedRequest, interleave};
 use axum::response::Response;
 use env::UnixMillis;
-use http::Method;
 use maud::{Markup, html};
 use s3_client::{count, size};
 use s3_wire::timestamp;
 
 use super::nodes;
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::view::table::{Column, ROWS_SIZE_MAX, after, fitting, head};
 use crate::view::text::{milliseconds, short};
@@ -25,8 +26,14 @@ const COLUMNS: [Column; 5] = [
 ];
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
-    let query = ["after", "errors", "bucket", "slower"].map(|name| (name, request.parameter(name)));
-    let trace: ClusterTrace = request.api().admin(Method::GET, &["cluster", "trace"]).with(&query).json().await?;
+    let slower = request.given("slower").map_or(Ok(0), |millis| millis.parse());
+    let query = ClusterTraceQuery {
+        after: request.given("after"),
+        errors: request.parameter("errors") == "true",
+        bucket: request.given("bucket"),
+        slower: slower.map_err(|_| Failure::invalid("The duration must be a whole number of milliseconds."))?,
+    };
+    let trace = request.api().admin(request::cluster_trace(&query)).await?;
     let requests = interleave(&trace.nodes);
     let rows = fitting(requests.iter().rev().map(|(node, request)| row(*node, request)), ROWS_SIZE_MAX);
     let missed = trace.nodes.iter().map(|node| node.missed).sum::<u64>() + (requests.len() - rows.len()) as u64;

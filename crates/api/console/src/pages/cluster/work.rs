@@ -2,12 +2,12 @@
 
 use admin_wire::bundles::SmallObjects;
 use admin_wire::cluster::Overview;
+use admin_wire::request;
 use admin_wire::work::{
     DiskScrub, HealStatus, NodeWork, Ordered, Progress, RebalanceStatus, ScrubStatus, ShardWork, Unreadable,
     why_uncounted,
 };
 use axum::response::Response;
-use http::Method;
 use iam::Action;
 use maud::{Markup, html};
 use s3_client::{count, number, size};
@@ -20,32 +20,24 @@ use crate::view::table::{Column, ROWS_SIZE_MAX, paged, table};
 use crate::view::text::{short, time_tag};
 use crate::view::{Page, Tone, card, form, hint};
 
-/// The admin API path of each command that controls background work, and the notice shown when it succeeds.
-const COMMANDS: [(&str, &str); 6] = [
-    ("heal/start", "All nodes are checking for missing shards and repairing them."),
-    ("heal/stop", "Repair is paused until you resume it."),
-    ("rebalance/pause", "Rebalancing is paused until you resume it."),
-    ("rebalance/resume", "Rebalancing was resumed."),
-    ("scrub/start", "All disks are being scrubbed."),
-    ("reclaim", "Garbage collection was started."),
-];
 const COLUMNS: [Column; 4] =
     [Column::Text("Disk"), Column::Extra("Last pass"), Column::Text("Next pass"), Column::Number("Awaiting repair")];
 
 pub(super) fn button(request: &PageRequest, order: &str, label: &str) -> Markup {
-    let needed = if order.starts_with("rebalance/") { Action::AdminRebalance } else { Action::AdminHeal };
+    let needed = if order.ends_with("-rebalancing") { Action::AdminRebalance } else { Action::AdminHeal };
     html! { @if request.may(needed) { (form::action(request, "order", label, &[("order", order)])) } }
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let api = request.api();
-    let seen: Option<Overview> = permitted(api.status("cluster").await)?;
+    let seen: Option<Overview> = permitted(api.admin(request::overview()).await)?;
     if let Some(seen) = seen.as_ref().filter(|seen| seen.leader.is_none()) {
         let status = html! { (health_status::banner(request, seen)) (hint("Background work waits for a quorum.")) };
         return Ok(Page::new(request, "Background work").render(html! { .stack id="work" data-live { (status) } }));
     }
-    let (heal, scrubs) = (permitted(api.status("heal").await)?, permitted(api.status("scrub").await)?);
-    let moves = api.status("rebalance").await;
+    let (heal, scrubs) =
+        (permitted(api.admin(request::heal_status()).await)?, permitted(api.admin(request::scrub_status()).await)?);
+    let moves = api.admin(request::rebalance_status()).await;
     // A user who may see no part of the page gets the refusal.
     let moves = if heal.is_some() { permitted(moves)? } else { Some(moves?) };
     Ok(Page::new(request, "Background work").render(html! {
@@ -132,8 +124,8 @@ fn repair(request: &PageRequest, heal: &HealStatus) -> Markup {
         }
         @if let Some(objects) = &heal.unreadable { (unreadable(objects)) }
         .tools {
-            (button(request, "heal/start", if heal.stopped { "Resume repair" } else { "Check now" }))
-            @if !heal.stopped { (button(request, "heal/stop", "Pause repair")) }
+            (button(request, "repair", if heal.stopped { "Resume repair" } else { "Check now" }))
+            @if !heal.stopped { (button(request, "pause-repair", "Pause repair")) }
         }
     }
 }
@@ -173,8 +165,8 @@ fn rebalance(request: &PageRequest, status: &RebalanceStatus) -> Markup {
             dt { "State" } dd { (state) }
             (progress("Shards", status.moves, status.seconds_left, status.slots_moving, &status.nodes))
         }
-        @if status.paused { (button(request, "rebalance/resume", "Resume rebalancing")) }
-        @else { (button(request, "rebalance/pause", "Pause rebalancing")) }
+        @if status.paused { (button(request, "resume-rebalancing", "Resume rebalancing")) }
+        @else { (button(request, "pause-rebalancing", "Pause rebalancing")) }
     }
 }
 
@@ -197,7 +189,7 @@ fn scrub(request: &PageRequest, status: &ScrubStatus) -> Markup {
     html! {
         .split {
             (hint("Rereads all shards at a limited rate to detect corruption."))
-            (button(request, "scrub/start", "Scrub now"))
+            (button(request, "scrub", "Scrub now"))
         }
         @for silent in &status.silent { p.notice.fair { "Node " (silent.node) " is not responding." } }
         (table(&COLUMNS, &rows, "No disks are responding."))
@@ -206,13 +198,20 @@ fn scrub(request: &PageRequest, status: &ScrubStatus) -> Markup {
 }
 
 pub(crate) async fn order(request: &PageRequest) -> Result<Response> {
-    let (path, notice) =
-        COMMANDS.into_iter().find(|(path, _)| *path == request.field("order")).ok_or_else(|| missing("command"))?;
-    if path == "heal/stop" {
-        request.confirm("Pause repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
-    }
-    let response = request.api().admin(Method::POST, &path.split('/').collect::<Vec<_>>()).run().await?;
-    match serde_json::from_slice(&response).map_or(0, |Ordered { silent }| silent.len()) {
+    let (order, notice) = match request.field("order") {
+        "repair" => (request::start_heal().untyped(), "All nodes are checking for missing shards and repairing them."),
+        "pause-repair" => {
+            request
+                .confirm("Pause repair? Missing shards are not rebuilt until you resume it, even after a restart.")?;
+            (request::stop_heal().untyped(), "Repair is paused until you resume it.")
+        }
+        "pause-rebalancing" => (request::pause_rebalance().untyped(), "Rebalancing is paused until you resume it."),
+        "resume-rebalancing" => (request::resume_rebalance().untyped(), "Rebalancing was resumed."),
+        "scrub" => (request::start_scrub().untyped(), "All disks are being scrubbed."),
+        "reclaim" => (request::reclaim(&Default::default()).untyped(), "Garbage collection was started."),
+        _ => return Err(missing("command")),
+    };
+    match serde_json::from_value(request.api().admin(order).await?).map_or(0, |Ordered { silent }| silent.len()) {
         0 => request.done(notice),
         silent => Err(Failure::invalid(format!(
             "{} did not respond. The other nodes have started.",

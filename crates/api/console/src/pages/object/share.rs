@@ -5,9 +5,9 @@ use std::time::Duration;
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
+use s3_client::Endpoint;
 use s3_client::Service;
 
-use crate::api::endpoint;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::view::text::{short, time_tag};
@@ -56,5 +56,5 @@ pub(crate) async fn presigner(request: &PageRequest) -> Result<Service> {
     let env = &request.console.env;
     let (url, region, keys) =
         (request.s3_url(), request.console.config.region.clone(), request.session()?.keys.clone());
-    Ok(Service::new(env, env.blocking(move || endpoint(&url, &region, Some(&keys))).await?))
+    Ok(Service::new(env, env.blocking(move || Endpoint::anonymous(&url, &region)).await?.with_keys(keys)))
 }

@@ -3,9 +3,10 @@
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
+use http::header::IF_NONE_MATCH;
 use http::{Method, StatusCode};
-use s3_wire::xml::Writer;
-use serde_json::{Map, Value, json};
+use s3_client::{Part, Upload};
+use serde_json::{Value, json};
 
 use crate::api::Xml;
 use crate::failure::{Failure, Result};
@@ -32,39 +33,34 @@ pub(crate) async fn begin(request: &PageRequest) -> Result<Response> {
 
 /// Responds with the stored parts by number, as JSON. A resumed upload skips those whose checksums match its file.
 pub(crate) async fn parts(request: &PageRequest) -> Result<Response> {
-    let (mut parts, mut marker) = (Map::new(), String::new());
-    loop {
-        let page =
-            [("uploadId", request.required("upload")?), ("part-number-marker", &marker), ("encoding-type", "url")];
-        let page = request.object(Method::GET)?.with(&page).xml("ListPartsResult").await?;
-        for part in page.all("Part") {
-            let size: u64 = part.at("Size").parse().unwrap_or_default();
-            let stored = json!({ "etag": part.at("ETag"), "checksum": part.at("ChecksumSHA256"), "size": size });
-            parts.insert(part.at("PartNumber").to_owned(), stored);
-        }
-        if page.at("IsTruncated") != "true" {
-            return Ok(Value::Object(parts).to_string().into_response());
-        }
-        marker = page.at("NextPartNumberMarker").to_owned();
-    }
+    let describe = |Part { number, size, etag, checksum }| {
+        (number.to_string(), json!({ "etag": etag, "checksum": checksum.unwrap_or_default(), "size": size }))
+    };
+    let parts = request.api().service().parts(&upload(request)?).await?;
+    Ok(Value::Object(parts.into_iter().map(describe).collect()).to_string().into_response())
 }
 
 pub(crate) async fn complete(request: &PageRequest) -> Result<Response> {
-    let mut document = Writer::new("CompleteMultipartUpload");
-    for ((etag, checksum), number) in request.fields("etag").zip(request.fields("checksum")).zip(1..) {
-        document.open("Part");
-        document.value("PartNumber", number);
-        document.text("ETag", etag);
-        document.text("ChecksumSHA256", checksum);
-        document.close();
-    }
-    let call =
-        request.object(Method::POST)?.with(&[("uploadId", request.required("upload")?)]).forward(&["if-none-match"]);
-    call.body(document.finish()).xml("CompleteMultipartUploadResult").await?;
+    let part = |((etag, checksum), number): ((&str, &str), u32)| Part {
+        number,
+        size: 0,
+        etag: etag.trim_matches('"').to_owned(),
+        checksum: Some(checksum.to_owned()),
+    };
+    let parts = Vec::from_iter(request.fields("etag").zip(request.fields("checksum")).zip(1..).map(part));
+    let mut upload = upload(request)?;
+    upload.completion.extend(request.head.headers.get(IF_NONE_MATCH).map(|value| (IF_NONE_MATCH, value.clone())));
+    request.api().service().complete_upload(&upload, &parts, None).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 pub(crate) async fn abort(request: &PageRequest) -> Result<Response> {
-    request.object(Method::DELETE)?.with(&[("uploadId", request.required("upload")?)]).run().await?;
+    request.api().service().abort_upload(&upload(request)?).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+fn upload(request: &PageRequest) -> Result<Upload> {
+    let upload =
+        Upload::new(request.required("bucket")?, request.required("key")?, request.required("upload")?.to_owned());
+    Ok(Upload { checksum_element: "ChecksumSHA256", ..upload })
 }

@@ -1,5 +1,6 @@
 //! The last backup of each bucket.
 
+use admin_wire::request;
 use admin_wire::services::{Backups, LastBackup};
 use axum::response::Response;
 use maud::{Markup, html};
@@ -15,7 +16,7 @@ use crate::view::{Page, Tone, form, hint, snippet};
 const COLUMNS: [Column; 3] = [Column::Text("Bucket"), Column::Text("State"), Column::Text("Last backup")];
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
-    let Backups { age_seconds_max, mut buckets } = request.api().status("backups").await?;
+    let Backups { age_seconds_max, mut buckets } = request.api().admin(request::list_backups()).await?;
     let is_recent = |last: &LastBackup| last.age_seconds.is_some() && !last.overdue;
     let (recent, total) = (buckets.iter().filter(|last| is_recent(last)).count() as u64, buckets.len() as u64);
     buckets.retain(|last| last.bucket.contains(request.parameter("search")));

@@ -1,6 +1,6 @@
 //! The notification rules of a bucket. A form changes one rule, and writes the others back as it has just read them.
 
-use admin_wire::notify::NotifyTargets;
+use admin_wire::request;
 use axum::response::Response;
 use http::{Method, StatusCode};
 use maud::{Markup, html};
@@ -21,8 +21,7 @@ const NO_RULES: &str = "No rules. A rule sends this bucket's events to a webhook
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     let (rules, may_list) = (read(request).await?.0, request.may_open("notifications"));
-    let mut targets =
-        if may_list { request.api().status::<NotifyTargets>("notify").await?.targets } else { Vec::new() };
+    let mut targets = if may_list { request.api().admin(request::notify_status()).await?.targets } else { Vec::new() };
     targets.retain(|target| target.server.is_some());
     if !request.parameter("rule").is_empty() && request.may_submit("save") {
         let editor = html! {

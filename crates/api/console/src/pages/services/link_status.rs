@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use admin_wire::services::ListedLink;
 use futures_util::future::{Either, select};
-use http::Method;
 use maud::{Markup, html};
 use replication_client::PAUSED_NOTE;
 use s3_client::{count, size};
+use s3_wire::extension::replication::GetReplication;
 use s3_wire::sites::{Arrived, Pending, ReplicationStatus, TargetState, TargetStatus};
 use s3_wire::timestamp;
 
-use super::link_forms::reworded;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::Tone;
@@ -25,7 +24,7 @@ pub(super) const TIMED_OUT: &str = "The status check timed out. The site may be 
 
 /// Queries both sides of each replication of `bucket`.
 pub(super) async fn query(request: &PageRequest, bucket: &str) -> Result<ReplicationStatus> {
-    request.api().bucket(Method::GET, bucket).flag("stonecrop-replication").json().await
+    request.api().call(bucket, GetReplication {}).await
 }
 
 /// Like [`query`], but returns `None` if the query is slow.
@@ -92,7 +91,7 @@ pub(super) fn lag(request: &PageRequest, target: &TargetStatus) -> String {
 pub(super) fn details(request: &PageRequest, target: &TargetStatus) -> Markup {
     html! {
         p { (badge(target)) " " (state(target).2) }
-        @if let Some(error) = &target.error { p.notice.bad { (short(&reworded(error), 600)) } }
+        @if let Some(error) = &target.error { p.notice.bad { (short(error, 600)) } }
         dl {
             dt { "Lag" } dd { (lag(request, target)) }
             @if let Some(last) = &target.last { dt { "Sent" } dd { (arrived(last)) } }

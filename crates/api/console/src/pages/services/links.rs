@@ -2,11 +2,11 @@
 
 use admin_wire::services::ListedLink;
 use axum::response::Response;
-use http::Method;
 use iam::Action;
 use maud::{Markup, html};
 use s3_client::{count, size};
-use s3_wire::sites::{ConflictList, LostVersion, ReplicationStatus, TargetState, TargetStatus};
+use s3_wire::extension::replication::ListConflicts;
+use s3_wire::sites::{LostVersion, ReplicationStatus, TargetState, TargetStatus};
 
 use super::{link_forms, link_status, promotion, site};
 use crate::failure::Result;
@@ -79,7 +79,7 @@ fn stored_card(request: &PageRequest, link: &ListedLink, all: &[ListedLink]) -> 
     let partner = all.iter().find(|link| link.two_way).map(|link| link.site.as_str());
     let body = html! {
         p { (link_status::stored_badge(link)) " " (link_status::TIMED_OUT) }
-        @if let Some(error) = &link.error { p.notice.bad { (short(&link_forms::reworded(error), 600)) } }
+        @if let Some(error) = &link.error { p.notice.bad { (short(error, 600)) } }
         p { a href=(url("bucket-replication", &[("bucket", &link.bucket), ("wait", "1")])) { "Wait for all details" } }
         (controls(request, &link.site, partner, Some(if link.paused { RESUME } else { PAUSE })))
     };
@@ -98,7 +98,7 @@ fn controls(request: &PageRequest, site: &str, partner: Option<&str>, switch: Op
 }
 
 async fn conflicts(request: &PageRequest) -> Result<Markup> {
-    let mut list: ConflictList = request.bucket(Method::GET, "stonecrop-replication")?.flag("conflicts").json().await?;
+    let mut list = request.call(ListConflicts {}).await?;
     list.lost.reverse();
     let (rows, pager) = paged(request, &list.lost, ROWS_SIZE_MAX / 2, conflict_row);
     let total = count(list.count, "write");

@@ -1,12 +1,12 @@
 //! The notification targets, with their backlogs.
 
-use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets, NotifyTest};
+use admin_wire::notify::{Discard, NotifyTarget, NotifyTargets};
+use admin_wire::request;
 use axum::response::Response;
-use http::{Method, StatusCode};
+use http::StatusCode;
 use iam::Action;
 use maud::{Markup, html};
 use s3_client::count;
-use serde_json::json;
 
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
@@ -17,7 +17,7 @@ use crate::view::{Page, Tone, form, hint};
 pub(super) const NONE: &str = "There are no notification targets. To add one, start every node with --notify NAME=URL.";
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
-    let NotifyTargets { targets } = request.api().status("notify").await?;
+    let NotifyTargets { targets } = request.api().admin(request::notify_status()).await?;
     let (cards, pager) = paged(request, &targets, ROWS_SIZE_MAX, |target| target_card(request, target));
     Ok(Page::new(request, "Notifications").render(html! {
         .stack id="targets" data-live {
@@ -63,7 +63,7 @@ fn target_card(request: &PageRequest, target: &NotifyTarget) -> Markup {
 
 pub(super) async fn test(request: &PageRequest) -> Result<Response> {
     let target = request.required("target")?;
-    match request.api().admin(Method::POST, &["notify", target, "test"]).json::<NotifyTest>().await?.error {
+    match request.api().admin(request::test_target(target)).await?.error {
         Some(error) => Err(Failure::new(StatusCode::BAD_GATEWAY, format!("The test of {target} failed: {error}"))),
         None => request.done(format!("The test of {target} succeeded.")),
     }
@@ -75,7 +75,7 @@ pub(super) async fn discard(request: &PageRequest) -> Result<Response> {
     let shown = request.number("count")?.unwrap_or(0).min(Discard::COUNT_MAX as u64);
     let events = count(shown, "event");
     request.confirm(format!("Discard {events} of {target}, oldest first? Discarded events are never delivered."))?;
-    let call = request.api().admin(Method::POST, &["notify", target, "discard"]);
-    let discarded: Discard = call.body(json!({ "count": shown }).to_string()).json().await?;
+    let wanted = Discard { count: usize::try_from(shown).unwrap_or(Discard::COUNT_MAX) };
+    let discarded = request.api().admin(request::discard_events(target, &wanted)).await?;
     request.done(format!("Discarded {} of {target}.", count(discarded.count as u64, "event")))
 }

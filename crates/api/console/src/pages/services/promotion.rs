@@ -3,13 +3,11 @@
 use axum::response::Response;
 use http::Method;
 use maud::{Markup, html};
-use replication_client::{PromotionChecks, ReadabilityStatus};
-use replication_wire::message;
-use replication_wire::protocol::{Description, Export, FencingToken, Pairing, Receive, SnapshotPin};
+use replication_client::{Peer, PromotionChecks};
+use replication_wire::protocol::{FencingToken, SnapshotPin};
 use replication_wire::settings::{Comparison, Difference, SSE_C_OBJECTS};
+use s3_wire::extension::snapshots::ListSnapshots;
 use s3_wire::sites::ReplicationStatus;
-use s3_wire::snapshots::SnapshotList;
-use serde::de::DeserializeOwned;
 
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
@@ -31,7 +29,7 @@ pub(super) async fn offer(request: &PageRequest, status: &ReplicationStatus) -> 
             "Two-way partner",
             "Another cluster replicates this bucket in both directions, and shows the status and conflicts.",
         )
-    } else if request.may_submit("promote") && is_unfinished(&export(request, Export::CompareSettings).await.ok()?) {
+    } else if request.may_submit("promote") && is_unfinished(&peer(request).ok()?.compare_settings().await.ok()??) {
         ("Unfinished promotion", "An earlier promotion or restore has left settings of the source unapplied.")
     } else {
         return None;
@@ -49,13 +47,14 @@ pub(super) async fn offer(request: &PageRequest, status: &ReplicationStatus) -> 
 
 pub(super) async fn promote(request: &PageRequest) -> Result<Response> {
     let bucket = request.required("bucket")?;
-    let Description { binding, .. } = export(request, Export::Describe).await?;
-    let mut planned: Comparison = export(request, Export::CompareSettings).await?;
+    let peer = peer(request)?;
+    let binding = peer.describe().await?.binding;
+    let mut planned = peer.compare_settings().await?.ok_or_else(Failure::unreadable)?;
     if binding.is_none() && !is_unfinished(&planned) {
         return request.done(format!("{bucket} already is an ordinary bucket."));
     }
     let mut warnings = match binding {
-        Some(binding) if !request.form.has("confirmed") => check(request, bucket, binding).await.warnings(),
+        Some(binding) if !request.form.has("confirmed") => check(request, &peer, binding).await.warnings(),
         _ => Vec::new(),
     };
     warnings.extend(planned.take_warning());
@@ -64,37 +63,35 @@ pub(super) async fn promote(request: &PageRequest) -> Result<Response> {
         warnings.iter().map(|warning| format!(" Warning: {warning}.")).collect::<String>(),
         settings(&planned, "will be applied"),
     ))?;
-    let applied = post(request, "stonecrop-receive", message::encode(&Receive::PromoteWithSettings)).await?;
+    let applied = peer.promote_with_settings().await?;
     request.done(format!("{bucket} is now an ordinary bucket.{}", settings(&applied, "was applied")))
 }
 
 /// Returns the time of the last verified round that sent changes, if there is one and the user may read it.
 async fn last_round(request: &PageRequest) -> Option<String> {
-    let holder = export::<Description>(request, Export::Describe).await.ok()?.binding?.holder();
-    let mut pins = snapshots(request).await.ok()?.snapshots;
+    let holder = peer(request).ok()?.describe().await.ok()?.binding?.holder();
+    let mut pins = request.call(ListSnapshots::default()).await.ok()?.snapshots;
     pins.retain(|snapshot| SnapshotPin::tag_of(holder, &snapshot.name).is_some());
     // Verified rounds with tables do not expire. Otherwise the oldest counts, because a newer one may be unverified.
     pins.iter().rfind(|pin| pin.expires.is_none()).or(pins.first()).map(|pin| pin.taken.clone())
 }
 
-async fn snapshots(request: &PageRequest) -> Result<SnapshotList> {
-    request.bucket(Method::GET, "stonecrop-snapshots")?.json().await
+fn peer(request: &PageRequest) -> Result<Peer> {
+    Ok(Peer { service: request.api().service(), bucket: request.required("bucket")?.to_owned() })
 }
 
 fn is_unfinished(comparison: &Comparison) -> bool {
     comparison.stamp.is_some() || !comparison.differences.is_empty()
 }
 
-async fn check(request: &PageRequest, bucket: &str, binding: FencingToken) -> PromotionChecks {
-    let readability =
-        ReadabilityStatus::settled(|| async { export(request, Export::Readability).await.map(Some) }).await;
-    let snapshots = match snapshots(request).await {
+async fn check(request: &PageRequest, peer: &Peer, binding: FencingToken) -> PromotionChecks {
+    let readability = peer.readability_status().await.map_err(|error| Failure::from(error).message);
+    let snapshots = match request.call(ListSnapshots::default()).await {
         Ok(list) => Ok(list.snapshots.into_iter().map(|it| (it.name, it.taken, it.expires)).collect()),
         Err(failure) => Err(failure.message),
     };
-    let has_catalog = request.api().object(Method::HEAD, bucket, WAREHOUSE_KEY).run().await.is_ok();
-    let is_paired = export::<Pairing>(request, Export::Pairing).await.is_ok_and(|pairing| pairing.is_paired);
-    let readability = readability.map_err(|failure| failure.message);
+    let has_catalog = request.api().object(Method::HEAD, &peer.bucket, WAREHOUSE_KEY).run().await.is_ok();
+    let is_paired = peer.pairing().await.is_ok_and(|pairing| pairing.is_paired);
     PromotionChecks { binding, readability, snapshots, has_catalog, is_paired }
 }
 
@@ -108,14 +105,4 @@ fn settings(comparison: &Comparison, verb: &str) -> String {
         )
     };
     comparison.differences.iter().filter(|difference| difference.setting != SSE_C_OBJECTS).map(sentence).collect()
-}
-
-async fn export<T: DeserializeOwned>(request: &PageRequest, query: Export) -> Result<T> {
-    post(request, "stonecrop-export", message::encode(&query)).await
-}
-
-async fn post<T: DeserializeOwned>(request: &PageRequest, subresource: &str, body: Vec<u8>) -> Result<T> {
-    let size = body.len() as u64;
-    let response = request.bucket(Method::POST, subresource)?.stream(body.into(), size).run().await?;
-    message::decode(&response).map_err(|_| Failure::unreadable())
 }

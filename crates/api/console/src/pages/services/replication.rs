@@ -1,5 +1,6 @@
 //! The overview of replication: all sites, and all buckets that are replicated from or to this cluster.
 
+use admin_wire::request;
 use admin_wire::services::{ListedLink, ListedReplica, ListedSite, Replications};
 use axum::response::Response;
 use futures_util::future::join_all;
@@ -20,7 +21,8 @@ const SITES: [Column; 3] = [Column::Text("Site"), Column::Text("Address"), Colum
 const BUCKETS: [Column; 3] = [Column::Text("Bucket"), Column::Text("State"), Column::Extra("Lag")];
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
-    let Replications { sites, mut links, replicas } = request.api().status("replication").await?;
+    let Replications { sites, mut links, replicas } =
+        request.api().admin(request::list_replications(&Default::default())).await?;
     links.sort_by_key(|link| link.error.is_none());
     let total = links.len() + replicas.len();
     let start = request.parameter("after").parse().unwrap_or(0).min(total);
@@ -85,7 +87,7 @@ async fn link_row(request: &PageRequest, link: &ListedLink) -> Markup {
                 None => (link_status::stored_badge(link)),
             }
             @if 0 < conflicts { " " (Tone::Fair.badge(&count(conflicts, "conflict"))) }
-            @if let Some(error) = error { small { (short(&link_forms::reworded(error), 300)) } }
+            @if let Some(error) = error { small { (short(error, 300)) } }
             @else if has_timed_out { small { (link_status::TIMED_OUT) } }
             @else if status.is_none() && !link.paused { small { "The last round reported no error." } }
         }

@@ -1,23 +1,16 @@
 //! The forms that start, pace and end a shadow.
 
+use admin_wire::request;
 use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowState};
 use axum::response::Response;
-use http::Method;
 use iam::Action;
 use maud::{Markup, html};
-use serde_json::json;
 
 use super::link_forms::check_bucket_name;
-use crate::api::Call;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::amount::Unit;
 use crate::view::{form, hint, url};
-
-/// Starts a request for the shadow of the page's bucket.
-pub(super) fn call(request: &PageRequest, method: Method) -> Result<Call<'_>> {
-    Ok(request.api().admin(method, &["buckets", request.required("bucket")?, "shadow"]))
-}
 
 pub(super) fn start_dialog(request: &PageRequest) -> Markup {
     let fields = html! {
@@ -70,7 +63,7 @@ pub(super) async fn start(request: &PageRequest) -> Result<Response> {
         secret_key: given(form::SECRET_KEY),
         pace: ShadowPace { paused: request.form.has("paused").then_some(true), rate: None },
     };
-    let Shadow { bucket, .. } = call(request, Method::PUT)?.body(json!(new).to_string()).json().await?;
+    let Shadow { bucket, .. } = request.api().admin(request::begin_shadow(request.required("bucket")?, &new)).await?;
     request.done_at(&url("shadows", &[("bucket", &bucket)]), format!("{bucket} serves the objects of the source."))
 }
 
@@ -97,11 +90,11 @@ pub(super) async fn abandon(request: &PageRequest) -> Result<Response> {
          in the source.",
         request.required("bucket")?
     ))?;
-    call(request, Method::DELETE)?.run().await?;
+    request.api().admin(request::abandon_shadow(request.required("bucket")?)).await?;
     request.done("The shadow has ended.")
 }
 
 async fn pace(request: &PageRequest, pace: ShadowPace, notice: &str) -> Result<Response> {
-    call(request, Method::POST)?.body(json!(pace).to_string()).run().await?;
+    request.api().admin(request::pace_shadow(request.required("bucket")?, &pace)).await?;
     request.done(notice)
 }

@@ -1,9 +1,9 @@
 //! The list of shadows, and the progress of the one that the parameter `bucket` names.
 
+use admin_wire::request;
 use admin_wire::services::Shadows;
 use admin_wire::shadows::{Shadow, ShadowPass, ShadowState};
 use axum::response::Response;
-use http::Method;
 use maud::{Markup, html};
 use s3_client::{count, number, size};
 
@@ -22,7 +22,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     if !request.parameter("bucket").is_empty() {
         return show_one(request).await;
     }
-    let Shadows { mut shadows } = request.api().status("shadows").await?;
+    let Shadows { mut shadows } = request.api().admin(request::list_shadows()).await?;
     shadows.sort_by_key(|shadow| !is_running(shadow));
     let (rows, pager) = paged(request, &shadows, ROWS_SIZE_MAX, row);
     Ok(Page::new(request, "Migration").tools(shadow_forms::start_dialog(request)).render(html! {
@@ -31,7 +31,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 async fn show_one(request: &PageRequest) -> Result<Response> {
-    let shadow: Shadow = shadow_forms::call(request, Method::GET)?.json().await?;
+    let shadow = request.api().admin(request::shadow_status(request.required("bucket")?)).await?;
     let (tone, name, meaning) = state(&shadow);
     Ok(Page::new(request, &format!("Shadow of {}", shadow.bucket)).render(html! {
         .stack id="shadow" data-live {

@@ -1,14 +1,13 @@
 //! The page of one replication site, and the forms that add, change and remove a site.
 
+use admin_wire::query::ReplicationScope;
+use admin_wire::request;
 use admin_wire::services::Replications;
 use axum::response::Response;
-use http::Method;
 use maud::{Markup, html};
+use s3_wire::extension::replication::{ChangeSite, ListSites};
 use s3_wire::sites::{Limit, NewSite, SiteEntry, SiteOptions};
-use serde_json::json;
 
-use super::link_forms;
-use crate::api::Call;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
@@ -25,7 +24,7 @@ const KEEPS_IDENTITIES: &str =
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     let name = request.required("name")?;
-    let mut found = sites(request, Method::GET).with(&[("site", name)]).json::<Vec<SiteEntry>>().await?;
+    let mut found = request.api().call("", ListSites { site: Some(name.to_owned()) }).await?;
     let SiteEntry { options, error, .. } = found.pop().ok_or_else(|| missing("site"))?;
     let settings = html! {
         (connection_fields(&options.url))
@@ -102,8 +101,7 @@ pub(super) async fn save(request: &PageRequest) -> Result<Response> {
         let effect = if new.options.identities { SENDS_IDENTITIES } else { KEEPS_IDENTITIES };
         request.confirm(format!("{effect} Save the site?"))?;
     }
-    let SiteEntry { name, options, error, .. } =
-        sites(request, Method::POST).body(json!(new).to_string()).json().await.map_err(link_forms::reworded_failure)?;
+    let SiteEntry { name, options, error, .. } = request.api().service().save_site(&new).await?;
     let kind = if options.plain { " It is a plain S3 service, which receives only current objects." } else { "" };
     let notice = format!("The site {name} was saved.{kind}");
     // The site's page shows the error.
@@ -121,17 +119,13 @@ pub(super) async fn delete(request: &PageRequest) -> Result<Response> {
     request.confirm(format!(
         "Remove the site {name}? It keeps its buckets and any replicated identities, including their access keys."
     ))?;
-    sites(request, Method::POST).with(&[("remove", name)]).run().await?;
+    request.api().call("", ChangeSite { removed: Some(name.to_owned()) }).await?;
     request.done_at(&url("replication", &[]), format!("The site {name} was removed."))
 }
 
 /// Lists the sites and the links. It omits the replicas, whose cost grows with the number of buckets.
 pub(super) async fn configured(request: &PageRequest) -> Result<Replications> {
-    request.api().admin(Method::GET, &["replication"]).with(&[("replicas", "false")]).json().await
-}
-
-fn sites(request: &PageRequest, method: Method) -> Call<'_> {
-    request.api().bucket(method, "").flag("stonecrop-sites")
+    request.api().admin(request::list_replications(&ReplicationScope { replicas: Some(false) })).await
 }
 
 fn read(request: &PageRequest) -> Result<NewSite> {

@@ -1,11 +1,10 @@
 //! The Tables tab: lists the namespaces, the tables and the views of one namespace, in that order.
 
 use axum::response::Response;
-use http::Method;
+use catalog_client::{Listing, Name, Route};
 use maud::{Markup, html};
-use s3_client::catalog::{Listing, Name};
 
-use super::{call, connect, crumbs, parse, render};
+use super::{connect, crumbs, fetch, parse, render};
 use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::bucket::{snapshot_of, time};
@@ -90,9 +89,8 @@ async fn list(request: &PageRequest, namespace: &Name, limit: usize) -> Result<R
     for kind in &kinds[start.ok_or_else(|| Failure::invalid("The position in the list is not valid."))?..] {
         // On a full page, one more name shows whether there is a next page.
         let room = limit.saturating_sub(page.rows.len());
-        let route = Listing::route(kind, namespace, std::mem::take(&mut token), room.max(1));
-        let Some(listed) = permitted(call(request, Method::GET, request.parameter("bucket"), &route)?.json().await)?
-        else {
+        let route = Route::list(kind, namespace, std::mem::take(&mut token), room.max(1));
+        let Some(listed) = permitted(fetch(request, route).await)? else {
             page.denied.push(format!("{kind}s"));
             continue;
         };

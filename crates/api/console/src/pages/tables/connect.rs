@@ -1,5 +1,6 @@
 //! The settings with which PyIceberg, DuckDB and Spark reach the page's warehouse.
 
+use catalog_client::BASE_PATH;
 use maud::{Markup, html};
 
 use crate::page_request::PageRequest;
@@ -25,7 +26,7 @@ pub(super) fn settings(request: &PageRequest) -> Markup {
     let warehouse = Warehouse {
         bucket,
         alias: alias(bucket),
-        uri: format!("{endpoint}/_iceberg"),
+        uri: format!("{endpoint}{BASE_PATH}"),
         region: &request.console.config.region,
         signed_host: endpoint.strip_prefix("http://").filter(|host| !request.console.config.plain_hosts.allows(host)),
     };

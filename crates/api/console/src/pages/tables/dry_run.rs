@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use http::Method;
+use catalog_client::Name;
+use catalog_client::Route;
 use maud::{Markup, html};
-use s3_client::catalog::Name;
 use s3_client::{count, number, size};
-use s3_wire::table_maintenance::{Failure, Plan, TablePlan};
+use s3_wire::table_maintenance::{Failure, TablePlan};
 
-use super::call;
+use super::fetch;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::hint;
@@ -42,8 +42,7 @@ pub(super) async fn plan(request: &PageRequest) -> Result<Markup> {
         && clock.monotonic() - start < TIME_MAX
         && let Some(token) = &next
     {
-        let call = call(request, Method::GET, request.parameter("bucket"), "maintenance/plan")?;
-        let page: Plan = call.with(&[("pageToken", token)]).json().await?;
+        let page = fetch(request, Route::plan(token, None)).await?;
         page.tables.into_iter().for_each(|table| add(&mut removals, table));
         failed.extend(page.failures);
         next = page.next_page_token;

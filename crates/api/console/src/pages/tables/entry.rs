@@ -4,15 +4,14 @@ use std::pin::pin;
 use std::time::Duration;
 
 use axum::response::Response;
+use catalog_client::{Description, Name};
 use futures_util::future::{Either, select};
-use http::Method;
 use iam::Action;
 use maud::{Markup, html};
-use s3_client::catalog::{Description, Name};
 use s3_client::{count, number, size};
 use s3_wire::table_maintenance::FileCounts;
 
-use super::{call, complaint, crumbs, load, or_dash, parse, render, route, sections, time_or_dash};
+use super::{complaint, crumbs, fetch, load, or_dash, parse, render, route, sections, time_or_dash};
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::bucket::snapshot_of;
@@ -65,8 +64,7 @@ fn tools(request: &PageRequest, entry: Option<&Description>) -> Markup {
 
 /// Returns `None` after the time limit.
 async fn count_files(request: &PageRequest, name: &Name) -> Result<Option<FileCounts>> {
-    let route = route("table", name)? + "/files";
-    let counting = pin!(call(request, Method::GET, request.parameter("bucket"), &route)?.json());
+    let counting = pin!(fetch(request, route("table", name)?.files()));
     match select(counting, request.console.env.clock.sleep(COUNTING_TIME_MAX)).await {
         Either::Left((counts, _)) => counts.map(Some),
         Either::Right((_, counting)) if request.query.has("wait") => counting.await.map(Some),

@@ -1,13 +1,13 @@
 //! The maintenance of a bucket's tables: its settings and its runs.
 
 use axum::response::Response;
-use http::Method;
+use catalog_client::Route;
 use maud::{Markup, html};
 use s3_client::{number, size};
 use s3_wire::table_maintenance::{Run, RunRequest, Settings, SettingsChange, Status};
-use serde_json::json;
+use serde_json::Value;
 
-use super::{call, complaint, dry_run, render};
+use super::{complaint, dry_run, fetch, render};
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::view::amount::Unit;
@@ -15,7 +15,7 @@ use crate::view::text::{span, time_tag};
 use crate::view::{Tone, card, form, hint, pairs, url};
 
 async fn status(request: &PageRequest) -> Result<Status> {
-    call(request, Method::GET, request.required("bucket")?, "maintenance")?.json().await
+    fetch(request, Route::maintenance()).await
 }
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
@@ -103,16 +103,16 @@ pub(super) async fn save(request: &PageRequest) -> Result<Response> {
     }
     let change =
         SettingsChange { enabled: Some(enabled), orphan_age_seconds: Some(age), interval_seconds: Some(interval) };
-    post(request, "maintenance", json!(change).to_string(), "The maintenance settings were saved.").await
+    post(request, Route::configure(&change), "The maintenance settings were saved.").await
 }
 
 pub(super) async fn run(request: &PageRequest) -> Result<Response> {
     request.confirm(format!("Run maintenance now? {}", effect(status(request).await?.settings.orphan_age_seconds)))?;
-    post(request, "maintenance/runs", json!(RunRequest::default()).to_string(), "The run was requested.").await
+    post(request, Route::run(&RunRequest::default()), "The run was requested.").await
 }
 
-async fn post(request: &PageRequest, route: &str, body: String, notice: &str) -> Result<Response> {
+async fn post(request: &PageRequest, route: Route<Value>, notice: &str) -> Result<Response> {
     let bucket = request.required("bucket")?;
-    call(request, Method::POST, bucket, route)?.body(body).run().await?;
+    fetch(request, route).await?;
     request.done_at(&url("table-maintenance", &[("bucket", bucket)]), notice)
 }

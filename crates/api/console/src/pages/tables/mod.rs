@@ -11,13 +11,12 @@ pub(super) mod routes;
 mod sections;
 
 use axum::response::{IntoResponse, Response};
-use http::Method;
+use catalog_client::{DELEGATION, Description, Name, Route};
 use maud::{Markup, html};
-use s3_client::catalog::{Description, Name};
-use s3_wire::uri::encode;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use super::bucket;
-use crate::api::Call;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::view::text::{short, time_tag};
@@ -39,25 +38,28 @@ fn parse(text: &str) -> Result<Name> {
     Ok(name)
 }
 
-/// Starts a catalog request. `route` is an escaped path and query below the warehouse `bucket`.
-fn call<'a>(request: &'a PageRequest, method: Method, bucket: &str, route: &str) -> Result<Call<'a>> {
-    // The catalog also accepts URLs and ARNs, which the other pages and the client settings do not.
-    if bucket.contains('/') {
-        return Err(Failure::invalid("The bucket name is not valid."));
-    }
-    Ok(request.api().catalog(method, bucket, route))
+/// Checks the name of a warehouse. The catalog also accepts URLs and ARNs, which the other pages and the client settings
+/// do not.
+fn warehouse(bucket: &str) -> Result<&str> {
+    if bucket.contains('/') { Err(Failure::invalid("The bucket name is not valid.")) } else { Ok(bucket) }
 }
 
-/// Returns the route of an entry. `kind` is `table` or `view`.
-fn route(kind: &str, name: &Name) -> Result<String> {
+/// Sends a request to the catalog of the page's bucket.
+async fn fetch<T: DeserializeOwned>(request: &PageRequest, route: Route<T>) -> Result<T> {
+    let body = request.api().prepared(route.call(warehouse(request.required("bucket")?)?)).run().await?;
+    serde_json::from_slice(&body).map_err(|_| Failure::unreadable())
+}
+
+/// Returns the request that loads an entry. `kind` is `table` or `view`.
+fn route(kind: &str, name: &Name) -> Result<Route<Value>> {
     let (namespace, last) = name.split().ok_or_else(|| Failure::invalid("The name must be NAMESPACE.NAME."))?;
-    Ok(format!("namespaces/{}/{kind}s/{}", namespace.encoded(), encode(last)))
+    Ok(Route::load(kind, &namespace, last))
 }
 
 async fn load(request: &PageRequest, bucket: &str, kind: &str, name: &Name) -> Result<Description> {
     // A fork or a snapshot requires a form of delegation. This one returns no secret key.
-    let call = call(request, Method::GET, bucket, &route(kind, name)?)?;
-    let body = call.header("x-iceberg-access-delegation", "remote-signing").send().await?.into_body();
+    let call = request.api().prepared(route(kind, name)?.call(warehouse(bucket)?));
+    let body = call.header(DELEGATION, "remote-signing").send().await?.into_body();
     let body = axum::body::to_bytes(body, LOADED_SIZE_MAX).await.map_err(|_| Failure::unreadable())?;
     let permit = request.console.table_parsers.clone().acquire_owned().await;
     let parsed = request.console.env.blocking(move || {

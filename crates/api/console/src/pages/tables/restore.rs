@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use http::{Method, StatusCode};
+use catalog_client::{Description, Name, Snapshot};
+use http::StatusCode;
 use maud::{Markup, html};
-use s3_client::catalog::{Description, Name, Snapshot};
-use s3_client::{count, number};
+use s3_client::{Operation, Totals, count, number};
+use s3_wire::extension::snapshots::{Restore, TableName};
 use s3_wire::snapshots::{Change, ChangeKind};
 
 use super::{crumbs, load, or_dash, parse, render, time_or_dash};
-use crate::api::Call;
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
-use crate::pages::bucket::change_pages::ChangePages;
-use crate::pages::bucket::{AT, time, unencrypted};
+use crate::pages::bucket::run::{self, Job, undo_text, warning_text};
+use crate::pages::bucket::{AT, time};
 use crate::view::table::{Column, table};
 use crate::view::text::{cut, short};
 use crate::view::{card, form, hint, url};
@@ -25,7 +25,7 @@ const SNAPSHOTS_MAX: usize = 100;
 
 /// The result of a dry run.
 struct Trial {
-    pages: ChangePages,
+    pages: Totals,
     /// The tables, views and namespaces that change.
     changes: Vec<Change>,
 }
@@ -34,9 +34,9 @@ fn kind(request: &PageRequest) -> &'static str {
     if request.parameter("kind") == "view" { "view" } else { "table" }
 }
 
-fn call<'a>(request: &'a PageRequest, name: &Name) -> Result<Call<'a>> {
-    let call = unencrypted::apply(request, request.bucket(Method::POST, "stonecrop-restore")?);
-    Ok(call.with(&[("to", request.required("snapshot")?), ("table", &name.joined())]))
+fn operation(request: &PageRequest, name: &Name) -> Result<Operation> {
+    let (to, table) = (request.required("snapshot")?.to_owned(), Some(TableName(name.joined())));
+    Ok(Operation::Restore(Restore { to, table, step: run::options(request), ..Restore::default() }))
 }
 
 pub(super) async fn show(request: &PageRequest) -> Result<Response> {
@@ -55,7 +55,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
                     (form::hidden(&["bucket", "name"].map(|name| (name, request.parameter(name)))))
                     (form::hidden(&[("kind", kind(request))]))
                     (form::select("Bucket snapshot", "snapshot", chosen, &options))
-                    (unencrypted::checkbox(request))
+                    (run::unencrypted_checkbox(request))
                     button { "Preview" }
                 } }
             }
@@ -65,12 +65,12 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 async fn preview(request: &PageRequest, name: &Name) -> Result<Markup> {
-    let (trial, bucket) = (Trial::run(request, name, PREVIEW_TIME_MAX).await?, request.parameter("bucket"));
+    let (trial, bucket) = (Trial::run(request, name).await?, request.parameter("bucket"));
     let now = load(request, bucket, kind(request), name).await;
     let then = load(request, &format!("{bucket}{AT}{}", request.parameter("snapshot")), kind(request), name).await;
     let content = html! {
         (comparison(kind(request), [&now, &then]))
-        @if trial.is_empty() { p { "There is nothing to restore." (short(&trial.pages.warning_text(), 2000)) } }
+        @if let Err(nothing) = check(&trial.pages) { p { (short(&nothing.message, 2000)) } }
         @else {
             .split {
                 div {
@@ -116,31 +116,40 @@ fn comparison(kind: &str, sides: [&Result<Description>; 2]) -> Markup {
 pub(super) async fn run(request: &PageRequest) -> Result<Response> {
     let (bucket, name) = (request.required("bucket")?, parse(request.required("name")?)?);
     let what = format!("{} to {}", cut(&name.to_string(), 200), time::in_words(request.required("snapshot")?));
-    let trial = Trial::run(request, &name, Duration::MAX).await?;
-    if trial.is_empty() {
-        let message = format!("There is nothing to restore.{}", trial.pages.warning_text());
-        return Err(Failure::new(StatusCode::CONFLICT, message));
+    if !request.form.has("confirmed") {
+        let trial = Trial::run(request, &name).await?;
+        check(&trial.pages)?;
+        request.confirm(format!("Restore {what}? {}", trial.effect()))?;
     }
-    request.confirm(format!("Restore {what}? {}", trial.effect()))?;
-    let pages = ChangePages::apply(request, "restore", Duration::MAX, || call(request, &name)).await?;
-    let notice = format!("Restored {what}.{}{}", pages.undo_text(), pages.warning_text());
-    // The name may now have another kind of entry, or none.
-    let remaining = trial.changes.iter().filter(|it| it.change != ChangeKind::Deleted);
-    match remaining.filter_map(|it| it.entry.as_ref()).find(|it| it.name == name.0 && request.may_open(&it.kind)) {
-        Some(entry) => request.done_at(&url(&entry.kind, &[("bucket", bucket), ("name", &name.to_string())]), notice),
-        None => request.done(notice),
+    let operation = operation(request, &name)?;
+    let pages = ["table", "view"].into_iter().filter(|kind| request.may_open(kind));
+    let pages = Vec::from_iter(pages.map(|kind| (kind, url(kind, &[("bucket", bucket), ("name", &name.to_string())]))));
+    let (subject, here, restore) = (what.clone(), request.here(), operation.clone());
+    let report = move |done: &Totals, changes: &[Change]| {
+        // The name may now have another kind of entry, or none.
+        let remaining = changes.iter().filter(|it| it.change != ChangeKind::Deleted).filter_map(|it| it.entry.as_ref());
+        let page =
+            pages.into_iter().find(|(kind, _)| remaining.clone().any(|it| it.name == name.0 && it.kind == *kind));
+        (
+            page.map_or(here, |(_, page)| page),
+            format!("Restored {what}.{}{}", undo_text(&restore, done), warning_text(done)),
+        )
+    };
+    Job { operation, subject, check, report }.start(request).await
+}
+
+fn check(trial: &Totals) -> Result<()> {
+    if trial.has_ended && !trial.has_changes() && trial.left() == 0 {
+        return Err(Failure::new(StatusCode::CONFLICT, format!("There is nothing to restore.{}", warning_text(trial))));
     }
+    Ok(())
 }
 
 impl Trial {
-    async fn run(request: &PageRequest, name: &Name, time_max: Duration) -> Result<Self> {
-        let (mut pages, mut changes) = (ChangePages::default(), Vec::new());
-        pages.run(request, time_max, || Ok(call(request, name)?.flag("dry-run")), |it| changes.push(it)).await?;
+    async fn run(request: &PageRequest, name: &Name) -> Result<Self> {
+        let mut changes = Vec::new();
+        let pages = run::preview(request, &operation(request, name)?, PREVIEW_TIME_MAX, |it| changes.push(it)).await?;
         Ok(Self { pages, changes })
-    }
-
-    fn is_empty(&self) -> bool {
-        self.pages.has_ended && self.changes.is_empty() && self.pages.table_files == 0
     }
 
     fn effect(&self) -> String {
@@ -155,9 +164,8 @@ impl Trial {
         };
         let mut steps = Vec::from_iter(self.changes.iter().filter_map(step));
         if 0 < self.pages.table_files || steps.is_empty() {
-            let bound = if self.pages.has_ended { "" } else { "at least " };
-            steps.push(format!("brings back {bound}{}", count(self.pages.table_files, "file")));
+            steps.push(format!("brings back {}{}", self.pages.bound(), count(self.pages.table_files, "file")));
         }
-        format!("The restore {}.{}", steps.join(" and "), self.pages.warning_text())
+        format!("The restore {}.{}", steps.join(" and "), warning_text(&self.pages))
     }
 }

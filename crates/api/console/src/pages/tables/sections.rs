@@ -1,8 +1,8 @@
 //! The lists on the page of a table or a view. The page has the start of each. The parameter `list` selects one, which
 //! is then paginated.
 
+use catalog_client::{Description, Field, Snapshot};
 use maud::{Markup, html};
-use s3_client::catalog::{Description, Field, Snapshot};
 use s3_client::number;
 
 use super::{or_dash, time_or_dash};

@@ -9,6 +9,7 @@ use bucket_config::BucketEncryption;
 use encryption::Method;
 use iam::Action;
 use meta::warehouse::{CLAIMS_PREFIX, PURGES_PREFIX, VACATED_KEY};
+use s3_wire::extension::snapshots::Step;
 use store::bucket::Bucket;
 use store::snapshot::{Effect, EffectPage, Growth, MissingKeys, Plan};
 
@@ -46,9 +47,9 @@ pub(crate) struct Progress {
 
 impl Progress {
     pub(crate) fn of(request: &Request) -> Result<Self> {
-        let Some(text) = request.query.get("checked") else { return Ok(Self::default()) };
+        let Some(text) = Step::of(&request.query)?.checked else { return Ok(Self::default()) };
         let message = "The value must come from the previous response";
-        Self::decode(text).ok_or_else(|| Error::invalid_argument(message, "checked", text))
+        Self::decode(&text).ok_or_else(|| Error::invalid_argument(message, "checked", &text))
     }
 
     pub(crate) fn decode(text: &str) -> Option<Self> {
@@ -71,13 +72,13 @@ pub(crate) async fn check_page(
     earlier: Growth,
 ) -> Result<Growth> {
     let permits = check_effects(frontend, request, plan.effects())?;
-    if !request.flag("dry-run")? {
+    if !Step::of(&request.query)?.is_dry_run {
         permits.iter().for_each(|permit| request.context.permit(permit));
     }
     refuse_blocked_encryption(request, plan.effects())?;
     refuse_unencrypted(frontend, request, plan.effects())?;
     let growth = check_quota(plan, earlier)?;
-    if !request.flag("allow-unreadable")? {
+    if !Step::of(&request.query)?.allows_unreadable {
         let mut missing = MissingKeys::default();
         check_readable(frontend, request.found(), plan.effects(), &mut missing).await?;
         refuse_missing(missing)?;
@@ -103,7 +104,8 @@ pub(crate) async fn check_whole(frontend: &Permitted<'_>, request: &mut Request,
     if crate::iceberg::may_deny_tables(frontend, request, snapshot).await? {
         return Ok(Whole::ByKey);
     }
-    let (checks_reading, may_deny) = (!request.flag("allow-unreadable")?, may_deny_effects(frontend, request));
+    let (checks_reading, may_deny) =
+        (!Step::of(&request.query)?.allows_unreadable, may_deny_effects(frontend, request));
     let mut inspects = checks_reading || encrypts(request);
     // The checks that a dry run continues are enough for a caller who may remove the default encryption.
     let needs_all = may_deny
@@ -114,7 +116,7 @@ pub(crate) async fn check_whole(frontend: &Permitted<'_>, request: &mut Request,
     }
     let (snapshots, bucket, mut missing) =
         (frontend.store.snapshots(), request.found().clone(), MissingKeys::default());
-    let (mut cursor, mut unchecked) = (request.query.get("checked").map(str::to_owned), None);
+    let (mut cursor, mut unchecked) = (Step::of(&request.query)?.checked, None);
     let deadline = frontend.env.clock.monotonic() + READABILITY_TIME_MAX;
     let mut warning = None;
     for _ in 0..PAGE_COUNT_MAX {
@@ -165,7 +167,7 @@ fn encrypts(request: &Request) -> bool {
 /// Refuses to add plaintext to a bucket with a default encryption. A caller who may remove that default can insist.
 fn refuse_unencrypted(frontend: &Permitted<'_>, request: &Request, effects: &[Effect]) -> Result<()> {
     let Some(key) = first_with(effects, None).filter(|_| encrypts(request)) else { return Ok(()) };
-    if request.flag("allow-unencrypted")? {
+    if Step::of(&request.query)?.allows_unencrypted {
         return frontend.check_bucket(request, request.access(), Action::PutEncryptionConfiguration);
     }
     let message = format!(

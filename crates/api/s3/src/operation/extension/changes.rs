@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use bucket_config::Document;
 use iam::Action;
+use s3_wire::extension::snapshots::{Diff, KeyPage, Merge, Restore, Selection, Step, TableName, Winner};
+use s3_wire::extension::{Limit, Request as _};
 use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions, Side};
 use s3_wire::timestamp::iso_8601;
 use store::lifecycle::{self, Lifecycle};
@@ -21,22 +23,17 @@ use crate::request::Request;
 use crate::response::{self, Response};
 
 /// The maximum number of keys in one page of a diff, a restore or a merge.
-pub(crate) const PAGE_SIZE: u16 = 1000;
-/// The query parameters that select the keys of a diff, a restore or a merge.
-const SELECTING: [&str; 4] = ["key", "prefix", "after", "max-keys"];
-/// The query parameters that restores and merges have in common.
-const CHANGING: [&str; 5] = ["undo", "dry-run", "checked", "allow-unreadable", "allow-unencrypted"];
+pub(crate) const PAGE_SIZE: u16 = Limit::MAX.0;
 const LOST_BASE: &str = "a merge base was deleted. Each key that differs from the snapshot 'forked' and from the \
                          target is a conflict. A key that the fork has changed back to that snapshot, or has added and \
                          deleted, is not merged";
 
 /// `GET ?stonecrop-diff`.
 pub(crate) async fn diff_bucket(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
-    let selection = selection(&request, &["from", "sandbox"])?;
-    let from = request.required("from")?.to_owned();
+    let Diff { from, keys, is_sandbox } = Diff::parse(&request.query)?;
     let (from, _) = frontend.authorize_other(&mut request, &from, Action::ListBucketVersions).await?;
-    let page = frontend.store.snapshots().diff(&from.bucket, request.found(), selection).await?;
-    if request.flag("sandbox")? {
+    let page = frontend.store.snapshots().diff(&from.bucket, request.found(), selection(keys)).await?;
+    if is_sandbox {
         super::sandbox::confine(frontend, &mut request, &from).await?;
     }
     let changes = page.changes.into_iter().map(|change| encode(change, None)).collect();
@@ -45,14 +42,16 @@ pub(crate) async fn diff_bucket(frontend: &Permitted<'_>, mut request: Request) 
 
 /// `POST ?stonecrop-restore`.
 pub(crate) async fn restore_bucket(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
-    if request.query.has("table") {
-        return Box::pin(restore_table(frontend, request)).await;
+    let restore = Restore::parse(&request.query)?;
+    let undo = undo_name(&request, &restore.step)?;
+    if let Some(TableName(name)) = &restore.table {
+        return Box::pin(restore_table(frontend, request, &restore, name, undo)).await;
     }
-    let selection = selection(&request, &[&CHANGING[..], &["to", "keep-lifecycle"]].concat())?;
+    let Restore { to, keys, keeps_lifecycle, step, .. } = restore;
+    let has_selection = keys != Selection::default();
+    let selection = selection(keys);
     let (snapshots, bucket) = (frontend.store.snapshots(), request.found().clone());
-    let (undo, keeps_lifecycle) = (undo_name(&request)?, request.flag("keep-lifecycle")?);
-    let to = request.required("to")?;
-    let snapshot = snapshots.find(&bucket, to).await?.bucket;
+    let snapshot = snapshots.find(&bucket, &to).await?.bucket;
     snapshots.check_writable(&bucket).await?;
     // An atomic restore must disable the active lifecycle rules: restored objects keep their old timestamps, so the
     // rules would expire them again.
@@ -60,8 +59,7 @@ pub(crate) async fn restore_bucket(frontend: &Permitted<'_>, mut request: Reques
     let keeps_rules = acting.is_some() && is_denied(frontend, &request, Action::PutLifecycleConfiguration);
     // A key-by-key restore removes no version, so it cannot remove a locked one. It also gives objects new timestamps,
     // so no lifecycle rule has to be disabled.
-    let is_paged = SELECTING.iter().any(|name| request.query.has(name))
-        || Progress::of(&request).is_ok_and(|progress| progress.file.is_some());
+    let is_paged = has_selection || Progress::of(&request).is_ok_and(|progress| progress.file.is_some());
     let is_whole = bucket.lock.is_none() && !keeps_rules && !is_paged;
     let whole = if is_whole { check_whole(frontend, &mut request, &snapshot).await? } else { Whole::ByKey };
     let Whole::Atomic { checked, warning: of_encryption } = whole else {
@@ -80,7 +78,7 @@ pub(crate) async fn restore_bucket(frontend: &Permitted<'_>, mut request: Reques
     let warning = joined([of_partner, of_encryption]);
     let Some(undo) = undo else {
         let mut page = ChangePage { atomic: true, checked, warning, ..ChangePage::default() };
-        if bucket.versioning.is_some() && !request.query.has("checked") {
+        if bucket.versioning.is_some() && step.checked.is_none() {
             let (count, exact) = snapshots.count_removed_versions(&bucket, &snapshot).await?;
             page.removed_versions = Some(RemovedVersions { count, exact });
         }
@@ -99,16 +97,23 @@ pub(crate) async fn restore_bucket(frontend: &Permitted<'_>, mut request: Reques
 }
 
 /// `POST ?stonecrop-restore&table`.
-async fn restore_table(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
-    request.check_parameters(&[&CHANGING[..], &["to", "table", "after", "max-keys"]].concat())?;
+async fn restore_table(
+    frontend: &Permitted<'_>,
+    mut request: Request,
+    restore: &Restore,
+    name: &str,
+    undo: Option<String>,
+) -> Result<Response> {
+    if restore.keeps_lifecycle || !matches!(restore.keys, Selection::Page(KeyPage { prefix: None, .. })) {
+        return Err(Error::invalid_argument("The parameter excludes key, prefix and keep-lifecycle", "table", name));
+    }
     frontend.store.require_level(meta::level::TABLES)?;
-    let (snapshots, bucket, undo) = (frontend.store.snapshots(), request.found().clone(), undo_name(&request)?);
-    let (to, name) = (request.required("to")?.to_owned(), request.required("table")?.to_owned());
-    let snapshot = snapshots.find(&bucket, &to).await?;
+    let (snapshots, bucket) = (frontend.store.snapshots(), request.found().clone());
+    let snapshot = snapshots.find(&bucket, &restore.to).await?;
     snapshots.check_writable(&bucket).await?;
     let presence = if snapshot.kind == SnapshotKind::Undo { Presence::Optional } else { Presence::Required };
-    let table = Some((levels(&name), presence));
-    let (source, selection) = (&snapshot.bucket, &KeySelection::Key(journal_key(&name)));
+    let table = Some((levels(name), presence));
+    let (source, selection) = (&snapshot.bucket, &KeySelection::Key(journal_key(name)));
     let attempt = undo.map(|undo| Attempt::new(source, selection, undo));
     let step = TableStep { source, selection, table, merge: None, attempt: attempt.as_ref() };
     let transfer = Box::pin(transfer_tables(frontend, &mut request, &step));
@@ -118,18 +123,15 @@ async fn restore_table(frontend: &Permitted<'_>, mut request: Request) -> Result
 
 /// `POST ?stonecrop-merge`.
 pub(crate) async fn merge_bucket(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
-    let selection = selection(&request, &[&CHANGING[..], &["from", "conflicts"]].concat())?;
-    let conflicts = match request.query.get("conflicts") {
+    let Merge { from, conflicts, keys, step } = Merge::parse(&request.query)?;
+    let selection = selection(keys);
+    let conflicts = match conflicts {
         None => Conflicts::Report,
-        Some("source") => Conflicts::Source,
-        Some("target") => Conflicts::Target,
-        Some("newest") => Conflicts::Newest,
-        Some(other) => {
-            return Err(Error::invalid_argument("The value must be source, target or newest", "conflicts", other));
-        }
+        Some(Winner::Source) => Conflicts::Source,
+        Some(Winner::Target) => Conflicts::Target,
+        Some(Winner::Newest) => Conflicts::Newest,
     };
-    let undo = undo_name(&request)?;
-    let from = request.required("from")?.to_owned();
+    let undo = undo_name(&request, &step)?;
     let (from, _) = frontend.authorize_other(&mut request, &from, Action::ListBucketVersions).await?;
     frontend.check_reads_all(&request, &from)?;
     let (snapshots, attempt) =
@@ -178,28 +180,26 @@ pub(crate) fn joined(warnings: impl IntoIterator<Item = Option<String>>) -> Opti
 }
 
 /// Returns the name of the undo snapshot, which is taken before the first change, or `None` for a dry run.
-fn undo_name(request: &Request) -> Result<Option<String>> {
-    if request.flag("dry-run")? {
+fn undo_name(request: &Request, step: &Step) -> Result<Option<String>> {
+    if step.is_dry_run {
         return Ok(None);
     }
     let is_file_cursor = |progress: Progress| progress.file.is_some() && progress.growth == Growth::default();
-    if let Some(checked) = request.query.get("checked").filter(|it| !Progress::decode(it).is_some_and(is_file_cursor)) {
+    if let Some(checked) = step.checked.as_ref().filter(|it| !Progress::decode(it).is_some_and(is_file_cursor)) {
         return Err(Error::invalid_argument("This parameter is valid only in a dry run", "checked", checked));
     }
     chosen_name(request.bucket(), request.required("undo")?).map(Some)
 }
 
-/// Parses the keys that a request selects. `others` lists the other allowed query parameters.
-fn selection(request: &Request, others: &[&str]) -> Result<KeySelection> {
-    if request.query.has("key") {
-        // Policies evaluate `prefix`, so it must not be combined with a `key` that could be outside it.
-        request.check_parameters(&[others, &["key"]].concat())?;
-        return Ok(KeySelection::Key(request.required("key")?.to_owned()));
+fn selection(keys: Selection) -> KeySelection {
+    match keys {
+        Selection::Key(key) => KeySelection::Key(key),
+        Selection::Page(KeyPage { prefix, after, limit }) => KeySelection::Page {
+            prefix: prefix.unwrap_or_default(),
+            after,
+            limit: limit.unwrap_or(Limit::MAX).0.into(),
+        },
     }
-    request.check_parameters(&[others, &SELECTING].concat())?;
-    let text = |name| request.query.get(name).map(str::to_owned);
-    let limit = request.limit("max-keys", PAGE_SIZE)?.max(1).into();
-    Ok(KeySelection::Page { prefix: text("prefix").unwrap_or_default(), after: text("after"), limit })
 }
 
 pub(crate) fn encode(ChangedKey { key, before, after }: ChangedKey, key_outcome: Option<KeyOutcome>) -> Change {

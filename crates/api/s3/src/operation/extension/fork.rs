@@ -2,6 +2,8 @@
 
 use http::StatusCode;
 use iam::ObjectOwnership;
+use s3_wire::extension::Request as _;
+use s3_wire::extension::snapshots::{Fork, RemoveBucket};
 use s3_wire::is_valid_bucket_name;
 use store::bucket::{NewBucket, SNAPSHOT_SEPARATOR};
 
@@ -16,8 +18,7 @@ pub(crate) const FORK_OF: &str = "stonecrop:fork-of";
 
 /// `POST ?stonecrop-fork`.
 pub(crate) async fn fork_bucket(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
-    request.check_parameters(&["to"])?;
-    let name = request.required("to")?;
+    let name = &Fork::parse(&request.query)?.to;
     if !is_valid_bucket_name(name) || name.contains(SNAPSHOT_SEPARATOR) {
         let error =
             Error::with_message(ErrorCode::InvalidBucketName, "The name of the fork is not a valid bucket name.");
@@ -65,7 +66,7 @@ pub(crate) async fn create(
 
 /// `POST ?stonecrop-remove`.
 pub(crate) async fn remove_bucket(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    request.check_parameters(&[])?;
+    RemoveBucket::parse(&request.query)?;
     denial::check_removal(frontend, &request)?;
     let removal = frontend.store.buckets().remove(request.found());
     Box::pin(frontend.store.snapshots().with_cleanup(request.found(), removal)).await?;

@@ -1,5 +1,9 @@
 //! The request with which `stonecrop import` detects that clients have switched to a bucket (decision 0115).
 
+use s3_wire::extension::Request as _;
+use s3_wire::extension::snapshots::{ImportStep, MarkImport};
+use s3_wire::snapshots::ImportMark;
+
 use crate::access::Permitted;
 use crate::error::{Error, ErrorCode, Result};
 use crate::request::Request;
@@ -7,20 +11,18 @@ use crate::response::{self, Response};
 
 /// `POST ?stonecrop-import`.
 pub(crate) async fn mark_import(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    request.check_parameters(&["step"])?;
+    let MarkImport { step } = MarkImport::parse(&request.query)?;
     let (buckets, bucket) = (frontend.store.buckets(), request.found());
-    let step = request.query.get("step").unwrap_or_default();
-    let is_checked = matches!(step, "check" | "begin");
+    let is_checked = matches!(step, ImportStep::Check | ImportStep::Begin);
     let has_changed = if is_checked { buckets.has_changed_since_import(bucket).await? } else { None };
     if has_changed == Some(true) {
         let message = "The objects of the bucket have changed since the last import ended.";
         return Err(Error::with_message(ErrorCode::PreconditionFailed, message));
     }
     match step {
-        "check" => {}
-        "begin" | "force" => buckets.unmark_imported(bucket).await?,
-        "end" => buckets.mark_imported(bucket).await?,
-        _ => return Err(Error::invalid_argument("The value must be 'check', 'begin', 'force' or 'end'", "step", step)),
+        ImportStep::Check => {}
+        ImportStep::Begin | ImportStep::Force => buckets.unmark_imported(bucket).await?,
+        ImportStep::End => buckets.mark_imported(bucket).await?,
     }
-    Ok(response::json(&serde_json::json!({ "checked": has_changed.is_some() })))
+    Ok(response::json(&ImportMark { checked: has_changed.is_some() }))
 }

@@ -1,5 +1,7 @@
 //! Lists the encryption keys that buckets, forks and snapshots need. This operation is reserved for the operator.
 
+use s3_wire::extension::Request as _;
+use s3_wire::extension::snapshots::ListKeyUsage;
 use s3_wire::snapshots::{KeyUsage, KeyUsagePage};
 use store::Store;
 
@@ -10,8 +12,8 @@ use crate::response::{self, Response};
 
 /// `GET /?stonecrop-keys`.
 pub(crate) async fn list_key_usage(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    request.check_parameters(&["after"])?;
-    Ok(response::json(&key_usage_page(frontend.store, request.query.get("after").unwrap_or_default()).await?))
+    let after = ListKeyUsage::parse(&request.query)?.after.unwrap_or_default();
+    Ok(response::json(&key_usage_page(frontend.store, &after).await?))
 }
 
 /// Returns the page of the encryption key usage report after the cursor `after`. The first cursor is empty.

@@ -5,23 +5,24 @@ use http::StatusCode;
 use http::header::LOCATION;
 use iam::Action;
 use replication_wire::protocol::SnapshotPin;
+use s3_wire::extension::snapshots::{self as requests, ExpireSnapshot, ListSnapshots, LockSnapshot, ScheduleSnapshots};
+use s3_wire::extension::{Request as _, Seconds};
 use s3_wire::snapshots::{self, SnapshotList};
 use s3_wire::timestamp::iso_8601;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use store::snapshot::{
-    KeySelection, Schedule, Snapshot, SnapshotKind, SnapshotSize, SnapshotTerm, TakeSnapshot, is_time_name, time_name,
+    KeySelection, Schedule, Snapshot, SnapshotKind, SnapshotSize, SnapshotTerm, TakeSnapshot, UnfinishedRun,
+    is_time_name, time_name,
 };
 
 use crate::access::Permitted;
 use crate::error::{Error, ErrorCode, Result};
 use crate::frontend::Frontend;
-use crate::operation::extension::table_step::table_undo_target;
+use crate::operation::extension::table_step::{journal_key, levels, table_undo_target};
 use crate::request::Request;
 use crate::response::{self, Response};
 use crate::target::snapshot_name;
 
-/// The maximum lock or expiry period of a snapshot: 100 years.
-const SECONDS_MAX: u64 = 36_500 * 86_400;
 /// The maximum number of snapshots of one bucket that can be named after the same second.
 const NAMESAKES_MAX: u32 = 20;
 
@@ -39,13 +40,12 @@ pub(crate) async fn create_snapshot(frontend: &Frontend, mut request: Request) -
 
 /// `POST ?stonecrop-snapshots`.
 pub(crate) async fn take_snapshot(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    request.check_parameters(&["name", "lock", "expire"])?;
-    let span = |name| request.query.get(name).map(|text| millis(name, text)).transpose();
-    let (lock_millis, expiry_millis) = (span("lock")?, span("expire")?);
+    let wanted = requests::TakeSnapshot::parse(&request.query)?;
+    let [lock_millis, expiry_millis] = [wanted.lock, wanted.expire].map(|period| period.map(Seconds::millis));
     if lock_millis.is_some() {
         frontend.check_bucket(&request, request.access(), Action::LockSnapshot)?;
     }
-    let chosen = request.query.get("name").map(|name| chosen_name(request.bucket(), name)).transpose()?;
+    let chosen = wanted.name.map(|name| chosen_name(request.bucket(), &name)).transpose()?;
     let (bucket, time) = (request.found().clone(), time_name(frontend.env.clock.now()));
     let (mut name, mut number) = (chosen.clone().unwrap_or_else(|| time.clone()), 1);
     loop {
@@ -61,9 +61,9 @@ pub(crate) async fn take_snapshot(frontend: &Permitted<'_>, request: Request) ->
 
 /// `GET ?stonecrop-snapshots`.
 pub(crate) async fn list_snapshots(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    request.check_parameters(&["sizes", "undo-key", "undo-prefix", "undo-table"])?;
+    let ListSnapshots { has_sizes, undo_key, undo_prefix, undo_table } = ListSnapshots::parse(&request.query)?;
     let (snapshots, bucket) = (frontend.store.snapshots(), request.found());
-    let listed = if request.flag("sizes")? {
+    let listed = if has_sizes {
         snapshots
             .list_with_sizes(bucket)
             .await?
@@ -74,33 +74,47 @@ pub(crate) async fn list_snapshots(frontend: &Permitted<'_>, request: Request) -
         snapshots.list(bucket).await?.iter().map(|snapshot| encode(frontend, snapshot, None)).collect()
     };
     let schedule = snapshots.schedule(bucket).await?.map(|schedule| schedule.text().to_owned());
-    let text = |name| request.query.get(name).map(str::to_owned);
-    let folder = KeySelection::Page { prefix: text("undo-prefix").unwrap_or_default(), after: None, limit: 0 };
-    let undo = match text("undo-table") {
+    let folder = KeySelection::Page { prefix: undo_prefix.unwrap_or_default(), after: None, limit: 0 };
+    let undo = match undo_table {
         Some(table) => Box::pin(table_undo_target(frontend, bucket, &table)).await?,
-        None => snapshots.undo_target(bucket, &text("undo-key").map_or(folder, KeySelection::Key)).await?,
+        None => snapshots.undo_target(bucket, &undo_key.map_or(folder, KeySelection::Key)).await?,
     };
-    Ok(response::json(&SnapshotList { snapshots: listed, schedule, undo }))
+    let unfinished = snapshots.unfinished_runs(bucket).await?.into_iter().map(|run| encode_run(bucket, run)).collect();
+    Ok(response::json(&SnapshotList { snapshots: listed, schedule, undo, unfinished }))
+}
+
+fn encode_run(bucket: &Bucket, UnfinishedRun { source, keys, undo }: UnfinishedRun) -> snapshots::UnfinishedRun {
+    let mut run = snapshots::UnfinishedRun { undo, ..Default::default() };
+    match source {
+        Some(source) if source.snapshot_of == Some(bucket.id) => {
+            run.to = source.name.rsplit(SNAPSHOT_SEPARATOR).next().map(str::to_owned);
+        }
+        source => run.from = source.map(|source| source.name),
+    }
+    match keys {
+        KeySelection::Page { prefix, .. } => run.prefix = prefix,
+        KeySelection::Key(key) => match key.strip_prefix(&journal_key("")) {
+            Some(table) => run.table = Some(levels(table)),
+            None => run.key = Some(key),
+        },
+    }
+    run
 }
 
 /// `POST ?stonecrop-lock`.
 pub(crate) async fn lock_snapshot(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    let term = SnapshotTerm::Lock(millis("seconds", request.required("seconds")?)?);
-    set_term(frontend, request, term).await
+    let LockSnapshot { name, period } = LockSnapshot::parse(&request.query)?;
+    set_term(frontend, request, &name, SnapshotTerm::Lock(period.millis())).await
 }
 
 /// `POST ?stonecrop-expiry`.
 pub(crate) async fn put_snapshot_expiry(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    let span = match request.required("seconds")? {
-        "never" => None,
-        text => Some(millis("seconds", text)?),
-    };
-    set_term(frontend, request, SnapshotTerm::Expiry(span)).await
+    let ExpireSnapshot { name, period } = ExpireSnapshot::parse(&request.query)?;
+    set_term(frontend, request, &name, SnapshotTerm::Expiry(period.0.map(Seconds::millis))).await
 }
 
-async fn set_term(frontend: &Permitted<'_>, request: Request, term: SnapshotTerm) -> Result<Response> {
-    request.check_parameters(&["name", "seconds"])?;
-    let (snapshots, bucket, name) = (frontend.store.snapshots(), request.found(), request.required("name")?);
+async fn set_term(frontend: &Permitted<'_>, request: Request, name: &str, term: SnapshotTerm) -> Result<Response> {
+    let (snapshots, bucket) = (frontend.store.snapshots(), request.found());
     let (snapshot, expires) =
         (snapshots.find(bucket, name).await?.bucket, matches!(term, SnapshotTerm::Expiry(Some(_))));
     snapshots.set_term(&snapshot, term).await?;
@@ -126,8 +140,7 @@ pub(crate) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
 
 /// `POST ?stonecrop-schedule`.
 pub(crate) async fn put_snapshot_schedule(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    request.check_parameters(&["rules"])?;
-    let schedule = match request.required("rules")? {
+    let schedule = match ScheduleSnapshots::parse(&request.query)?.rules.as_str() {
         "off" => None,
         rules => Some(Schedule::parse(rules)?),
     };
@@ -163,14 +176,6 @@ pub(crate) fn taken(name: &str) -> impl FnOnce(store::Error) -> Error {
         }
         error => error.into(),
     }
-}
-
-/// Parses a number of seconds and returns it in milliseconds.
-fn millis(name: &'static str, text: &str) -> Result<u64> {
-    let seconds = text.parse::<u64>().ok().filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
-    let refused =
-        || Error::invalid_argument("The duration must be given in seconds, from 1 second to 100 years", name, text);
-    Ok(seconds.ok_or_else(refused)? * 1000)
 }
 
 fn encode(frontend: &Permitted<'_>, snapshot: &Snapshot, size: Option<SnapshotSize>) -> snapshots::Snapshot {

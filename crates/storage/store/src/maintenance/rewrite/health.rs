@@ -56,7 +56,7 @@ impl RewriteReport {
             warnings.push(format!("the rewrite of {left} has stopped for lack of space (add disks, or delete data)"));
         }
         // A probe only reads. A tier that fails the probe too has a warning already.
-        let refusal = self.obstacle.as_deref().filter(|obstacle| obstacle.contains(": PUT failed: "));
+        let refusal = self.obstacle.as_deref().filter(|obstacle| crate::tier::is_failed_put(obstacle));
         if let Some(refusal) = refusal.filter(|_| 0 < self.bytes_left && self.failing_tiers == 0) {
             warnings.push(format!("data cannot move to a tier ({refusal})"));
         }

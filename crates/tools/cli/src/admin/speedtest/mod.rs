@@ -9,12 +9,11 @@ pub(super) use objects::s3_url;
 use std::process::ExitCode;
 
 use admin_wire::cluster::{DiskState, Node, Overview};
+use admin_wire::{Request, request};
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 
-use super::request::Request;
 use super::session::Session;
-use super::text::read;
 use crate::arguments::{AdminArguments, SpeedtestArguments, SpeedtestPart};
 use crate::exit;
 use crate::terminal::{self, StatusLine};
@@ -27,7 +26,7 @@ pub(super) async fn run(
     wanted: &SpeedtestArguments,
 ) -> anyhow::Result<ExitCode> {
     let is_wanted = |part| wanted.only.is_empty() || wanted.only.contains(&part);
-    let seen: Overview = read(&session.request(Request::get("cluster")).await?)?;
+    let seen: Overview = session.fetch(request::overview()).await?;
     let status = StatusLine::new();
     let (mut disks, mut links) = (Vec::new(), Vec::new());
     if is_wanted(SpeedtestPart::Disks) {
@@ -55,7 +54,7 @@ async fn measure_disks(session: &Session, seen: &Overview, node: u64, status: &S
     let mut disks = Vec::new();
     for disk in seen.disks.iter().filter(|disk| disk.node == node && disk.state != DiskState::Removed) {
         status.set(format!("measuring {} on node {node}", terminal::plain(&disk.path)));
-        let outcome = measure(session, &format!("disks/{}/speedtest", disk.id)).await;
+        let outcome = measure(session, request::measure_disk(&disk.id)).await;
         disks.push(Disk { disk: disk.id.clone(), node, path: disk.path.clone(), outcome });
     }
     disks.sort_by(|one, other| one.path.cmp(&other.path));
@@ -72,7 +71,7 @@ async fn measure_links(session: &Session, nodes: &[Node], status: &StatusLine) -
         let measured = pairs.map(async |(from, to)| Link {
             from,
             to,
-            outcome: measure(session, &format!("nodes/{from}/links/{to}/speedtest")).await,
+            outcome: measure(session, request::measure_link(from, to)).await,
         });
         links.extend(join_all(measured).await);
     }
@@ -80,8 +79,8 @@ async fn measure_links(session: &Session, nodes: &[Node], status: &StatusLine) -
     links
 }
 
-async fn measure<T: DeserializeOwned>(session: &Session, path: &str) -> Outcome<T> {
-    match session.request(Request::post(path)).await.and_then(|response| read(&response)) {
+async fn measure<T: DeserializeOwned>(session: &Session, request: Request<T>) -> Outcome<T> {
+    match session.fetch(request).await {
         Ok(speed) => Outcome::Measured(speed),
         Err(error) => Outcome::Failed { error: format!("{error:#}") },
     }

@@ -5,17 +5,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use admin_wire::cluster::Overview;
+use admin_wire::request;
 use admin_wire::speed::OwnNode;
 use anyhow::{Context, bail, ensure};
 use futures_util::future::try_join_all;
 use http::{HeaderMap, Uri};
-use s3_client::load::{self, Load, Operation, Payload};
+use load::{Load, Operation, Payload};
 use s3_client::{Endpoint, Scope, Service};
 
 use super::report::{Speed, Step};
-use crate::admin::request::Request;
 use crate::admin::session::Session;
-use crate::admin::text::read;
 use crate::arguments::{AdminArguments, SpeedtestArguments};
 use crate::exit;
 use crate::terminal::StatusLine;
@@ -53,7 +52,7 @@ pub(super) async fn measure(
     let measured = async {
         // Check that the admin API sees the test bucket. With port mappings, the S3 address may belong to another store
         // with the same credentials.
-        session.request(Request::get(&format!("buckets/{bucket}/quota"))).await.with_context(elsewhere)?;
+        session.request(request::bucket_quota(bucket)).await.with_context(elsewhere)?;
         test.raise(status, &is_interrupted, steps).await
     };
     let measured = measured.await;
@@ -65,7 +64,7 @@ pub(super) async fn measure(
 /// Returns the node's S3 URL. It uses the host of the admin address, unless plain S3 listens on a specific other
 /// address.
 pub(in crate::admin) async fn s3_url(session: &Session) -> anyhow::Result<String> {
-    let own: OwnNode = read(&session.request(Request::get("node")).await?)?;
+    let own: OwnNode = session.fetch(request::own_node()).await?;
     let (address, admin): (SocketAddr, Uri) = (own.s3_address.parse()?, session.url.parse()?);
     let (host, port) = (admin.host().unwrap_or_default(), address.port());
     Ok(if session.endpoint.is_encrypted() {
@@ -94,7 +93,7 @@ impl Test<'_> {
     ) -> anyhow::Result<()> {
         let (mut connections, connections_max) = (1, usize::from(self.wanted.connections));
         loop {
-            let seen: Overview = read(&self.session.request(Request::get("cluster")).await?)?;
+            let seen: Overview = self.session.fetch(request::overview()).await?;
             let written = steps.last().map_or(0, |step| step.put.bytes_per_second * self.wanted.seconds);
             let fits = seen.capacity.is_none_or(|capacity| FREE_SIZE_MIN.max(4 * written) <= capacity.available);
             ensure!(fits, "not enough free space to continue");

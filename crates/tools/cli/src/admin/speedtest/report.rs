@@ -1,7 +1,6 @@
 //! [`Report`]: the results of a speed test, as JSON or text.
 
 use admin_wire::speed::{DiskSpeed, LinkSpeed};
-use s3_client::load;
 use serde::Serialize;
 
 use crate::terminal::Column::{Left, Right};

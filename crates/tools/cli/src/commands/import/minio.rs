@@ -6,13 +6,12 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 
-use admin_wire::Refusal;
 use admin_wire::buckets::{BucketQuota, NewQuota};
 use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
+use admin_wire::{Refusal, Request, request};
 use env::UserFiles;
-use http::{Method, StatusCode};
+use http::StatusCode;
 use s3_client::Service;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::Import;
@@ -82,8 +81,7 @@ impl Import {
             let lacking = needs.iter().find(|needed| !present.contains(*needed));
             let dry_run = !self.acts() || lacking.is_some();
             let sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run };
-            let found =
-                call_admin(self, admin, Method::POST, "imports", Some(&sent)).await?.map(|Imported { found }| found);
+            let found = call_admin(self, admin, request::import_identity(&sent)).await?.map(|Imported { found }| found);
             if let (Some(lacking), Ok(Presence::Missing) | Err(_)) = (lacking, &found) {
                 self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is not imported"))?;
                 continue;
@@ -151,14 +149,14 @@ impl Import {
         let bytes = exports.buckets.as_ref().map_or(Ok(None), |archive| archive.quota(bucket));
         let bytes @ Some(_) = bytes.map_err(unusable("the bucket export"))? else { return Ok(()) };
         let Some(admin) = &self.admin else { return self.report.row(Kind::Missing, &subject, NO_ADMIN) };
-        let path = format!("buckets/{bucket}/quota");
-        let mut found = call_admin::<BucketQuota>(self, admin, Method::GET, &path, None::<&()>).await?;
+        let mut found = call_admin(self, admin, request::bucket_quota(bucket)).await?;
         if let Ok(BucketQuota { quota, .. }) = &found
             && self.acts()
             && (quota.bytes.is_none() || self.options.is_exact)
         {
             found =
-                call_admin(self, admin, Method::PUT, &path, Some(&NewQuota { bytes, objects: quota.objects })).await?;
+                call_admin(self, admin, request::set_bucket_quota(bucket, &NewQuota { bytes, objects: quota.objects }))
+                    .await?;
         }
         match found.map(|found| found.quota.bytes) {
             Ok(found) if found == bytes => Ok(()),
@@ -187,13 +185,11 @@ fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
 async fn call_admin<T: DeserializeOwned>(
     import: &Import,
     admin: &Service,
-    method: Method,
-    path: &str,
-    body: Option<&impl Serialize>,
+    request: Request<T>,
 ) -> Result<std::result::Result<T, String>> {
-    let body = body.map(|body| serde_json::to_vec(body).expect("requests are plain values, which always serialize"));
+    let method = request.method.parse().expect("a route has a valid method");
     let place = admin.endpoint().to_string();
-    let understood = match admin.administer(method, &format!("/admin/v2/{path}"), body.unwrap_or_default()).await {
+    let understood = match admin.administer(method, &request.path, request.body).await {
         Ok(response) => serde_json::from_slice(&response).map(Ok),
         Err(source) if !import.is_difference(&source) => return Err(Error::Service { place, source }),
         Err(s3_client::Error::Refused { status, body, .. }) if status != StatusCode::FORBIDDEN => {

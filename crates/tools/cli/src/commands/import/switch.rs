@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use http::Method;
-use serde_json::Value;
+use s3_wire::extension::snapshots::{ImportStep, MarkImport};
+use s3_wire::snapshots::ImportMark;
 
 use super::objects::Pair;
 use super::{Import, is_lasting};
@@ -34,9 +33,11 @@ impl Import {
             return Ok(());
         }
         let (place, is_allowed) = (pair.target.shown(), self.options.allows_changed_target);
-        let obstacle = match send(pair, if is_allowed { "force" } else { "begin" }).await {
-            Ok(body) if serde_json::from_slice::<Value>(&body).is_ok_and(|body| body["checked"] == true) => None,
-            Ok(_) => Some("it has objects, and no record of a finished import".to_owned()),
+        let obstacle = match send(pair, if is_allowed { ImportStep::Force } else { ImportStep::Begin }).await {
+            Ok(ImportMark { checked: true }) => None,
+            Ok(_) | Err(s3_client::Error::NotStonecrop) => {
+                Some("it has objects, and no record of a finished import".to_owned())
+            }
             Err(error) if error.has_code(&["PreconditionFailed"]) => {
                 let message = format!(
                     "its objects have changed since the last import. {RISK}. Review the differences with --dry-run, \
@@ -60,7 +61,7 @@ impl Import {
             return;
         }
         // A target that cannot answer would not refuse the import either.
-        if send(pair, "check").await.is_err_and(|error| error.has_code(&["PreconditionFailed"])) {
+        if send(pair, ImportStep::Check).await.is_err_and(|error| error.has_code(&["PreconditionFailed"])) {
             self.report.notice_once(format!(
                 "an import would refuse {} without --allow-changed-target: its objects have changed since the last \
                  import. {RISK}",
@@ -83,7 +84,7 @@ impl Import {
         for pair in pairs {
             let mut knowledge = pair.knowledge.lock().await;
             // A failure is ignored, because the next import warns about a bucket without a mark.
-            if *knowledge != Knowledge::None && send(pair, "end").await.is_ok() {
+            if *knowledge != Knowledge::None && send(pair, ImportStep::End).await.is_ok() {
                 *knowledge = Knowledge::None;
             }
         }
@@ -100,7 +101,6 @@ impl Pair {
     }
 }
 
-async fn send(pair: &Pair, step: &str) -> s3_client::Result<Bytes> {
-    let target = &pair.target;
-    target.service.extension(Method::POST, &target.bucket, "import", &[("step", step.to_owned())]).await
+async fn send(pair: &Pair, step: ImportStep) -> s3_client::Result<ImportMark> {
+    pair.target.service.call(&pair.target.bucket, &MarkImport { step }).await
 }

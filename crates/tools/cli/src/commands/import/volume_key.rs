@@ -206,6 +206,7 @@ impl SourceKey for VolumeKey {
 /// Returns the versions of `key` from the index `first` on.
 fn list(bucket: &VolumeBucket, key: &Key, first: usize) -> Vec<Object> {
     let versions = key.versions[first..].iter().zip(first + 1..).map(|(version, number)| Object {
+        tags: String::new(),
         key: key.name.clone(),
         size: version.size,
         modified: version.modified(),

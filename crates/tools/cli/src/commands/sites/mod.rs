@@ -6,19 +6,19 @@ mod status;
 
 use std::time::Duration;
 
-use http::Method;
 use replication_client::{PAUSED_NOTE, Peer};
 use replication_wire::protocol::{Pairing, Receive, SnapshotPin};
 use replication_wire::settings::{Comparison, Difference, SSE_C_OBJECTS};
 use replication_wire::{Digest, Span};
-use s3_client::{count, printable, shell_word, size};
-use s3_wire::sites::{ConflictList, NewSite, ReplicationStatus, SiteEntry, SiteOptions};
-use s3_wire::uri::encode;
-use serde::de::DeserializeOwned;
+use s3_client::{Service, count, printable, shell_word, size};
+use s3_wire::extension::replication::{
+    ChangeSite, GetReplication, Link, ListConflicts, ListSites, PauseReplication, PreviewOverwrite, ResumeReplication,
+    StartReplication, StopReplication,
+};
+use s3_wire::sites::{NewSite, SiteEntry, SiteOptions};
 use serde_json::json;
 
 use crate::commands::alias;
-use crate::commands::snapshots::call_extension;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
 use crate::terminal::output::Output;
@@ -80,22 +80,20 @@ impl Replication<'_> {
             Some(keys) => (keys.access_key, keys.secret_key),
             None => (access_key.map_or_else(|| read("Access key of the site"), Ok)?, read("Secret key of the site")?),
         };
-        let body = serde_json::to_vec(&NewSite { name, access_key, secret_key, options })
-            .expect("plain values always serialize");
-        self.report_site(&self.request_sites(Method::POST, "", body).await?)
+        let site = NewSite { name, access_key, secret_key, options };
+        self.report_site(&self.request_sites(async |service| service.save_site(&site).await).await?)
     }
 
     /// Lists the sites with their current status.
     pub(crate) async fn list_sites(&self) -> Result<()> {
-        self.request_sites::<Vec<_>>(Method::GET, "", Vec::new())
-            .await?
-            .iter()
-            .try_for_each(|site| self.report_site(site))
+        let sites = self.request_sites(async |service| service.call("", &ListSites::default()).await).await?;
+        sites.iter().try_for_each(|site| self.report_site(site))
     }
 
     /// Removes a site.
     pub(crate) async fn remove_site(&self, name: &str) -> Result<()> {
-        self.request_sites::<()>(Method::POST, &format!("&remove={}", encode(name)), Vec::new()).await?;
+        let removal = ChangeSite { removed: Some(name.to_owned()) };
+        self.request_sites(async |service| service.call("", &removal).await).await?;
         self.0.output.report(&json!({ "status": "success", "site": name }), || {
             format!(
                 "removed the site {name}. The site keeps its buckets and any replicated identities, including their \
@@ -108,23 +106,19 @@ impl Replication<'_> {
     pub(crate) async fn start(&self, bucket: &str, site: &str, options: ReplicateOptions) -> Result<()> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
         let (name, to) = (&bucket.bucket, options.to.unwrap_or_else(|| bucket.bucket.clone()));
-        let mut parameters = vec![("site", site.to_owned()), ("to", to.clone())];
-        let flags = [
-            ("keep-deleted", options.keeps_deleted),
-            ("two-way", options.is_two_way),
-            ("last-writer-wins", options.last_writer_wins),
-        ];
-        parameters.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(flag, _)| (flag, String::new())));
+        let link = Link { site: site.to_owned(), to: Some(to.clone()), keeps_deleted: options.keeps_deleted };
         let mut kept = Vec::<String>::new();
         if let Some(consent) = options.overwrite {
-            parameters.push(("overwrite", String::new()));
-            kept = call_extension(&bucket, Method::GET, "replication", &parameters).await.unwrap_or_else(|error| {
+            kept = bucket.call(PreviewOverwrite { link: link.clone() }).await.unwrap_or_else(|error| {
                 vec![format!("the settings of {site}/{to} could not be compared, and may remain unchanged: {error}")]
             });
             kept.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
             consent.confirm(&format!("Replace the objects and settings of {site}/{to} with those of {name}?"))?;
         }
-        call_extension::<()>(&bucket, Method::POST, "replication", &parameters).await?;
+        let ReplicateOptions { is_two_way, last_writer_wins, .. } = options;
+        bucket
+            .call(StartReplication { link, overwrites: options.overwrite.is_some(), is_two_way, last_writer_wins })
+            .await?;
         let result = json!({ "status": "success", "bucket": name, "site": site, "to": to, "warnings": kept });
         self.0.output.report(&result, || {
             let way = if options.is_two_way { "to and from" } else { "to" };
@@ -137,13 +131,7 @@ impl Replication<'_> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
         let peer = peer_of(&bucket);
         let was_paired = peer.pairing().await.is_ok_and(|pairing| pairing.is_paired);
-        call_extension::<()>(
-            &bucket,
-            Method::POST,
-            "replication",
-            &[("site", site.to_owned()), ("stop", String::new())],
-        )
-        .await?;
+        bucket.call(StopReplication { site: site.to_owned() }).await?;
         if was_paired && peer.pairing().await.is_ok_and(|pairing| !pairing.is_paired) {
             self.0.output.notice(
                 "warning: if you pair these buckets again, objects that only one side has deleted come back. That \
@@ -158,11 +146,13 @@ impl Replication<'_> {
     /// Sends the order `pause` or `resume` for the replication of a bucket to a site.
     pub(crate) async fn control(&self, bucket: &str, site: &str, order: &str) -> Result<()> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
-        let parameters = [("site", site.to_owned()), (order, String::new())];
-        call_extension::<()>(&bucket, Method::POST, "replication", &parameters).await?;
+        match order {
+            "pause" => bucket.call(PauseReplication { site: site.to_owned() }).await?,
+            _ => bucket.call(ResumeReplication { site: site.to_owned() }).await?,
+        }
         // The status of a paused pair has the time by which it must be resumed. The pause has succeeded in any case.
         if order == "pause"
-            && let Ok(status) = call_extension::<ReplicationStatus>(&bucket, Method::GET, "replication", &[]).await
+            && let Ok(status) = bucket.call(GetReplication {}).await
         {
             let pairs = status.targets.iter().filter(|target| target.site == site && target.two_way.is_some());
             for note in pairs.flat_map(|target| &target.notes).filter(|note| *note != PAUSED_NOTE) {
@@ -217,8 +207,7 @@ impl Replication<'_> {
     /// Lists the writes that lost a conflict in two-way replication.
     pub(crate) async fn conflicts(&self, bucket: &str) -> Result<()> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
-        let list: ConflictList =
-            call_extension(&bucket, Method::GET, "replication", &[("conflicts", String::new())]).await?;
+        let list = bucket.call(ListConflicts {}).await?;
         self.0.output.report(&list, || conflicts_text(&list))
     }
 
@@ -246,13 +235,14 @@ impl Replication<'_> {
         Ok(set_digest?.digest())
     }
 
-    async fn request_sites<T: DeserializeOwned>(&self, method: Method, more: &str, body: Vec<u8>) -> Result<T> {
-        let service = Remote::parse(&self.0.services, "s3://")?;
-        let response = service.service.administer(method, &format!("/?stonecrop-sites{more}"), body).await;
-        let response = response.map_err(service.error())?;
-        serde_json::from_slice(if response.is_empty() { b"null" } else { &response }).map_err(|_| Error::Refused {
-            place: service.service.endpoint().to_string(),
-            message: "this service does not support site replication".to_owned(),
+    async fn request_sites<T>(&self, request: impl AsyncFnOnce(&Service) -> s3_client::Result<T>) -> Result<T> {
+        let remote = Remote::parse(&self.0.services, "s3://")?;
+        request(&remote.service).await.map_err(|error| match error {
+            s3_client::Error::NotStonecrop => Error::Refused {
+                place: remote.service.endpoint().to_string(),
+                message: "this service does not support site replication".to_owned(),
+            },
+            error => remote.error()(error),
         })
     }
 

@@ -1,11 +1,11 @@
 //! Warnings about missing or unreadable objects, which are shown before a replica is promoted.
 
-use http::Method;
 use replication_client::{Peer, PromotionChecks};
 use replication_wire::protocol::FencingToken;
-use s3_wire::snapshots::{Snapshot, SnapshotList};
+use s3_wire::extension::snapshots::ListSnapshots;
+use s3_wire::snapshots::Snapshot;
 
-use crate::commands::snapshots::{call_extension, shown_time};
+use crate::commands::snapshots::shown_time;
 use crate::commands::tables::catalog_folder;
 use crate::services::place::Remote;
 
@@ -13,7 +13,7 @@ use crate::services::place::Remote;
 pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: FencingToken) -> Vec<String> {
     let readability = peer.readability_status().await.map_err(|error| error.to_string());
     let entry = |Snapshot { name, taken, expires, .. }| (name, shown_time(&taken), expires.as_deref().map(shown_time));
-    let snapshots = match call_extension::<SnapshotList>(bucket, Method::GET, "snapshots", &[]).await {
+    let snapshots = match bucket.call(ListSnapshots::default()).await {
         Ok(list) => Ok(list.snapshots.into_iter().map(entry).collect()),
         Err(error) => Err(error.to_string()),
     };

@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use http::Method;
+use s3_wire::extension::replication::GetReplication;
 use s3_wire::sites::{ReplicationStatus, TargetState};
 use serde_json::json;
 
 use super::Replication;
 use super::site_texts::status_text;
 use crate::Result;
-use crate::commands::snapshots::call_extension;
 use crate::services::place::Remote;
 
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
@@ -48,7 +47,7 @@ impl Replication<'_> {
 
     async fn settled(&self, bucket: &Remote, deadline: Duration) -> Result<ReplicationStatus> {
         loop {
-            let status: ReplicationStatus = call_extension(bucket, Method::GET, "replication", &[]).await?;
+            let status = bucket.call(GetReplication {}).await?;
             let is_busy =
                 status.targets.iter().any(|target| matches!(target.state, TargetState::Behind | TargetState::Failing));
             if !is_busy || deadline <= self.0.env.clock.monotonic() {

@@ -1,103 +1,44 @@
-//! Pagination of the changes that diffs, restores and merges return, and the `diff --changes` command.
+//! The output of the changes that diffs, restores and merges return, and the `diff --changes` command.
 
 use std::path::Path;
 
+use catalog_client::Name;
 use env::UserFiles;
-use http::Method;
-use s3_client::catalog::Name;
-use s3_client::{Tally, count, printable};
-use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions};
+use s3_client::{Operation, Run, Totals, printable};
+use s3_wire::extension::snapshots::{Diff, Selection};
+use s3_wire::snapshots::{Change, ChangeKind, Outcome};
 
-use super::{Parameters, Snapshots, call_extension};
+use super::{Snapshots, refused};
 use crate::services::place::{Place, Remote};
 use crate::{Error, Result};
 
-/// A paginated request for the changed keys of a diff, a restore or a merge.
-pub(super) struct Pages<'a> {
-    bucket: &'a Remote,
-    method: Method,
-    name: &'static str,
-    parameters: Parameters,
-    pub(super) has_ended: bool,
-    /// Whether the restore replaces the whole bucket in one step, and therefore lists no changes.
-    pub(super) is_atomic: bool,
-    /// The number of changed keys with each outcome, in the response pages so far.
-    pub(super) tally: Tally,
-    /// The number of files that are copied for tables.
-    pub(super) table_files: u64,
-    /// The snapshot that undoes the restore or merge, if the server has returned one.
-    pub(super) undo: Option<String>,
-    /// The first warning that the server has returned, and that of the page that lists the tables.
-    pub(super) warning: Option<String>,
-    /// The versions that an atomic restore would remove, as counted by its dry run.
-    pub(super) removed_versions: Option<RemovedVersions>,
-}
-
-impl<'a> Pages<'a> {
-    pub(super) fn new(bucket: &'a Remote, method: Method, name: &'static str, parameters: Parameters) -> Self {
-        Self {
-            bucket,
-            method,
-            name,
-            parameters,
-            has_ended: false,
-            is_atomic: false,
-            tally: Tally::default(),
-            table_files: 0,
-            undo: None,
-            warning: None,
-            removed_versions: None,
-        }
+impl Remote {
+    /// Starts a run that changes nothing in this bucket.
+    pub(super) fn preview(&self, operation: &Operation) -> Run {
+        Run::preview(&self.service, &self.bucket, operation)
     }
 
-    /// Creates the request for the changes from the bucket `from` to `to`, limited to the keys that `to` selects.
-    pub(super) fn diff(from: &str, to: &'a Remote) -> Self {
-        Self::new(to, Method::GET, "diff", [("from", from.to_owned())].into_iter().chain(selection(to)).collect())
+    /// Starts listing the changes from the bucket `from` to this one, limited to the keys that this name selects.
+    pub(super) fn diff_from(&self, from: &str) -> Run {
+        self.preview(&Operation::Diff(Diff {
+            from: from.to_owned(),
+            keys: Selection::of(&self.key),
+            is_sandbox: false,
+        }))
     }
 
-    pub(super) async fn next(&mut self) -> Result<Option<Vec<Change>>> {
-        if self.has_ended {
-            return Ok(None);
-        }
-        let page = call_extension(self.bucket, self.method.clone(), self.name, &self.parameters).await?;
-        Ok(Some(self.take(page)))
-    }
-
-    /// Adds a response page to the totals, advances the cursor, and returns the page's changed keys.
-    pub(super) fn take(&mut self, page: ChangePage) -> Vec<Change> {
-        self.has_ended = page.next.is_none() && page.checked.is_none();
-        self.is_atomic |= page.atomic;
-        self.table_files += page.table_files;
-        self.warning = page.warning_after(self.warning.take());
-        self.undo = page.undo.or(self.undo.take());
-        self.removed_versions = page.removed_versions.or(self.removed_versions);
-        self.parameters.retain(|(name, _)| !matches!(*name, "after" | "checked"));
-        self.parameters.extend(page.checked.map(|checked| ("checked", checked)));
-        self.parameters.extend(page.next.map(|after| ("after", after)));
-        page.changes.iter().for_each(|change| self.tally.add(change));
-        page.changes
-    }
-
-    /// Formats the numbers of changed keys and of the files that are copied for tables.
-    pub(super) fn text(&self) -> String {
-        match self.table_files {
-            0 => self.tally.text(),
-            files => format!("{}, {} copied", self.tally.text(), count(files, "table file")),
-        }
+    /// Returns the next changes of a run in this bucket.
+    pub(super) async fn next_of(&self, run: &mut Run) -> Result<Option<Vec<Change>>> {
+        run.next().await.map_err(|error| refused(self, error))
     }
 }
 
 /// Fails if a restore or a merge has skipped keys or found conflicts.
-pub(super) fn check_complete(tally: Tally) -> Result<()> {
-    match tally.skipped + tally.conflicts {
+pub(super) fn check_complete(totals: &Totals) -> Result<()> {
+    match totals.left() {
         0 => Ok(()),
         keys => Err(Error::Skipped { keys }),
     }
-}
-
-/// Returns the query parameter that selects the keys: a prefix if the name ends in a slash, otherwise a single key.
-pub(super) fn selection(keys: &Remote) -> Option<(&'static str, String)> {
-    (!keys.key.is_empty()).then(|| (if keys.key.ends_with('/') { "prefix" } else { "key" }, keys.key.clone()))
 }
 
 /// Returns whether a restore or a merge has left a key unchanged because of a conflict or a concurrent write.
@@ -125,7 +66,7 @@ impl Snapshots {
     /// Fails if a name is invalid or a request fails.
     pub(crate) async fn diff_changes(&self, first: &str, second: &str) -> Result<u64> {
         let (first, second) = self.folders_named(first, second)?;
-        Ok(self.report_changes(&mut Pages::diff(&first.bucket, &second), |_| true).await?.changed())
+        Ok(self.report_changes(&second, &mut second.diff_from(&first.bucket), |_| true).await?.keys.changed())
     }
 
     /// Returns whether `text` is a snapshot name without `s3://`, and is not an existing local path.
@@ -144,11 +85,30 @@ impl Snapshots {
     }
 
     /// Fetches all pages of a diff, a restore or a merge, and prints the changes that `wanted` selects.
-    pub(super) async fn report_changes(&self, pages: &mut Pages<'_>, wanted: fn(&Change) -> bool) -> Result<Tally> {
-        while let Some(changes) = pages.next().await? {
+    pub(super) async fn report_changes(
+        &self,
+        bucket: &Remote,
+        run: &mut Run,
+        wanted: fn(&Change) -> bool,
+    ) -> Result<Totals> {
+        while let Some(changes) = bucket.next_of(run).await? {
             changes.iter().filter(|change| wanted(change)).try_for_each(|change| self.report_change(change))?;
         }
-        Ok(pages.tally)
+        Ok(run.totals.clone())
+    }
+
+    /// Carries out a restore or a merge, and prints the keys that it leaves.
+    pub(super) async fn apply(&self, bucket: &Remote, operation: &Operation) -> Result<Totals> {
+        let mut run = Run::apply(&bucket.service, &bucket.bucket, operation);
+        self.report_changes(bucket, &mut run, is_left).await.inspect_err(|_| {
+            if let Some(undo) = &run.totals.undo {
+                self.output.notice(&format!(
+                    "the {} is unfinished: repeat the command to continue it. The snapshot {} has the earlier state",
+                    operation.name(),
+                    printable(undo)
+                ));
+            }
+        })
     }
 
     pub(super) fn report_change(&self, change: &Change) -> Result<()> {

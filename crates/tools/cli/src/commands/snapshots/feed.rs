@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use http::Method;
 use s3_client::printable;
 use s3_wire::events::{FeedChange, FeedPage};
+use s3_wire::extension::snapshots::ReadChanges;
 
-use super::{Snapshots, call_extension, listed_time};
+use super::{Snapshots, listed_time};
 use crate::services::place::Remote;
 use crate::{Error, Result};
 
@@ -52,8 +52,7 @@ impl Snapshots {
     }
 
     async fn report_page(&self, keys: &Remote, after: Option<String>) -> Result<FeedPage> {
-        let after = after.map(|after| ("after", after));
-        let page: FeedPage = call_extension(keys, Method::GET, "changes", after.as_slice()).await?;
+        let page = keys.call(ReadChanges { after, limit: None }).await?;
         if page.begun {
             self.output
                 .notice(&format!("started recording the changes of {} after cursor {}", keys.bucket, page.cursor));

@@ -1,12 +1,12 @@
 //! The `fork`, `merge`, `du --own` and `rb --with-objects` commands.
 
-use http::Method;
-use s3_client::{count, number, printable, shell_word};
+use s3_client::{Operation, count, number, printable, shell_word};
+use s3_wire::extension::snapshots::{Fork, Merge, RemoveBucket, Selection, Step, Winner};
 use serde_json::json;
 
-use super::changes::{Pages, check_complete, is_left};
+use super::Snapshots;
+use super::changes::{check_complete, is_left};
 use super::restore::undo_advice;
-use super::{Snapshots, call_extension};
 use crate::bulk::run::Mode;
 use crate::commands::tables::{OTHER_HOME, has_other_home};
 use crate::commands::usage::FolderSizes;
@@ -42,7 +42,7 @@ impl Snapshots {
         if let Some(name) = at {
             source.bucket = format!("{}--at-{name}", source.bucket);
         }
-        call_extension::<()>(&source, Method::POST, "fork", &[("to", fork.bucket.clone())]).await?;
+        source.call(Fork { to: fork.bucket.clone() }).await?;
         if has_other_home(&fork).await {
             self.output.notice(OTHER_HOME);
         }
@@ -58,8 +58,8 @@ impl Snapshots {
     pub(crate) async fn own_usage(&self, forks: &[String], depth: usize) -> Result<()> {
         for fork in forks {
             let (fork, mut folders) = (self.keys_named(fork)?.as_folder(), FolderSizes::new(depth));
-            let mut pages = Pages::diff(&format!("{}--at-forked", fork.bucket), &fork);
-            while let Some(changes) = pages.next().await? {
+            let mut pages = fork.diff_from(&format!("{}--at-forked", fork.bucket));
+            while let Some(changes) = fork.next_of(&mut pages).await? {
                 // Count only rewritten objects. A change has equal `before` and `after` if only tags or similar
                 // attributes differ.
                 for change in changes.iter().filter(|change| change.before != change.after) {
@@ -82,31 +82,22 @@ impl Snapshots {
     pub(crate) async fn merge(&self, fork: &str, target: &str, options: MergeOptions) -> Result<()> {
         let MergeOptions { conflicts, prefix, allows_unreadable, allows_unencrypted, mode, consent } = options;
         let (fork, target) = self.buckets_named(fork, target)?;
-        let conflicts = match conflicts.as_deref() {
-            None | Some("source" | "target" | "newest") => conflicts,
-            Some(name) if name == fork.bucket => Some("source".to_owned()),
-            Some(name) if name == target.bucket => Some("target".to_owned()),
-            Some(_) => {
-                return Err(Error::Usage("--conflicts must be source, target, newest, or the name of either bucket"));
-            }
+        let winner = |name: String| {
+            let of_bucket =
+                (name == fork.bucket).then_some(Winner::Source).or((name == target.bucket).then_some(Winner::Target));
+            let usage = Error::Usage("--conflicts must be source, target, newest, or the name of either bucket");
+            Winner::named(&name).or(of_bucket).ok_or(usage)
         };
-        let pages = |last| {
-            let rule = conflicts.clone().map(|rule| ("conflicts", rule));
-            let flags =
-                [allows_unreadable.then_some("allow-unreadable"), allows_unencrypted.then_some("allow-unencrypted")];
-            let allowance = flags.into_iter().flatten().map(|flag| (flag, String::new()));
-            let parameters = [("from", fork.bucket.clone()), last].into_iter().chain(rule).chain(allowance);
-            Pages::new(
-                &target,
-                Method::POST,
-                "merge",
-                parameters.chain(prefix.clone().map(|it| ("prefix", it))).collect(),
-            )
-        };
-        let (what, mut trial) =
-            (format!("{} into {}", fork.shown(), target.shown()), pages(("dry-run", String::new())));
-        // In the dry run, the server also checks all pages against policies, the quota, encryption keys and shards.
-        let tally = self.report_changes(&mut trial, if mode == Mode::DryRun { |_| true } else { is_left }).await?;
+        let merge = Operation::Merge(Merge {
+            from: fork.bucket.clone(),
+            conflicts: conflicts.map(winner).transpose()?,
+            keys: Selection::below(prefix.as_deref().unwrap_or_default()),
+            step: Step { allows_unreadable, allows_unencrypted, ..Step::default() },
+        });
+        let what = format!("{} into {}", fork.shown(), target.shown());
+        let wanted = if mode == Mode::DryRun { |_: &_| true } else { is_left };
+        let trial = self.report_changes(&target, &mut target.preview(&merge), wanted).await?;
+        let tally = trial.keys;
         if let Some(warning) = &trial.warning {
             self.output.notice(&printable(warning));
         }
@@ -122,23 +113,20 @@ impl Snapshots {
         if 0 < tally.changed() {
             consent.confirm(&format!("Merge {what}, with {}?", trial.text()))?;
         }
-        let undo = self.undo_name("merge");
-        let mut pages = pages(("undo", undo.clone()));
-        let tally = self.report_changes(&mut pages, is_left).await?;
+        let pages = self.apply(&target, &merge).await?;
         if let Some(warning) = pages.warning.as_ref().filter(|_| pages.warning != trial.warning) {
             self.output.notice(&printable(warning));
         }
-        let undo = pages.undo.take().or((0 < tally.changed()).then_some(undo));
         let event = json!({
-            "status": "success", "action": "merge", "undo": undo, "keys": tally, "tableFiles": pages.table_files,
+            "status": "success", "action": "merge", "undo": pages.undo, "keys": pages.keys, "tableFiles": pages.table_files,
             "warning": pages.warning.as_ref().or(trial.warning.as_ref()),
         });
         self.output.report(&event, || {
-            let mut text = format!("merged {what}: {}, {} kept", pages.text(), number(tally.kept));
-            text.extend(undo.as_deref().map(|undo| merge_undo_advice(&target, prefix.as_deref(), undo)));
+            let mut text = format!("merged {what}: {}, {} kept", pages.text(), number(pages.keys.kept));
+            text.extend(pages.undo.as_deref().map(|undo| merge_undo_advice(&target, prefix.as_deref(), undo)));
             text
         })?;
-        check_complete(tally)
+        check_complete(&pages)
     }
 
     /// Removes buckets with all their objects. Each removal is atomic.
@@ -150,7 +138,7 @@ impl Snapshots {
         let buckets: Result<Vec<_>> = buckets.iter().map(|bucket| self.bucket_named(bucket)).collect();
         for bucket in buckets? {
             consent.confirm(&format!("Permanently delete {} and all its objects?", bucket.shown()))?;
-            call_extension::<()>(&bucket, Method::POST, "remove", &[]).await?;
+            bucket.call(RemoveBucket {}).await?;
             let event = json!({ "status": "success", "action": "remove", "bucket": bucket.bucket });
             self.output.report(&event, || format!("removed {}", bucket.shown()))?;
         }

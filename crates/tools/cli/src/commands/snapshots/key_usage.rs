@@ -1,9 +1,8 @@
 //! `key usage`: the buckets, forks and snapshots that need an encryption key.
 
-use http::Method;
 use s3_client::{count, number, printable};
+use s3_wire::extension::snapshots::ListKeyUsage;
 use s3_wire::snapshots::{KeyUsage, KeyUsagePage};
-use s3_wire::uri::encode;
 
 use super::{Snapshots, refused};
 use crate::services::place::Remote;
@@ -30,11 +29,12 @@ impl Snapshots {
 }
 
 async fn page(service: &Remote, after: String) -> Result<KeyUsagePage> {
-    let path = format!("/?stonecrop-keys&after={}", encode(&after));
-    let response = service.service.administer(Method::GET, &path, Vec::new()).await;
-    serde_json::from_slice(&response.map_err(|error| refused(service, error))?).map_err(|_| Error::Refused {
-        place: service.service.endpoint().to_string(),
-        message: "this service cannot report the usage of encryption keys".to_owned(),
+    service.service.call("", &ListKeyUsage { after: Some(after) }).await.map_err(|error| match error {
+        s3_client::Error::NotStonecrop => Error::Refused {
+            place: service.service.endpoint().to_string(),
+            message: "this service cannot report the usage of encryption keys".to_owned(),
+        },
+        error => refused(service, error),
     })
 }
 

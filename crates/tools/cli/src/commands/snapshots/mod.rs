@@ -15,10 +15,10 @@ mod table;
 use std::sync::Arc;
 
 use env::Env;
-use http::Method;
+use s3_wire::extension::Request;
+use s3_wire::extension::snapshots::ListSnapshots;
 use s3_wire::snapshots::SnapshotList;
 use s3_wire::timestamp;
-use serde::de::DeserializeOwned;
 
 pub(crate) use self::fork::MergeOptions;
 pub(crate) use self::restore::RestoreOptions;
@@ -27,9 +27,6 @@ use crate::services::place::{Place, Remote};
 use crate::terminal::output::Output;
 use crate::terminal::text::{format_time, time_column};
 use crate::{Error, Result, Shell};
-
-/// The query parameters of a request.
-type Parameters = Vec<(&'static str, String)>;
 
 /// The commands for snapshots and forks.
 pub(crate) struct Snapshots {
@@ -83,27 +80,13 @@ impl Snapshots {
             Err(Error::Usage("both buckets must be in the same service"))
         }
     }
+}
 
-    /// Returns a unique name for the undo snapshot of a restore or a merge.
-    fn undo_name(&self, command: &str) -> String {
-        format!("before-{command}-{:012x}", self.env.random_u128() >> 80)
+impl Remote {
+    /// Sends a request of Stonecrop's S3 extensions for this bucket.
+    pub(crate) async fn call<R: Request>(&self, request: R) -> Result<R::Response> {
+        self.service.call(&self.bucket, &request).await.map_err(|error| refused(self, error))
     }
-}
-
-/// Sends the S3 extension request `name` for a bucket, and decodes the response. An empty body decodes as `()`.
-pub(crate) async fn call_extension<T: DeserializeOwned>(
-    bucket: &Remote,
-    method: Method,
-    name: &str,
-    parameters: &[(&str, String)],
-) -> Result<T> {
-    decode(bucket, bucket.service.extension(method, &bucket.bucket, name, parameters).await)
-}
-
-fn decode<T: DeserializeOwned>(bucket: &Remote, response: s3_client::Result<bytes::Bytes>) -> Result<T> {
-    let body = response.map_err(|error| refused(bucket, error))?;
-    serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
-        .map_err(|_| Error::NoSnapshots { place: bucket.shown() })
 }
 
 /// Converts the error of an S3 extension request. Some error codes have several meanings for these requests, so the
@@ -112,12 +95,13 @@ fn refused(bucket: &Remote, error: s3_client::Error) -> Error {
     const CODES: [&str; 3] = ["AccessDenied", "NoSuchBucket", "BucketAlreadyOwnedByYou"];
     match error.refusal().filter(|refusal| CODES.contains(&refusal.code.as_str())) {
         Some(refusal) => Error::Refused { place: bucket.shown(), message: refusal.message },
+        None if matches!(error, s3_client::Error::NotStonecrop) => Error::NoSnapshots { place: bucket.shown() },
         None => bucket.error()(error),
     }
 }
 
 async fn snapshots_of(bucket: &Remote) -> Result<SnapshotList> {
-    call_extension(bucket, Method::GET, "snapshots", &[]).await
+    bucket.call(ListSnapshots::default()).await
 }
 
 /// Formats a timestamp from a response for display.

@@ -7,7 +7,6 @@ use s3_wire::snapshots::Change;
 use serde_json::json;
 
 use super::Snapshots;
-use super::changes::Pages;
 use crate::Result;
 
 /// The number of changes that rename detection examines together, as one window. A rename is detected only if both keys
@@ -22,14 +21,14 @@ impl Snapshots {
     /// Fails if a name is invalid or a request fails.
     pub(crate) async fn diff_with_renames(&self, first: &str, second: &str) -> Result<u64> {
         let (first, second) = self.folders_named(first, second)?;
-        let (mut pages, mut window) = (Pages::diff(&first.bucket, &second), Vec::new());
-        while let Some(changes) = pages.next().await? {
+        let (mut pages, mut window) = (second.diff_from(&first.bucket), Vec::new());
+        while let Some(changes) = second.next_of(&mut pages).await? {
             window.extend(changes);
-            if pages.has_ended || WINDOW_SIZE <= window.len() {
+            if pages.totals.has_ended || WINDOW_SIZE <= window.len() {
                 self.report_window(&std::mem::take(&mut window))?;
             }
         }
-        Ok(pages.tally.changed())
+        Ok(pages.totals.keys.changed())
     }
 
     fn report_window(&self, changes: &[Change]) -> Result<()> {

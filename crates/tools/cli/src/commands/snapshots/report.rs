@@ -8,7 +8,7 @@ use s3_wire::snapshots::Change;
 use serde_json::json;
 
 use super::Snapshots;
-use super::changes::{Pages, word};
+use super::changes::word;
 use crate::Result;
 use crate::services::place::Remote;
 
@@ -32,8 +32,8 @@ impl Snapshots {
             columns: COLUMNS.to_vec(),
         };
         let mut report = Report::new(layout, self.env.clock.now(), self.env.random_u128());
-        let mut pages = Pages::diff(&first.bucket, &second);
-        while let Some(changes) = pages.next().await? {
+        let mut pages = second.diff_from(&first.bucket);
+        while let Some(changes) = second.next_of(&mut pages).await? {
             for change in changes {
                 if let Some(list) = report.add(&change.key, &row(&change)) {
                     put(&target, list).await?;
@@ -44,8 +44,8 @@ impl Snapshots {
         for file in report.finish() {
             put(&target, file).await?;
         }
-        let event = json!({ "manifest": manifest, "changes": pages.tally.changed() });
-        self.output.report(&event, || format!("{}: {}", pages.tally.text(), printable(&manifest)))
+        let event = json!({ "manifest": manifest, "changes": pages.totals.keys.changed() });
+        self.output.report(&event, || format!("{}: {}", pages.totals.keys.text(), printable(&manifest)))
     }
 }
 

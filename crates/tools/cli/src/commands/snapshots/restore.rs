@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use env::UnixMillis;
 use env::units::read_duration;
-use http::Method;
-use s3_client::{count, printable, shell_word};
-use s3_wire::snapshots::{ChangePage, RemovedVersions, Snapshot, SnapshotList, UNDO};
+use s3_client::{Operation, Totals, count, printable, shell_word};
+use s3_wire::extension::snapshots::{ListSnapshots, Restore, Selection, Step, TableName};
+use s3_wire::snapshots::{RemovedVersions, Snapshot, SnapshotList, UNDO};
 use s3_wire::timestamp::{self, TypedTime};
 use serde_json::json;
 
-use super::changes::{Pages, check_complete, is_left, selection};
-use super::{Parameters, Snapshots, call_extension, decode, shown_time, snapshots_of};
+use super::changes::check_complete;
+use super::{Snapshots, refused, shown_time, snapshots_of};
 use crate::bulk::age::Moment;
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
@@ -40,6 +40,15 @@ pub(crate) struct RestoreOptions {
     pub(crate) consent: Consent,
 }
 
+impl RestoreOptions {
+    /// Returns the request that restores `keys`, or only `table`, to `snapshot`.
+    pub(super) fn request(&self, snapshot: &Snapshot, keys: Selection, table: Option<TableName>) -> Operation {
+        let Self { keeps_lifecycle, allows_unreadable, allows_unencrypted, .. } = *self;
+        let step = Step { allows_unreadable, allows_unencrypted, ..Step::default() };
+        Operation::Restore(Restore { to: snapshot.name.clone(), keys, table, keeps_lifecycle, step })
+    }
+}
+
 impl Snapshots {
     /// Restores a bucket, all keys below a name that ends in a slash, or one key.
     ///
@@ -52,21 +61,17 @@ impl Snapshots {
             Some(to) => self.choose_named(&target, to).await?,
             None => self.choose_undo(&target).await?,
         };
-        let mut parameters = vec![("to", snapshot.name.clone())];
-        parameters.extend(selection(&target));
-        parameters.extend(options.keeps_lifecycle.then(|| ("keep-lifecycle", String::new())));
-        parameters.extend(options.allows_unreadable.then(|| ("allow-unreadable", String::new())));
-        parameters.extend(options.allows_unencrypted.then(|| ("allow-unencrypted", String::new())));
+        let restore = options.request(&snapshot, Selection::of(&target.key), None);
         let earlier = target.with_bucket(&snapshot.bucket).at(&target.key);
-        let diff = Pages::diff(&target.bucket, &earlier);
         let what = format!("{} to {} ({})", target.shown(), snapshot.name, shown_time(&snapshot.taken));
         let what = printable(&what);
-        let checked = self.check_restore(&target, &parameters).await;
+        let checked = self.check_restore(&target, &restore).await;
         // Only the dry run knows which files of tables stay. It lists no changes for an atomic restore.
         let is_listed = matches!(&checked, Ok(Some(trial)) if !trial.is_atomic);
+        let mut diff = earlier.diff_from(&target.bucket);
         if options.mode == Mode::DryRun {
-            let mut listed = if is_listed { dry_run(&target, &parameters) } else { diff };
-            let tally = self.report_changes(&mut listed, |_| true).await?;
+            let (bucket, mut run) = if is_listed { (&target, target.preview(&restore)) } else { (&earlier, diff) };
+            let listed = self.report_changes(bucket, &mut run, |_| true).await?;
             let removed = match checked {
                 // In a dry run a refusal is only a notice, so that a user who may only list versions can still see what
                 // a restore would change.
@@ -77,7 +82,7 @@ impl Snapshots {
                 checked => checked?.and_then(|trial| trial.removed_versions),
             };
             let event = json!({
-                "status": "would", "action": "restore", "to": snapshot.name, "keys": tally, "removedVersions": removed,
+                "status": "would", "action": "restore", "to": snapshot.name, "keys": listed.keys, "removedVersions": removed,
             });
             return self
                 .output
@@ -86,13 +91,17 @@ impl Snapshots {
         let trial = checked?;
         if options.consent == Consent::Ask {
             let removed = removal(trial.as_ref().and_then(|trial| trial.removed_versions));
-            let mut counted = trial.filter(|_| is_listed).unwrap_or(diff);
-            let deadline = self.env.clock.monotonic() + COUNTING_TIME;
-            while counted.next().await?.is_some() && self.env.clock.monotonic() < deadline {}
-            let more = if counted.has_ended { "" } else { "at least " };
-            options.consent.confirm(&format!("Restore {what}, with {more}{}{removed}?", counted.text()))?;
+            if !is_listed {
+                diff.continue_for(COUNTING_TIME, drop).await.map_err(|error| refused(&earlier, error))?;
+            }
+            let counted = trial.filter(|_| is_listed).unwrap_or(diff.totals);
+            options.consent.confirm(&format!(
+                "Restore {what}, with {}{}{removed}?",
+                counted.bound(),
+                counted.text()
+            ))?;
         }
-        self.restore_to(&target, &snapshot.name, &what, parameters).await
+        self.restore_to(&target, &snapshot.name, &what, &restore).await
     }
 
     /// Returns the snapshot that `--to` selects.
@@ -106,9 +115,12 @@ impl Snapshots {
 
     /// Returns the snapshot from before the last restore or merge that included any of the keys of `target`.
     async fn choose_undo(&self, target: &Remote) -> Result<Snapshot> {
-        if let Some((name, keys)) = selection(target) {
-            let scope = [(if name == "key" { "undo-key" } else { "undo-prefix" }, keys)];
-            match call_extension(target, Method::GET, "snapshots", &scope).await {
+        if !target.key.is_empty() {
+            let (undo_key, undo_prefix) = match Selection::of(&target.key) {
+                Selection::Key(key) => (Some(key), None),
+                Selection::Page(page) => (None, page.prefix),
+            };
+            match target.call(ListSnapshots { undo_key, undo_prefix, ..ListSnapshots::default() }).await {
                 Ok(SnapshotList { undo: None, .. }) => {
                     let wanted = format!("from before a restore or a merge of {}", target.key);
                     return Err(Error::NoSnapshot { bucket: target.at("").shown(), wanted });
@@ -126,47 +138,34 @@ impl Snapshots {
 
     /// Runs a dry run of the whole paginated restore on the server, so that no page is refused after an earlier one has
     /// changed keys. Returns its totals, unless the server has no dry run.
-    async fn check_restore<'a>(&self, target: &'a Remote, parameters: &Parameters) -> Result<Option<Pages<'a>>> {
-        let mut pages = dry_run(target, parameters);
-        match self.report_changes(&mut pages, |_| false).await {
+    async fn check_restore(&self, target: &Remote, restore: &Operation) -> Result<Option<Totals>> {
+        match self.report_changes(target, &mut target.preview(restore), |_| false).await {
             Err(error) if is_unknown_parameter(&error) => {
                 self.output.notice("the server cannot check the quota and the encryption keys before a restore");
                 Ok(None)
             }
             checked => {
-                checked?;
-                if let Some(warning) = pages.warning.as_ref().filter(|_| !pages.is_atomic) {
+                let trial = checked?;
+                if let Some(warning) = trial.warning.as_ref().filter(|_| !trial.is_atomic) {
                     self.output.notice(&printable(warning));
                 }
-                Ok(Some(pages))
+                Ok(Some(trial))
             }
         }
     }
 
-    async fn restore_to(&self, target: &Remote, name: &str, what: &str, mut parameters: Parameters) -> Result<()> {
-        let undo = self.undo_name("restore");
-        parameters.push(("undo", undo.clone()));
-        let first = match target.service.extension(Method::POST, &target.bucket, "restore", &parameters).await {
-            // The undo snapshot already exists. Only this command knows its name, so the restore succeeded and was
-            // retried after its response was lost.
-            Err(error) if error.refusal().is_some_and(|refusal| refusal.code == "BucketAlreadyOwnedByYou") => {
-                self.output.notice("the response was lost: check whether the lifecycle rules were disabled");
-                ChangePage { atomic: true, ..ChangePage::default() }
-            }
-            response => decode(target, response)?,
-        };
-        let ChangePage { atomic, lifecycle_disabled, .. } = first;
-        let mut pages = Pages::new(target, Method::POST, "restore", parameters);
-        pages.take(first).iter().filter(|change| is_left(change)).try_for_each(|change| self.report_change(change))?;
-        let tally = self.report_changes(&mut pages, is_left).await?;
-        let warning = pages.warning.take();
-        let undo = pages.undo.take().or((atomic || 0 < tally.changed()).then_some(undo));
+    async fn restore_to(&self, target: &Remote, name: &str, what: &str, restore: &Operation) -> Result<()> {
+        let done = self.apply(target, restore).await?;
+        if done.is_response_lost {
+            self.output.notice("the response was lost: check whether the lifecycle rules were disabled");
+        }
+        let Totals { is_atomic: atomic, is_lifecycle_disabled: lifecycle_disabled, ref undo, ref warning, .. } = done;
         let event = json!({
             "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
-            "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(tally), "warning": warning,
+            "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(done.keys), "warning": warning,
         });
         self.output.report(&event, || {
-            let how = if atomic { "objects have their original modification times".to_owned() } else { pages.text() };
+            let how = if atomic { "objects have their original modification times".to_owned() } else { done.text() };
             let mut text = format!("restored {what}: {how}");
             if lifecycle_disabled {
                 text.push_str(
@@ -174,21 +173,15 @@ impl Snapshots {
                 );
             }
             text.extend(warning.iter().map(|warning| format!("\nwarning: {}", printable(warning))));
-            if let Some(undo) = &undo {
+            if let Some(undo) = undo {
                 text.push_str(&undo_advice(target, undo));
-            } else if selection(target).is_some_and(|(name, _)| name == "key") {
+            } else if matches!(Selection::of(&target.key), Selection::Key(_)) {
                 text.push_str("\nto restore all keys under a prefix, end the prefix with a slash");
             }
             text
         })?;
-        check_complete(tally)
+        check_complete(&done)
     }
-}
-
-/// Returns the request for the dry run of a restore.
-fn dry_run<'a>(target: &'a Remote, parameters: &Parameters) -> Pages<'a> {
-    let parameters = parameters.iter().cloned().chain([("dry-run", String::new())]);
-    Pages::new(target, Method::POST, "restore", parameters.collect())
 }
 
 /// Returns the line that explains how to undo a restore or a merge. It names the snapshot, so it stays valid after

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use http::Method;
-use s3_client::{count, number, printable, size};
-use s3_wire::snapshots::{Snapshot, SnapshotList};
+use catalog_client::Name;
+use s3_client::{count, number, printable, shell_word, size};
+use s3_wire::extension::snapshots::{ExpireSnapshot, ListSnapshots, LockSnapshot, ScheduleSnapshots, TakeSnapshot};
+use s3_wire::extension::{Expiry, Seconds};
+use s3_wire::snapshots::{Snapshot, SnapshotList, UnfinishedRun};
 use s3_wire::timestamp;
 use serde_json::json;
 
-use super::{Parameters, Snapshots, call_extension, listed_time, refused, shown_time, snapshots_of};
+use super::{Snapshots, listed_time, refused, shown_time, snapshots_of};
 use crate::bulk::run::Mode;
 use crate::commands::sites::warn_of_pinned;
 use crate::services::place::Remote;
@@ -36,9 +38,8 @@ impl Snapshots {
         if lock.is_some() {
             self.confirm_lock(&bucket, consent).await?;
         }
-        let given = [("name", name), ("lock", lock.map(seconds)), ("expire", expire.map(seconds))];
-        let parameters: Parameters = given.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-        self.report_snapshot(&call_extension(&bucket, Method::POST, "snapshots", &parameters).await?)
+        let request = TakeSnapshot { name, lock: lock.map(Seconds::from), expire: expire.map(Seconds::from) };
+        self.report_snapshot(&bucket.call(request).await?)
     }
 
     /// Lists the snapshots of one bucket, or of all buckets of a service. A bucket that fails does not end the list.
@@ -49,13 +50,13 @@ impl Snapshots {
         let mut is_empty = true;
         for bucket in buckets {
             match sized_snapshots(&bucket).await {
-                Ok(snapshots) if snapshots.is_empty() => continue,
-                Ok(snapshots) => {
+                Ok(list) if list.snapshots.is_empty() => continue,
+                Ok(list) => {
                     if !self.output.is_json() {
                         let gap = if is_empty { "" } else { "\n" };
                         self.output.write(format!("{gap}{}:\n", printable(&bucket.shown())).as_bytes())?;
                     }
-                    self.report_snapshots(&bucket, &snapshots)?;
+                    self.report_snapshots(&bucket, &list)?;
                 }
                 Err(error) => self.output.fail(&error),
             }
@@ -77,7 +78,8 @@ impl Snapshots {
         self.report_snapshots(&bucket, &sized_snapshots(&bucket).await?)
     }
 
-    fn report_snapshots(&self, bucket: &Remote, snapshots: &[Snapshot]) -> Result<()> {
+    fn report_snapshots(&self, bucket: &Remote, list: &SnapshotList) -> Result<()> {
+        let SnapshotList { snapshots, unfinished, .. } = list;
         let width = snapshots.iter().map(|snapshot| snapshot.name.len()).fold("NAME".len(), usize::max);
         let row = |[name, taken, objects, frees, term]: [&str; 5]| {
             format!("{:width$}  {taken:20}  {objects:>11}  {frees:>11}  {term}", printable(name))
@@ -94,6 +96,7 @@ impl Snapshots {
                 row([&snapshot.name, &listed_time(&snapshot.taken), &objects, &frees, &term(snapshot)])
             })?;
         }
+        unfinished.iter().for_each(|run| self.output.notice(&unfinished_text(bucket, run)));
         Ok(())
     }
 
@@ -111,9 +114,7 @@ impl Snapshots {
     ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         self.confirm_lock(&bucket, consent).await?;
-        self.report_snapshot(
-            &call_extension(&bucket, Method::POST, "lock", &[("name", name), ("seconds", seconds(span))]).await?,
-        )
+        self.report_snapshot(&bucket.call(LockSnapshot { name, period: span.into() }).await?)
     }
 
     /// Sets a snapshot to expire after `span` from now. `None` removes the expiry.
@@ -136,8 +137,7 @@ impl Snapshots {
                 bucket.shown()
             ))?;
         }
-        let parameters = [("name", name), ("seconds", span.map_or("never".to_owned(), seconds))];
-        self.report_snapshot(&call_extension(&bucket, Method::POST, "expiry", &parameters).await?)
+        self.report_snapshot(&bucket.call(ExpireSnapshot { name, period: Expiry(span.map(Seconds::from)) }).await?)
     }
 
     /// Sets the snapshot schedule of a bucket if `rules` is not empty, and prints the schedule.
@@ -155,7 +155,7 @@ impl Snapshots {
             if rules.contains("lock:") {
                 self.confirm_lock(&bucket, consent).await?;
             }
-            call_extension::<()>(&bucket, Method::POST, "schedule", &[("rules", rules.clone())]).await?;
+            bucket.call(ScheduleSnapshots { rules: rules.clone() }).await?;
             schedule = Some(rules).filter(|rules| rules != "off");
         }
         self.output.report(&json!({ "bucket": bucket.bucket, "schedule": schedule }), || match &schedule {
@@ -177,7 +177,7 @@ impl Snapshots {
         consent: Consent,
     ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
-        let mut snapshots = sized_snapshots(&bucket).await?;
+        let mut snapshots = sized_snapshots(&bucket).await?.snapshots;
         if let Some(name) = names.iter().find(|name| !snapshots.iter().any(|snapshot| snapshot.name == **name)) {
             return Err(Error::NoSnapshot { bucket: bucket.shown(), wanted: name.clone() });
         }
@@ -242,13 +242,44 @@ impl Snapshots {
     }
 }
 
-async fn sized_snapshots(bucket: &Remote) -> Result<Vec<Snapshot>> {
-    let list: SnapshotList = call_extension(bucket, Method::GET, "snapshots", &[("sizes", String::new())]).await?;
-    Ok(list.snapshots)
+async fn sized_snapshots(bucket: &Remote) -> Result<SnapshotList> {
+    bucket.call(ListSnapshots { has_sizes: true, ..ListSnapshots::default() }).await
 }
 
-fn seconds(span: Duration) -> String {
-    span.as_secs().to_string()
+/// Explains how to continue and how to undo a restore or a merge.
+fn unfinished_text(bucket: &Remote, run: &UnfinishedRun) -> String {
+    let UnfinishedRun { to, from, prefix, key, table, undo } = run;
+    let path = key.as_ref().unwrap_or(prefix);
+    let restore = |to: &str| match table {
+        Some(levels) => {
+            let name = shell_word(&Name(levels.clone()).to_string());
+            format!("stonecrop table restore {} {name} --to {}", shell_word(&bucket.shown()), shell_word(to))
+        }
+        // The command takes a name for a prefix only if it ends in a slash.
+        None if key.is_some() == (path.is_empty() || path.ends_with('/')) => {
+            format!("in the console, restore the same keys ({}) to the snapshot {to}", shell_word(path))
+        }
+        None => format!("stonecrop restore {} --to {}", shell_word(&bucket.at(path).shown()), shell_word(to)),
+    };
+    let merge = |from: &str| {
+        let only = if prefix.is_empty() { String::new() } else { format!(" --prefix {}", shell_word(prefix)) };
+        format!(
+            "stonecrop merge {} {}{only}",
+            shell_word(&bucket.with_bucket(from).shown()),
+            shell_word(&bucket.shown())
+        )
+    };
+    let (kind, again) = match (to, from) {
+        (Some(to), _) => ("restore", restore(to)),
+        (_, Some(from)) => ("merge", merge(from)),
+        _ => ("restore or merge", "impossible, because its source was deleted".to_owned()),
+    };
+    let lines = [
+        format!("a {kind} in {} is in progress or was interrupted", bucket.shown()),
+        format!("  to continue it: {again}"),
+        format!("  to undo it: {}", restore(undo)),
+    ];
+    lines.map(|line| printable(&line).into_owned()).join("\n")
 }
 
 /// Describes how long a snapshot is kept.

@@ -1,13 +1,13 @@
 //! The `table restore` command, which returns one table or view to its state in a snapshot.
 
-use http::Method;
-use s3_client::catalog::Name;
-use s3_client::{printable, shell_word};
+use catalog_client::Name;
+use s3_client::{Totals, printable, shell_word};
+use s3_wire::extension::snapshots::{ListSnapshots, Selection, TableName};
 use s3_wire::snapshots::{Snapshot, SnapshotList};
 use serde_json::json;
 
-use super::changes::{Pages, check_complete, is_left};
-use super::{RestoreOptions, Snapshots, call_extension, shown_time};
+use super::changes::check_complete;
+use super::{RestoreOptions, Snapshots, shown_time};
 use crate::bulk::run::Mode;
 use crate::services::place::Remote;
 use crate::{Error, Result};
@@ -25,37 +25,31 @@ impl Snapshots {
             Some(to) => self.choose_named(&bucket, to).await?,
             None => choose_undo(&bucket, name).await?,
         };
-        let pages = |last| {
-            let mut parameters = vec![("to", snapshot.name.clone()), ("table", name.joined()), last];
-            parameters.extend(options.allows_unreadable.then(|| ("allow-unreadable", String::new())));
-            parameters.extend(options.allows_unencrypted.then(|| ("allow-unencrypted", String::new())));
-            Pages::new(&bucket, Method::POST, "restore", parameters)
-        };
-        let event = |status: &str, pages: &Pages<'_>| {
+        let restore = options.request(&snapshot, Selection::default(), Some(TableName(name.joined())));
+        let event = |status: &str, pages: &Totals| {
             json!({
                 "status": status, "action": "restore", "table": name.to_string(), "to": snapshot.name,
-                "undo": pages.undo, "keys": pages.tally, "tableFiles": pages.table_files, "warning": pages.warning,
+                "undo": pages.undo, "keys": pages.keys, "tableFiles": pages.table_files, "warning": pages.warning,
             })
         };
         let what = format!("{name} in {} to {} ({})", bucket.shown(), snapshot.name, shown_time(&snapshot.taken));
-        let (what, mut trial) = (printable(&what), pages(("dry-run", String::new())));
+        let what = printable(&what);
         // The restore may rename or drop another table, so its changes are listed before the prompt.
-        let tally = self.report_changes(&mut trial, |_| true).await?;
+        let trial = self.report_changes(&bucket, &mut bucket.preview(&restore), |_| true).await?;
         if let Some(warning) = &trial.warning {
             self.output.notice(&printable(warning));
         }
         if options.mode == Mode::DryRun {
             return self.output.report(&event("would", &trial), || format!("would restore {what}: {}", trial.text()));
         }
-        if 0 < tally.changed() + trial.table_files {
+        if trial.has_changes() {
             options.consent.confirm(&format!("Restore {what}, with {}?", trial.text()))?;
         }
-        let mut pages = pages(("undo", self.undo_name("restore")));
-        let tally = self.report_changes(&mut pages, is_left).await?;
+        let pages = self.apply(&bucket, &restore).await?;
         if let Some(warning) = pages.warning.as_ref().filter(|_| pages.warning != trial.warning) {
             self.output.notice(&printable(warning));
         }
-        check_complete(tally)?;
+        check_complete(&pages)?;
         self.output.report(&event("success", &pages), || {
             let advice = pages
                 .undo
@@ -69,7 +63,7 @@ impl Snapshots {
 /// Returns the snapshot from before the last restore or merge that has selected the table.
 async fn choose_undo(bucket: &Remote, name: &Name) -> Result<Snapshot> {
     let SnapshotList { snapshots, undo, .. } =
-        call_extension(bucket, Method::GET, "snapshots", &[("undo-table", name.joined())]).await?;
+        bucket.call(ListSnapshots { undo_table: Some(name.joined()), ..ListSnapshots::default() }).await?;
     let wanted = format!("from before a restore or a merge of {name}");
     let found = snapshots.into_iter().find(|snapshot| Some(&snapshot.name) == undo.as_ref());
     found.ok_or_else(|| Error::NoSnapshot { bucket: bucket.shown(), wanted })

@@ -1,7 +1,7 @@
 //! The text of `table show`. Clients write the metadata, so all of it is escaped, and absent members are omitted.
 
+use catalog_client::{Description, Field, Snapshot};
 use env::UnixMillis;
-use s3_client::catalog::{Description, Field, Snapshot};
 use s3_client::number;
 
 use super::Name;

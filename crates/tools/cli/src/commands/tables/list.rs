@@ -1,6 +1,7 @@
 //! `table list`: a depth-first traversal of namespaces, which holds one page per level.
 
-use s3_client::{catalog, printable};
+use catalog_client::Route;
+use s3_client::printable;
 
 use super::{KINDS, Name, event, fetch};
 use crate::services::place::Remote;
@@ -62,8 +63,8 @@ impl Listing {
         while self.names.is_empty()
             && let Some(token) = self.token.take()
         {
-            let route = catalog::Listing::route(self.kind, &self.namespace, &token, PAGE_SIZE);
-            let page = catalog::Listing::of(&fetch(bucket, &route).await?);
+            let route = Route::list(self.kind, &self.namespace, &token, PAGE_SIZE);
+            let page = catalog_client::Listing::of(&fetch(bucket, &route).await?);
             (self.names, self.token) = (page.names, page.next);
             self.names.reverse();
         }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use catalog_client::Route;
 use env::UnixMillis;
 use s3_client::{count, printable, size};
-use s3_wire::table_maintenance::{Failure, Plan, Run, RunRequest, SettingsChange, Status, TablePlan};
-use s3_wire::uri::encode;
+use s3_wire::table_maintenance::{Failure, Run, RunRequest, SettingsChange, Status, TablePlan};
 use serde_json::{Value, json};
 
-use super::{Name, fetch, post, typed};
+use super::{Name, fetch, typed};
 use crate::arguments::{MaintainAction, MaintainArguments};
 use crate::services::place::Remote;
 use crate::terminal::quantity::span;
@@ -34,33 +34,32 @@ pub(crate) async fn maintain(shell: &Shell, arguments: &MaintainArguments) -> Re
         Action::Status if orphan_age_seconds.is_some() => {
             return Err(Error::Usage("--orphan-age needs `on`, `off`, `run` or --dry-run"));
         }
-        Action::Status => fetch(bucket, "maintenance").await?,
+        Action::Status => fetch(bucket, &Route::maintenance()).await?,
         Action::On | Action::Off => {
             let change = SettingsChange { enabled: Some(action == Action::On), orphan_age_seconds, interval_seconds };
-            submit(shell, bucket, "maintenance", &json!(change)).await?
+            submit(shell, bucket, Route::configure(&change)).await?
         }
     };
-    let status: Status = typed(bucket, status)?;
     shell.output.report(&event("maintenance", json!(status)), || status_text(&status))
 }
 
 /// Posts a request, and prints the warning in its response.
-async fn submit(shell: &Shell, bucket: &Remote, route: &str, body: &Value) -> Result<Value> {
-    let response = post(bucket, route, body).await?;
+async fn submit(shell: &Shell, bucket: &Remote, route: Route<Value>) -> Result<Status> {
+    let response = fetch(bucket, &route).await?;
     if let Some(warning) = response["warning"].as_str() {
         shell.output.notice(&printable(warning));
     }
-    Ok(response)
+    typed(bucket, response)
 }
 
 /// Requests a run, and waits for its result.
 async fn run(shell: &Shell, bucket: &Remote, request: RunRequest) -> Result<()> {
-    let mut status: Status = typed(bucket, submit(shell, bucket, "maintenance/runs", &json!(request)).await?)?;
+    let mut status = submit(shell, bucket, Route::run(&request)).await?;
     let (job, mut interval) = (status.queued, POLL_INTERVAL_MIN);
     while job.is_some() && (status.queued == job || status.running == job) {
         shell.env.clock.sleep(interval).await;
         interval = POLL_INTERVAL_MAX.min(interval + interval / 4);
-        status = typed(bucket, fetch(bucket, "maintenance").await?)?;
+        status = fetch(bucket, &Route::maintenance()).await?;
     }
     let cancelled = || Error::Refused { place: bucket.shown(), message: "the run was cancelled".to_owned() };
     let (run, job) = status.last_run.zip(job).filter(|(run, job)| job.number <= run.number).ok_or_else(cancelled)?;
@@ -73,11 +72,9 @@ async fn run(shell: &Shell, bucket: &Remote, request: RunRequest) -> Result<()> 
 }
 
 async fn dry_run(shell: &Shell, bucket: &Remote, orphan_age_seconds: Option<u64>) -> Result<()> {
-    let age = orphan_age_seconds.map(|age| format!("&orphanAgeSeconds={age}")).unwrap_or_default();
     let (mut next, mut snapshots, mut files, mut bytes) = (Some(String::new()), 0, 0, 0);
     while let Some(token) = next {
-        let route = format!("maintenance/plan?pageToken={}{age}", encode(&token));
-        let page: Plan = typed(bucket, fetch(bucket, &route).await?)?;
+        let page = fetch(bucket, &Route::plan(&token, orphan_age_seconds)).await?;
         for table in &page.tables {
             report_plan(shell, table)?;
             snapshots += table.snapshots.len() as u64;

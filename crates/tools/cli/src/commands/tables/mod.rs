@@ -4,12 +4,11 @@ mod description;
 mod list;
 mod maintain;
 
-use s3_client::catalog::Description;
-pub(crate) use s3_client::catalog::Name;
+pub(crate) use catalog_client::Name;
+use catalog_client::{Description, Route};
 use s3_client::{number, size};
 use s3_wire::table_files::CATALOG_PREFIX;
 use s3_wire::table_maintenance::FileCounts;
-use s3_wire::uri::encode;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -33,7 +32,7 @@ pub(crate) async fn show(shell: &Shell, bucket: &str, name: &Name) -> Result<()>
     let (namespace, last) = name.split().ok_or(Error::Usage("a table is named as NAMESPACE.NAME"))?;
     let bucket = shell.snapshots().bucket_named(bucket)?;
     for kind in KINDS {
-        let route = format!("namespaces/{}/{kind}s/{}", namespace.encoded(), encode(last));
+        let route = Route::load(kind, &namespace, last);
         let loaded = match fetch(&bucket, &route).await {
             Err(error) if error.has_code(&["NoSuchTableException", "NoSuchViewException"]) => continue,
             loaded => loaded?,
@@ -62,8 +61,8 @@ pub(crate) async fn show(shell: &Shell, bucket: &str, name: &Name) -> Result<()>
 }
 
 /// Warns if the files cannot be counted, so that a table with a damaged manifest can still be shown.
-async fn file_counts(shell: &Shell, bucket: &Remote, table_route: &str) -> Option<FileCounts> {
-    let counts = fetch(bucket, &format!("{table_route}/files")).await.and_then(|counts| typed(bucket, counts));
+async fn file_counts(shell: &Shell, bucket: &Remote, table: &Route<Value>) -> Option<FileCounts> {
+    let counts = fetch(bucket, &table.files()).await;
     counts.inspect_err(|error| shell.output.warn(error)).ok()
 }
 
@@ -101,12 +100,8 @@ pub(crate) async fn has_other_home(bucket: &Remote) -> bool {
     serde_json::from_slice::<Value>(&json).is_ok_and(|json| json["home"].as_str().is_some_and(|it| it != bucket.bucket))
 }
 
-async fn fetch(bucket: &Remote, route: &str) -> Result<Value> {
-    s3_client::catalog::document(&bucket.service, &bucket.bucket, route).await.map_err(|error| refusal(bucket, error))
-}
-
-async fn post(bucket: &Remote, route: &str, body: &Value) -> Result<Value> {
-    s3_client::catalog::post(&bucket.service, &bucket.bucket, route, body).await.map_err(|error| refusal(bucket, error))
+async fn fetch<T: DeserializeOwned>(bucket: &Remote, route: &Route<T>) -> Result<T> {
+    route.send(&bucket.service, &bucket.bucket).await.map_err(|error| refusal(bucket, error))
 }
 
 fn typed<T: DeserializeOwned>(bucket: &Remote, response: Value) -> Result<T> {

@@ -1,6 +1,7 @@
 //! `mc admin accesskey`.
 
 use clap::{Args, Subcommand};
+use minio_wire::Operation;
 use serde_json::{Value, json};
 
 use super::key_attributes::{self, KeyChange, NewKey, expiry, policy_kind};
@@ -77,13 +78,13 @@ impl Listing {
         let kinds = [(self.users_only, "users-only"), (self.temp_only, "sts-only"), (self.svcacc_only, "svcacc-only")];
         let kind = ("listType", kinds.iter().find(|(is_chosen, _)| *is_chosen).map_or("all", |(_, kind)| kind));
         if self.users.is_empty() && !self.own {
-            match self.target.read(shell, "list-access-keys-bulk", &[kind, ("all", "true")]).await {
+            match self.target.read(shell, Operation::ListAccessKeys, &[kind, ("all", "true")]).await {
                 Err(error) if !self.all && error.has_code(&["AccessDenied"]) => {}
                 listed => return listed,
             }
         }
         let query = Vec::from_iter(self.users.iter().map(|user| ("users", user.as_str())).chain([kind]));
-        self.target.read(shell, "list-access-keys-bulk", &query).await
+        self.target.read(shell, Operation::ListAccessKeys, &query).await
     }
 }
 

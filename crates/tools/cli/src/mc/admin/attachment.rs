@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use http::Method;
+use minio_wire::Operation;
 use serde_json::{Value, json};
 
 use super::server::Target;
@@ -60,13 +60,13 @@ pub(super) enum Change {
 
 impl Association {
     pub(super) async fn apply(self, shell: &Shell, change: Change) -> Result<()> {
-        let (route, verb, preposition) = match change {
-            Change::Attach => ("idp/builtin/policy/attach", "Attached", "To"),
-            Change::Detach => ("idp/builtin/policy/detach", "Detached", "From"),
+        let (operation, verb, preposition) = match change {
+            Change::Attach => (Operation::AttachPolicy, "Attached", "To"),
+            Change::Detach => (Operation::DetachPolicy, "Detached", "From"),
         };
         let (Self { target, policies, user, group }, field) = (&self, format!("policies{verb}"));
         let body = json!({ "policies": policies, "user": user, "group": group }).to_string();
-        let changed = match target.send(shell, (Method::POST, route), &[], &body).await {
+        let changed = match target.send(shell, operation, &[], &body).await {
             Err(error) if error.has_code(&["XMinioAdminPolicyChangeAlreadyApplied"]) => json!(policies),
             response => response?[&field].clone(),
         };
@@ -96,7 +96,7 @@ impl OlderAssociation {
         let parsed = self.parse()?;
         let ((kind, name), policies, is_group) = (parsed.holder(), parsed.policies.join(","), parsed.group.is_some());
         let query = [("userOrGroup", name), ("policyName", &policies), ("isGroup", &is_group.to_string())];
-        parsed.target.send(shell, (Method::PUT, "set-user-or-group-policy"), &query, "").await?;
+        parsed.target.send(shell, Operation::SetPolicies, &query, "").await?;
         let line = format!("Policy `{policies}` is set on {} `{name}`", kind.to_lowercase());
         success(shell, json!({ "policy": policies, "userOrGroup": name, "isGroup": is_group }), &line)
     }
@@ -106,7 +106,7 @@ impl Entities {
     pub(super) async fn run(self, shell: &Shell) -> Result<()> {
         let filters = [("user", &self.user), ("group", &self.group), ("policy", &self.policy)];
         let query = filters.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.as_str())));
-        let result = self.target.read(shell, "idp/builtin/policy-entities", &Vec::from_iter(query)).await?;
+        let result = self.target.read(shell, Operation::ListPolicyEntities, &Vec::from_iter(query)).await?;
         let mut lines = vec![format!("Query time: {}", text(&result["timestamp"]))];
         for (kind, other) in [("User", "Policy"), ("Group", "Policy"), ("Policy", "Entity")] {
             let mappings = items(&result[format!("{}Mappings", kind.to_lowercase())]);

@@ -1,7 +1,7 @@
 //! `mc admin group`.
 
 use clap::{Args, Subcommand};
-use http::Method;
+use minio_wire::Operation;
 use serde_json::json;
 
 use super::server::{Named, Target};
@@ -41,7 +41,7 @@ impl Group {
                 let Members { group: Named { target, name }, members } = change;
                 let is_removal = matches!(self, Self::Remove(_));
                 let body = json!({ "group": name, "members": members, "isRemove": is_removal }).to_string();
-                target.send(shell, (Method::PUT, "update-group-members"), &[], &body).await?;
+                target.send(shell, Operation::UpdateGroupMembers, &[], &body).await?;
                 let line = match (is_removal, members.join(",").as_str()) {
                     (false, names) => format!("Added members `{names}` to group `{name}` successfully."),
                     (true, "") => format!("Removed group {name} successfully."),
@@ -50,7 +50,7 @@ impl Group {
                 report(shell, json!({ "groupName": name, "members": members }), &line)
             }
             Self::List(target) => {
-                let groups = target.read(shell, "groups", &[]).await?;
+                let groups = target.read(shell, Operation::ListGroups, &[]).await?;
                 report(shell, json!({ "groups": groups }), &texts(&groups).join("\n"))
             }
             Self::Info(group) => describe(shell, group).await,
@@ -61,7 +61,7 @@ impl Group {
 }
 
 async fn describe(shell: &Shell, Named { target, name }: &Named) -> Result<()> {
-    let group = target.read(shell, "group", &[("group", name)]).await?;
+    let group = target.read(shell, Operation::GetGroup, &[("group", name)]).await?;
     let (status, policy, members) = (text(&group["status"]), text(&group["policy"]), texts(&group["members"]));
     let lines = labelled(&[("Group", name), ("Status", status), ("Policy", policy), ("Members", &members.join(","))]);
     let fields = json!({ "groupName": name, "members": members, "groupStatus": status, "groupPolicy": policy });
@@ -70,6 +70,6 @@ async fn describe(shell: &Shell, Named { target, name }: &Named) -> Result<()> {
 
 async fn set_status(shell: &Shell, Named { target, name }: &Named, verb: &str) -> Result<()> {
     let status = verb.to_lowercase();
-    target.send(shell, (Method::PUT, "set-group-status"), &[("group", name), ("status", &status)], "").await?;
+    target.send(shell, Operation::SetGroupStatus, &[("group", name), ("status", &status)], "").await?;
     report(shell, json!({ "groupName": name, "groupStatus": status }), &format!("{verb} group `{name}` successfully."))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use env::UnixMillis;
 use env::units::read_duration;
-use http::Method;
+use minio_wire::Operation;
 use s3_wire::timestamp::{iso_8601_seconds, parse_rfc_3339};
 use serde_json::{Value, json};
 
@@ -101,7 +101,7 @@ impl NewKey {
             "description": self.attributes.description,
             "expiration": self.attributes.expiration(shell),
         }));
-        let response = self.target.send(shell, (Method::PUT, "add-service-account"), &[], &body.to_string()).await?;
+        let response = self.target.send(shell, Operation::AddServiceAccount, &[], &body.to_string()).await?;
         Ok(without_nulls(&response["credentials"]))
     }
 }
@@ -126,20 +126,18 @@ impl KeyChange {
             Self::Enable(key) => (key, "Enabled", json!({ "newStatus": "on" })),
             Self::Disable(key) => (key, "Disabled", json!({ "newStatus": "off" })),
             Self::Remove(Named { target, name }) => {
-                target.send(shell, (Method::DELETE, "delete-service-account"), &[("accessKey", &name)], "").await?;
+                target.send(shell, Operation::DeleteServiceAccount, &[("accessKey", &name)], "").await?;
                 return Ok((name, "Removed"));
             }
         };
-        target
-            .send(shell, (Method::POST, "update-service-account"), &[("accessKey", &name)], &change.to_string())
-            .await?;
+        target.send(shell, Operation::UpdateServiceAccount, &[("accessKey", &name)], &change.to_string()).await?;
         Ok((name, verb))
     }
 }
 
 /// Returns the attributes of a key, with its policy as a document.
 pub(super) async fn read(shell: &Shell, target: &Target, id: &str) -> Result<Value> {
-    let mut key = without_nulls(&target.read(shell, "info-service-account", &[("accessKey", id)]).await?);
+    let mut key = without_nulls(&target.read(shell, Operation::GetServiceAccount, &[("accessKey", id)]).await?);
     key["policy"] = serde_json::from_str(text(&key["policy"])).map_err(|error| target.invalid(&error))?;
     key["accessKey"] = id.into();
     Ok(key)

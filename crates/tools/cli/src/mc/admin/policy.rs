@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use http::Method;
+use minio_wire::Operation;
 use serde_json::{Value, json};
 
 use super::attachment::{Association, Change, Entities, OlderAssociation};
@@ -56,16 +56,16 @@ impl Policy {
     pub(super) async fn run(self, shell: &Shell) -> Result<()> {
         match self {
             Self::Create { policy: Named { target, name }, file } => {
-                target.send(shell, (Method::PUT, "add-canned-policy"), &[("name", &name)], &read_text(&file)?).await?;
+                target.send(shell, Operation::AddPolicy, &[("name", &name)], &read_text(&file)?).await?;
                 success(shell, fields(&name), &format!("Created policy `{name}` successfully."))
             }
             Self::List(target) => {
-                let policies = target.read(shell, "list-canned-policies", &[]).await?;
+                let policies = target.read(shell, Operation::ListPolicies, &[]).await?;
                 entries(&policies).try_for_each(|(name, _)| success(shell, fields(name), name))
             }
             Self::Info { policy, policy_file } => describe(shell, &policy, policy_file).await,
             Self::Remove(Named { target, name }) => {
-                target.send(shell, (Method::DELETE, "remove-canned-policy"), &[("name", &name)], "").await?;
+                target.send(shell, Operation::RemovePolicy, &[("name", &name)], "").await?;
                 success(shell, fields(&name), &format!("Removed policy `{name}` successfully."))
             }
             Self::Attach(association) => association.apply(shell, Change::Attach).await,
@@ -79,7 +79,7 @@ impl Policy {
 }
 
 async fn describe(shell: &Shell, Named { target, name }: &Named, file: Option<PathBuf>) -> Result<()> {
-    let policy = target.read(shell, "info-canned-policy", &[("name", name), ("v", "2")]).await?;
+    let policy = target.read(shell, Operation::GetPolicy, &[("name", name), ("v", "2")]).await?;
     if let Some(path) = file {
         // A pipe or a device cannot be truncated.
         let emptied = env::UserFiles

@@ -1,7 +1,7 @@
 //! `mc quota`, and its older form `mc admin bucket quota`.
 
 use clap::Subcommand;
-use http::Method;
+use minio_wire::Operation;
 use serde_json::json;
 
 use super::server::Target;
@@ -72,7 +72,7 @@ impl Quota {
             }
             Self::Clear { .. } => (0, format!("Successfully cleared bucket quota configured on `{bucket}`")),
             Self::Info { .. } => {
-                let quota = target.read(shell, "get-bucket-quota", &query).await?;
+                let quota = target.read(shell, Operation::GetBucketQuota, &query).await?;
                 let bytes = quota["size"].as_u64().max(quota["quota"].as_u64()).unwrap_or(0);
                 (bytes, format!("Bucket `{bucket}` has {} quota of {}", text(&quota["quotatype"]), size(bytes)))
             }
@@ -80,7 +80,7 @@ impl Quota {
         let kind = (bytes != 0).then_some("hard");
         if !matches!(self, Self::Info { .. }) {
             let body = json!({ "quota": bytes, "size": bytes, "quotatype": kind }).to_string();
-            target.send(shell, (Method::PUT, "set-bucket-quota"), &query, &body).await?;
+            target.send(shell, Operation::SetBucketQuota, &query, &body).await?;
         }
         report(shell, json!({ "bucket": bucket, "quota": kind.and(Some(bytes)), "type": kind }), &line)
     }

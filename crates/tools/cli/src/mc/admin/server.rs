@@ -2,6 +2,7 @@
 
 use clap::Args;
 use http::Method;
+use minio_wire::Operation;
 use serde_json::Value;
 
 use crate::services::place::Remote;
@@ -28,18 +29,20 @@ pub(in crate::mc) struct Named {
 
 impl Target {
     /// Sends a GET request, and returns the document of the response.
-    pub(super) async fn read(&self, shell: &Shell, route: &str, query: &[(&str, &str)]) -> Result<Value> {
-        self.send(shell, (Method::GET, route), query, "").await
+    pub(super) async fn read(&self, shell: &Shell, operation: Operation, query: &[(&str, &str)]) -> Result<Value> {
+        self.send(shell, operation, query, "").await
     }
 
     /// Sends a request, and returns the document of the response, or null if it has none.
     pub(super) async fn send(
         &self,
         shell: &Shell,
-        (method, route): (Method, &str),
+        operation: Operation,
         query: &[(&str, &str)],
         body: &str,
     ) -> Result<Value> {
+        let (method, route) = operation.route();
+        let method: Method = method.parse().expect("a route has a valid method");
         let remote = Remote::parse(&shell.services, &self.alias)?;
         let password = remote.service.minio_admin_password().await.map_err(remote.error())?;
         let is_encrypted = ENCRYPTED.iter().any(|part| route.contains(part));

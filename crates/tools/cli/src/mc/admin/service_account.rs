@@ -1,6 +1,7 @@
 //! `mc admin user svcacct`.
 
 use clap::Subcommand;
+use minio_wire::Operation;
 use serde_json::json;
 
 use super::key_attributes::{self, KeyChange, NewKey, expiry, policy_kind};
@@ -63,7 +64,7 @@ async fn add(shell: &Shell, new: &NewKey) -> Result<()> {
 }
 
 async fn list(shell: &Shell, Named { target, name }: &Named) -> Result<()> {
-    let listing = target.read(shell, "list-service-accounts", &[("user", name)]).await?;
+    let listing = target.read(shell, Operation::ListServiceAccounts, &[("user", name)]).await?;
     let (keys, row) = (items(&listing["accounts"]), |id: &str, expiry: &str| format!("{id:<20} | {expiry:<29}"));
     if !shell.output.is_json() {
         let heading = if keys.is_empty() { "No service accounts found" } else { &row("   Access Key", "Expiry") };

@@ -1,6 +1,7 @@
 //! `mc admin info`.
 
 use clap::Args;
+use minio_wire::Operation;
 use s3_client::count;
 use serde_json::{Value, json};
 
@@ -21,7 +22,7 @@ pub(in crate::mc) struct Status {
 
 impl Status {
     pub(super) async fn run(self, shell: &Shell) -> Result<()> {
-        let cluster = self.target.read(shell, "info", &[]).await?;
+        let cluster = self.target.read(shell, Operation::ServerInfo, &[]).await?;
         let shown = items(&cluster["servers"]).iter().filter(|server| !self.offline || server["state"] != "online");
         let mut lines: Vec<String> = shown.map(node).collect();
         let number = |part: &str, field: &str| cluster[part][field].as_u64().unwrap_or(0);

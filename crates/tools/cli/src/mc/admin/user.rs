@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::Subcommand;
-use http::Method;
+use minio_wire::Operation;
 use serde_json::{Value, json};
 
 use super::server::{Named, Target};
@@ -50,7 +50,7 @@ impl User {
                 let name = given_or_read(access_key, "Access key")?;
                 let secret = given_or_read(secret_key, "Secret key")?;
                 let body = json!({ "secretKey": secret, "status": "enabled" }).to_string();
-                target.send(shell, (Method::PUT, "add-user"), &[("accessKey", &name)], &body).await?;
+                target.send(shell, Operation::AddUser, &[("accessKey", &name)], &body).await?;
                 let fields = json!({ "accessKey": name, "secretKey": secret, "userStatus": "enabled" });
                 report(shell, fields, &format!("Added user `{name}` successfully."))
             }
@@ -60,7 +60,7 @@ impl User {
             Self::Enable(user) => set_status(shell, &user, "Enabled").await,
             Self::Disable(user) => set_status(shell, &user, "Disabled").await,
             Self::Remove(Named { target, name }) => {
-                target.send(shell, (Method::DELETE, "remove-user"), &[("accessKey", &name)], "").await?;
+                target.send(shell, Operation::RemoveUser, &[("accessKey", &name)], "").await?;
                 report(shell, json!({ "accessKey": name }), &format!("Removed user `{name}` successfully."))
             }
             Self::Svcacct(command) => command.run(shell).await,
@@ -77,7 +77,7 @@ fn given_or_read(given: Option<String>, what: &str) -> Result<String> {
 
 async fn list(shell: &Shell, target: &Target) -> Result<()> {
     let mut groups = BTreeMap::new();
-    for (name, user) in entries(&target.read(shell, "list-users", &[]).await?) {
+    for (name, user) in entries(&target.read(shell, Operation::ListUsers, &[]).await?) {
         let line = format!("{:<9}  {name:<20}  {:<20}", text(&user["status"]), text(&user["policyName"]));
         report(shell, fields(shell, target, (name, user), &mut groups).await?, &line)?;
     }
@@ -85,7 +85,7 @@ async fn list(shell: &Shell, target: &Target) -> Result<()> {
 }
 
 async fn describe(shell: &Shell, Named { target, name }: &Named) -> Result<()> {
-    let user = target.read(shell, "user-info", &[("accessKey", name)]).await?;
+    let user = target.read(shell, Operation::GetUser, &[("accessKey", name)]).await?;
     let lines = labelled(&[
         ("AccessKey", name),
         ("Status", text(&user["status"])),
@@ -105,7 +105,7 @@ async fn fields(
     let mut memberships = Vec::new();
     for group in texts(&user["memberOf"]).into_iter().filter(|_| shell.output.is_json()) {
         if !groups.contains_key(group) {
-            let entry = match text(&target.read(shell, "group", &[("group", group)]).await?["policy"]) {
+            let entry = match text(&target.read(shell, Operation::GetGroup, &[("group", group)]).await?["policy"]) {
                 "" => json!({ "name": group }),
                 policies => json!({ "name": group, "policies": Vec::from_iter(policies.split(',')) }),
             };
@@ -119,12 +119,12 @@ async fn fields(
 }
 
 async fn print_policy(shell: &Shell, Named { target, name }: &Named) -> Result<()> {
-    let (user, mut statements) = (target.read(shell, "user-info", &[("accessKey", name)]).await?, Vec::new());
+    let (user, mut statements) = (target.read(shell, Operation::GetUser, &[("accessKey", name)]).await?, Vec::new());
     if text(&user["policyName"]).is_empty() {
         return Err(Error::Refused { place: name.clone(), message: "the user has no policy".to_owned() });
     }
     for policy in text(&user["policyName"]).split(',') {
-        let document = target.read(shell, "info-canned-policy", &[("name", policy)]).await?;
+        let document = target.read(shell, Operation::GetPolicy, &[("name", policy)]).await?;
         statements.extend_from_slice(items(&document["Statement"]));
     }
     report_document(shell, &json!({ "Version": "2012-10-17", "Statement": statements }))
@@ -132,6 +132,6 @@ async fn print_policy(shell: &Shell, Named { target, name }: &Named) -> Result<(
 
 async fn set_status(shell: &Shell, Named { target, name }: &Named, status: &str) -> Result<()> {
     let query = [("accessKey", name.as_str()), ("status", &status.to_lowercase())];
-    target.send(shell, (Method::PUT, "set-user-status"), &query, "").await?;
+    target.send(shell, Operation::SetUserStatus, &query, "").await?;
     report(shell, json!({ "accessKey": name }), &format!("{status} user `{name}` successfully."))
 }

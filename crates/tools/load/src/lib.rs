@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use env::Env;
 use futures_util::future::BoxFuture;
+use s3_client::{Connection, Endpoint, Result};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
-use crate::{Connection, Endpoint, Result};
 use bodies::Bodies;
 use worker::{Done, Worker};
 

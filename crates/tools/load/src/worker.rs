@@ -7,13 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::Env;
 use http::Method;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use s3_client::{Call, Connection, Endpoint, Error, Keep, Response, Result};
+use s3_wire::uri::encode;
 
 use super::bodies::Bodies;
 use super::{Load, Operation};
-use crate::connection::Response;
-use crate::sign::Call;
-use crate::{Connection, Endpoint, Error, Keep, Result};
 
 /// Sends operations over one connection until the load is finished.
 pub(super) struct Worker {
@@ -95,10 +93,10 @@ impl Worker {
 
     async fn list(&mut self) -> Result<u64> {
         let Load { bucket, prefix, .. } = &self.load;
-        let prefix = utf8_percent_encode(prefix, NON_ALPHANUMERIC);
+        let prefix = encode(prefix);
         let mut path = format!("/{bucket}?list-type=2&max-keys=1000&prefix={prefix}%2F");
         if let Some(token) = self.list_from.take() {
-            path.push_str(&format!("&continuation-token={}", utf8_percent_encode(&token, NON_ALPHANUMERIC)));
+            path.push_str(&format!("&continuation-token={}", encode(&token)));
         }
         let response = self.connection.send(Method::GET, &path, Bytes::new(), Keep::Body).await?;
         self.list_from = element(&response.body, "NextContinuationToken");

@@ -1,9 +1,8 @@
 //! [`Listing`]: one page of the namespaces, the tables or the views in a namespace.
 
-use s3_wire::uri::encode;
 use serde_json::Value;
 
-use super::{Name, elements};
+use crate::elements;
 
 /// One page of names.
 #[derive(Debug)]
@@ -15,17 +14,7 @@ pub struct Listing {
 }
 
 impl Listing {
-    /// Returns the route of a page. `kind` is `namespace`, `table` or `view`. The empty token selects the first page.
-    pub fn route(kind: &str, namespace: &Name, token: &str, page_size: usize) -> String {
-        let page = format!("pageSize={page_size}&pageToken={}", encode(token));
-        match (kind, namespace.encoded().as_str()) {
-            ("namespace", "") => format!("namespaces?{page}"),
-            ("namespace", parent) => format!("namespaces?{page}&parent={parent}"),
-            (kind, namespace) => format!("namespaces/{namespace}/{kind}s?{page}"),
-        }
-    }
-
-    /// Reads the response to [`Listing::route`].
+    /// Reads the response to [`Route::list`](crate::Route::list).
     pub fn of(page: &Value) -> Self {
         let namespaces = elements(&page["namespaces"]).iter().filter_map(|levels| elements(levels).last());
         let others = elements(&page["identifiers"]).iter().map(|identifier| &identifier["name"]);

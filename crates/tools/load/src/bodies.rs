@@ -9,11 +9,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::{Bytes, BytesMut};
 use md5::{Digest, Md5};
+use s3_client::{Call, Cover, Result};
 use sha2::Sha256;
 
 use super::Payload;
-use crate::Result;
-use crate::sign::{Call, Cover};
 
 /// The size of the serial number in a body, in bytes.
 const STAMP_SIZE: usize = size_of::<u64>();

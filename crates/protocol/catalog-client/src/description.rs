@@ -4,12 +4,12 @@
 
 use std::cmp::Reverse;
 
+use s3_client::{number, size};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::schema::{self, Field};
 use super::{elements, scalar};
-use crate::{number, size};
 
 /// The number of Iceberg snapshots that a description keeps.
 const HISTORY_MAX: usize = 1000;
