@@ -7,10 +7,10 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-import measure
-from cluster import join_token
-from measure import KIB
-from stonecrop import Server, admin, free_port, wait_until
+from support import measure
+from support.cluster import join_token
+from support.measure import KIB
+from support.stonecrop import Server, admin, free_port, wait_until
 
 from .harness import BUCKET, Bench, Figure, Store, alternate, median_ratio
 

@@ -5,8 +5,8 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 
-from measure import KIB, MIB
-from stonecrop import ROOT
+from support.measure import KIB, MIB
+from support.stonecrop import ROOT
 
 from .harness import BUCKET, Bench, Figure, Store, alternate, median_ratio, ratio
 

@@ -11,10 +11,10 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
-import measure
-from mounts import CAN_MOUNT, MountedServer
-from stonecrop import Server, admin, wait_until
-from two_sites import commands
+from support import measure
+from support.mounts import CAN_MOUNT, MountedServer
+from support.stonecrop import Server, admin, wait_until
+from support.two_sites import commands
 
 # The default bucket of `stonecrop bench`.
 BUCKET = "stonecrop-bench"

@@ -9,9 +9,9 @@ import time
 from collections.abc import Callable, Iterator
 
 from botocore.exceptions import ClientError
-from measure import GIB, KIB, MIB
-from stonecrop import body, wait_until
-from two_sites import add_site, digest
+from support.measure import GIB, KIB, MIB
+from support.stonecrop import body, wait_until
+from support.two_sites import add_site, digest
 
 from .harness import BUCKET, REWRITE_SECONDS_MAX, Bench, Figure, Store, ratio
 

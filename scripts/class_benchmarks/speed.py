@@ -4,8 +4,8 @@ import concurrent.futures
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-import measure
-from measure import GIB, KIB, MIB
+from support import measure
+from support.measure import GIB, KIB, MIB
 
 from .harness import Bench, Figure, Store, alternate, median_ratio, ratio
 

@@ -5,8 +5,8 @@ import random
 import time
 from collections.abc import Iterator
 
-from measure import KIB, MIB
-from stonecrop import ACCESS_KEY, SECRET_KEY, body
+from support.measure import KIB, MIB
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, body
 
 from .harness import BUCKET, Bench, Figure, Store
 

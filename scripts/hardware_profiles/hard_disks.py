@@ -6,7 +6,7 @@ import signal
 import time
 from collections.abc import Callable, Iterator
 
-from measure import KIB, MIB
+from support.measure import KIB, MIB
 from peer_benchmarks.deployment import Failure
 from peer_benchmarks.rows import Objects
 

@@ -7,7 +7,7 @@ import pathlib
 import shutil
 import sys
 
-import measure
+from support import measure
 from peer_benchmarks import network, page_cache
 from peer_benchmarks.deployment import FAILURES, Server
 from peer_benchmarks.stonecrop_server import Stonecrop

@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Iterator
 
-from measure import KIB, MIB
+from support.measure import KIB, MIB
 from peer_benchmarks import usage
 from peer_benchmarks.deployment import BUCKET, Failure
 

@@ -15,7 +15,7 @@ import uuid
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
-from measure import KIB
+from support.measure import KIB
 from peer_benchmarks import network
 from peer_benchmarks.deployment import BUCKET, Deployment, Layout, Server
 from peer_benchmarks.rows import Objects

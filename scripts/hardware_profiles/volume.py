@@ -8,7 +8,7 @@ import subprocess
 import sys
 from typing import Literal
 
-from measure import GIB
+from support.measure import GIB
 from peer_benchmarks.deployment import Deployment, Failure
 
 from . import drive

@@ -7,7 +7,7 @@ import pathlib
 import sys
 import tempfile
 
-import measure
+from support import measure
 
 from . import limits, page_cache, report
 from .deployment import FAILURES, Deployment, Layout, Server

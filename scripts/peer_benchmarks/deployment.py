@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import boto3
 import botocore.config
 import botocore.exceptions
-import stonecrop
+from support import stonecrop
 
 from .rows import Feature
 

@@ -3,7 +3,7 @@
 import json
 import os
 
-import stonecrop
+from support import stonecrop
 
 from .deployment import Deployment, Server
 

@@ -3,7 +3,7 @@
 import dataclasses
 import sys
 
-from measure import MIB
+from support.measure import MIB
 
 from . import hardware
 from .rows import LARGE, RANGE_SIZE, Row

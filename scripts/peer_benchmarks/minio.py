@@ -8,7 +8,7 @@ import botocore.auth
 import botocore.awsrequest
 import botocore.credentials
 import botocore.httpsession
-import stonecrop
+from support import stonecrop
 
 from .deployment import Deployment, Failure, Server
 

@@ -3,7 +3,7 @@
 import dataclasses
 from typing import Literal
 
-from measure import GIB, KIB, MIB
+from support.measure import GIB, KIB, MIB
 
 SECONDS_DEFAULT = 3
 PART_SIZE, RANGE_SIZE = 8 * MIB, 64 * KIB

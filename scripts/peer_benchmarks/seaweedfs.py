@@ -5,7 +5,7 @@ import pathlib
 import urllib.request
 from typing import Any
 
-import stonecrop
+from support import stonecrop
 
 from .deployment import BUCKET, START_SECONDS_MAX, Deployment, Server
 

@@ -6,7 +6,7 @@ import dataclasses
 import pathlib
 import time
 
-import measure
+from support import measure
 
 LIBC = ctypes.CDLL(None)
 # A server is nearly idle if it uses less than this share of a core for this long. Four idle nodes use about 0.03.

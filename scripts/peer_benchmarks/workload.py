@@ -6,8 +6,8 @@ from typing import Any
 
 import botocore
 import botocore.exceptions
-import stonecrop
-from measure import MIB
+from support import stonecrop
+from support.measure import MIB
 
 from . import page_cache, usage
 from .deployment import BUCKET, Deployment, Failure

@@ -5,8 +5,7 @@ import json
 import pathlib
 from typing import Any
 
-import stonecrop
-import warehouse as clients
+from support import stonecrop, warehouse as clients
 
 from . import install
 from .engine import Engine, Rows, SqlEngine, configuration

@@ -4,7 +4,7 @@ import abc
 import re
 from typing import Any
 
-import stonecrop
+from support import stonecrop
 
 Rows = list[tuple[Any, ...]]
 MANUAL = stonecrop.ROOT / "docs/use/tables.md"

@@ -6,7 +6,7 @@ import select
 import subprocess
 from typing import Any
 
-import stonecrop
+from support import stonecrop
 
 from . import install
 from .engine import Refused, Rows, SqlEngine, configuration

@@ -2,8 +2,7 @@
 
 import time
 
-import stonecrop
-import warehouse
+from support import stonecrop, warehouse
 
 from .embedded import PyIceberg
 from .engine import Engine, Rows

@@ -6,8 +6,7 @@ import os
 import pathlib
 from typing import Any
 
-import stonecrop
-import warehouse
+from support import stonecrop, warehouse
 from support.commands import Commands
 
 from .embedded import ClickHouse, DuckDB, PyIceberg

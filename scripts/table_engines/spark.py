@@ -3,7 +3,7 @@
 import os
 import pathlib
 
-import stonecrop
+from support import stonecrop
 
 from . import install
 from .engine import Rows, SqlEngine, configuration, properties

@@ -1,7 +1,6 @@
 """Checks of Spark's statements and procedures, whose results PyIceberg and DuckDB also read."""
 
-import stonecrop
-import warehouse
+from support import stonecrop, warehouse
 
 from .lake import Engines
 

@@ -6,7 +6,7 @@ import subprocess
 import urllib.request
 from typing import Any
 
-import stonecrop
+from support import stonecrop
 
 from . import install
 from .engine import Refused, Rows, SqlEngine, configuration, properties

@@ -52,7 +52,7 @@ def python_lints(run: Run) -> None:
     run.stage("Python lints", ".venv/bin/ruff", "check")
     # Every script is the module `__main__`, so each needs its own invocation. mypy reports only the files that it is given.
     mypy = ".venv/bin/mypy --config-file tests/mypy.ini"
-    commands = f'{mypy} scripts/*/*.py packaging/python/*/*.py && for script; do {mypy} "$script" || exit 1; done'
+    commands = f'{mypy} scripts/*/*.py tests/blackbox/support/minio_policies/*.py packaging/python/*/*.py && for script; do {mypy} "$script" || exit 1; done'
     run.stage("Python types", "sh", "-c", commands, "sh", *typed_scripts())
 
 

@@ -11,12 +11,11 @@ import os
 
 import pytest
 
-import browser
-import old_store
-from cluster import SDK_RETRIES, AllNodes, Cluster
-from mounts import CAN_MOUNT, MountedServer
-from stonecrop import Server
+from support import browser, old_store
+from support.cluster import SDK_RETRIES, AllNodes, Cluster
 from support.commands import Commands
+from support.mounts import CAN_MOUNT, MountedServer
+from support.stonecrop import Server
 
 _names = itertools.count(1)
 

@@ -8,7 +8,7 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 ACCOUNT = "123456789012"
 _names = itertools.count(1)

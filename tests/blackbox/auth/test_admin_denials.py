@@ -5,12 +5,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from operators import Signer, allow, policy
-from stonecrop import Server
 from support.admin_api import deny
 from support.identities import Identity
 from support.minio_admin import SECRET, raw
+from support.operators import Signer, allow, policy
 from support.signed import send
+from support.stonecrop import Server
 
 ANN, TEAM, RULES = (f"arn:aws:iam::*:{name}" for name in ("user/staff/ann", "group/staff/team", "policy/staff/rules"))
 READONLY, KEPT = "arn:aws:iam::aws:policy/readonly", "arn:aws:s3:::kept"

@@ -6,7 +6,7 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, admin, s3_client
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, admin, s3_client
 
 
 @pytest.fixture

@@ -5,9 +5,9 @@ import re
 
 import pytest
 
-from forgery import HTTP
-from operators import Signer, allow, outcome, policy
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server
+from support.forgery import HTTP
+from support.operators import Signer, allow, outcome, policy
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server
 
 V1 = {
     "GET info": "ServerInfo", "GET accounts": "ConfigUpdate", "POST account/0/remove": "ConfigUpdate",

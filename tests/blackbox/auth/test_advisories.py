@@ -24,11 +24,11 @@ import urllib3
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
-from forgery import HTTP, State, make_vault, request
-from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, flip_extent_bytes, free_port
+from support.forgery import HTTP, State, make_vault, request
 from support.identities import Identity, allow, code, deny, policy, trust
 from support.keys import rsa_keys
 from support.raw_requests import every_operation
+from support.stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, flip_extent_bytes, free_port
 from support.web_identity import Issuer, assume, encode, number
 
 SECRET_VALUES = [SECRET_KEY]

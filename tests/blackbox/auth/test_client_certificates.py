@@ -11,8 +11,8 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import REGION
 from support.identities import allow, policy
+from support.stonecrop import REGION
 from support.tls import SecureServer, issue, secure_client
 
 STS = "{https://sts.amazonaws.com/doc/2011-06-15/}"

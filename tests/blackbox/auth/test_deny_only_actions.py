@@ -4,13 +4,13 @@ import json
 
 import pytest
 
-from minio_policies.store import Store
-from operators import Signer, allow, outcome, policy
-from stonecrop import REGION, Server
 from support.admin_api import deny
 from support.encryption import key_file
 from support.identities import Identity
+from support.minio_policies.store import Store
+from support.operators import Signer, allow, outcome, policy
 from support.signed import send
+from support.stonecrop import REGION, Server
 from support.tables import filled, reads_and_writes
 
 KEY, OBJECTS = "arn:aws:kms:*:*:key/testkey-1", "arn:aws:s3:::vault/*"

@@ -14,7 +14,6 @@ import botocore.exceptions
 import botocore.httpsession
 import pytest
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, binary, wait_until
 from support.deadlines import now
 from support.identities import (
     Identity,
@@ -30,6 +29,7 @@ from support.identities import (
     root as root,
     trust,
 )
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, binary, wait_until
 
 
 def test_a_user_without_policies_can_do_nothing(root, name, bucket):

@@ -5,9 +5,9 @@ import re
 
 import pytest
 
-from browser import MARKUP
-from operators import Signer, allow, outcome, policy
-from stonecrop import Server, wait_until
+from support.browser import MARKUP
+from support.operators import Signer, allow, outcome, policy
+from support.stonecrop import Server, wait_until
 
 READ = policy(allow("s3:ListBucket"))
 # Only MinIO's rules let this policy list the bucket.

@@ -5,8 +5,8 @@ import json
 import pytest
 import urllib3
 
-from stonecrop import wait_until
 from support.identities import Identity, allow, policy
+from support.stonecrop import wait_until
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 HTTP = urllib3.PoolManager(retries=False)

@@ -6,12 +6,12 @@ import time
 import types
 from concurrent.futures import ThreadPoolExecutor
 
-from entrances import COLUMNS, CONTENT, WEBSITE_DOMAIN, Client, Keys, admin_address, call, call_iam, entrances_in_source, fields
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.commands import Commands
+from support.entrances import COLUMNS, CONTENT, WEBSITE_DOMAIN, Client, Keys, admin_address, call, call_iam, entrances_in_source, fields
 from support.identities import allow, deny, policy, trust
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 from support.stored_keys import rotate, start_nodes
-from warehouse import Warehouse
+from support.warehouse import Warehouse
 
 EVERYTHING = policy(allow(["*", "admin:*"]))
 NEARLY_NOTHING = policy(allow("s3:ListAllMyBuckets"))

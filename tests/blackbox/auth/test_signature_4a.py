@@ -6,9 +6,9 @@ from botocore.credentials import Credentials
 from botocore.crt.auth import CrtS3SigV4AsymAuth
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, body, s3_client
 from support.errors import code_of
 from support.forms import HTTP, code
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, body, s3_client
 
 MIB = 1024 * 1024
 

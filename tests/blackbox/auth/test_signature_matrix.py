@@ -11,9 +11,9 @@ import os
 
 import pytest
 
-from forgery import FORGED, HTTP, PAYLOADS, SIGNERS, State, forgeries, make_vault, payload_headers, request
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, free_port
+from support.forgery import FORGED, HTTP, PAYLOADS, SIGNERS, State, forgeries, make_vault, payload_headers, request
 from support.identities import Identity
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, free_port
 
 WEBSITES = "web.localhost"
 # `scripts/test all` takes each version of the signature once for S3, and the usual one elsewhere. The nightly tier takes all.

@@ -6,8 +6,8 @@ import hashlib
 
 import pytest
 
-from stonecrop import body
 from support.raw_requests import send, signed
+from support.stonecrop import body
 
 KIB = 1024
 # The smallest size that the workers check, a size within one stripe, and several stripes with a remainder.

@@ -14,10 +14,10 @@ import pytest
 from botocore.exceptions import ClientError
 from playwright.sync_api import expect
 
-from browser import JAVASCRIPT, client
-from minio_exports import policy, statement
-from minio_policies.store import Store
-from stonecrop import binary, free_port, is_free, wait_until
+from support.browser import JAVASCRIPT, client
+from support.minio_exports import policy, statement
+from support.minio_policies.store import Store
+from support.stonecrop import binary, free_port, is_free, wait_until
 from support.web_identity import HTTP, sts
 
 LAB = json.dumps({"Statement": {"Effect": "Allow", "Action": "s3:ListAllMyBuckets", "Resource": "*"}})

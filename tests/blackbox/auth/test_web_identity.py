@@ -9,9 +9,9 @@ import urllib.request
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.identities import Identity, allow, code, policy
 from support.keys import rsa_keys
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.web_identity import Issuer, assume, encode
 
 

@@ -1,8 +1,8 @@
 """`stonecrop bench`: the objects that its loads store and read, and the flags that it refuses. Nothing is timed."""
 
-import measure
 import pytest
-from measure import KIB, MIB
+from support import measure
+from support.measure import KIB, MIB
 
 # The load generator does not retry, so it cannot run against a cluster with injected faults.
 pytestmark = pytest.mark.one_process

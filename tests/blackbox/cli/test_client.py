@@ -6,9 +6,9 @@ import urllib.request
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, body, free_port, wait_until
 from support.client_files import keys, read, write
 from support.commands import Commands
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, body, free_port, wait_until
 
 # A command asks one node only.
 pytestmark = pytest.mark.first_answer

@@ -9,11 +9,11 @@ from http.client import HTTPConnection
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.commands import Commands
 from support.gateway import Gateway, refusal
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 from support.tls import SecureServer, issue
-from two_sites import add_site
+from support.two_sites import add_site
 
 LOGIN = "Basic " + base64.b64encode(b"ann:p@ss").decode()
 # This spelling of 127.0.0.1 counts as a host name, so it is not exempt from proxies.

@@ -8,10 +8,10 @@ import urllib.request
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.commands import Commands
 from support.gateway import Gateway, refusal
 from support.identities import Identity, allow, trust
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 
 KEYS = f"aws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = {SECRET_KEY}\n"
 OUTPUT = {"Version": 1, "AccessKeyId": ACCESS_KEY, "SecretAccessKey": SECRET_KEY}

@@ -10,10 +10,10 @@ import time
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
 from support.client_files import keys, read, write
 from support.commands import Commands
 from support.identities import Identity, allow
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

@@ -12,11 +12,11 @@ import pytest
 import urllib3
 from boto3.s3.transfer import TransferConfig
 
-from migration import shadow
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, wait_until
 from support.client_files import write
 from support.commands import Commands
+from support.migration import shadow
 from support.other_store import other_store
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, wait_until
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 MIB = 1 << 20

@@ -8,8 +8,8 @@ import threading
 import pytest
 import urllib3
 
-from stonecrop import admin
 from support.commands import Commands
+from support.stonecrop import admin
 
 EXPIRE = '"ID": "a", "Status": "Enabled", "Expiration": {"Days": 1}'
 TAG = {"Key": "k", "Value": "v"}

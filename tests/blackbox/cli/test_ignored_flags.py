@@ -5,10 +5,10 @@ import os
 
 import pytest
 
-from cluster import join_token
-from migration import environment
-from stonecrop import ACCESS_KEY, SECRET_KEY, free_port, wait_until
+from support.cluster import join_token
 from support.commands import Commands
+from support.migration import environment
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, free_port, wait_until
 
 
 @pytest.fixture

@@ -2,10 +2,10 @@
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.identities import Identity, allow
 from support.snapshots import write
-from two_sites import add_site, commands
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
+from support.two_sites import add_site, commands
 
 
 @pytest.fixture

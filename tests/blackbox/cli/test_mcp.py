@@ -13,12 +13,12 @@ import time
 import boto3
 import pytest
 
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin, binary, body, wait_until
 from support.gateway import Gateway, refusal
 from support.identities import deny, policy
 from support.mcp_agent import META, VERSION, Agent, request
 from support.snapshots import contents, write
-from warehouse import Warehouse
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin, binary, body, wait_until
+from support.warehouse import Warehouse
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

@@ -15,8 +15,8 @@ import urllib.request
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, body, free_port, s3_client, wait_until
 from support.commands import Commands
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, body, free_port, s3_client, wait_until
 from support.terminal import INTERACTIVE_SHELL, Session, typed
 
 NO_KEYS = {"AWS_ACCESS_KEY_ID": None, "AWS_SECRET_ACCESS_KEY": None}

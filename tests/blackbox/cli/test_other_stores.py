@@ -5,11 +5,11 @@ import urllib.request
 
 import pytest
 
-from stonecrop import body
 from support.commands import Commands
 from support.gateway import Gateway, refusal
 from support.sites import Side
-from two_sites import add_site
+from support.stonecrop import body
+from support.two_sites import add_site
 
 pytestmark = pytest.mark.first_answer  # The gateway forwards to one node, and the tests count attempts.
 

@@ -3,8 +3,8 @@
 import re
 import subprocess
 
-from operators import Signer
-from stonecrop import binary
+from support.operators import Signer
+from support.stonecrop import binary
 
 
 def test_a_shell_reads_the_key_in_a_printed_command(make_server, tmp_path):

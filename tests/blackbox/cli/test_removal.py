@@ -5,11 +5,11 @@ import subprocess
 
 import pytest
 
-from migration import versions
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary
 from support.client_files import write
 from support.identities import Identity, allow
+from support.migration import versions
 from support.other_store import other_store
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary
 from support.tls import SecureServer, issue
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]

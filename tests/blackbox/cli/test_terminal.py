@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from stonecrop import ACCESS_KEY, PATIENCE, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
+from support.stonecrop import ACCESS_KEY, PATIENCE, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
 
 WIDTH = 80
 COMMANDS = re.compile(r"^  ([a-z-]+) {2,}\S", re.M)

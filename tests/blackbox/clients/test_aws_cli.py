@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, body
 from support.programs import AWS_DIRECTORY
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, body
 
 
 def snippet(text):

@@ -15,11 +15,11 @@ from botocore.auth import S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, binary, body, wait_until
 from support.forms import HTTP
 from support.identities import Identity, code
 from support.programs import AWS_DIRECTORY
 from support.raw_requests import ask, send, signed
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, binary, body, wait_until
 
 MIB = 1024 * 1024
 

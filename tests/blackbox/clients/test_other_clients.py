@@ -10,8 +10,8 @@ import urllib.request
 
 import pytest
 
-from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, body
 from support.programs import need
+from support.stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, body
 
 # A command asks one node only, and some give up before that has been started again.
 pytestmark = pytest.mark.first_answer

@@ -7,8 +7,8 @@ import subprocess
 import pytest
 from botocore.exceptions import ClientError
 
-from cluster import ACCESS_KEY, SECRET_KEY, Cluster
-from stonecrop import binary, body, wait_until
+from support.cluster import ACCESS_KEY, SECRET_KEY, Cluster
+from support.stonecrop import binary, body, wait_until
 
 MIB = 1024 * 1024
 BUCKET = "kept"

@@ -5,8 +5,8 @@ As root on a machine with iptables the network is cut too; elsewhere those are s
 
 import pytest
 
-import chaos
-from scenarios import NEED_NAMESPACES
+from support import chaos
+from support.scenarios import NEED_NAMESPACES
 
 pytestmark = pytest.mark.exclusive
 

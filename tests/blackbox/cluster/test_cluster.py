@@ -7,10 +7,10 @@ import time
 import pytest
 from botocore.exceptions import ClientError
 
-from cluster import join_token
-from history import WRITES, check
-from load import Load
-from stonecrop import body, free_port, wait_until
+from support.cluster import join_token
+from support.history import WRITES, check
+from support.load import Load
+from support.stonecrop import body, free_port, wait_until
 
 MIB = 1024 * 1024
 BUCKET = "everywhere"

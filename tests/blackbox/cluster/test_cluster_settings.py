@@ -8,9 +8,9 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body, wait_until
 from support.errors import code_of, status_of
 from support.identities import CONFIG, policy, statement
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body, wait_until
 
 MARKER = b"this sentence must never be found on the disk of any node "
 

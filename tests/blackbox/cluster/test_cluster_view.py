@@ -10,11 +10,11 @@ import subprocess
 import pytest
 from playwright.sync_api import expect
 
-from browser import HOSTILE, client
-from cluster import join_token
-from stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, flip_extent_bytes, free_port, wait_until
+from support.browser import HOSTILE, client
+from support.cluster import join_token
 from support.commands import Commands
 from support.console_classes import OBJECTS, contents, fill, pools, wait_for_rewrite
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, flip_extent_bytes, free_port, wait_until
 
 STORED = sum(map(len, OBJECTS.values()))
 

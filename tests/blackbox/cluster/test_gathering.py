@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, free_port, s3_client, wait_until
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, free_port, s3_client, wait_until
 
 SECRET = {"STONECROP_CLUSTER_SECRET": "a secret of three machines"}
 NODES = (1, 2, 3)

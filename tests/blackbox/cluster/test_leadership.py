@@ -4,9 +4,9 @@ import time
 
 import pytest
 
-from chaos import busy_machine
-from cluster import Cluster
-from stonecrop import wait_until
+from support.chaos import busy_machine
+from support.cluster import Cluster
+from support.stonecrop import wait_until
 
 pytestmark = pytest.mark.exclusive
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from cluster import join_token
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, free_port, s3_client, wait_until
+from support.cluster import join_token
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, free_port, s3_client, wait_until
 
 NODES = (1, 2, 3)
 

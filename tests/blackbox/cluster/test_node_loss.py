@@ -3,9 +3,9 @@
 import botocore.exceptions
 import pytest
 
-from cluster import SDK_RETRIES, join_token
-from stonecrop import admin, body, free_port, wait_until
 from support.classes import Operator, check_objects, put_objects
+from support.cluster import SDK_RETRIES, join_token
+from support.stonecrop import admin, body, free_port, wait_until
 
 SIZE = 100_000
 

@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from cluster import Cluster
-from stonecrop import binary, body, wait_until
+from support.cluster import Cluster
+from support.stonecrop import binary, body, wait_until
 
 BUCKET = "kept"
 SIZES = [100, 70_000, 3_000_000]

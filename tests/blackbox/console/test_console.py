@@ -13,8 +13,8 @@ import pytest
 from botocore.exceptions import ClientError
 from playwright.sync_api import expect
 
-from browser import HOSTILE, MARKUP, client
-from stonecrop import Server, body, wait_until
+from support.browser import HOSTILE, MARKUP, client
+from support.stonecrop import Server, body, wait_until
 
 PICTURE = b"""<svg xmlns="http://www.w3.org/2000/svg" width="480" height="300"><script>document.title = "ran"</script>
 <path d="M0 0h480v300H0z" fill="#cde"/><circle cx="370" cy="80" r="36" fill="#eb3"/>

@@ -5,10 +5,10 @@ import re
 
 import pytest
 
-from browser import HOSTILE, MARKUP
-from operators import Signer, allow, outcome, policy
-from stonecrop import Server, wait_until
+from support.browser import HOSTILE, MARKUP
 from support.console_pages import forms, place, tabs
+from support.operators import Signer, allow, outcome, policy
+from support.stonecrop import Server, wait_until
 
 BASIC_MENU = ["Overview", "Buckets", "My keys"]
 PHOTOS = "arn:aws:s3:::photos"

@@ -13,9 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from browser import HOSTILE, MARKUP, client
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, binary
+from support.browser import HOSTILE, MARKUP, client
 from support.console_pages import Visitor, question
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, binary
 
 
 @pytest.fixture(scope="module")

@@ -3,8 +3,8 @@
 
 import pytest
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, admin, wait_until
 from support.console_classes import OBJECTS, classes, contents, fill, pools, wait_for_rewrite
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, admin, wait_until
 
 
 def preview(tab, button, fields=None):

@@ -7,9 +7,9 @@ import urllib.parse
 
 import pytest
 
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, Server
 from support.console_pages import Visitor
-from warehouse import Warehouse
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, Server
+from support.warehouse import Warehouse
 
 PAGES = ROOT / "crates/api/console/src/pages"
 

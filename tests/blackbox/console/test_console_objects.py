@@ -12,8 +12,8 @@ import zipfile
 import pytest
 from playwright.sync_api import expect
 
-from browser import HOSTILE, MARKUP, Tab, launch_with_pdf_viewer
-from stonecrop import Server, body, wait_until
+from support.browser import HOSTILE, MARKUP, Tab, launch_with_pdf_viewer
+from support.stonecrop import Server, body, wait_until
 
 MIB = 1 << 20
 PDF = b"""%PDF-1.4

@@ -6,9 +6,9 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from browser import HOSTILE, client
-from cluster import Cluster
-from stonecrop import admin, body
+from support.browser import HOSTILE, client
+from support.cluster import Cluster
+from support.stonecrop import admin, body
 from support.tls import SecureServer, issue
 
 

@@ -7,11 +7,11 @@ import time
 import pytest
 from playwright.sync_api import expect
 
-from browser import HOSTILE
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.admin_api import ask
+from support.browser import HOSTILE
 from support.identities import code
-from two_sites import Link, add_site, commands, observe
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
+from support.two_sites import Link, add_site, commands, observe
 
 KEYS = {re.compile("^Access key"): ACCESS_KEY, "Secret key": SECRET_KEY}
 

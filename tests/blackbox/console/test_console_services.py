@@ -4,13 +4,13 @@ import threading
 
 import pytest
 
-from browser import MARKUP, client
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
+from support.browser import MARKUP, client
 from support.identities import allow, code, policy
 from support.notifications import HOOK, configure, rule, status
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.telemetry import HTTP, Receiver
 from support.tls import SecureServer, issue
-from two_sites import add_site, commands
+from support.two_sites import add_site, commands
 
 BROWSER = {"Accept": "text/html,*/*", "Upgrade-Insecure-Requests": "1"}
 

@@ -5,13 +5,13 @@ import re
 
 import pytest
 
-from browser import HOSTILE, MARKUP
-from operators import Signer, allow
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
+from support.browser import HOSTILE, MARKUP
 from support.commands import Commands
 from support.console_pages import Visitor, forms, place, question, tabs
-from two_sites import add_site
-from warehouse import Warehouse, duckdb, duckdb_session, key_of, scan, table_path
+from support.operators import Signer, allow
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
+from support.two_sites import add_site
+from support.warehouse import Warehouse, duckdb, duckdb_session, key_of, scan, table_path
 
 
 @pytest.fixture(scope="module")

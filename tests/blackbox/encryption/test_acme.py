@@ -10,8 +10,8 @@ import subprocess
 
 import pytest
 
-from stonecrop import free_port, wait_until
 from support.jobs import job
+from support.stonecrop import free_port, wait_until
 from support.tls import SecureServer, issue, secure_client, shown
 
 NAMES = ["s3.example.com", "photos.example.org"]

@@ -10,9 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from migration import environment, run, start
-from stonecrop import binary, body, free_port, wait_until
 from support.admin_api import ask
+from support.migration import environment, run, start
+from support.stonecrop import binary, body, free_port, wait_until
 from support.terminal import Session
 
 ROUTE = "/admin/v2/ca-rotation"

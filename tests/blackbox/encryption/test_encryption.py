@@ -13,8 +13,8 @@ import pytest
 import urllib3
 from botocore.exceptions import ClientError
 
-from stonecrop import Server, admin, body, flip_extent_bytes, wait_until
 from support.encryption import CONTEXT, FakeVault, customer, key_file
+from support.stonecrop import Server, admin, body, flip_extent_bytes, wait_until
 
 MARKER = b"this sentence must never be found on a disk "
 PART = 5 * 1024 * 1024

@@ -5,10 +5,10 @@ import re
 
 import pytest
 
-from kept_store import RELEASES, KeptStore
-from migration import run, start
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.identities import Identity, allow
+from support.kept_store import RELEASES, KeptStore
+from support.migration import run, start
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.stored_keys import (
     GENERATED,
     MASTER,

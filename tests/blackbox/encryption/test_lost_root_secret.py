@@ -6,12 +6,12 @@ import time
 
 import pytest
 
-from migration import run
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.identities import Identity, allow
+from support.migration import run
 from support.sites import Side
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.stored_keys import GENERATED, ROOT, accepts, is_readable, lost_flag, refusal, rotate, start_nodes, stored_keys, write_secret
-from two_sites import add_site
+from support.two_sites import add_site
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

@@ -12,13 +12,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from cluster import join_token
-from kept_store import RELEASES, KeptStore
-from migration import run, start
-from stonecrop import binary, free_port, wait_until
 from support.admin_api import ask
+from support.cluster import join_token
 from support.disk_faults import plug, unplug
 from support.identities import Identity, allow
+from support.kept_store import RELEASES, KeptStore
+from support.migration import run, start
+from support.stonecrop import binary, free_port, wait_until
 from support.stored_keys import MASTER, accepts, create_key, is_readable, lost_flag, refusal, start_nodes, stored_keys, write_secret
 
 ROUTE = "/admin/v2/master-key"

@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.admin_api import ask
 from support.identities import Identity, allow
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.stored_keys import ROOT, accepts, refusal, rotate, start_nodes, stored_keys
 
 

@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
-from cluster import join_token
-from migration import run
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, free_port, s3_client
+from support.cluster import join_token
+from support.migration import run
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, free_port, s3_client
 from support.stored_keys import GENERATED, MASTER, ROOT, accepts, is_readable, refusal, stored_keys, write_secret
 
 

@@ -10,10 +10,10 @@ import urllib.request
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import Server, admin, s3_client, wait_until
 from support.encryption import FakeVault
 from support.identities import trust
 from support.jobs import job
+from support.stonecrop import Server, admin, s3_client, wait_until
 from support.tls import SecureServer, issue, secure_client, shown
 from support.web_identity import Issuer
 

@@ -10,7 +10,7 @@ import threading
 
 import pytest
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body, wait_until
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body, wait_until
 from support.tls import SecureServer, issue, shown
 
 RENEWALS = 4

@@ -7,7 +7,7 @@ import struct
 import tempfile
 import threading
 
-import brokers
+from support import brokers
 from support.notifications import drain, new_bucket, rule
 
 

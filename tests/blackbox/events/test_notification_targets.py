@@ -9,11 +9,11 @@ from urllib.parse import unquote_plus
 
 import pytest
 
-import brokers
-from stonecrop import wait_until
+from support import brokers
 from support.admin_api import ask
 from support.notifications import drain, new_bucket, rule, status
 from support.snapshots import write
+from support.stonecrop import wait_until
 
 LARGE_BROKERS = [pytest.param(name, marks=pytest.mark.nightly) for name in ("Amqp", "Elasticsearch", "Kafka", "Postgresql")]
 # An event exceeds this size only if its key is long.

@@ -13,13 +13,13 @@ import time
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
-from cluster import Cluster
-from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
 from support.admin_api import ask
+from support.cluster import Cluster
 from support.commands import Commands
 from support.identities import Identity, account, allow, code
 from support.notifications import CHANGES, HOOK, OTHER, configure, drain, new_bucket, records, rule, status, told
 from support.snapshots import call, write
+from support.stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
 from support.telemetry import HTTP, Receiver
 
 FAMILIES = ["LifecycleExpiration", "ObjectTagging", "ObjectAcl", "ObjectRetention", "ObjectLegalHold", "ObjectAnnotation", "MultipartUpload"]
@@ -226,7 +226,7 @@ def write_until(stop, clients, writer):
 def test_no_event_is_missing_whatever_is_killed(tmp_path):
     """scripts/chaos-sites does the like for an hour."""
     port, journal, stop = free_port(), tmp_path / "journal", threading.Event()
-    start_hook = lambda: subprocess.Popen([sys.executable, ROOT / "tests/blackbox/webhook.py", str(port), journal])
+    start_hook = lambda: subprocess.Popen([sys.executable, ROOT / "tests/blackbox/support/webhook.py", str(port), journal])
     cluster = Cluster(tmp_path / "nodes", loopback=True, settings={"STONECROP_NOTIFY": f"hook=http://127.0.0.1:{port}"})
     with contextlib.ExitStack() as stack:
         journal.touch()

@@ -7,10 +7,10 @@ import urllib.parse
 
 import pytest
 
-from entrances import Keys, call, call_iam, fields
-from stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
+from support.entrances import Keys, call, call_iam, fields
 from support.jobs import job
 from support.minio_admin import SECRET, admin_of
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 from support.telemetry import HTTP, Receiver
 
 

@@ -6,10 +6,10 @@ import pytest
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
-from migration import imported, run, start, versions
-from minio_exports import archive, iam, policy, secret, statement
-from old_store import HOSTILE, MIB, fill_with_everything, seen
-from stonecrop import ACCESS_KEY, body, s3_client, wait_until
+from support.migration import imported, run, start, versions
+from support.minio_exports import archive, iam, policy, secret, statement
+from support.old_store import HOSTILE, MIB, fill_with_everything, seen
+from support.stonecrop import ACCESS_KEY, body, s3_client, wait_until
 
 
 @pytest.mark.basic

@@ -10,13 +10,13 @@ import urllib3
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
-from migration import imported, run, shadow, versions
-from minio_exports import archive, iam, policy, secret, statement
-from minio_policies.store import Store
-from old_store import MINIO
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, s3_client
 from support.gateway import Gateway, refusal
+from support.migration import imported, run, shadow, versions
+from support.minio_exports import archive, iam, policy, secret, statement
+from support.minio_policies.store import Store
+from support.old_store import MINIO
 from support.other_store import other_store
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, s3_client
 
 EVERYTHING = statement("Allow", "s3:*")
 

@@ -7,9 +7,9 @@ import tarfile
 import pytest
 from botocore.exceptions import ClientError
 
-from migration import environment, run, start
-from stonecrop import ROOT, binary, s3_client
 from support.gateway import Gateway, refusal
+from support.migration import environment, run, start
+from support.stonecrop import ROOT, binary, s3_client
 from support.terminal import Session
 
 ARCHIVES = ROOT / "tests/minio-volumes"

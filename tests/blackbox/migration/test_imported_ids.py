@@ -12,14 +12,14 @@ import pytest
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
-from kept_store import RELEASES, KeptStore
-from migration import imported, run, shadow
-from minio_exports import policy, statement
-from old_store import MIB
-from stonecrop import body, wait_until
 from support.gateway import Gateway, refusal
+from support.kept_store import RELEASES, KeptStore
+from support.migration import imported, run, shadow
+from support.minio_exports import policy, statement
+from support.old_store import MIB
 from support.receiver import Receiver
-from two_sites import add_site, commands
+from support.stonecrop import body, wait_until
+from support.two_sites import add_site, commands
 
 SEEDS = range(int(os.environ.get("STONECROP_TEST_SEEDS", "3")))
 KEY = "key"

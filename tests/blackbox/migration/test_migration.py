@@ -2,8 +2,7 @@
 
 import pytest
 
-import migration
-import old_store
+from support import migration, old_store
 
 
 @pytest.mark.nightly

@@ -16,7 +16,7 @@ import urllib.request
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ROOT, Server, binary, s3_client, wait_until
+from support.stonecrop import ROOT, Server, binary, s3_client, wait_until
 
 
 class Volume(Server):

@@ -8,7 +8,7 @@ import subprocess
 import tarfile
 
 import pytest
-from stonecrop import ROOT, binary, wait_until
+from support.stonecrop import ROOT, binary, wait_until
 
 VOLUMES = ROOT / "tests/minio-volumes"
 

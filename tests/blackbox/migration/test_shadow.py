@@ -11,11 +11,11 @@ from boto3.s3.transfer import TransferConfig
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
-from migration import imported, run, shadow, versions
-from old_store import HOSTILE, fill_with_everything, seen
-from stonecrop import SECRET_KEY, admin, body, wait_until
 from support.jobs import job
+from support.migration import imported, run, shadow, versions
+from support.old_store import HOSTILE, fill_with_everything, seen
 from support.other_store import other_store
+from support.stonecrop import SECRET_KEY, admin, body, wait_until
 
 
 def begin(old, new, bucket, keys=()):

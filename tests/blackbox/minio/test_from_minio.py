@@ -7,7 +7,7 @@ import urllib.request
 
 import pytest
 
-from stonecrop import ROOT, binary, free_port, health, s3_client, wait_until
+from support.stonecrop import ROOT, binary, free_port, health, s3_client, wait_until
 
 WRONG_USE = 2
 OF_KUBERNETES = {

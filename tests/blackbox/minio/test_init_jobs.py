@@ -6,8 +6,8 @@ import subprocess
 import pytest
 import urllib3
 
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary, free_port
 from support.mc import Mc
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary, free_port
 
 DEFAULTS = {"STONECROP_ADDRESS": "0.0.0.0:9000", "STONECROP_ADMIN_ADDRESS": "0.0.0.0:9001"}
 

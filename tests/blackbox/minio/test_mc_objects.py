@@ -11,11 +11,11 @@ import time
 import pytest
 import urllib3
 
-from migration import versions
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server
 from support.client_files import put, read, write
 from support.encryption import customer, key_file
 from support.mc import Mc
+from support.migration import versions
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server
 
 LARGE = bytes(range(256)) * (24 << 10)
 

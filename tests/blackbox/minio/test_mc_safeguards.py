@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-from migration import versions
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary
 from support.client_files import put, read, write
 from support.mc import Mc
+from support.migration import versions
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 

@@ -8,9 +8,9 @@ import socket
 import pytest
 import urllib3
 
-from stonecrop import Server, admin
 from support.commands import Commands
 from support.mc import Mc
+from support.stonecrop import Server, admin
 
 ARN = "arn:minio:sqs::APP:webhook"
 

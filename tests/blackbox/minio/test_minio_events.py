@@ -10,10 +10,10 @@ from botocore.auth import S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
 from support.identities import Identity, allow, deny
 from support.receiver import Receiver
 from support.signed import OrderOfMinio, send
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 

@@ -5,9 +5,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.identities import Identity, allow, deny
 from support.signed import OrderOfMinio, send
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 

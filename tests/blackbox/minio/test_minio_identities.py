@@ -6,13 +6,13 @@ import urllib.request
 
 import pytest
 
-from kept_store import RELEASES, KeptStore
-from migration import imported, run
-from minio_exports import archive, iam, secret
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.identities import Identity, allow, code, deny, policy
+from support.kept_store import RELEASES, KeptStore
+from support.migration import imported, run
 from support.minio_admin import EVERYWHERE, READING, SECRET, add_key, admin_of, after, raw, refusal, rights
-from two_sites import add_site, commands
+from support.minio_exports import archive, iam, secret
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
+from support.two_sites import add_site, commands
 
 PASSPHRASE = "ein längeres Paßwort " * 8
 

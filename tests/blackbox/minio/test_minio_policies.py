@@ -6,12 +6,12 @@ import pytest
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
-from browser import client
-from migration import imported, run
-from minio_exports import archive, iam, policy, secret, statement
-from minio_policies.store import Store
-from minio_policies.world import RECORD, Candidates, World
-from stonecrop import ACCESS_KEY, s3_client
+from support.browser import client
+from support.migration import imported, run
+from support.minio_exports import archive, iam, policy, secret, statement
+from support.minio_policies.store import Store
+from support.minio_policies.world import RECORD, Candidates, World
+from support.stonecrop import ACCESS_KEY, s3_client
 
 NAME = {"Bucket": "site", "Key": "private/a"}
 

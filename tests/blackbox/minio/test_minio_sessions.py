@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 from botocore.auth import SigV4Auth
 
-from minio_policies.store import Store
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.identities import Identity, allow, code, policy, trust
+from support.minio_policies.store import Store
 from support.signed import send
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 from support.web_identity import Issuer, assume, sts
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.

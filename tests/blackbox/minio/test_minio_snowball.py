@@ -8,11 +8,11 @@ import hashlib
 import pytest
 import urllib3
 
-from migration import run
-from stonecrop import ACCESS_KEY, SECRET_KEY, body
 from support.identities import Identity, allow, code, deny
+from support.migration import run
 from support.signed import send
 from support.snowball import EXTRACT, HEADER, archive, extract
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, body
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 

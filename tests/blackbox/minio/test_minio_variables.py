@@ -4,9 +4,9 @@ import http.client
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.receiver import Receiver
 from support.signed import send
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 
 ORIGIN = "https://app.example.org"
 ROOT_OF_MINIO = {"STONECROP_ACCESS_KEY": None, "STONECROP_SECRET_KEY": None, "MINIO_ROOT_USER": ACCESS_KEY, "MINIO_ROOT_PASSWORD": SECRET_KEY}

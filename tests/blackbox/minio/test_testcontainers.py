@@ -12,7 +12,7 @@ import minio
 import pytest
 import urllib3
 
-from stonecrop import ROOT, binary, free_port, wait_until
+from support.stonecrop import ROOT, binary, free_port, wait_until
 
 ROOT_USER = ("MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD")
 MODULES = {

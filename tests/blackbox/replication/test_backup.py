@@ -7,13 +7,13 @@ import shutil
 
 import pytest
 
-from member_tour import CUSTOMER
-from old_store import MIB, fill_with_everything
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin, body, wait_until
 from support.backups import ONLY_THE_NEWEST, SEEDS, drop_snapshots, flip, packs, run as run, s3 as s3, save
 from support.identities import Identity, allow, code, deny, policy
+from support.member_tour import CUSTOMER
+from support.old_store import MIB, fill_with_everything
 from support.snapshots import contents, write
-from two_sites import Link, RandomChanges, commands, digest, observe, versions
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin, body, wait_until
+from support.two_sites import Link, RandomChanges, commands, digest, observe, versions
 
 
 @pytest.mark.basic

@@ -7,13 +7,13 @@ import shutil
 
 import pytest
 
-from old_store import MIB
-from stonecrop import body, free_port, wait_until
 from support.backups import ONLY_THE_NEWEST, SEEDS, drop_snapshots, packs, run as run, s3 as s3, save, user_with_vault
 from support.health import wait_for_warning, warnings
+from support.old_store import MIB
 from support.replicas import lose_disks
 from support.snapshots import contents, write
-from two_sites import Link, commands
+from support.stonecrop import body, free_port, wait_until
+from support.two_sites import Link, commands
 
 
 def points(run):

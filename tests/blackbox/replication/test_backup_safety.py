@@ -2,12 +2,12 @@
 
 import pytest
 
-from old_store import MIB
-from stonecrop import ACCESS_KEY, SECRET_KEY, body
 from support.backups import ONLY_THE_NEWEST, flip, packs, save, user_with_vault
 from support.identities import Identity, allow, code
+from support.old_store import MIB
 from support.snapshots import contents, write
-from two_sites import commands
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, body
+from support.two_sites import commands
 
 
 @pytest.mark.parametrize("place", ["s3://ops/vault", "s3://ops"])

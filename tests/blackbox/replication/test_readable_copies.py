@@ -5,14 +5,14 @@ import subprocess
 
 import pytest
 
-from member_tour import CUSTOMER
-from old_store import MIB
-from stonecrop import Server, binary, body, wait_until
 from support.encryption import FakeVault
+from support.member_tour import CUSTOMER
+from support.old_store import MIB
 from support.replicas import COMPLIANCE, KMS, OLDER, RecreatingHandler, is_readable, linked, lose_disks, with_vault, without_metadata
 from support.sites import SEEDS, Side
 from support.snapshots import contents, write
-from two_sites import RandomChanges, add_site, observe, versions
+from support.stonecrop import Server, binary, body, wait_until
+from support.two_sites import RandomChanges, add_site, observe, versions
 
 
 def key_flags(folder):

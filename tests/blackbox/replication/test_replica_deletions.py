@@ -4,14 +4,14 @@ import random
 
 import pytest
 
-from member_tour import CUSTOMER
-from stonecrop import Server, body, wait_until
 from support.identities import code
+from support.member_tour import CUSTOMER
 from support.pairs import set_expiration, set_quota
 from support.replicas import OLDER, linked, lose_disks
 from support.sites import SEEDS, Side, side
 from support.snapshots import contents, write
-from two_sites import add_site, versions
+from support.stonecrop import Server, body, wait_until
+from support.two_sites import add_site, versions
 
 BINDING = ".stonecrop-replica"
 

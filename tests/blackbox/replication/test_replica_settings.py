@@ -4,12 +4,12 @@ import json
 
 import pytest
 
-from stonecrop import admin, body
 from support.backups import flip, packs
 from support.identities import allow, code
 from support.replicas import BLOCK, LOCK, RULES, encrypt, promote, publish, rule_status, sites as sites, visit
 from support.snapshots import contents, write
-from two_sites import add_site
+from support.stonecrop import admin, body
+from support.two_sites import add_site
 
 
 def protect(side, bucket):

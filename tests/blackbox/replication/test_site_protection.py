@@ -4,11 +4,11 @@ import random
 
 import pytest
 
-from stonecrop import wait_until
 from support.identities import Identity, allow, code, deny, policy
 from support.replicas import BLOCK, RULES, promote, publish, rule_status, visit
 from support.sites import SEEDS, Side
-from two_sites import add_site, copy_disk
+from support.stonecrop import wait_until
+from support.two_sites import add_site, copy_disk
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

@@ -10,14 +10,14 @@ import time
 import pytest
 from botocore.exceptions import ClientError
 
-from machine_clock import machine_clock
-from member_tour import CUSTOMER
-from old_store import MIB, fill_with_everything, seen
-from stonecrop import ACCESS_KEY, Server, admin, body, wait_until
 from support.identities import Identity, allow, code
+from support.machine_clock import machine_clock
+from support.member_tour import CUSTOMER
+from support.old_store import MIB, fill_with_everything, seen
 from support.sites import SEEDS, Side, link as link, source as source, there as there
 from support.snapshots import call, contents, write
-from two_sites import RandomChanges, add_site, commands, copy_disk, digest, interrupt, observe, versions
+from support.stonecrop import ACCESS_KEY, Server, admin, body, wait_until
+from support.two_sites import RandomChanges, add_site, commands, copy_disk, digest, interrupt, observe, versions
 
 
 @pytest.fixture

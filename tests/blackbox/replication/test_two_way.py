@@ -7,15 +7,15 @@ import random
 
 import pytest
 
-from machine_clock import machine_clock
-from member_tour import CUSTOMER
-from old_store import MIB, fill_with_everything
-from stonecrop import admin, body, wait_until
 from support.identities import allow, code
+from support.machine_clock import machine_clock
+from support.member_tour import CUSTOMER
+from support.old_store import MIB, fill_with_everything
 from support.pairs import ANY_WINS, here as here, pair
 from support.sites import SEEDS, Side, link as link, source as source, there as there
 from support.snapshots import call, contents, write
-from two_sites import RandomChanges, add_site, copy_disk, digest, interrupt, observe, release_message, versions
+from support.stonecrop import admin, body, wait_until
+from support.two_sites import RandomChanges, add_site, copy_disk, digest, interrupt, observe, release_message, versions
 
 
 @pytest.mark.basic

@@ -8,14 +8,14 @@ import time
 
 import pytest
 
-from machine_clock import machine_clock
-from member_tour import CUSTOMER
-from stonecrop import wait_until
 from support.identities import code
+from support.machine_clock import machine_clock
+from support.member_tour import CUSTOMER
 from support.pairs import ANY_WINS, here as here, pair, set_expiration, set_quota
 from support.sites import SEEDS, Side, link as link, source as source, there as there
 from support.snapshots import call, contents, write
-from two_sites import add_site, interrupt, observe, versions
+from support.stonecrop import wait_until
+from support.two_sites import add_site, interrupt, observe, versions
 
 
 def set_default(side, bucket, mode, days):

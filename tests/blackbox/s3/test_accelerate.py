@@ -8,7 +8,7 @@ import botocore.credentials
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 DOMAIN = "s3.localhost"
 HOSTS = ["s3-accelerate", "s3-accelerate.dualstack"]

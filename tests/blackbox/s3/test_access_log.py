@@ -10,7 +10,7 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, wait_until
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, wait_until
 
 FIELDS = [
     "bucket_owner", "bucket", "time", "remote_ip", "requester", "request_id", "operation", "key", "request_uri", "status",

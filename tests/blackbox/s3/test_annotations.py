@@ -14,11 +14,11 @@ import pytest
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
 from support.checksums import computed_by_client, every, value_of
 from support.disk_faults import replaced
 from support.errors import code_of, status_of
 from support.lifecycle import DAY, configure, fast as fast, fast_bucket as fast_bucket, rule, s3_fast as s3_fast
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
 
 MIB = 1024 * 1024
 MARKER = "this annotation must never be found on a disk "

@@ -7,8 +7,8 @@ import zlib
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import body
 from support.errors import code_of
+from support.stonecrop import body
 
 # An append that is sent again finds that it has been done.
 pytestmark = pytest.mark.first_answer

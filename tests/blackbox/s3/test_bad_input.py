@@ -16,9 +16,9 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 from support.errors import status_of
 from support.raw_requests import ask, error_code, send, signed
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 KiB = 1024
 

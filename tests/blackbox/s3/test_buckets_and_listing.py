@@ -10,8 +10,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 from support.errors import code_of, status_of
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 KEYS = sorted(
     ["a", "a/b", "a/b/c", "a/c", "b", "b-1", "b/1", "b/2", "b0", "c//d", "c//e", "c/", "ü/1", "ü/2", "z", "zz"], key=str.encode

@@ -8,10 +8,10 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body
 from support.checksums import ALGORITHMS, computed_by_client, every, value_of
 from support.errors import code_of
 from support.forms import HTTP, code, send, signer
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body
 
 MIB = 1024 * 1024
 

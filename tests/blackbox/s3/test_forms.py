@@ -12,8 +12,8 @@ import botocore.config
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, body
 from support.forms import HTTP, code, send, signer
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, body
 
 pytestmark = pytest.mark.first_answer
 

@@ -19,8 +19,8 @@ import xml.etree.ElementTree
 
 import pytest
 
-from measure import memory_mib
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.measure import memory_mib
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 SEED = int(os.environ.get("STONECROP_FUZZ_SEED", "1"))
 CASES = int(os.environ.get("STONECROP_FUZZ_CASES", "3000"))

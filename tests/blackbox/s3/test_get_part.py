@@ -4,9 +4,9 @@ import hashlib
 
 import pytest
 
-from stonecrop import body
 from support.identities import Identity, allow, code, policy
 from support.multipart import MIB, complete, upload
+from support.stonecrop import body
 
 PARTS = {1: body(5 * MIB, 1), 2: body(5 * MIB + 7, 2), 3: b"the last"}
 

@@ -10,11 +10,11 @@ from urllib.parse import unquote_plus
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.commands import Commands
 from support.identities import Identity, account, allow, code, policy
 from support.inventory import configure
 from support.snapshots import call, keys, read, spoil
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 
 pytestmark = pytest.mark.first_answer
 

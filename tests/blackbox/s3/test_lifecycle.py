@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from stonecrop import body, wait_until
 from support.deadlines import now, with_near_date
 from support.lifecycle import DAY, configure, fast as fast, fast_bucket as fast_bucket, put, refused, rule, s3_fast as s3_fast
+from support.stonecrop import body, wait_until
 
 
 def keys(s3, bucket):

@@ -8,12 +8,12 @@ import botocore
 import pytest
 from botocore.exceptions import ClientError
 
-from member_identities import Identities, Sessions
-from member_tour import tour
-from member_world import LATER, MD5, UNSENDABLE, World
-from members import Table, inside, model, walk
-from stonecrop import Server, free_port
+from support.member_identities import Identities, Sessions
+from support.member_tour import tour
+from support.member_world import LATER, MD5, UNSENDABLE, World
+from support.members import Table, inside, model, walk
 from support.raw_requests import sample
+from support.stonecrop import Server, free_port
 
 SERVICES = ["s3", "iam", "sts", "s3control"]
 EARLIER = datetime.datetime(1990, 1, 1, tzinfo=datetime.timezone.utc)

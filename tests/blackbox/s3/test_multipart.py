@@ -7,9 +7,9 @@ import pytest
 from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError
 
-from stonecrop import body
 from support.errors import code_of
 from support.multipart import MIB, complete, upload
+from support.stonecrop import body
 
 
 @pytest.mark.basic

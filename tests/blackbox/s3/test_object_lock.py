@@ -6,10 +6,10 @@ import os
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import wait_until
 from support.bucket_access import nobody as nobody, policy
 from support.deadlines import now, with_near_date
 from support.object_lock import LOCKED, later, put, refused
+from support.stonecrop import wait_until
 
 _names = itertools.count(1)
 ENABLED = {"ObjectLockEnabled": "Enabled"}

@@ -9,8 +9,8 @@ import zlib
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import body
 from support.errors import code_of, status_of
+from support.stonecrop import body
 
 MIB = 1024 * 1024
 # Around the borders of the inline limit, blocks, shard units and stripes.

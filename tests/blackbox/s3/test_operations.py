@@ -8,8 +8,8 @@ import botocore.config
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY
 from support.raw_requests import every_operation
+from support.stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY
 
 pytestmark = pytest.mark.first_answer
 

@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, body
 from support.errors import code_of, status_of
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, body
 
 MIB = 1024 * 1024
 EXCEEDED = (400, "XMinioAdminBucketQuotaExceeded")
@@ -17,7 +17,7 @@ EXCEEDED = (400, "XMinioAdminBucketQuotaExceeded")
 
 @pytest.fixture(scope="module")
 def own(tmp_path_factory):
-    from stonecrop import Server
+    from support.stonecrop import Server
 
     server = Server(tmp_path_factory.mktemp("quota"), disks=6).start()
     yield server

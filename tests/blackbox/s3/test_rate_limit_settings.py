@@ -10,12 +10,12 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from playwright.sync_api import expect
 
-from browser import HOSTILE
-from cluster import join_token
-from forgery import HTTP
-from kept_store import RELEASES, KeptStore
-from operators import Signer, allow, outcome
-from stonecrop import ACCESS_KEY, Server, admin, binary, free_port, s3_client, wait_until
+from support.browser import HOSTILE
+from support.cluster import join_token
+from support.forgery import HTTP
+from support.kept_store import RELEASES, KeptStore
+from support.operators import Signer, allow, outcome
+from support.stonecrop import ACCESS_KEY, Server, admin, binary, free_port, s3_client, wait_until
 
 RATES = ("read_requests", "write_requests", "read_bytes", "write_bytes")
 

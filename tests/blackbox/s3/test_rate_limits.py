@@ -16,15 +16,15 @@ import botocore.config
 import pytest
 from botocore.exceptions import ClientError
 
-from browser import client
-from cluster import AllNodes
-from forgery import HTTP, request
-from operators import Signer, allow
-from stonecrop import REGION, admin, body, wait_until
+from support.browser import client
+from support.cluster import AllNodes
 from support.commands import Commands
 from support.console_pages import Visitor
+from support.forgery import HTTP, request
+from support.operators import Signer, allow
 from support.raw_requests import next_status
-from warehouse import Warehouse
+from support.stonecrop import REGION, admin, body, wait_until
+from support.warehouse import Warehouse
 
 
 def policy(**statement):

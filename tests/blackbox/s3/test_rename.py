@@ -6,8 +6,8 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import body
 from support.errors import code_of
+from support.stonecrop import body
 
 MIB = 1024 * 1024
 

@@ -10,9 +10,9 @@ import sys
 import pytest
 from botocore.exceptions import ClientError, EventStreamError
 
-from stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY
 from support.commands import Commands
 from support.identities import Identity, allow, code
+from support.stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY
 
 pytestmark = pytest.mark.first_answer
 

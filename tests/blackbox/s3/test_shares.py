@@ -10,11 +10,11 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
-from operators import Signer, allow, policy
 from support.console_pages import Visitor
 from support.identities import account
+from support.operators import Signer, allow, policy
 from support.snowball import HEADER, archive, extract
-from warehouse import SCHEMA, Warehouse
+from support.warehouse import SCHEMA, Warehouse
 
 MIB = 1024**2
 

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from stonecrop import body, wait_until
+from support.stonecrop import body, wait_until
 
 pytestmark = pytest.mark.exclusive
 

@@ -5,7 +5,7 @@ import hashlib
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import body
+from support.stonecrop import body
 
 NEVER_GIVEN_OUT = "00000000000000010000"
 

@@ -11,7 +11,7 @@ DOMAIN = "web.localhost"
 
 @pytest.fixture(scope="module")
 def sites(tmp_path_factory):
-    from stonecrop import Server
+    from support.stonecrop import Server
 
     server = Server(tmp_path_factory.mktemp("sites"), disks=1, flags=["--website-domain", DOMAIN]).start()
     yield server

@@ -4,9 +4,9 @@ import os
 
 import pytest
 
-from forgery import HTTP, SIGNERS, request
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, wait_until
 from support.admin_api import ask
+from support.forgery import HTTP, SIGNERS, request
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, wait_until
 
 QUESTIONS = {
     "cluster": "info", "table": "table", "upgrade": "upgrade", "heal": "heal", "rebalance": "rebalance", "scrub": "scrub",

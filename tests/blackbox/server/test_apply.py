@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from kept_store import RELEASES, KeptStore
-from migration import run
-from stonecrop import s3_client
 from support.admin_api import ask
+from support.kept_store import RELEASES, KeptStore
+from support.migration import run
 from support.provision import SECRET, YAML, check_everything, iam_client, names, refused
+from support.stonecrop import s3_client
 
 LIMITS = "limits: [{key: ANNSACCESSKEY000, read_requests: 500}, {bucket: photos, read_bytes: 100MiB}]\n"
 

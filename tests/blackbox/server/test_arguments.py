@@ -9,7 +9,7 @@ import tomllib
 
 import pytest
 
-from stonecrop import Server, binary, s3_client
+from support.stonecrop import Server, binary, s3_client
 
 WRONG_USE, REFUSED = 2, 1
 

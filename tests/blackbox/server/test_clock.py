@@ -9,16 +9,16 @@ import urllib.request
 
 import pytest
 
-from machine_clock import machine_clock
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin
+from support.machine_clock import machine_clock
 from support.object_lock import LOCKED, later, put, refused
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin
 
 MODULES = ROOT / "tests/blackbox"
 # What a client does whose clock is as wrong as the server's: others are refused.
 CLIENT = """
 import sys
 from botocore.exceptions import ClientError
-from stonecrop import s3_client
+from support.stonecrop import s3_client
 endpoint, access_key, secret_key, version = sys.argv[1:]
 s3 = s3_client(endpoint, access_key, secret_key)
 s3.put_object(Bucket="kept", Key="ahead", Body=b"ahead")

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from stonecrop import binary, body, free_port, health, s3_client, wait_until
+from support.stonecrop import binary, body, free_port, health, s3_client, wait_until
 
 
 @pytest.fixture

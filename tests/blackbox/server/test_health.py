@@ -7,11 +7,11 @@ import threading
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import admin, body, wait_until
 from support.admin_api import ask
 from support.classes import Operator
 from support.health import SIZE, fill, info, state, text, wait_for_warning, warnings
-from two_sites import add_site, commands
+from support.stonecrop import admin, body, wait_until
+from support.two_sites import add_site, commands
 
 
 def unreadable(s3):

@@ -1,7 +1,7 @@
 """Faults of background jobs that need a real file system. The tests of `store` have the others."""
 
-from stonecrop import wait_until
 from support.jobs import job
+from support.stonecrop import wait_until
 
 
 def test_a_stamp_that_cannot_be_recorded_is_reported_and_retried(make_server):

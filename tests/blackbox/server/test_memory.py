@@ -9,8 +9,8 @@ import socket
 import pytest
 from botocore.exceptions import ClientError
 
-from measure import load
-from stonecrop import PATIENCE, body, wait_until
+from support.measure import load
+from support.stonecrop import PATIENCE, body, wait_until
 
 pytestmark = pytest.mark.exclusive
 

@@ -11,7 +11,7 @@ import urllib.request
 import pytest
 import yaml
 
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin
 
 MONITORING = ROOT / "monitoring"
 MANUAL = MONITORING.parent / "docs/reference/metrics.md"
@@ -66,7 +66,7 @@ def scrape(port, path, **options):
 @pytest.fixture(scope="module")
 def busy(tmp_path_factory):
     """A server of six disks that some requests have been sent to."""
-    from stonecrop import Server
+    from support.stonecrop import Server
 
     server = Server(tmp_path_factory.mktemp("metrics"), disks=6).start()
     client = server.client()

@@ -9,9 +9,9 @@ import urllib3
 from botocore.exceptions import ClientError
 from playwright.sync_api import expect
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, body, flip_extent_bytes, s3_client, wait_until
 from support.console_pages import Visitor
 from support.health import fill, info, state
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, body, flip_extent_bytes, s3_client, wait_until
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ import tempfile
 import pytest
 import urllib3
 
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary
 
 HTTP = urllib3.PoolManager(retries=False)
 

@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-from stonecrop import ROOT, body
+from support.stonecrop import ROOT, body
 
 
 def test_a_store_moves_between_the_portable_system_and_linux(make_server):

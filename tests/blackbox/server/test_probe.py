@@ -11,10 +11,10 @@ import boto3
 import pytest
 import yaml
 
-from stonecrop import ACCESS_KEY, PATIENCE, ROOT, SECRET_KEY, Server, free_port, wait_until
 from support.commands import Commands
 from support.gateway import Gateway, refusal
 from support.probe import Probe
+from support.stonecrop import ACCESS_KEY, PATIENCE, ROOT, SECRET_KEY, Server, free_port, wait_until
 from support.tls import SecureServer, issue
 
 BUCKET = "stonecrop-probe"

@@ -6,8 +6,8 @@ import subprocess
 import pytest
 import urllib3
 
-from migration import run
-from stonecrop import Server, binary
+from support.migration import run
+from support.stonecrop import Server, binary
 from support.tls import SecureServer
 
 HTTP = urllib3.PoolManager(retries=False)

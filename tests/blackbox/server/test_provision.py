@@ -7,9 +7,9 @@ import time
 
 import pytest
 
-from cluster import join_token
-from stonecrop import binary, free_port, s3_client, wait_until
+from support.cluster import join_token
 from support.provision import SECRET, YAML, check_everything, iam_client, names, refused
+from support.stonecrop import binary, free_port, s3_client, wait_until
 
 WRONG_USE = 2
 

@@ -12,8 +12,8 @@ import pytest
 import urllib3
 from botocore.exceptions import ClientError
 
-from measure import CREDENTIALS
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, s3_client
+from support.measure import CREDENTIALS
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, s3_client
 
 HTTP = urllib3.PoolManager()
 

@@ -22,8 +22,8 @@ import urllib.request
 
 import pytest
 
-from stonecrop import ROOT, STOP_SECONDS_MAX, binary, body, free_port, health, s3_client, wait_until
-from warehouse import duckdb_extensions
+from support.stonecrop import ROOT, STOP_SECONDS_MAX, binary, body, free_port, health, s3_client, wait_until
+from support.warehouse import duckdb_extensions
 
 ADDRESS = re.compile(r"\b(127\.0\.0\.1|10\.0\.0\.\d):(\d+)\b")
 LAPTOP = "127.0.0.1"

@@ -10,7 +10,7 @@ import pytest
 import urllib3
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, free_port, wait_until
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, free_port, wait_until
 from support.tls import issue
 
 # Where the proxies ask from, so that clients of this machine have another address than they.

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from stonecrop import SECRET_KEY, binary, body, wait_until
+from support.stonecrop import SECRET_KEY, binary, body, wait_until
 
 
 @pytest.mark.basic

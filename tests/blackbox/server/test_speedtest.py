@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from stonecrop import admin, free_port, wait_until
+from support.stonecrop import admin, free_port, wait_until
 
 
 def test_the_load_rises_and_nothing_stays(make_server):

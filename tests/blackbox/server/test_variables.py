@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary
 
 VALUE = "a-value-that-may-be-secret"
 UNKNOWN = [f"STONECROP_{name}" for name in ("BIN", "URL", "KEY", "VERSION", "SECRET_KEY_2", "REGOIN")]

@@ -11,7 +11,7 @@ import urllib.request
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, free_port, wait_until
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, free_port, wait_until
 
 LARGE = 100_000
 TOO_FEW = "objects over 16 KiB cannot be written: 2 disks accept new data, but the write quorum is 3"

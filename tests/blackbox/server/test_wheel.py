@@ -10,7 +10,7 @@ import venv
 
 import pytest
 
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary, wait_until
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary, wait_until
 
 
 def run(*command, code=0, **options):

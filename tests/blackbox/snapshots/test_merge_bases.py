@@ -6,11 +6,11 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from kept_store import RELEASES, KeptStore
-from stonecrop import wait_until
 from support.commands import Commands
+from support.kept_store import RELEASES, KeptStore
 from support.replicas import sites as sites
 from support.snapshots import ask, call, contents, snapshot_names, write
+from support.stonecrop import wait_until
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

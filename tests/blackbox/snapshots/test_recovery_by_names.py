@@ -12,9 +12,9 @@ import obstore
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body, wait_until
 from support.programs import need
 from support.snapshots import contents, keys, write
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body, wait_until
 
 PHOTOS = {"large.jpg": body(300_000), "folder/ü +.jpg": body(70_000, 1), "small.txt": b"small"}
 RUINS = {"large.jpg": body(300_016, 2), "PAY.txt": b"Pay us."}

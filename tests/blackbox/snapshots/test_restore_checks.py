@@ -6,13 +6,13 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, body
 from support.commands import Commands
 from support.console_pages import Visitor
 from support.encryption import FakeVault
 from support.identities import Identity, allow, code, deny
 from support.replicas import KMS, RecreatingHandler, lose_disks, without_metadata
 from support.snapshots import ask, call, contents, forbid, snapshot_names, write
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, body
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from member_tour import CUSTOMER
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.identities import Identity, allow, code, deny
+from support.member_tour import CUSTOMER
 from support.snapshots import contents, forbid, write
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

@@ -5,10 +5,10 @@ import random
 
 import pytest
 
-from stonecrop import wait_until
 from support.snapshots import contents, write
+from support.stonecrop import wait_until
 from support.tables import outcomes, pages, rows
-from warehouse import Warehouse, parquet
+from support.warehouse import Warehouse, parquet
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

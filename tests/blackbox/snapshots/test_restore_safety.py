@@ -7,10 +7,10 @@ from urllib.parse import urlencode
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, admin
 from support.commands import Commands
 from support.identities import Identity, allow, code
 from support.snapshots import ask, call, contents, forbid, snapshot_names, write
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

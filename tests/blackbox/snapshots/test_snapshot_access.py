@@ -2,9 +2,9 @@
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.commands import Commands
 from support.identities import Identity, allow, code, deny
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
 

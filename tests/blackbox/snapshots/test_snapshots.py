@@ -8,11 +8,11 @@ import subprocess
 import botocore.exceptions
 import pytest
 
-from kept_store import RELEASES, KeptStore
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, admin, body, wait_until
 from support.errors import code_of, status_of
 from support.identities import Identity, allow
+from support.kept_store import RELEASES, KeptStore
 from support.snapshots import keys, read
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, admin, body, wait_until
 
 MIB = 1024 * 1024
 

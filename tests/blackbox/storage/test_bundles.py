@@ -6,14 +6,14 @@ import re
 
 import pytest
 
-from stonecrop import body, wait_until
 from support.classes import Operator
 from support.full_metadata import start_cluster
 from support.identities import code
 from support.replicas import COMPLIANCE, is_readable, linked, lose_disks, with_vault
 from support.sites import Side
 from support.snapshots import contents
-from two_sites import observe
+from support.stonecrop import body, wait_until
+from support.two_sites import observe
 
 WIDTH = 256
 SIZE = 1000

@@ -4,10 +4,10 @@ import types
 
 import pytest
 
-from cluster import SDK_RETRIES, Cluster
-from stonecrop import wait_until
 from support.classes import BUCKET, Operator, check_objects, put_objects
+from support.cluster import SDK_RETRIES, Cluster
 from support.identities import code
+from support.stonecrop import wait_until
 from support.tiers import Tiered
 
 SIZE = 256 * 1024

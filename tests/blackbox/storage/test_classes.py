@@ -7,14 +7,14 @@ import shutil
 
 import pytest
 
-from kept_contents import MIB, content
-from mounts import CAN_MOUNT
-from stonecrop import Server, body, wait_until
 from support.classes import BUCKET, Operator, check_objects, put_objects
 from support.disk_faults import SmallServer
 from support.identities import code
+from support.kept_contents import MIB, content
+from support.mounts import CAN_MOUNT
+from support.stonecrop import Server, body, wait_until
 from support.terminal import typed
-from two_sites import Link, add_site, digest, observe
+from support.two_sites import Link, add_site, digest, observe
 
 SIZE = 100_000
 

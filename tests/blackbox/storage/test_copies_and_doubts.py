@@ -7,11 +7,11 @@ import shutil
 
 import pytest
 
-from stonecrop import body, wait_until
 from support.classes import Operator
 from support.future_shards import give_future_shards
+from support.stonecrop import body, wait_until
 from support.tiers import Tiered
-from two_sites import add_site, commands
+from support.two_sites import add_site, commands
 
 DATA = body(100_000)
 

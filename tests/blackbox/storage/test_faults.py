@@ -8,8 +8,8 @@ import random
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import PATIENCE, body, flip_extent_bytes, wait_until
 from support.disk_faults import healed, replaced
+from support.stonecrop import PATIENCE, body, flip_extent_bytes, wait_until
 
 SIZES = [0, 5000, 16_385, 100_000, 1_500_000, 6_000_000]
 # Other seeds, as "7 8 9", find what these do not.

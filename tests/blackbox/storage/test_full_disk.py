@@ -7,8 +7,8 @@ import subprocess
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import admin, body, wait_until
 from support.disk_faults import NAMESPACE, SmallServer, fill
+from support.stonecrop import admin, body, wait_until
 
 MIB = 1 << 20
 CAN_MOUNT = subprocess.run([*NAMESPACE, "true"], capture_output=True).returncode == 0

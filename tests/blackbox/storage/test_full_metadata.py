@@ -7,9 +7,9 @@ import pathlib
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import body, wait_until
 from support.classes import Operator
 from support.full_metadata import BUCKET, MIB, leave_free, start_cluster, voters
+from support.stonecrop import body, wait_until
 
 SMALL = 16_000
 

@@ -5,11 +5,11 @@ import shutil
 
 import pytest
 
-import kept_contents
-from kept_description import describe_bucket, differences
-from stonecrop import free_port, wait_until
+from support import kept_contents
 from support.classes import Operator, check_objects, put_objects
-from two_sites import commands
+from support.kept_description import describe_bucket, differences
+from support.stonecrop import free_port, wait_until
+from support.two_sites import commands
 
 KINDS = [getattr(kept_contents, name) for name in ("objects", "uploads", "versions", "locks", "secrets", "past")]
 

@@ -11,10 +11,10 @@ import time
 import botocore.exceptions
 import pytest
 
-from cluster import SDK_RETRIES, join_token
-from stonecrop import admin, binary, free_port, wait_until
 from support.classes import Operator
+from support.cluster import SDK_RETRIES, join_token
 from support.disk_faults import plug, unplug
+from support.stonecrop import admin, binary, free_port, wait_until
 
 
 def contents(root):

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from stonecrop import Server, body
+from support.stonecrop import Server, body
 
 
 def fill(server):

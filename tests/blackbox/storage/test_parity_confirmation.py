@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, free_port, wait_until
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, free_port, wait_until
 from support.terminal import Session
 
 WARNING = "This store has no parity"

@@ -9,12 +9,12 @@ import subprocess
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
-from stonecrop import admin, binary, body, wait_until
 from support.identities import allow, deny, policy
 from support.replicas import LOCK, encrypt, visit, with_vault
 from support.sites import Side
 from support.snapshots import contents, write
-from two_sites import add_site
+from support.stonecrop import admin, binary, body, wait_until
+from support.two_sites import add_site
 
 BUCKET = "docs"
 KEYS = ["public/a", "public/secret", "private/b", "private/c"]

@@ -7,11 +7,11 @@ import signal
 import botocore.exceptions
 import pytest
 
-import old_store
-from stonecrop import ACCESS_KEY, SECRET_KEY, admin, body, wait_until
+from support import old_store
 from support.sites import Side
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, body, wait_until
 from support.tiers import Tiered
-from two_sites import add_site
+from support.two_sites import add_site
 
 MIB = 1 << 20
 CUSTOMER = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}

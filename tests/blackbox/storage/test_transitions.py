@@ -7,12 +7,12 @@ import threading
 
 import pytest
 
-from stonecrop import Server, admin, body, wait_until
 from support.commands import Commands
 from support.lifecycle import configure, put, refused, rule
 from support.notifications import HOOK, drain, told
+from support.stonecrop import Server, admin, body, wait_until
 from support.telemetry import Receiver
-from two_sites import add_site, digest
+from support.two_sites import add_site, digest
 
 LARGE = body(128 * 1024)
 DEFINED = {"STANDARD_IA": "3+1", "GLACIER_IR": "2+1", "GLACIER": "1+1"}

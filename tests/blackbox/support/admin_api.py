@@ -2,8 +2,8 @@
 
 import json
 
-from forgery import HTTP, request
-from operators import allow
+from support.forgery import HTTP, request
+from support.operators import allow
 
 
 def ask(server, method, path, body=b"", mode="signed", location="header", tampered=None):

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from two_sites import commands
+from support.two_sites import commands
 
 SEEDS = range(int(os.environ.get("STONECROP_TEST_SEEDS", "1")))
 ONLY_THE_NEWEST = "every:1s:1s"

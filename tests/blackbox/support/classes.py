@@ -5,8 +5,8 @@ import pathlib
 import tempfile
 from typing import Any
 
-from stonecrop import Server, body
 from support.commands import Commands
+from support.stonecrop import Server, body
 
 BUCKET = "data"
 

@@ -2,7 +2,7 @@
 
 import json
 
-from stonecrop import admin, body, wait_until
+from support.stonecrop import admin, body, wait_until
 
 OBJECTS = {str(number): body(200_000, number) for number in range(4)}
 

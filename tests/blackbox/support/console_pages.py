@@ -6,7 +6,7 @@ import urllib.parse
 import urllib3
 from playwright.sync_api import expect
 
-from stonecrop import ACCESS_KEY, SECRET_KEY
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 
 HTTP = urllib3.PoolManager(retries=False)
 

@@ -6,7 +6,7 @@ import time
 
 from botocore.exceptions import ClientError
 
-from stonecrop import Server, admin, body
+from support.stonecrop import Server, admin, body
 
 HEALED_WHEN_ZERO = (
     "stonecrop_slots_waiting_for_shards",

@@ -7,7 +7,7 @@ import json
 import subprocess
 import threading
 
-from stonecrop import binary
+from support.stonecrop import binary
 
 CONTEXT = base64.b64encode(b'{"project": "stonecrop"}').decode()
 

@@ -4,9 +4,9 @@ import contextlib
 import pathlib
 import shutil
 
-from cluster import join_token
-from stonecrop import free_port, wait_until
 from support.classes import Operator
+from support.cluster import join_token
+from support.stonecrop import free_port, wait_until
 
 MIB = 1 << 20
 BUCKET = "full"

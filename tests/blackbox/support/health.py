@@ -2,7 +2,7 @@
 
 import json
 
-from stonecrop import admin, body, wait_until
+from support.stonecrop import admin, body, wait_until
 
 SIZE = 30_000
 

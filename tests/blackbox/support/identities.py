@@ -13,7 +13,7 @@ import botocore.exceptions
 import botocore.httpsession
 import pytest
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, binary
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, binary
 
 CONFIG = botocore.config.Config(retries={"total_max_attempts": 1}, s3={"addressing_style": "path"})
 

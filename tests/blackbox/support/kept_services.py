@@ -4,11 +4,11 @@ import json
 import pathlib
 from typing import Any
 
-from kept_store import KeptStore
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.kept_sites import SHARDED_SIZE, Site
+from support.kept_store import KeptStore
 from support.minio_admin import READING, SECRET, add_key, admin_of, rights
-from warehouse import Warehouse
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
+from support.warehouse import Warehouse
 
 ARCHIVE_NAME = "services"
 # The store records this address, so only one copy of the archive runs on a machine at a time. See `addresses_held`.

@@ -16,9 +16,9 @@ import botocore.awsrequest
 import botocore.credentials
 import urllib3
 
-from kept_store import KeptStore
-from machine_clock import machine_clock
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, binary, wait_until
+from support.kept_store import KeptStore
+from support.machine_clock import machine_clock
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, binary, wait_until
 
 ARCHIVE_NAME = "sites"
 # `home` stores this address, so only one copy of the archive runs on a machine at a time. See `addresses_held`.

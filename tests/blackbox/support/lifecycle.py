@@ -33,7 +33,7 @@ def put(s3, bucket, key, content=b"content", **more):
 @pytest.fixture(scope="module")
 def fast(tmp_path_factory):
     """A server whose days are short."""
-    from stonecrop import Server
+    from support.stonecrop import Server
 
     server = Server(tmp_path_factory.mktemp("lifecycle"), disks=6, flags=["--lifecycle-day", str(DAY)]).start()
     yield server

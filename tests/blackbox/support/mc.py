@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary
 
 
 class Mc:

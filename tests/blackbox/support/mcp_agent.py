@@ -2,7 +2,7 @@
 
 import json
 
-from stonecrop import SECRET_KEY
+from support.stonecrop import SECRET_KEY
 
 VERSION = "io.modelcontextprotocol/protocolVersion"
 META = {VERSION: "2026-07-28", "io.modelcontextprotocol/clientCapabilities": {}}

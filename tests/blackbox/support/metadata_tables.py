@@ -3,9 +3,9 @@
 import itertools
 import json
 
-from stonecrop import wait_until
 from support.snapshots import call
-from warehouse import Refused, Warehouse
+from support.stonecrop import wait_until
+from support.warehouse import Refused, Warehouse
 
 # An inventory is updated every second, and a replaced snapshot stays readable for as long.
 SHORT_DAYS = ["--lifecycle-day", "24"]

@@ -9,9 +9,9 @@ from minio.credentials import StaticProvider
 from minio.crypto import encrypt
 from minio.error import MinioAdminException
 
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.identities import Identity, allow, code, policy
 from support.signed import send
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 
 SECRET = "secret-of-a-user"
 EVERYWHERE = "arn:aws:s3:::*"

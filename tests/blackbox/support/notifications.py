@@ -3,8 +3,8 @@
 import itertools
 from urllib.parse import unquote_plus
 
-from stonecrop import wait_until
 from support.admin_api import ask
+from support.stonecrop import wait_until
 
 HOOK, OTHER = "arn:stonecrop:sqs::hook:webhook", "arn:stonecrop:sqs::other:webhook"
 CHANGES = ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]

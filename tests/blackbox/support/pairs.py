@@ -2,9 +2,9 @@
 
 import pytest
 
-from stonecrop import admin
 from support.snapshots import call
-from two_sites import add_site
+from support.stonecrop import admin
+from support.two_sites import add_site
 
 ANY_WINS = "--last-writer-wins"
 

@@ -5,7 +5,7 @@ import re
 import subprocess
 import urllib.request
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
 
 
 class Probe:

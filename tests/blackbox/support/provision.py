@@ -4,7 +4,7 @@ import boto3
 import botocore.exceptions
 import pytest
 
-from stonecrop import REGION, s3_client
+from support.stonecrop import REGION, s3_client
 
 SECRET = "anns-secret-key"
 YAML = f"""

@@ -10,7 +10,7 @@ from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 
 def signed(server, method, path, body=b"", headers=None, key=ACCESS_KEY, secret=SECRET_KEY, region=REGION, payload=None):

@@ -9,11 +9,11 @@ import urllib.request
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
-from stonecrop import Server, binary, wait_until
 from support.encryption import FakeVaultHandler
 from support.identities import allow, code, deny, policy
 from support.sites import Side
-from two_sites import add_site, observe
+from support.stonecrop import Server, binary, wait_until
+from support.two_sites import add_site, observe
 
 OLDER = os.environ.get("STONECROP_OLDER_BINARY")
 COMPLIANCE = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": datetime.datetime(2090, 1, 1)}

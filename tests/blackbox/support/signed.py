@@ -9,7 +9,7 @@ from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 
 class OrderOfMinio(S3SigV4Auth):

@@ -6,10 +6,10 @@ import os
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.identities import Identity
 from support.snapshots import call, write
-from two_sites import Link, commands
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
+from support.two_sites import Link, commands
 
 SEEDS = range(int(os.environ.get("STONECROP_TEST_SEEDS", "1")))
 NUMBERS = itertools.count()

@@ -9,8 +9,8 @@ from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body
 from support.identities import deny, policy
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body
 
 
 def read(client, bucket, key, **more):

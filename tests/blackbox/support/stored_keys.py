@@ -6,9 +6,9 @@ import tomllib
 
 from botocore.exceptions import ClientError
 
-from cluster import join_token
-from migration import run
-from stonecrop import binary, free_port, s3_client
+from support.cluster import join_token
+from support.migration import run
+from support.stonecrop import binary, free_port, s3_client
 
 MASTER, ROOT = "encryption-key.toml", "credentials.toml"
 GENERATED = {"STONECROP_ACCESS_KEY": None, "STONECROP_SECRET_KEY": None}

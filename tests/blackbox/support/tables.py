@@ -5,10 +5,10 @@ import threading
 import uuid
 from urllib.parse import quote, urlencode
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, body, wait_until
 from support.gateway import refusal
 from support.snapshots import call
-from warehouse import SCHEMA, Warehouse, identifier, table_path
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, body, wait_until
+from support.warehouse import SCHEMA, Warehouse, identifier, table_path
 
 EXPIRING = {"history.expire.max-snapshot-age-ms": "1"}
 

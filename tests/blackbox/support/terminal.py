@@ -8,7 +8,7 @@ import signal
 import subprocess
 import threading
 
-from stonecrop import binary
+from support.stonecrop import binary
 
 INTERACTIVE_SHELL = ["bash", "--norc", "--noediting", "-i"]
 

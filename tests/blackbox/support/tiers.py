@@ -5,8 +5,8 @@ import json
 import botocore.exceptions
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 from support.commands import Commands
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 
 
 class Tiered:

@@ -8,7 +8,7 @@ import urllib.request
 
 import boto3
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server
 
 
 def issue(directory, name, days=2):

@@ -15,8 +15,8 @@ import botocore.exceptions
 import rsa
 import urllib3
 
-from stonecrop import REGION
 from support.keys import rsa_keys
+from support.stonecrop import REGION
 
 
 def encode(data):

@@ -14,16 +14,16 @@ import pytest
 import urllib3
 from botocore.auth import S3SigV4Auth, SigV4Auth
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, wait_until
 from support.commands import Commands
 from support.identities import Identity, account, allow, code, deny, policy, trust
 from support.raw_requests import next_status
 from support.signed import send
 from support.snowball import archive, extract
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, wait_until
 from support.tables import filled, login, oauth, reads_and_writes
 from support.telemetry import Receiver
+from support.warehouse import SCHEMA, Warehouse, duckdb, pyiceberg, table_path
 from support.web_identity import Issuer
-from warehouse import SCHEMA, Warehouse, duckdb, pyiceberg, table_path
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 

@@ -8,10 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from stonecrop import wait_until
+from support.stonecrop import wait_until
 from support.table_files import referenced_keys, stored_keys
 from support.tables import staged_commit
-from warehouse import SCHEMA, Refused, Warehouse, identifier, key_of, namespace_path, table_path
+from support.warehouse import SCHEMA, Refused, Warehouse, identifier, key_of, namespace_path, table_path
 
 pytestmark = pytest.mark.first_answer
 

@@ -7,13 +7,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import migration
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
+from support import migration
 from support.client_files import keys
 from support.identities import Identity, allow, code, deny
 from support.signed import send
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.table_files import CATALOG, list_keys
-from warehouse import Warehouse, duckdb, insert, key_of, pyiceberg, scan
+from support.warehouse import Warehouse, duckdb, insert, key_of, pyiceberg, scan
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 

@@ -8,14 +8,14 @@ import threading
 
 import pytest
 
-from stonecrop import Server, wait_until
 from support.gateway import Gateway, refusal
 from support.identities import code
 from support.sites import Side
 from support.snapshots import keys, read
+from support.stonecrop import Server, wait_until
 from support.tables import LARGE, cut_rounds
-from two_sites import add_site, digest, versions
-from warehouse import Refused, Warehouse
+from support.two_sites import add_site, digest, versions
+from support.warehouse import Refused, Warehouse
 
 TOTAL, TABLES = 1000, ("db.a", "db.b")
 

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from warehouse import Refused, Warehouse
+from support.warehouse import Refused, Warehouse
 
 KILLS = int(os.environ.get("STONECROP_TEST_KILLS", "5"))
 DISCONNECTED = (ConnectionError, http.client.HTTPException)

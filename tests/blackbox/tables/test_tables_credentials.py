@@ -6,12 +6,12 @@ import botocore
 import pytest
 import urllib3
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 from support.identities import Identity, allow, code, deny, policy
 from support.signed import send
 from support.snowball import archive, extract
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 from support.tables import staged_commit
-from warehouse import SCHEMA, Warehouse, identifier, table_path
+from support.warehouse import SCHEMA, Warehouse, identifier, table_path
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 

@@ -9,17 +9,16 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import measure
-from cluster import AllNodes
-from stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
-from support import manifests
+from support import manifests, measure
+from support.cluster import AllNodes
 from support.identities import Identity, admin, allow, deny
 from support.signed import send
 from support.sites import Side
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.table_files import list_keys, referenced_keys, stored_keys
 from support.tables import staged_commit
-from two_sites import add_site
-from warehouse import Warehouse, duckdb, insert, key_of, pyiceberg, scan
+from support.two_sites import add_site
+from support.warehouse import Warehouse, duckdb, insert, key_of, pyiceberg, scan
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 

@@ -7,12 +7,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from stonecrop import wait_until
 from support.identities import allow, deny
 from support.sites import side as running_side
 from support.snapshots import call, contents, write
+from support.stonecrop import wait_until
 from support.tables import check_refused, fork_of, listing, maintain, merge, new_lake, outcomes, pages, rename, rows
-from warehouse import Warehouse, insert, key_of, pyiceberg, scan, table_path
+from support.warehouse import Warehouse, insert, key_of, pyiceberg, scan, table_path
 
 
 @pytest.fixture(scope="module")

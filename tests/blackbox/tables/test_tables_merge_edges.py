@@ -5,13 +5,13 @@ import uuid
 
 import pytest
 
-from stonecrop import ACCESS_KEY, wait_until
 from support.identities import allow, deny
 from support.sites import side as running_side
 from support.snapshots import call
+from support.stonecrop import ACCESS_KEY, wait_until
 from support.tables import check_refused, fork_of, listing, maintain, merge, new_lake, outcomes, pages, rename, rows, staged_commit
-from two_sites import add_site
-from warehouse import Warehouse, duckdb, key_of
+from support.two_sites import add_site
+from support.warehouse import Warehouse, duckdb, key_of
 
 
 @pytest.fixture(scope="module")

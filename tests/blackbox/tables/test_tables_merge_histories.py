@@ -11,10 +11,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from stonecrop import wait_until
 from support.sites import Side
+from support.stonecrop import wait_until
 from support.tables import EXPIRING, fork_of, listing, maintain, merge, new_lake, outcomes, pages, rename, rows
-from warehouse import key_of
+from support.warehouse import key_of
 
 KILLS = int(os.environ.get("STONECROP_TEST_KILLS", "20"))
 

@@ -10,18 +10,17 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
-import migration
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
-from support import manifests
+from support import manifests, migration
 from support.commands import Commands
 from support.identities import Identity, account, allow, code, deny
 from support.metadata_tables import DISABLED, ENABLED, FOREVER, SHORT_DAYS, Watched, configure
 from support.sites import Side
 from support.snapshots import call, fork_by_tag
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.table_files import referenced_keys, stored_keys
 from support.tables import pages
-from two_sites import add_site
-from warehouse import Refused, Warehouse, duckdb, identifier, key_of, pyiceberg
+from support.two_sites import add_site
+from support.warehouse import Refused, Warehouse, duckdb, identifier, key_of, pyiceberg
 
 
 @pytest.fixture(scope="module")

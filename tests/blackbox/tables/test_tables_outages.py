@@ -5,15 +5,15 @@ import pathlib
 
 import pytest
 
-import migration
-from stonecrop import body, wait_until
+from support import migration
 from support.disk_faults import fill
 from support.full_metadata import leave_free
 from support.metadata_tables import SHORT_DAYS, Watched
 from support.sites import Side
+from support.stonecrop import body, wait_until
 from support.tables import EXPIRING, listing, maintain, new_lake, rename, rows
-from two_sites import versions
-from warehouse import Warehouse, key_of
+from support.two_sites import versions
+from support.warehouse import Warehouse, key_of
 
 
 def test_a_missing_key_never_makes_an_applied_commit_look_refused(make_server, tmp_path):

@@ -6,7 +6,7 @@ from support.identities import allow, deny, policy
 from support.sites import side as running_side
 from support.snapshots import contents, write
 from support.tables import fork_of, listing, new_lake, outcomes, pages, rows
-from warehouse import Refused, Warehouse, key_of
+from support.warehouse import Refused, Warehouse, key_of
 
 SECRET = [{"Key": "class", "Value": "secret"}]
 CATALOG = ".stonecrop/catalog/"

@@ -5,13 +5,13 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.identities import allow, code
 from support.signed import send
 from support.sites import Side
 from support.snapshots import call, contents, write
-from two_sites import add_site, digest, versions
-from warehouse import Warehouse, key_of
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
+from support.two_sites import add_site, digest, versions
+from support.warehouse import Warehouse, key_of
 
 RECORD = ".stonecrop/catalog/tables/db/t.json"
 

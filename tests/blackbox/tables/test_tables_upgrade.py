@@ -5,8 +5,7 @@ import os
 
 import pytest
 
-from cluster import SDK_RETRIES, AllNodes, Cluster
-from stonecrop import binary, wait_until
+from support.cluster import SDK_RETRIES, AllNodes, Cluster
 from support.commands import Commands
 from support.gateway import Gateway
 from support.identities import code
@@ -14,10 +13,11 @@ from support.inventory import configure as configure_inventory
 from support.metadata_tables import configure as configure_tables
 from support.sites import Side
 from support.snapshots import contents, fork_by_tag, write
+from support.stonecrop import binary, wait_until
 from support.tables import cut_rounds, login, maintain, merge, new_lake, rows
-from two_sites import add_site
-from upgrade import SAID_OF_A_DIFFERENCE
-from warehouse import ROOT_USER, Refused, Warehouse, key_of
+from support.two_sites import add_site
+from support.upgrade import SAID_OF_A_DIFFERENCE
+from support.warehouse import ROOT_USER, Refused, Warehouse, key_of
 
 OLDER = os.environ.get("STONECROP_OLDER_BINARY")
 # Ordinary objects that have the keys of catalog records.

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from stonecrop import ROOT
+from support.stonecrop import ROOT
 
 NOTICES = "share/licenses/stonecrop/THIRD-PARTY-NOTICES"
 SKIPPED = 77

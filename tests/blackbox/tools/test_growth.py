@@ -3,7 +3,7 @@
 import math
 import random
 
-from growth import growth
+from support.growth import growth
 
 HOUR = 3600
 

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from history import ABSENT, FAILED, OK, REFUSED, SPLICED, UNKNOWN, Operation, check, parse, render
+from support.history import ABSENT, FAILED, OK, REFUSED, SPLICED, UNKNOWN, Operation, check, parse, render
 
 
 def put(value, start, end, outcome=OK, **more):

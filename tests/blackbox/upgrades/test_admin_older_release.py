@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from stonecrop import admin
+from support.stonecrop import admin
 
 NOTHING = {"shards": 0, "bytes": 0}
 IDLE = {"done": NOTHING, "rate": None, "left": NOTHING}

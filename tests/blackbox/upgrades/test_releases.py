@@ -10,17 +10,17 @@ import urllib.parse
 
 import pytest
 
-from kept_contents import content
-from kept_description import ENDING, describe, differences
-from kept_store import RELEASES, KeptStore, addresses_held
-from machine_clock import machine_clock
-from stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 from support import kept_services
 from support.classes import Operator
 from support.identities import Identity, allow, code, policy
+from support.kept_contents import content
+from support.kept_description import ENDING, describe, differences
 from support.kept_sites import ARCHIVE_NAME, EVENTS, LINKS, PAIRS, TARGETS, KeptSites, Site
+from support.kept_store import RELEASES, KeptStore, addresses_held
+from support.machine_clock import machine_clock
 from support.receiver import Receiver
-from warehouse import Warehouse
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
+from support.warehouse import Warehouse
 
 SITE_ARCHIVES = sorted(RELEASES.glob(f"*/{ARCHIVE_NAME}.tar.xz"))
 SERVICE_ARCHIVES = sorted(RELEASES.glob(f"*/{kept_services.ARCHIVE_NAME}.tar.xz"))

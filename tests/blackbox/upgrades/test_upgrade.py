@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary
 
 # A build of an earlier release, by which two releases share one store. Without it only this one is looked at.
 OLDER = os.environ.get("STONECROP_OLDER_BINARY")

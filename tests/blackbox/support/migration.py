@@ -12,10 +12,10 @@ import threading
 import time
 import types
 
-import history
-from history import ABSENT, Operation, render
-from load import BUCKET, PAUSE_SECONDS, Client, Load
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
+from support import history
+from support.history import ABSENT, Operation, render
+from support.load import BUCKET, PAUSE_SECONDS, Client, Load
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
 
 FOLDER_SIZE = 100
 CLIENTS = 4

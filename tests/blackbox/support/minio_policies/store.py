@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
-from stonecrop import ACCESS_KEY, SECRET_KEY
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 
 from .calls import FOLDERS, OBJECTS, VERSION, Call
 from .policies import Json

@@ -13,8 +13,8 @@ import subprocess
 import urllib.parse
 import urllib.request
 
-import stonecrop
-from stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary, is_free, parse_metrics, s3_client, wait_until
+from support import stonecrop
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, binary, is_free, parse_metrics, s3_client, wait_until
 
 # What boto3 does when it is told nothing: five attempts.
 SDK_RETRIES = {"retries": {"mode": "legacy"}}

@@ -8,9 +8,9 @@ from botocore import UNSIGNED
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 from support.encryption import customer
 from support.identities import Identity, admin
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 OF_BUCKETS = [
     "get_bucket_abac", "get_bucket_accelerate_configuration", "get_bucket_acl", "get_bucket_cors", "get_bucket_encryption",

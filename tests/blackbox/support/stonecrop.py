@@ -19,7 +19,7 @@ import urllib.request
 import boto3
 import botocore.config
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 # Those of scripts/cluster, so that the client suites run on its clusters too.
 ACCESS_KEY = "root"
 SECRET_KEY = "rootsecret"

@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from stonecrop import Server
+from support.stonecrop import Server
 
 IS_ROOT = os.geteuid() == 0
 NAMESPACE = ["unshare", "--mount", "--propagation", "private", *([] if IS_ROOT else ["--user", "--map-root-user"])]

@@ -6,9 +6,9 @@
 import datetime
 import hashlib
 
-from stonecrop import ACCESS_KEY, SECRET_KEY
 from support.encryption import CONTEXT, customer
 from support.identities import Identity, account, admin, allow, deny, policy, trust
+from support.stonecrop import ACCESS_KEY, SECRET_KEY
 
 # Of the lifecycle rules, in seconds: what they end is over before anybody opens the archive.
 ENDING_DAY = 120

@@ -8,12 +8,12 @@ import subprocess
 import sys
 import time
 
-import history
-from cluster import SDK_RETRIES, Cluster
-from load import Load
-from scenarios import FEW_CLIENTS, KEEP_LEADER, MAY_STOP, NEED_NAMESPACES, NONE_MAY_FAIL, SCENARIOS, Chaos
-from stonecrop import wait_until
+from support import history
+from support.cluster import SDK_RETRIES, Cluster
+from support.load import Load
 from support.probe import Probe
+from support.scenarios import FEW_CLIENTS, KEEP_LEADER, MAY_STOP, NEED_NAMESPACES, NONE_MAY_FAIL, SCENARIOS, Chaos
+from support.stonecrop import wait_until
 
 NODES, DISKS = 4, 4
 GAP_SECONDS_MAX = 10

@@ -10,9 +10,9 @@ import botocore
 import botocore.config
 from botocore.exceptions import ClientError
 
-from members import inside
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
-from two_sites import add_site, commands
+from support.members import inside
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.two_sites import add_site, commands
 
 EVERYBODY = "http://acs.amazonaws.com/groups/global/AllUsers"
 # What differs between two answers to the same request.

@@ -6,7 +6,7 @@ import threading
 
 from botocore.exceptions import BotoCoreError, ClientError
 
-from stonecrop import body
+from support.stonecrop import body
 
 MIB = 1024 * 1024
 BUCKET = "crash"

@@ -27,9 +27,9 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 from support import manifests
 from support.signed import send
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 # PyIceberg and PyArrow run in this process, and must not look for an instance metadata service.
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"

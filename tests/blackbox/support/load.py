@@ -9,7 +9,7 @@ import urllib.parse
 
 from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError, EndpointConnectionError, HTTPClientError
 
-from history import ABSENT, FAILED, OK, REFUSED, UNKNOWN, Operation, parse, render
+from support.history import ABSENT, FAILED, OK, REFUSED, UNKNOWN, Operation, parse, render
 
 BUCKET = "chaos"
 SIZES = [100, 100, 20_000, 300_000, 1_500_000]

@@ -16,12 +16,12 @@ from botocore.auth import S3SigV4PostAuth, S3SigV4QueryAuth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from stonecrop import REGION, ROOT
 from support.console_pages import Visitor
 from support.mcp_agent import META, Agent, request
 from support.signed import send
 from support.snowball import archive
-from warehouse import Refused, Response, Warehouse, table_path
+from support.stonecrop import REGION, ROOT
+from support.warehouse import Refused, Response, Warehouse, table_path
 
 HTTP = urllib3.PoolManager(retries=False, timeout=60, maxsize=4)
 WEBSITE_DOMAIN = "web.localhost"

@@ -3,7 +3,7 @@
 import datetime
 import os
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, Server, body
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, body
 
 MINIO = os.environ.get("MINIO")
 MIB = 1 << 20

@@ -6,7 +6,7 @@ import os
 import pathlib
 import subprocess
 
-import stonecrop
+from support import stonecrop
 
 KIB, MIB, GIB = 1024, 1024**2, 1024**3
 TICKS = os.sysconf("SC_CLK_TCK")

@@ -8,10 +8,10 @@ import socket
 import subprocess
 import tarfile
 
-from cluster import join_token
-from stonecrop import Server, binary, wait_until
+from support.cluster import join_token
+from support.stonecrop import Server, binary, wait_until
 
-RELEASES = pathlib.Path(__file__).parent / "releases"
+RELEASES = pathlib.Path(__file__).parents[1] / "releases"
 # Nodes, and disks of each.
 SHAPES = {"one": (1, 1), "six": (1, 6), "three": (3, 2)}
 # Nodes know each other by address: an archived cluster starts where it began, one at a time on a machine.

@@ -16,7 +16,7 @@ from botocore.credentials import Credentials
 from botocore.crt.auth import CrtS3SigV4AsymAuth, CrtS3SigV4AsymQueryAuth
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 HTTP = urllib3.PoolManager(retries=False, timeout=30)
 FORGED = "0" * 64

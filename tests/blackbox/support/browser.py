@@ -13,9 +13,9 @@ import boto3
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from stonecrop import ACCESS_KEY, PATIENCE, REGION, SECRET_KEY
+from support.stonecrop import ACCESS_KEY, PATIENCE, REGION, SECRET_KEY
 
-JAVASCRIPT = pathlib.Path(__file__).parent / "javascript"
+JAVASCRIPT = pathlib.Path(__file__).parents[1] / "javascript"
 AXE = JAVASCRIPT / "node_modules/axe-core/axe.min.js"
 RESOLVER_RULES = "MAP nas.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"
 FLAGS = [f"--host-resolver-rules={RESOLVER_RULES}", "--no-proxy-server", "--disable-gpu"]

@@ -12,7 +12,7 @@ import sys
 import threading
 import time
 
-from stonecrop import ROOT, flip_extent_bytes, wait_until
+from support.stonecrop import ROOT, flip_extent_bytes, wait_until
 
 EMPTY_SECONDS_MAX = 180
 

@@ -8,10 +8,10 @@ import json
 import botocore
 from botocore.exceptions import ClientError
 
-from member_world import BODIES, EVERYBODY, LATER, MIB, UNSENDABLE
-from members import Table, model
-from stonecrop import admin
 from support.checksums import ALGORITHMS, value_of
+from support.member_world import BODIES, EVERYBODY, LATER, MIB, UNSENDABLE
+from support.members import Table, model
+from support.stonecrop import admin
 
 KMS = {"ServerSideEncryption": "aws:kms", "SSEKMSEncryptionContext": base64.b64encode(b'{"a":"b"}').decode(), "BucketKeyEnabled": True}
 CUSTOMER_KEY = base64.b64encode(bytes(32)).decode()

@@ -16,7 +16,7 @@ import subprocess
 
 import pytest
 
-from stonecrop import free_port, wait_until
+from support.stonecrop import free_port, wait_until
 from support.telemetry import HTTP
 from support.tls import issue
 

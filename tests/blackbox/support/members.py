@@ -4,7 +4,7 @@ import dataclasses
 
 import botocore.session
 
-from stonecrop import ROOT
+from support.stonecrop import ROOT
 
 REQUEST = {"honoured", "refused", "harmless", "answered"}
 ANSWER = {"given", "absent"}

@@ -11,8 +11,8 @@ import threading
 
 from botocore.exceptions import ClientError
 
-from stonecrop import ACCESS_KEY, SECRET_KEY, admin, body, wait_until
 from support.commands import Commands
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, body, wait_until
 
 SHOWN = "ETag LastModified ContentType CacheControl Metadata StorageClass ChecksumCRC32 ChecksumSHA256 ChecksumCRC64NVME".split()
 SHOWN += "ServerSideEncryption ObjectLockMode ObjectLockRetainUntilDate ObjectLockLegalHoldStatus".split()

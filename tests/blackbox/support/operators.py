@@ -8,9 +8,9 @@ import uuid
 
 from botocore.exceptions import ClientError
 
-from browser import client
-from forgery import HTTP, request
-from stonecrop import ACCESS_KEY, SECRET_KEY, binary
+from support.browser import client
+from support.forgery import HTTP, request
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary
 
 
 def allow(*actions, **more):

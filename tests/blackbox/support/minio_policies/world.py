@@ -6,14 +6,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 
-from minio_exports import archive, iam, secret
-from stonecrop import ROOT as REPOSITORY
+from support.minio_exports import archive, iam, secret
+from support.stonecrop import ROOT as REPOSITORY
 
 from . import calls, policies
 from .policies import BUCKETS, Json
 from .store import ROOT, Keys, Store
 
-RECORD = REPOSITORY / "tests/blackbox/minio_decisions.json"
+RECORD = REPOSITORY / "tests/blackbox/minio/minio_decisions.json"
 CALLS_PER_CALLER = 40
 DISABLED_GROUP = "group0"
 

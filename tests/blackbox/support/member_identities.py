@@ -7,7 +7,7 @@ import re
 import botocore
 from botocore.exceptions import ClientError
 
-from member_world import UNSENDABLE
+from support.member_world import UNSENDABLE
 
 
 ALL = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]})

@@ -9,10 +9,10 @@ import shutil
 import subprocess
 import time
 
-import chaos
-from cluster import Cluster
-from scenarios import Chaos
-from stonecrop import binary, wait_until
+from support import chaos
+from support.cluster import Cluster
+from support.scenarios import Chaos
+from support.stonecrop import binary, wait_until
 
 # Any node may be away, and there is room for all shards of a write on the others.
 NODES, DISKS = 3, 3
