@@ -4,13 +4,12 @@ import base64
 import json
 import os
 
-import botocore.auth
 import botocore.awsrequest
-import botocore.credentials
 import botocore.httpsession
-from support import stonecrop
 
 from .deployment import Deployment, Failure, Server
+from support import stonecrop
+from support.signed import sign
 
 VARIABLES = {
     "MINIO_ROOT_USER": stonecrop.ACCESS_KEY,
@@ -52,8 +51,7 @@ def drive_urls(deployment: Deployment) -> list[str]:
 
 def settled_code(deployment: Deployment) -> str | None:
     """Returns the erasure code once all drives are online. MinIO adds parity while a drive is offline."""
-    request = botocore.awsrequest.AWSRequest("GET", f"{deployment.endpoint}/minio/admin/v3/info")
-    botocore.auth.S3SigV4Auth(botocore.credentials.Credentials(*deployment.keys), "s3", stonecrop.REGION).add_auth(request)
+    request = sign("GET", f"{deployment.endpoint}/minio/admin/v3/info", keys=deployment.keys)
     session = botocore.httpsession.URLLib3Session(verify=deployment.environment.get("AWS_CA_BUNDLE", True))
     if session.send(botocore.awsrequest.AWSRequest("GET", f"{deployment.endpoint}/minio/health/cluster").prepare()).status_code != 200:
         return None

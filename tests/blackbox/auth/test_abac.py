@@ -6,8 +6,8 @@ import json
 
 import boto3
 import pytest
-from botocore.exceptions import ClientError
 
+from support.errors import code
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 ACCOUNT = "123456789012"
@@ -49,12 +49,6 @@ def allow(actions, **condition):
 
 def arn(bucket):
     return {"AccountId": ACCOUNT, "ResourceArn": f"arn:aws:s3:::{bucket}"}
-
-
-def code(call, *arguments, **named):
-    with pytest.raises(ClientError) as caught:
-        call(*arguments, **named)
-    return caught.value.response["Error"]["Code"]
 
 
 def set_abac(s3, bucket, status):

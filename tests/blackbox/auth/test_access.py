@@ -5,10 +5,9 @@ import urllib.error
 import urllib.request
 
 import pytest
-from botocore.exceptions import ClientError
 
 from support.bucket_access import nobody as nobody, policy
-from support.errors import code_of, status_of
+from support.errors import refused
 
 
 def ask(method, url, headers, data=None):
@@ -19,12 +18,6 @@ def ask(method, url, headers, data=None):
             return answer.status, answer.headers
     except urllib.error.HTTPError as error:
         return error.code, error.headers
-
-
-def refused(call, **arguments):
-    with pytest.raises(ClientError) as error:
-        call(**arguments)
-    return status_of(error), code_of(error)
 
 
 @pytest.mark.basic

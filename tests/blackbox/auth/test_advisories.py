@@ -18,14 +18,14 @@ import urllib.parse
 
 import boto3
 import botocore.config
-import botocore.session
 import pytest
 import urllib3
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
+from support.errors import code
 from support.forgery import HTTP, State, make_vault, request
-from support.identities import Identity, allow, code, deny, policy, trust
+from support.identities import Identity, allow, deny, policy, trust
 from support.keys import rsa_keys
 from support.raw_requests import every_operation
 from support.stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, flip_extent_bytes, free_port

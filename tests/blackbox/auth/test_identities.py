@@ -8,20 +8,18 @@ import urllib.request
 
 import botocore.auth
 import botocore.awsrequest
-import botocore.config
-import botocore.credentials
 import botocore.exceptions
 import botocore.httpsession
 import pytest
 
 from support.deadlines import now
+from support.errors import code
 from support.identities import (
     Identity,
     account,
     admin,
     allow,
     bucket as bucket,
-    code,
     deny,
     identities as identities,
     name as name,
@@ -29,6 +27,7 @@ from support.identities import (
     root as root,
     trust,
 )
+from support.signed import sign
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, binary, wait_until
 
 
@@ -154,14 +153,12 @@ def test_a_wrong_secret_is_refused_by_all_services(root, name):
 
 def test_signatures_of_calls_cover_their_bodies(root, name):
     """A call that is changed on its way, or whose body is not signed, is refused and changes nothing."""
-    credentials = botocore.credentials.Credentials(ACCESS_KEY, SECRET_KEY)
     signed = f"Action=CreateUser&Version=2010-05-08&UserName={name}-signed"
     sent = signed.replace("-signed", "-forged")
     headers = {"Content-Type": "application/x-www-form-urlencoded"}
 
     def send(body, service="iam", **more):
-        request = botocore.awsrequest.AWSRequest("POST", root.server.endpoint + "/", data=signed, headers={**headers, **more})
-        botocore.auth.SigV4Auth(credentials, service, REGION).add_auth(request)
+        request = sign("POST", root.server.endpoint + "/", signed, headers | more, service=service, signer=botocore.auth.SigV4Auth)
         return botocore.httpsession.URLLib3Session().send(
             botocore.awsrequest.AWSRequest("POST", request.url, data=body, headers=dict(request.headers)).prepare()
         )

@@ -2,7 +2,8 @@
 
 import pytest
 
-from support.identities import allow, bucket as bucket, code, deny, identities as identities, name as name, root as root
+from support.errors import code
+from support.identities import allow, bucket as bucket, deny, identities as identities, name as name, root as root
 
 
 def tagging(**tags):

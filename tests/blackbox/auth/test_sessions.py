@@ -2,7 +2,8 @@
 
 import pytest
 
-from support.identities import allow, bucket as bucket, code, identities as identities, name as name, policy, root as root, trust
+from support.errors import code
+from support.identities import allow, bucket as bucket, identities as identities, name as name, policy, root as root, trust
 
 TAKE = ["sts:AssumeRole", "sts:TagSession", "sts:SetSourceIdentity"]
 

@@ -9,7 +9,8 @@ import urllib.request
 
 import pytest
 
-from support.identities import Identity, allow, code, policy
+from support.errors import code
+from support.identities import Identity, allow, policy
 from support.keys import rsa_keys
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.web_identity import Issuer, assume, encode

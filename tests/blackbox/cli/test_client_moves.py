@@ -1,17 +1,16 @@
 """`cp`, `mv`, `sync` and `undo` lose no content and expose none (decision 0041)."""
 
-import http.server
 import os
 import random
 import stat
 import subprocess
-import threading
 import time
 
 import pytest
 
 from support.client_files import keys, read, write
 from support.commands import Commands
+from support.http_mock import Handler, Mock
 from support.identities import Identity, allow
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
 
@@ -102,25 +101,20 @@ def test_nothing_is_deleted_through_a_link(run, s3, bucket, tmp_path):
     assert keys(s3, bucket) == {"real/page", "moved/real/page", "moved/outer/precious"}
 
 
-class OverwrittenObject(http.server.BaseHTTPRequestHandler):
+class OverwrittenObject(Handler):
     """An object that is overwritten after its first download, in a store that ignores `If-Match`."""
 
     def do_HEAD(self):
-        self.send_response(200)
-        self.send_header("ETag", f'"version{self.server.methods.count("GET")}"')
-        self.send_header("Content-Length", "0")
+        version = self.server.methods.count("GET")
         self.server.methods.append(self.command)
-        self.end_headers()
+        self.reply(200, headers={"ETag": f'"version{version}"'})
 
     do_GET = do_DELETE = do_HEAD
 
 
 def test_mv_keeps_an_object_that_was_overwritten_during_the_transfer(tmp_path):
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), OverwrittenObject) as mock:
-        mock.methods = []
-        threading.Thread(target=mock.serve_forever, daemon=True).start()
-        Commands(tmp_path, f"http://127.0.0.1:{mock.server_port}")("mv", "s3://inbox/key", "file", code=1, said="was modified")
-        mock.shutdown()
+    with Mock(OverwrittenObject, methods=[]) as mock:
+        Commands(tmp_path, mock.url)("mv", "s3://inbox/key", "file", code=1, said="was modified")
     assert "DELETE" not in mock.methods
 
 

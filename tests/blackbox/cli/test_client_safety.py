@@ -1,12 +1,9 @@
 """The client checks before it deletes, verifies what it copies, and closes a bucket when it says so."""
 
 import hashlib
-import http.client
-import http.server
 import json
 import os
 import subprocess
-import threading
 
 import pytest
 import urllib3
@@ -14,6 +11,7 @@ from boto3.s3.transfer import TransferConfig
 
 from support.client_files import write
 from support.commands import Commands
+from support.http_mock import Handler, Mock
 from support.migration import shadow
 from support.other_store import other_store
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, wait_until
@@ -130,21 +128,16 @@ def test_a_copy_is_verified_by_its_etag_where_the_source_has_no_checksum(run, se
     assert hashlib.md5((tmp_path / "file").read_bytes()).digest() == hashlib.md5(content).digest()
 
 
-class VanishingBucket(http.server.BaseHTTPRequestHandler):
+class VanishingBucket(Handler):
     """Lists one deleted bucket once. Its last snapshot has expired before the next request."""
 
     def do_GET(self):
         buckets = "".join(f"<Bucket><Name>{self.server.names.pop()}</Name></Bucket>" for _ in list(self.server.names))
         is_listing = self.path.startswith("/?")
         listing = f"<ListAllMyBucketsResult><Buckets>{buckets}</Buckets></ListAllMyBucketsResult>"
-        self.send_response(200 if is_listing else 404)
-        self.end_headers()
-        self.wfile.write((listing if is_listing else "<Error><Code>NoSuchBucket</Code></Error>").encode())
+        self.reply(200 if is_listing else 404, (listing if is_listing else "<Error><Code>NoSuchBucket</Code></Error>").encode())
 
 
 def test_a_deleted_bucket_may_vanish_while_the_snapshots_are_listed(tmp_path):
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), VanishingBucket) as mock:
-        mock.names = ["deleted_photos_7"]
-        threading.Thread(target=mock.serve_forever, daemon=True).start()
-        assert Commands(tmp_path, f"http://127.0.0.1:{mock.server_port}").json("snapshot", "list", "--deleted") == []
-        mock.shutdown()
+    with Mock(VanishingBucket, names=["deleted_photos_7"]) as mock:
+        assert Commands(tmp_path, mock.url).json("snapshot", "list", "--deleted") == []

@@ -1,14 +1,13 @@
 """The native commands for the settings of buckets and objects. boto3 verifies their effects."""
 
 import datetime
-import http.server
 import json
-import threading
 
 import pytest
 import urllib3
 
 from support.commands import Commands
+from support.http_mock import Handler, Mock
 from support.stonecrop import admin
 
 EXPIRE = '"ID": "a", "Status": "Enabled", "Expiration": {"Days": 1}'
@@ -29,25 +28,18 @@ def s3(new):
 def other_service(run):
     """Directs the commands to a service that answers each GET with `response`, and records the bodies of PUTs."""
 
-    class Handler(http.server.BaseHTTPRequestHandler):
+    class Service(Handler):
         def do_GET(self):
-            self.respond(*service.response)
+            status, body = service.response
+            self.reply(status, body.encode())
 
         def do_PUT(self):
-            service.written.append(self.rfile.read(int(self.headers["content-length"])).decode())
-            self.respond(200, "")
+            service.written.append(self.read().decode())
+            self.reply(200)
 
-        def respond(self, status, body):
-            self.send_response(status)
-            self.end_headers()
-            self.wfile.write(body.encode())
-
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as service:
-        service.written = []
-        threading.Thread(target=service.serve_forever, daemon=True).start()
-        run.environment["AWS_ENDPOINT_URL"] = f"http://127.0.0.1:{service.server_port}"
+    with Mock(Service, written=[]) as service:
+        run.environment["AWS_ENDPOINT_URL"] = service.url
         yield service
-        service.shutdown()
 
 
 def rules(s3, bucket):

@@ -16,6 +16,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from support.commands import Commands
+from support.http_mock import Handler, Mock
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, body, free_port, s3_client, wait_until
 from support.terminal import INTERACTIVE_SHELL, Session, typed
 
@@ -109,14 +110,12 @@ def test_local_keys_are_found_after_the_first_disk_is_replaced(cli, make_server)
     assert "Make node 1 the only voter" in attended(cli, "n", f"recover --take-over {cli.folder}/new", 1)
 
 
-class AcceptsAndFails(http.server.BaseHTTPRequestHandler):
+class AcceptsAndFails(Handler):
     """An admin address that accepts every change, and fails every query."""
 
     def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"] or 0))
-        self.send_response(400 if self.command == "GET" else 200)
-        self.end_headers()
-        self.wfile.write(b'{"mock": true}')
+        self.read()
+        self.reply(400 if self.command == "GET" else 200, b'{"mock": true}')
 
     do_GET = do_PUT = do_POST
 
@@ -140,11 +139,8 @@ def test_the_default_admin_address_precedes_the_s3_endpoint(cli):
 
 
 def test_a_failed_wait_prints_one_document(cli):
-    with http.server.HTTPServer(("127.0.0.1", 0), AcceptsAndFails) as mock:
-        threading.Thread(target=mock.serve_forever, args=[0.01], daemon=True).start()
-        url = f"http://127.0.0.1:{mock.server_port}"
-        printed = cli("admin", "heal", "resume", "--wait", "--json", "--endpoint", url, code=1, said='"status":"error"')
-        mock.shutdown()
+    with Mock(AcceptsAndFails) as mock:
+        printed = cli("admin", "heal", "resume", "--wait", "--json", "--endpoint", mock.url, code=1, said='"status":"error"')
     assert json.loads(printed) == {"mock": True}
 
 
@@ -152,7 +148,7 @@ def test_local_keys_stay_with_their_server(cli, far):
     """The mock is the proxy that answers for a remote host, and then a tunnel whose admin port is another cluster's."""
     seen = []
 
-    class Mock(http.server.BaseHTTPRequestHandler):
+    class Proxy(Handler):
         def do_GET(self):
             seen.append((self.path, self.headers["Authorization"]))
             self.send_response(200)
@@ -163,14 +159,12 @@ def test_local_keys_stay_with_their_server(cli, far):
             if "remote.test" in self.path:
                 self.wfile.write(json.dumps({"file": str(far.disks[0] / "credentials.toml")}).encode())
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Mock) as mock:
-        threading.Thread(target=mock.serve_forever, daemon=True).start()
-        url = f"http://127.0.0.1:{mock.server_port}"
+    with Mock(Proxy) as mock:
+        url = mock.url
         local = {"HTTP_PROXY": url, "STONECROP_ACCESS_KEY": ACCESS_KEY, "STONECROP_SECRET_KEY": SECRET_KEY}
         for words in (["admin", "info"], ["ls"]):
             cli(*words, "--endpoint", "http://remote.test", code=2, said="no credentials", **NO_KEYS, **local)
             cli(*words, "--endpoint", url, code=2, said="no credentials", **NO_KEYS)
-        mock.shutdown()
     assert any(f"remote.test:{far.admin_port}" in path for path, _ in seen)
     assert not any(signature for _, signature in seen)
 

@@ -11,14 +11,13 @@ from xml.etree import ElementTree
 import boto3
 import botocore.config
 import pytest
-from botocore.auth import S3SigV4QueryAuth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 
+from support.errors import code
 from support.forms import HTTP
-from support.identities import Identity, code
+from support.identities import Identity
 from support.programs import AWS_DIRECTORY
 from support.raw_requests import ask, send, signed
+from support.signed import presign
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, binary, body, wait_until
 
 MIB = 1024 * 1024
@@ -71,9 +70,7 @@ def test_a_copy_is_finished_though_its_client_has_gone(server, s3, bucket):
 def link(server, path, **parameters):
     """A link for an upload that has these parameters signed into its query, as SDKs for JavaScript do it."""
     separator = "&" if "?" in path else "?"
-    request = AWSRequest("PUT", f"{server.endpoint}{path}{separator}{urllib.parse.urlencode(parameters)}")
-    S3SigV4QueryAuth(Credentials(ACCESS_KEY, SECRET_KEY), "s3", REGION, expires=600).add_auth(request)
-    return request.url
+    return presign("PUT", f"{server.endpoint}{path}{separator}{urllib.parse.urlencode(parameters)}", expires=600)
 
 
 def test_upload_links_with_the_checksum_of_nothing_take_any_body(server, s3, bucket):

@@ -8,6 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from support.cluster import join_token
+from support.errors import error_response
 from support.history import WRITES, check
 from support.load import Load
 from support.stonecrop import body, free_port, wait_until
@@ -135,9 +136,7 @@ def test_the_leader_is_killed_under_load_and_then_all_nodes(cluster):
 def refusal(call):
     """How a call is refused, and after how many seconds."""
     began = time.monotonic()
-    with pytest.raises(ClientError) as refused:
-        call()
-    return refused.value.response["ResponseMetadata"], time.monotonic() - began
+    return error_response(call)["ResponseMetadata"], time.monotonic() - began
 
 
 @pytest.mark.exclusive

@@ -8,7 +8,7 @@ import boto3
 import pytest
 from botocore.exceptions import ClientError
 
-from support.errors import code_of, status_of
+from support.errors import refused
 from support.identities import CONFIG, policy, statement
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body, wait_until
 
@@ -29,12 +29,6 @@ def service(cluster, name, node, access_key=ACCESS_KEY, secret_key=SECRET_KEY, t
     )
 
 
-def refusal(call, **arguments):
-    with pytest.raises(ClientError) as error:
-        call(**arguments)
-    return status_of(error), code_of(error)
-
-
 def test_an_identity_is_known_and_revoked_everywhere_at_once(cluster, bucket):
     iam = {node: service(cluster, "iam", node) for node in cluster.nodes}
     for turn in range(8):
@@ -43,7 +37,7 @@ def test_an_identity_is_known_and_revoked_everywhere_at_once(cluster, bucket):
         iam[nodes[0]].create_user(UserName=name)
         key = iam[nodes[1]].create_access_key(UserName=name)["AccessKey"]
         user = {node: service(cluster, "s3", node, key["AccessKeyId"], key["SecretAccessKey"]) for node in nodes}
-        assert refusal(user[nodes[2]].put_object, Bucket=bucket, Key=name, Body=b"mine") == (403, "AccessDenied")
+        assert refused(user[nodes[2]].put_object, Bucket=bucket, Key=name, Body=b"mine") == (403, "AccessDenied")
         may_write = policy(statement("Allow", ["s3:PutObject", "s3:GetObject"], f"arn:aws:s3:::{bucket}/*"))
         iam[nodes[2]].put_user_policy(UserName=name, PolicyName="own", PolicyDocument=may_write)
         user[nodes[3]].put_object(Bucket=bucket, Key=name, Body=b"mine")
@@ -51,9 +45,9 @@ def test_an_identity_is_known_and_revoked_everywhere_at_once(cluster, bucket):
         keys = session["AccessKeyId"], session["SecretAccessKey"], session["SessionToken"]
         assert service(cluster, "s3", nodes[1], *keys).get_object(Bucket=bucket, Key=name)["Body"].read() == b"mine"
         iam[nodes[3]].delete_user_policy(UserName=name, PolicyName="own")
-        assert refusal(user[nodes[0]].get_object, Bucket=bucket, Key=name) == (403, "AccessDenied")
+        assert refused(user[nodes[0]].get_object, Bucket=bucket, Key=name) == (403, "AccessDenied")
         iam[nodes[0]].delete_access_key(UserName=name, AccessKeyId=key["AccessKeyId"])
-        assert refusal(user[nodes[1]].get_object, Bucket=bucket, Key=name) == (403, "InvalidAccessKeyId")
+        assert refused(user[nodes[1]].get_object, Bucket=bucket, Key=name) == (403, "InvalidAccessKeyId")
 
 
 def test_a_policy_of_a_bucket_acts_everywhere_at_once(cluster, bucket):
@@ -73,7 +67,7 @@ def test_a_policy_of_a_bucket_acts_everywhere_at_once(cluster, bucket):
         first, second, third = (1 + (turn + step) % 4 for step in range(3))
         s3[first].put_bucket_policy(Bucket=bucket, Policy=json.dumps(deny))
         for asked in (s3, user):
-            assert refusal(asked[second].get_object, Bucket=bucket, Key="key") == (403, "AccessDenied")
+            assert refused(asked[second].get_object, Bucket=bucket, Key="key") == (403, "AccessDenied")
         s3[second].delete_bucket_policy(Bucket=bucket)
         for asked in (user, s3):
             assert asked[third].get_object(Bucket=bucket, Key="key")["Body"].read() == b"content"
@@ -123,7 +117,7 @@ def test_a_lock_holds_on_every_node(cluster):
     )["VersionId"]
     for client in s3.values():
         one = {"Bucket": "locked-everywhere", "Key": "key", "VersionId": version}
-        assert refusal(client.delete_object, **one, BypassGovernanceRetention=True) == (403, "AccessDenied")
+        assert refused(client.delete_object, **one, BypassGovernanceRetention=True) == (403, "AccessDenied")
         assert client.get_object(**one)["Body"].read() == b"kept"
 
 

@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 
 from support.admin_api import ask
 from support.browser import HOSTILE
-from support.identities import code
+from support.errors import code
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.two_sites import Link, add_site, commands, observe
 

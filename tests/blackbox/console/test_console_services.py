@@ -1,14 +1,13 @@
 """The console's pages for notifications, backups and shadows, and the pointer to it at the S3 address."""
 
-import threading
-
 import pytest
 
 from support.browser import MARKUP, client
-from support.identities import allow, code, policy
+from support.errors import code
+from support.identities import allow, policy
 from support.notifications import HOOK, configure, rule, status
+from support.receiver import HTTP, Receiver
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
-from support.telemetry import HTTP, Receiver
 from support.tls import SecureServer, issue
 from support.two_sites import add_site, commands
 
@@ -18,12 +17,10 @@ BROWSER = {"Accept": "text/html,*/*", "Upgrade-Insecure-Requests": "1"}
 @pytest.fixture
 def own(make_server):
     with Receiver() as hook:
-        threading.Thread(target=hook.serve_forever, args=[0.05], daemon=True).start()
         server = make_server(flags=["--notify", f"hook={hook.url}"]).start()
         server.hook = hook
         server.client().create_bucket(Bucket="photos")
         yield server
-        hook.shutdown()
 
 
 def rules(s3):

@@ -11,9 +11,9 @@ import sys
 
 import pytest
 import urllib3
-from botocore.exceptions import ClientError
 
 from support.encryption import CONTEXT, FakeVault, customer, key_file
+from support.errors import refused
 from support.stonecrop import Server, admin, body, flip_extent_bytes, wait_until
 
 MARKER = b"this sentence must never be found on a disk "
@@ -50,12 +50,6 @@ def check_told(method, answer):
         assert answer["SSECustomerKeyMD5"] == asked["SSECustomerKeyMD5"]
     if "KMSKeyId" in "".join(asked):
         assert answer["SSEKMSKeyId"] == asked["SSEKMSKeyId"]
-
-
-def refused(call, **arguments):
-    with pytest.raises(ClientError) as error:
-        call(**arguments)
-    return error.value.response["ResponseMetadata"]["HTTPStatusCode"], error.value.response["Error"]["Code"]
 
 
 @pytest.fixture(scope="module")

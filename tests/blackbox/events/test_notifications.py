@@ -16,11 +16,12 @@ from botocore.exceptions import BotoCoreError, ClientError
 from support.admin_api import ask
 from support.cluster import Cluster
 from support.commands import Commands
-from support.identities import Identity, account, allow, code
+from support.errors import code
+from support.identities import Identity, account, allow
 from support.notifications import CHANGES, HOOK, OTHER, configure, drain, new_bucket, records, rule, status, told
+from support.receiver import HTTP, Receiver
 from support.snapshots import call, write
 from support.stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY, Server, admin, binary, body, free_port, wait_until
-from support.telemetry import HTTP, Receiver
 
 FAMILIES = ["LifecycleExpiration", "ObjectTagging", "ObjectAcl", "ObjectRetention", "ObjectLegalHold", "ObjectAnnotation", "MultipartUpload"]
 ALL = CHANGES + [f"s3:{family}:*" for family in FAMILIES]
@@ -34,13 +35,8 @@ def own(tmp_path_factory):
         targets = f"hook={hook.url.replace('//', '//hush@')}/in?hush other={other.url}"
         server = Server(tmp_path_factory.mktemp("events"), flags=["--lifecycle-day", "2"], environment={"STONECROP_NOTIFY": targets})
         server.hook, server.other = hook, other
-        for receiver in (hook, other):
-            receiver.socket.listen(64)
-            threading.Thread(target=receiver.serve_forever, args=[0.05], daemon=True).start()
         yield server.start()
         server.stop()
-        hook.shutdown()
-        other.shutdown()
 
 
 @pytest.mark.basic

@@ -2,7 +2,6 @@
 
 import base64
 import json
-import threading
 import urllib.parse
 
 import pytest
@@ -10,16 +9,14 @@ import pytest
 from support.entrances import Keys, call, call_iam, fields
 from support.jobs import job
 from support.minio_admin import SECRET, admin_of
+from support.receiver import HTTP, Receiver
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
-from support.telemetry import HTTP, Receiver
 
 
 @pytest.fixture
 def receiver():
     with Receiver() as made:
-        threading.Thread(target=made.serve_forever, args=[0.05]).start()
         yield made
-        made.shutdown()
 
 
 def test_events_say_who_did_what_and_hold_no_secret(make_server, receiver):

@@ -12,12 +12,13 @@ import pytest
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
+from support.errors import error_response
 from support.gateway import Gateway, refusal
 from support.kept_store import RELEASES, KeptStore
 from support.migration import imported, run, shadow
 from support.minio_exports import policy, statement
 from support.old_store import MIB
-from support.receiver import Receiver
+from support.receiver import persistent_receiver
 from support.stonecrop import body, wait_until
 from support.two_sites import add_site, commands
 
@@ -49,12 +50,6 @@ def set_versioning(s3, bucket, status):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
 
 
-def failure(call, **arguments):
-    with pytest.raises(ClientError) as raised:
-        call(**arguments)
-    return raised.value.response
-
-
 def read(s3, bucket, version, key=KEY):
     """Returns the content of a version, None for a delete marker, or an error code."""
     try:
@@ -84,7 +79,7 @@ def test_an_import_keeps_the_ids_of_all_kinds_of_versions(old, new, old_bucket):
     assert imported(new, old, "--bucket", old_bucket, "--verify")[1]["changed_ids"] == 0
     s3, (_, first, *_, last) = new.client(), history
     assert contents(s3, old_bucket) == history
-    assert failure(s3.get_object, Bucket=old_bucket, Key=KEY)["ResponseMetadata"]["HTTPHeaders"]["x-amz-version-id"] == last
+    assert error_response(s3.get_object, Bucket=old_bucket, Key=KEY)["ResponseMetadata"]["HTTPHeaders"]["x-amz-version-id"] == last
 
     # An exact import restores the order by copying the newer versions again.
     s3.delete_object(Bucket=old_bucket, Key=KEY, VersionId=first)
@@ -112,11 +107,11 @@ def test_every_operation_takes_and_returns_the_imported_id(old, new):
     assert [one["VersionId"] for one in page["Versions"]] == [first]
 
     s3.put_object_retention(**version, Retention={"Mode": "GOVERNANCE", "RetainUntilDate": datetime.now(timezone.utc) + timedelta(1)})
-    assert failure(s3.delete_object, **version)["Error"]["Code"] == "AccessDenied"
+    assert error_response(s3.delete_object, **version)["Error"]["Code"] == "AccessDenied"
     for _ in range(2):
         assert s3.delete_object(**version, BypassGovernanceRetention=True)["VersionId"] == first
-    assert failure(s3.get_object, **version)["Error"]["VersionId"] == first
-    assert failure(s3.copy_object, **copy, CopySource=version)["Error"]["Code"] == "NoSuchVersion"
+    assert error_response(s3.get_object, **version)["Error"]["VersionId"] == first
+    assert error_response(s3.copy_object, **copy, CopySource=version)["Error"]["Code"] == "NoSuchVersion"
     (deleted,) = s3.delete_objects(Bucket="locked", Delete={"Objects": [{"Key": KEY, "VersionId": marker}]})["Deleted"]
     assert deleted["DeleteMarkerVersionId"] == marker and contents(s3, "locked") == {second: b"second"}
 
@@ -131,8 +126,8 @@ def test_a_denial_of_an_imported_id_covers_the_stores_own_id(new):
     assert read(nobody, "guarded", first) == b"first"
     for version in (second, s3.list_object_versions(Bucket="guarded", MaxKeys=1)["NextVersionIdMarker"]):
         errors = nobody.delete_objects(Bucket="guarded", Delete={"Objects": [{"Key": KEY, "VersionId": version}]})["Errors"]
-        errors += [failure(call, **name, VersionId=version)["Error"] for call in (nobody.get_object, nobody.delete_object)]
-        errors.append(failure(nobody.copy_object, **name, CopySource=name | {"VersionId": version})["Error"])
+        errors += [error_response(call, **name, VersionId=version)["Error"] for call in (nobody.get_object, nobody.delete_object)]
+        errors.append(error_response(nobody.copy_object, **name, CopySource=name | {"VersionId": version})["Error"])
         assert [error["Code"] for error in errors] == ["AccessDenied"] * 4
 
 
@@ -144,7 +139,7 @@ def test_a_denial_in_minios_dialect_covers_every_spelling_of_a_copy_source(new):
     s3.put_bucket_policy(Bucket="spelled", Policy=json.dumps(policy(allow, deny) | {"Dialect": "MinIO"}))
     own = s3.list_object_versions(Bucket="spelled", MaxKeys=1)["NextVersionIdMarker"]
     for version in (second, own, f"%{ord(second[0]):X}{second[1:]}"):
-        assert failure(nobody.copy_object, **name, CopySource=f"spelled/{KEY}?versionId={version}")["Error"]["Code"] == "AccessDenied"
+        assert error_response(nobody.copy_object, **name, CopySource=f"spelled/{KEY}?versionId={version}")["Error"]["Code"] == "AccessDenied"
     nobody.copy_object(**name, CopySource=f"spelled/{KEY}?versionId={first}")
 
 
@@ -218,14 +213,14 @@ def test_ids_are_replicated(make_server, tmp_path, flags):
 
 
 def test_events_report_the_imported_id(make_server):
-    with Receiver() as hook:
+    with persistent_receiver() as hook:
         server = make_server(flags=["--notify", f"hook={hook.url}"]).start()
         writer, s3 = local_writer(server, "files"), server.client()
         rule = {"QueueArn": "arn:minio:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]}
         s3.put_bucket_notification_configuration(Bucket="files", NotificationConfiguration={"QueueConfigurations": [rule]})
         version = writer.write(b"text")
         s3.delete_object(Bucket="files", Key=KEY, VersionId=version)
-        wait_until(lambda: "ObjectRemoved" in str(hook.received))
+        wait_until(lambda: "ObjectRemoved" in str(hook.messages("/")))
         records = [record for message in hook.messages("/") for record in message.get("Records", [])]
         assert [record["s3"]["object"]["versionId"] for record in records] == [version] * 2
 

@@ -1,16 +1,16 @@
 """Buckets that shadow one of an old store. With MINIO=path that is a MinIO. Races are the simulator's: `sim --shadow`."""
 
-import http.server
 import io
 import json
 import random
-import threading
 
 import pytest
 from boto3.s3.transfer import TransferConfig
 from botocore import UNSIGNED
 from botocore.exceptions import ClientError
 
+from support.errors import code
+from support.http_mock import Handler, Mock
 from support.jobs import job
 from support.migration import imported, run, shadow, versions
 from support.old_store import HOSTILE, fill_with_everything, seen
@@ -40,11 +40,6 @@ def names(s3, operation, bucket, size, **asked):
     return found
 
 
-def refused(code, call, **asked):
-    with pytest.raises(ClientError, match=code):
-        call(**asked)
-
-
 @pytest.mark.basic
 def test_everything_is_answered_at_once_and_kept(old, new):
     bucket = "everything"
@@ -54,9 +49,9 @@ def test_everything_is_answered_at_once_and_kept(old, new):
     for key in ["detailed", "large", "encrypted", "many/versions", "many/empty", *HOSTILE]:
         assert seen(ours, bucket, key) == seen(theirs, bucket, key)
     for key in ("gone", "no//such/../key"):
-        refused("NoSuchKey", ours.get_object, Bucket=bucket, Key=key)
+        assert code(ours.get_object, Bucket=bucket, Key=key) == "NoSuchKey"
     assert versions(ours, bucket, PaginationConfig={"PageSize": 3}) == versions(theirs, bucket)
-    refused("InvalidBucketState", ours.create_bucket, Bucket=f"{bucket}--at-now")
+    assert code(ours.create_bucket, Bucket=f"{bucket}--at-now") == "InvalidBucketState"
     shadow(new, bucket, "resume", "--wait")
     assert "the migration source is no longer queried" in run(new, "admin", "bucket", "shadow", bucket, "status")
     assert set(imported(new, old, "--bucket", bucket, "--dry-run", "--verify", code=1)[0]) == {f"s3://{bucket}?object-lock"}
@@ -66,10 +61,10 @@ def test_writes_see_the_old_objects_and_stay_here(old, new, old_bucket):
     at = {"Bucket": old_bucket}
     theirs, ours = begin(old, new, old_bucket, "deleted replaced created swapped copied renamed appended tagged".split())
     before = versions(theirs, old_bucket)
-    refused("InvalidBucketState", ours.delete_bucket, **at)
+    assert code(ours.delete_bucket, **at) == "InvalidBucketState"
     ours.delete_objects(**at, Delete={"Objects": [{"Key": "deleted"}]})
     ours.put_object(**at, Key="replaced", Body="new")
-    refused("PreconditionFailed", ours.put_object, **at, Key="created", IfNoneMatch="*")
+    assert code(ours.put_object, **at, Key="created", IfNoneMatch="*") == "PreconditionFailed"
     ours.put_object(**at, Key="swapped", Body="new", IfMatch=before["swapped"][0][1])
     ours.copy_object(**at, Key="copy", CopySource=f"{old_bucket}/copied")
     ours.rename_object(**at, Key="name", RenameSource=f"{old_bucket}/renamed")
@@ -174,10 +169,10 @@ def test_an_old_store_that_is_away_is_no_empty_one(make_server):
     assert not any(SECRET_KEY.encode() in path.read_bytes() for path in own.disks[0].glob("meta/**/*") if path.is_file())
     ours = own.start().client()
     assert ours.get_object(Bucket="photos", Key="kept")["Body"].read() == b"old kept"
-    refused("ServiceUnavailable", ours.get_object, Bucket="photos", Key="other")
-    refused("ServiceUnavailable", ours.list_objects_v2, Bucket="photos")
+    assert code(ours.get_object, Bucket="photos", Key="other") == "ServiceUnavailable"
+    assert code(ours.list_objects_v2, Bucket="photos") == "ServiceUnavailable"
     # Had the old store been asked, this would be unavailable, too.
-    refused("AccessDenied", own.client(signature_version=UNSIGNED).get_object, Bucket="photos", Key="other")
+    assert code(own.client(signature_version=UNSIGNED).get_object, Bucket="photos", Key="other") == "AccessDenied"
     shadow(own, "photos", "resume")
     assert "cannot connect" in wait_until(lambda: shadow(own, "photos", code=1)["error"])
     away.start()
@@ -208,17 +203,13 @@ def test_loops_filled_buckets_and_other_keys_than_the_root_s_are_refused(new):
 def test_no_redirection_is_followed(new):
     asked = []
 
-    class Redirecting(http.server.BaseHTTPRequestHandler):
+    class Redirecting(Handler):
         def do_GET(self):
             asked.append(self.path)
-            self.send_response(307)
-            self.send_header("Location", "/elsewhere")
-            self.end_headers()
+            self.reply(307, headers={"Location": "/elsewhere"})
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Redirecting) as mock:
-        threading.Thread(target=mock.serve_forever, daemon=True).start()
-        printed = run(new, "admin", "bucket", "shadow", "moved", "--from", f"http://127.0.0.1:{mock.server_port}/moved", code=1)
-        mock.shutdown()
+    with Mock(Redirecting) as mock:
+        printed = run(new, "admin", "bucket", "shadow", "moved", "--from", f"{mock.url}/moved", code=1)
     assert "307" in printed and asked == ["/moved?versioning"]
 
 

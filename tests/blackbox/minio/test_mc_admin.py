@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from support.identities import Identity, allow, code, policy
+from support.errors import code
+from support.identities import Identity, allow, policy
 from support.mc import Mc
 
 SECRET = "secret-of-a-user"

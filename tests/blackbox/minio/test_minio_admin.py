@@ -10,7 +10,8 @@ from minio import Minio
 from minio.crypto import encrypt
 from minio.error import S3Error
 
-from support.identities import Identity, allow, code, deny, policy
+from support.errors import code
+from support.identities import Identity, allow, deny, policy
 from support.minio_admin import EVERYWHERE, READING, SECRET, add_key, admin_of, after, raw, refusal, rights
 from support.signed import send
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until

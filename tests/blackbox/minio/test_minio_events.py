@@ -6,14 +6,11 @@ from urllib.parse import urlencode
 
 import pytest
 import urllib3
-from botocore.auth import S3SigV4QueryAuth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 
 from support.identities import Identity, allow, deny
-from support.receiver import Receiver
-from support.signed import OrderOfMinio, send
-from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
+from support.receiver import persistent_receiver
+from support.signed import OrderOfMinio, presign, send
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 
@@ -97,9 +94,8 @@ def test_a_listener_gets_no_metadata_of_an_object_that_is_gone_or_noncurrent(ser
 
 
 def test_a_presigned_url_cannot_listen(server, bucket):
-    request = AWSRequest("GET", f"{server.endpoint}/{bucket}?{urlencode({'events': CREATED})}")
-    S3SigV4QueryAuth(Credentials(ACCESS_KEY, SECRET_KEY), "s3", REGION).add_auth(request)
-    assert b"presigned URL cannot listen" in urllib3.request("GET", request.url, timeout=30).data
+    url = presign("GET", f"{server.endpoint}/{bucket}?{urlencode({'events': CREATED})}")
+    assert b"presigned URL cannot listen" in urllib3.request("GET", url, timeout=30).data
 
 
 def test_a_listener_does_not_delay_a_shutdown(make_server):
@@ -129,7 +125,7 @@ def test_a_listener_outlasts_the_retention_of_its_queue_but_not_its_bucket(make_
 
 
 def test_reads_reach_a_target_but_not_the_change_feed(make_server):
-    with Receiver() as hook:
+    with persistent_receiver() as hook:
         variables = {"MINIO_NOTIFY_WEBHOOK_ENABLE_APP": "on", "MINIO_NOTIFY_WEBHOOK_ENDPOINT_APP": f"{hook.url}/in"}
         server = make_server(environment=variables).start()
         s3, name = server.client(), {"Bucket": "read", "Key": "key"}

@@ -6,7 +6,8 @@ import urllib.request
 
 import pytest
 
-from support.identities import Identity, allow, code, deny, policy
+from support.errors import code
+from support.identities import Identity, allow, deny, policy
 from support.kept_store import RELEASES, KeptStore
 from support.migration import imported, run
 from support.minio_admin import EVERYWHERE, READING, SECRET, add_key, admin_of, after, raw, refusal, rights

@@ -4,9 +4,9 @@ import json
 
 import pytest
 from botocore import UNSIGNED
-from botocore.exceptions import ClientError
 
 from support.browser import client
+from support.errors import code
 from support.migration import imported, run
 from support.minio_exports import archive, iam, policy, secret, statement
 from support.minio_policies.store import Store
@@ -17,7 +17,7 @@ NAME = {"Bucket": "site", "Key": "private/a"}
 
 
 def denied(call, **arguments):
-    pytest.raises(ClientError, call, **arguments).match("AccessDenied")
+    assert code(call, **arguments) == "AccessDenied"
 
 
 @pytest.mark.timeout(1800)

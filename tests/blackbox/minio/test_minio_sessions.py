@@ -1,6 +1,5 @@
 """Sessions as MinIO's clients request them: AssumeRole without a role, and the tokens of common OpenID Connect providers."""
 
-import http.server
 import json
 import time
 from datetime import datetime, timezone
@@ -9,7 +8,9 @@ from types import SimpleNamespace
 import pytest
 from botocore.auth import SigV4Auth
 
-from support.identities import Identity, allow, code, policy, trust
+from support.errors import code
+from support.http_mock import Handler
+from support.identities import Identity, allow, policy, trust
 from support.minio_policies.store import Store
 from support.signed import send
 from support.stonecrop import ACCESS_KEY, SECRET_KEY
@@ -84,21 +85,16 @@ def provider():
     issuer = Issuer()
     issuer.users = {}
 
-    class Handler(http.server.BaseHTTPRequestHandler):
+    class UserInfo(Handler):
         def do_GET(self):
             endpoints = {f"{name}_endpoint": f"{issuer.url}/{name}" for name in ("authorization", "token", "userinfo")}
             keys = [{name: value for name, value in issuer.key().items() if name != "alg"}]
             found = endpoints | {"issuer": issuer.url, "jwks_uri": f"{issuer.url}/keys", "keys": keys}
             if self.path.endswith("/userinfo"):
                 found = issuer.users.get(self.headers["Authorization"].removeprefix("Bearer "))
-            self.send_response(200 if found else 401)
-            self.end_headers()
-            self.wfile.write(json.dumps(found).encode())
+            self.reply(200 if found else 401, json.dumps(found).encode())
 
-        def log_message(self, *_):
-            pass
-
-    issuer.server.RequestHandlerClass = Handler
+    issuer.server.RequestHandlerClass = UserInfo
     yield issuer
     issuer.server.shutdown()
 

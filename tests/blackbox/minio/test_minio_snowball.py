@@ -8,7 +8,8 @@ import hashlib
 import pytest
 import urllib3
 
-from support.identities import Identity, allow, code, deny
+from support.errors import code
+from support.identities import Identity, allow, deny
 from support.migration import run
 from support.signed import send
 from support.snowball import EXTRACT, HEADER, archive, extract

@@ -4,7 +4,7 @@ import http.client
 
 import pytest
 
-from support.receiver import Receiver
+from support.receiver import persistent_receiver
 from support.signed import send
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 
@@ -65,7 +65,7 @@ def test_metrics_are_public_on_request(make_server, value, status):
 
 
 def test_an_audit_webhook_is_applied_and_an_unusable_service_is_reported(make_server):
-    with Receiver() as hook:
+    with persistent_receiver() as hook:
         variables = {
             "MINIO_AUDIT_WEBHOOK_ENABLE_log": "on",
             "MINIO_AUDIT_WEBHOOK_ENDPOINT_log": f"{hook.url}/audit",
@@ -78,7 +78,7 @@ def test_an_audit_webhook_is_applied_and_an_unusable_service_is_reported(make_se
         server = make_server(environment=variables).start()
         server.client().create_bucket(Bucket="audited")
         wait_until(lambda: "audited" in str(hook.messages("/audit")), what="the audit event")
-    assert hook.authorization == "verbatim"
+    assert hook.posts[-1][2]["Authorization"] == "verbatim"
     log = server.log()
     assert "MySQL targets are not supported" in log and "MINIO_IDENTITY_OPENID_*" in log and "hush-hush" not in log
 

@@ -8,7 +8,8 @@ import shutil
 import pytest
 
 from support.backups import ONLY_THE_NEWEST, SEEDS, drop_snapshots, flip, packs, run as run, s3 as s3, save
-from support.identities import Identity, allow, code, deny, policy
+from support.errors import code
+from support.identities import Identity, allow, deny, policy
 from support.member_tour import CUSTOMER
 from support.old_store import MIB, fill_with_everything
 from support.snapshots import contents, write

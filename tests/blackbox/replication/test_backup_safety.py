@@ -3,7 +3,8 @@
 import pytest
 
 from support.backups import ONLY_THE_NEWEST, flip, packs, save, user_with_vault
-from support.identities import Identity, allow, code
+from support.errors import code
+from support.identities import Identity, allow
 from support.old_store import MIB
 from support.snapshots import contents, write
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, body

@@ -177,7 +177,6 @@ def test_a_key_service_that_loses_a_key_or_refuses_is_noticed(make_server, tmp_p
         rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
         there.s3.put_bucket_encryption(Bucket=empty, ServerSideEncryptionConfiguration={"Rules": [rule]})
         with_vault(here).run("backup", "run", "vault", plain)
-        vault.shutdown()
     here.run("backup", "restore", "vault", plain, "--into", empty, "--endpoint", there.server.endpoint, code=1)
     assert versions(there.s3, empty) == []
 

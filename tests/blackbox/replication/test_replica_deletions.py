@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from support.identities import code
+from support.errors import code
 from support.member_tour import CUSTOMER
 from support.pairs import set_expiration, set_quota
 from support.replicas import OLDER, linked, lose_disks

@@ -5,7 +5,8 @@ import json
 import pytest
 
 from support.backups import flip, packs
-from support.identities import allow, code
+from support.errors import code
+from support.identities import allow
 from support.replicas import BLOCK, LOCK, RULES, encrypt, promote, publish, rule_status, sites as sites, visit
 from support.snapshots import contents, write
 from support.stonecrop import admin, body

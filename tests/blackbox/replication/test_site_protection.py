@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from support.identities import Identity, allow, code, deny, policy
+from support.errors import code
+from support.identities import Identity, allow, deny, policy
 from support.replicas import BLOCK, RULES, promote, publish, rule_status, visit
 from support.sites import SEEDS, Side
 from support.stonecrop import wait_until

@@ -1,16 +1,16 @@
 """Replication between two servers: typed as commands, and looked at through boto3 on both sides."""
 
 import datetime
-import http.server
 import json
 import random
-import threading
 import time
 
 import pytest
 from botocore.exceptions import ClientError
 
-from support.identities import Identity, allow, code
+from support.errors import code
+from support.http_mock import Handler, Mock
+from support.identities import Identity, allow
 from support.machine_clock import machine_clock
 from support.member_tour import CUSTOMER
 from support.old_store import MIB, fill_with_everything, seen
@@ -290,15 +290,12 @@ def test_each_side_needs_its_permissions(here, there, link):
 
 
 def test_bad_sites_are_refused(here, there, link):
-    class Redirect(http.server.BaseHTTPRequestHandler):
+    class Redirect(Handler):
         def do_GET(self):
-            self.send_response(307)
-            self.send_header("Location", link.endpoint + self.path)
-            self.end_headers()
+            self.reply(307, headers={"Location": link.endpoint + self.path})
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Redirect) as redirecting:
-        threading.Thread(target=redirecting.handle_request, daemon=True).start()
-        add_site(here.run, "bad", f"http://127.0.0.1:{redirecting.server_port}", code=1, said="307")
+    with Mock(Redirect) as redirecting:
+        add_site(here.run, "bad", redirecting.url, code=1, said="307")
     add_site(here.run, "Bad/name", link.endpoint, code=1, said="a site name must have")
     add_site(here.run, "bad", f"http://user:hidden@{there.server.host}", code=1, said="must be http(s)://HOST:PORT")
     add_site(here.run, "bad", link.endpoint, keys=(ACCESS_KEY, "wrong"), code=1, said="SignatureDoesNotMatch")

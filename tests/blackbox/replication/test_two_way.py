@@ -7,7 +7,8 @@ import random
 
 import pytest
 
-from support.identities import allow, code
+from support.errors import code
+from support.identities import allow
 from support.machine_clock import machine_clock
 from support.member_tour import CUSTOMER
 from support.old_store import MIB, fill_with_everything

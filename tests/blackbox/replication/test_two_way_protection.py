@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from support.identities import code
+from support.errors import code
 from support.machine_clock import machine_clock
 from support.member_tour import CUSTOMER
 from support.pairs import ANY_WINS, here as here, pair, set_expiration, set_quota

@@ -2,13 +2,10 @@
 
 import http.client
 
-import botocore.auth
-import botocore.awsrequest
-import botocore.credentials
 import pytest
-from botocore.exceptions import ClientError
 
-from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.errors import code
+from support.signed import sign
 
 DOMAIN = "s3.localhost"
 HOSTS = ["s3-accelerate", "s3-accelerate.dualstack"]
@@ -27,8 +24,7 @@ def ask(server, bucket, between, method="GET", key="key", body=None):
     """A request to the accelerated host of a bucket, or of none, as an SDK signs it that uses the accelerated endpoint."""
     address, port = server.address
     host = f"{bucket}.{between}.{DOMAIN}:{port}".removeprefix(".")
-    request = botocore.awsrequest.AWSRequest(method, f"http://{host}/{key}", data=body)
-    botocore.auth.S3SigV4Auth(botocore.credentials.Credentials(ACCESS_KEY, SECRET_KEY), "s3", REGION).add_auth(request)
+    request = sign(method, f"http://{host}/{key}", body)
     connection = http.client.HTTPConnection(address, port)
     connection.request(method, f"/{key}", body, dict(request.headers, Host=host))
     return Answer(connection.getresponse())
@@ -36,12 +32,6 @@ def ask(server, bucket, between, method="GET", key="key", body=None):
 
 def configure(s3, bucket, status):
     s3.put_bucket_accelerate_configuration(Bucket=bucket, AccelerateConfiguration={"Status": status})
-
-
-def code(call, **arguments):
-    with pytest.raises(ClientError) as caught:
-        call(**arguments)
-    return caught.value.response["Error"]["Code"]
 
 
 def test_the_configuration_is_answered(s3, bucket):

@@ -8,8 +8,8 @@ import urllib.request
 
 import boto3
 import pytest
-from botocore.exceptions import ClientError
 
+from support.errors import code
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, wait_until
 
 FIELDS = [
@@ -81,12 +81,6 @@ def delivered(s3, target, prefix=""):
 def wait_for(s3, target, condition, prefix=""):
     wait_until(lambda: condition(delivered(s3, target, prefix)), WAIT_SECONDS_MAX, "the delivery")
     return delivered(s3, target, prefix)
-
-
-def code(call, **arguments):
-    with pytest.raises(ClientError) as caught:
-        call(**arguments)
-    return caught.value.response["Error"]["Code"]
 
 
 @pytest.mark.basic

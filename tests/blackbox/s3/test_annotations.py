@@ -12,11 +12,10 @@ from xml.etree import ElementTree
 
 import pytest
 from botocore import UNSIGNED
-from botocore.exceptions import ClientError
 
 from support.checksums import computed_by_client, every, value_of
 from support.disk_faults import replaced
-from support.errors import code_of, status_of
+from support.errors import refused
 from support.lifecycle import DAY, configure, fast as fast, fast_bucket as fast_bucket, rule, s3_fast as s3_fast
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, wait_until
 
@@ -50,12 +49,6 @@ def delete(s3, bucket, key, name, **options):
 def names(s3, bucket, key, **options):
     listed = s3.list_object_annotations(Bucket=bucket, Key=key, **options).get("Annotations", [])
     return [entry["AnnotationName"] for entry in listed]
-
-
-def refused(call, *arguments, **options):
-    with pytest.raises(ClientError) as error:
-        call(*arguments, **options)
-    return status_of(error), code_of(error)
 
 
 @pytest.fixture

@@ -3,21 +3,12 @@
 import base64
 import hashlib
 
-import pytest
-from botocore.exceptions import ClientError
-
-from support.errors import code_of
+from support.errors import code
 from support.forms import HTTP, send, signer
-from support.identities import allow, code, identities as identities, name as name, policy, root as root, trust
+from support.identities import allow, identities as identities, name as name, policy, root as root, trust
 
 WRONG = base64.b64encode(bytes(16)).decode()
 EXPIRY = {"Rules": [{"ID": "red", "Status": "Enabled", "Filter": {"Tag": {"Key": "color", "Value": "red"}}, "Expiration": {"Days": 3}}]}
-
-
-def refused(call, **arguments):
-    with pytest.raises(ClientError) as error:
-        call(**arguments)
-    return code_of(error)
 
 
 def test_wrong_digests_are_noticed_wherever_they_are_sent(server, s3, bucket):
@@ -30,10 +21,10 @@ def test_wrong_digests_are_noticed_wherever_they_are_sent(server, s3, bucket):
 
     s3.meta.events.register("before-call.s3.CompleteMultipartUpload", with_digest)
     s3.meta.events.register("before-call.s3.CreateBucket", with_digest)
-    assert refused(s3.complete_multipart_upload, **parts, MultipartUpload={"Parts": [part]}) == "BadDigest"
-    assert refused(s3.create_bucket, Bucket=f"{bucket}-new") == "BadDigest"
+    assert code(s3.complete_multipart_upload, **parts, MultipartUpload={"Parts": [part]}) == "BadDigest"
+    assert code(s3.create_bucket, Bucket=f"{bucket}-new") == "BadDigest"
     versioning = {"Bucket": bucket, "VersioningConfiguration": {"Status": "Enabled"}}
-    assert refused(s3.put_bucket_versioning, **versioning, ContentMD5=WRONG) == "BadDigest"
+    assert code(s3.put_bucket_versioning, **versioning, ContentMD5=WRONG) == "BadDigest"
     s3.put_bucket_versioning(**versioning)
     for digest, status in ((WRONG, 400), (base64.b64encode(hashlib.md5(b"content").digest()).decode(), 204)):
         form = signer(server).generate_presigned_post(bucket, "form", {"Content-MD5": digest}, [{"Content-MD5": digest}])
@@ -105,20 +96,20 @@ def test_terraform_is_told_what_it_has_set(s3, bucket):
         assert s3.put_bucket_lifecycle_configuration(**set_rules, TransitionDefaultMinimumObjectSize=wanted)["TransitionDefaultMinimumObjectSize"] == wanted
         found = s3.get_bucket_lifecycle_configuration(Bucket=bucket)
         assert (found["TransitionDefaultMinimumObjectSize"], found["Rules"]) == (wanted, EXPIRY["Rules"])
-    assert refused(s3.put_bucket_lifecycle_configuration, **set_rules, TransitionDefaultMinimumObjectSize="some") == "InvalidArgument"
+    assert code(s3.put_bucket_lifecycle_configuration, **set_rules, TransitionDefaultMinimumObjectSize="some") == "InvalidArgument"
 
 
 def test_configurations_with_ids_are_missing_by_their_ids(s3, bucket):
     for kind in ("analytics", "intelligent_tiering", "inventory", "metrics"):
-        assert refused(getattr(s3, f"get_bucket_{kind}_configuration"), Bucket=bucket, Id="one") == "NoSuchConfiguration"
+        assert code(getattr(s3, f"get_bucket_{kind}_configuration"), Bucket=bucket, Id="one") == "NoSuchConfiguration"
         assert getattr(s3, f"list_bucket_{kind}_configurations")(Bucket=bucket)["IsTruncated"] is False
 
 
 def test_a_list_stands_in_the_headers_or_in_the_body(s3, bucket):
     s3.put_object(Bucket=bucket, Key="key", Body=b"")
     document = {member: value for member, value in s3.get_bucket_acl(Bucket=bucket).items() if member != "ResponseMetadata"}
-    assert refused(s3.put_bucket_acl, Bucket=bucket, ACL="private", AccessControlPolicy=document) == "UnexpectedContent"
-    assert refused(s3.put_object_acl, Bucket=bucket, Key="key", ACL="private", AccessControlPolicy=document) == "UnexpectedContent"
+    assert code(s3.put_bucket_acl, Bucket=bucket, ACL="private", AccessControlPolicy=document) == "UnexpectedContent"
+    assert code(s3.put_object_acl, Bucket=bucket, Key="key", ACL="private", AccessControlPolicy=document) == "UnexpectedContent"
     s3.put_bucket_acl(Bucket=bucket, ACL="private")
 
 

@@ -7,7 +7,7 @@ import zlib
 import pytest
 from botocore.exceptions import ClientError
 
-from support.errors import code_of
+from support.errors import refused
 from support.stonecrop import body
 
 # An append that is sent again finds that it has been done.
@@ -21,12 +21,6 @@ def append(s3, bucket, key, offset, content, **options):
 
 def read(s3, bucket, key, **options):
     return s3.get_object(Bucket=bucket, Key=key, **options)["Body"].read()
-
-
-def refused(call, *arguments, **options):
-    with pytest.raises(ClientError) as error:
-        call(*arguments, **options)
-    return code_of(error), error.value.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
 @pytest.mark.basic
@@ -63,13 +57,13 @@ def test_large_pieces_are_read_by_range_part_and_copy(s3, bucket):
 
 
 def test_the_offset_must_be_the_size(s3, bucket):
-    wrong = ("InvalidWriteOffset", 400)
+    wrong = (400, "InvalidWriteOffset")
     assert refused(append, s3, bucket, "key", 5, b"more") == wrong
     append(s3, bucket, "key", 0, b"bytes")
     for offset in (0, 4, 6):
         assert refused(append, s3, bucket, "key", offset, b"more") == wrong
-    assert refused(append, s3, bucket, "key", 5, b"more", ChecksumCRC32="AAAAAA==") == ("BadDigest", 400)
-    assert refused(append, s3, bucket, "key", 5, b"more", IfMatch='"other"') == ("PreconditionFailed", 412)
+    assert refused(append, s3, bucket, "key", 5, b"more", ChecksumCRC32="AAAAAA==") == (400, "BadDigest")
+    assert refused(append, s3, bucket, "key", 5, b"more", IfMatch='"other"') == (412, "PreconditionFailed")
     etag = s3.head_object(Bucket=bucket, Key="key")["ETag"]
     append(s3, bucket, "key", 5, b" and more", IfMatch=etag)
     assert read(s3, bucket, "key") == b"bytes and more"
@@ -98,27 +92,27 @@ def test_encrypted_objects_grow_under_their_own_keys(s3, bucket):
     assert append(s3, bucket, "key", 6, body(200_000))["ServerSideEncryption"] == "AES256"
     append(s3, bucket, "key", 200_006, b"end", ServerSideEncryption="AES256")
     assert read(s3, bucket, "key") == b"secret" + body(200_000) + b"end"
-    assert refused(append, s3, bucket, "key", 200_009, b"x", ServerSideEncryption="aws:kms") == ("EncryptionTypeMismatch", 400)
+    assert refused(append, s3, bucket, "key", 200_009, b"x", ServerSideEncryption="aws:kms") == (400, "EncryptionTypeMismatch")
     own = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
     s3.put_object(Bucket=bucket, Key="own", Body=b"bytes", **own)
-    assert refused(append, s3, bucket, "own", 5, b"x", **own)[0] == "InvalidRequest"
-    assert refused(append, s3, bucket, "own", 5, b"x")[0] == "InvalidRequest"
+    assert refused(append, s3, bucket, "own", 5, b"x", **own)[1] == "InvalidRequest"
+    assert refused(append, s3, bucket, "own", 5, b"x")[1] == "InvalidRequest"
 
 
 def test_versions_do_not_change(s3, bucket):
     append(s3, bucket, "key", 0, b"bytes")
     for status in ("Enabled", "Suspended"):
         s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
-        assert refused(append, s3, bucket, "key", 5, b"more") == ("InvalidRequest", 400)
+        assert refused(append, s3, bucket, "key", 5, b"more") == (400, "InvalidRequest")
     assert read(s3, bucket, "key") == b"bytes"
 
 
 def test_only_put_object_appends(s3, bucket):
     append(s3, bucket, "key", 0, b"bytes")
     s3.meta.events.register("before-call.s3.CopyObject", lambda params, **_: params["headers"].update({"x-amz-write-offset-bytes": "5"}))
-    assert refused(s3.copy_object, Bucket=bucket, Key="key2", CopySource=f"{bucket}/key") == ("NotImplemented", 501)
+    assert refused(s3.copy_object, Bucket=bucket, Key="key2", CopySource=f"{bucket}/key") == (501, "NotImplemented")
     for wrong in ("-1", "x", "1.5"):
         handler = lambda params, wrong=wrong, **_: params["headers"].update({"x-amz-write-offset-bytes": wrong})
         s3.meta.events.register("before-call.s3.PutObject", handler, unique_id="offset")
-        assert refused(s3.put_object, Bucket=bucket, Key="key", Body=b"x") == ("InvalidArgument", 400)
+        assert refused(s3.put_object, Bucket=bucket, Key="key", Body=b"x") == (400, "InvalidArgument")
         s3.meta.events.unregister("before-call.s3.PutObject", handler, unique_id="offset")

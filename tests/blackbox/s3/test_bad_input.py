@@ -11,14 +11,11 @@ import urllib.request
 import xml.etree.ElementTree
 
 import pytest
-from botocore.auth import S3SigV4QueryAuth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
 from support.errors import status_of
 from support.raw_requests import ask, error_code, send, signed
-from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.signed import presign
 
 KiB = 1024
 
@@ -68,10 +65,9 @@ def test_clock_skew_and_expired_links_are_refused(server, bucket, monkeypatch):
         Shifted.shift = datetime.timedelta(minutes=minutes)
         assert ask(server, "GET", f"/{bucket}")[:2] == (403, "RequestTimeTooSkewed")
     Shifted.shift = datetime.timedelta(minutes=-10)
-    request = AWSRequest("GET", f"{server.endpoint}/{bucket}/key")
-    S3SigV4QueryAuth(Credentials(ACCESS_KEY, SECRET_KEY), "s3", REGION, expires=60).add_auth(request)
+    url = presign("GET", f"{server.endpoint}/{bucket}/key", expires=60)
     with pytest.raises(urllib.error.HTTPError) as error:
-        urllib.request.urlopen(request.url)
+        urllib.request.urlopen(url)
     content = error.value.read()
     assert (error.value.code, error_code(content)) == (403, "AccessDenied") and b"Request has expired" in content
 

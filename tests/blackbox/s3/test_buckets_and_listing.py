@@ -5,13 +5,10 @@ import itertools
 
 import botocore.handlers
 import pytest
-from botocore.auth import S3SigV4QueryAuth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
 from support.errors import code_of, status_of
-from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+from support.signed import presign
 
 KEYS = sorted(
     ["a", "a/b", "a/b/c", "a/c", "b", "b-1", "b/1", "b/2", "b0", "c//d", "c//e", "c/", "ü/1", "ü/2", "z", "zz"], key=str.encode
@@ -113,9 +110,8 @@ def test_bad_bucket_names_are_refused(server, name):
 @pytest.mark.first_answer
 def test_virtual_host_style(server, bucket):
     server.client().put_object(Bucket=bucket, Key="a/ü", Body=b"by host")
-    request = AWSRequest("GET", f"http://{bucket}.s3.localhost/a/%C3%BC")
-    S3SigV4QueryAuth(Credentials(ACCESS_KEY, SECRET_KEY), "s3", REGION, expires=60).add_auth(request)
+    url = presign("GET", f"http://{bucket}.s3.localhost/a/%C3%BC", expires=60)
     connection = http.client.HTTPConnection(server.host)
-    connection.request("GET", request.url.split("s3.localhost", 1)[1], headers={"Host": f"{bucket}.s3.localhost"})
+    connection.request("GET", url.split("s3.localhost", 1)[1], headers={"Host": f"{bucket}.s3.localhost"})
     answer = connection.getresponse()
     assert (answer.status, answer.read()) == (200, b"by host")

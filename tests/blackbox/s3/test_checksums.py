@@ -3,15 +3,13 @@
 import io
 
 import pytest
-from botocore.auth import S3SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
 from support.checksums import ALGORITHMS, computed_by_client, every, value_of
 from support.errors import code_of
 from support.forms import HTTP, code, send, signer
-from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body
+from support.signed import sign
+from support.stonecrop import body
 
 MIB = 1024 * 1024
 
@@ -57,9 +55,9 @@ def test_value_that_the_client_computes_arrives(s3, bucket, algorithm):
 
 def put_with_trailer(server, bucket, key, data, name, value):
     """Sends the checksum behind the body, which botocore does over TLS only; signs by its means."""
-    request = AWSRequest("PUT", f"{server.endpoint}/{bucket}/{key}", {"x-amz-trailer": name, "x-amz-decoded-content-length": str(len(data))})
-    request.context["checksum"] = {"request_algorithm": {"in": "trailer"}}
-    S3SigV4Auth(Credentials(ACCESS_KEY, SECRET_KEY), "s3", REGION).add_auth(request)
+    headers = {"x-amz-trailer": name, "x-amz-decoded-content-length": str(len(data))}
+    context = {"checksum": {"request_algorithm": {"in": "trailer"}}}
+    request = sign("PUT", f"{server.endpoint}/{bucket}/{key}", headers=headers, context=context)
     chunked = b"%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n" % (len(data), data, name.encode(), value.encode())
     return HTTP.request("PUT", request.url, body=chunked, headers=dict(request.headers))
 

@@ -4,7 +4,8 @@ import hashlib
 
 import pytest
 
-from support.identities import Identity, allow, code, policy
+from support.errors import code
+from support.identities import Identity, allow, policy
 from support.multipart import MIB, complete, upload
 from support.stonecrop import body
 

@@ -11,7 +11,8 @@ from urllib.parse import unquote_plus
 import pytest
 
 from support.commands import Commands
-from support.identities import Identity, account, allow, code, policy
+from support.errors import code
+from support.identities import Identity, account, allow, policy
 from support.inventory import configure
 from support.snapshots import call, keys, read, spoil
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until

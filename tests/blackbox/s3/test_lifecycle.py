@@ -7,7 +7,8 @@ import time
 import pytest
 
 from support.deadlines import now, with_near_date
-from support.lifecycle import DAY, configure, fast as fast, fast_bucket as fast_bucket, put, refused, rule, s3_fast as s3_fast
+from support.errors import refused
+from support.lifecycle import DAY, configure, fast as fast, fast_bucket as fast_bucket, put, rule, s3_fast as s3_fast
 from support.stonecrop import body, wait_until
 
 

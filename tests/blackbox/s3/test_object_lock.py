@@ -8,7 +8,8 @@ from botocore.exceptions import ClientError
 
 from support.bucket_access import nobody as nobody, policy
 from support.deadlines import now, with_near_date
-from support.object_lock import LOCKED, later, put, refused
+from support.errors import refused
+from support.object_lock import LOCKED, later, put
 from support.stonecrop import wait_until
 
 _names = itertools.count(1)

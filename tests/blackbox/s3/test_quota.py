@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from botocore.exceptions import ClientError
 
-from support.errors import code_of, status_of
+from support.errors import refused
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, body
 
 MIB = 1024 * 1024
@@ -53,12 +53,6 @@ def admin(own):
 def told(done):
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
-
-
-def refused(call, **arguments):
-    with pytest.raises(ClientError) as error:
-        call(**arguments)
-    return status_of(error), code_of(error)
 
 
 def put(client, bucket, key, size):

@@ -4,9 +4,8 @@ import datetime
 import json
 
 import pytest
-from botocore.exceptions import ClientError
 
-from support.errors import code_of
+from support.errors import refused
 from support.stonecrop import body
 
 MIB = 1024 * 1024
@@ -22,12 +21,6 @@ def read(s3, bucket, key, **options):
 
 def keys(s3, bucket):
     return [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket).get("Contents", [])]
-
-
-def refused(call, *arguments, **options):
-    with pytest.raises(ClientError) as error:
-        call(*arguments, **options)
-    return code_of(error), error.value.response["ResponseMetadata"]["HTTPStatusCode"]
 
 
 @pytest.mark.basic
@@ -51,7 +44,7 @@ def test_what_is_there_is_replaced_unless_conditions_forbid_it(s3, bucket):
     for key in ("a", "b"):
         s3.put_object(Bucket=bucket, Key=key, Body=key.encode() * 20_000)
     tags = {key: s3.head_object(Bucket=bucket, Key=key)["ETag"] for key in "ab"}
-    failed, missing = ("PreconditionFailed", 412), ("NoSuchKey", 404)
+    failed, missing = (412, "PreconditionFailed"), (404, "NoSuchKey")
     soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
     past = soon - datetime.timedelta(days=3)
     assert refused(rename, s3, bucket, "a", "b", DestinationIfNoneMatch="*") == failed
@@ -76,19 +69,19 @@ def test_a_token_makes_it_happen_once(s3, bucket):
     s3.put_object(Bucket=bucket, Key="a", Body=b"second")
     rename(s3, bucket, "a", "b", ClientToken="token-1")
     assert read(s3, bucket, "a") == b"second" and read(s3, bucket, "b") == b"first"
-    assert refused(rename, s3, bucket, "a", "c", ClientToken="token-1") == ("IdempotencyParameterMismatch", 400)
+    assert refused(rename, s3, bucket, "a", "c", ClientToken="token-1") == (400, "IdempotencyParameterMismatch")
     rename(s3, bucket, "a", "b", ClientToken="token-2")
     assert keys(s3, bucket) == ["b"] and read(s3, bucket, "b") == b"second"
-    assert refused(rename, s3, bucket, "b", "c", ClientToken="x" * 65) == ("InvalidArgument", 400)
+    assert refused(rename, s3, bucket, "b", "c", ClientToken="x" * 65) == (400, "InvalidArgument")
 
 
 def test_sources_that_are_none_are_refused(s3, bucket):
     s3.put_object(Bucket=bucket, Key="key", Body=b"bytes")
     for source, expected in [
-        ("other-bucket/key", ("InvalidArgument", 400)),
-        (f"{bucket}/", ("InvalidArgument", 400)),
-        (f"{bucket}/new", ("InvalidRequest", 400)),
-        (f"/{bucket}/missing", ("NoSuchKey", 404)),
+        ("other-bucket/key", (400, "InvalidArgument")),
+        (f"{bucket}/", (400, "InvalidArgument")),
+        (f"{bucket}/new", (400, "InvalidRequest")),
+        (f"/{bucket}/missing", (404, "NoSuchKey")),
     ]:
         assert refused(s3.rename_object, Bucket=bucket, Key="new", RenameSource=source) == expected
     s3.rename_object(Bucket=bucket, Key="new", RenameSource="key")
@@ -112,14 +105,14 @@ def test_with_versions_the_version_leaves_a_marker_behind(s3, bucket):
 
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})
     rename(s3, bucket, "a", "c")
-    assert read(s3, bucket, "c", VersionId="null") == b"older" and refused(read, s3, bucket, "a")[0] == "NoSuchKey"
+    assert read(s3, bucket, "c", VersionId="null") == b"older" and refused(read, s3, bucket, "a")[1] == "NoSuchKey"
 
 
 def test_what_is_locked_stays(s3, bucket):
     locked = f"{bucket}-locked"
     s3.create_bucket(Bucket=locked, ObjectLockEnabledForBucket=True)
     s3.put_object(Bucket=locked, Key="a", Body=b"held", ObjectLockLegalHoldStatus="ON", ChecksumAlgorithm="CRC32")
-    assert refused(rename, s3, locked, "a", "b") == ("AccessDenied", 403)
+    assert refused(rename, s3, locked, "a", "b") == (403, "AccessDenied")
     assert read(s3, locked, "a") == b"held"
     s3.put_object_legal_hold(Bucket=locked, Key="a", LegalHold={"Status": "OFF"})
     rename(s3, locked, "a", "b")
@@ -131,7 +124,7 @@ def test_reading_and_deleting_the_source_must_be_permitted(s3, bucket):
     for denied, resource in (("s3:GetObject", "a"), ("s3:DeleteObject", "a"), ("s3:PutObject", "b")):
         statement = {"Effect": "Deny", "Principal": "*", "Action": denied, "Resource": f"arn:aws:s3:::{bucket}/{resource}"}
         s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
-        assert refused(rename, s3, bucket, "a", "b") == ("AccessDenied", 403), denied
+        assert refused(rename, s3, bucket, "a", "b") == (403, "AccessDenied"), denied
     s3.delete_bucket_policy(Bucket=bucket)
     rename(s3, bucket, "a", "b")
     assert keys(s3, bucket) == ["b"]

@@ -1,22 +1,17 @@
 """RestoreObject for objects that are not archived. `test_transitions.py` and `test_tiers.py` restore archived ones."""
 
 import pytest
-from botocore.exceptions import ClientError
+
+from support.errors import error_response
 
 
 DAYS = {"Days": 1, "GlacierJobParameters": {"Tier": "Standard"}}
 
 
-def error(call, **arguments):
-    with pytest.raises(ClientError) as caught:
-        call(**arguments)
-    return caught.value.response
-
-
 @pytest.mark.parametrize("storage_class", ["STANDARD", "STANDARD_IA", "GLACIER_IR"])
 def test_objects_that_are_not_archived_cannot_be_restored(s3, bucket, storage_class):
     s3.put_object(Bucket=bucket, Key="key", Body=b"x", StorageClass=storage_class)
-    response = error(s3.restore_object, Bucket=bucket, Key="key", RestoreRequest=DAYS)
+    response = error_response(s3.restore_object, Bucket=bucket, Key="key", RestoreRequest=DAYS)
     assert response["ResponseMetadata"]["HTTPStatusCode"] == 403
     assert response["Error"]["Code"] == "InvalidObjectState"
     assert response["StorageClass"] == storage_class
@@ -29,7 +24,7 @@ def test_keys_and_versions_are_looked_up_first(s3, bucket):
     marker = s3.delete_object(Bucket=bucket, Key="key")["VersionId"]
 
     def code(key="key", **more):
-        return error(s3.restore_object, Bucket=bucket, Key=key, RestoreRequest=DAYS, **more)["Error"]["Code"]
+        return error_response(s3.restore_object, Bucket=bucket, Key=key, RestoreRequest=DAYS, **more)["Error"]["Code"]
 
     assert code() == "NoSuchKey"
     assert code(key="missing") == "NoSuchKey"
@@ -43,7 +38,7 @@ def test_malformed_requests_are_refused(s3, bucket):
     s3.put_object(Bucket=bucket, Key="key", Body=b"x")
 
     def code(**restore):
-        return error(s3.restore_object, Bucket=bucket, Key="key", RestoreRequest=restore)["Error"]["Code"]
+        return error_response(s3.restore_object, Bucket=bucket, Key="key", RestoreRequest=restore)["Error"]["Code"]
 
     assert code(Days=0) == "InvalidArgument"
     assert code(Days=1, Tier="Slow") == "MalformedXML"

@@ -11,7 +11,8 @@ import pytest
 from botocore.exceptions import ClientError, EventStreamError
 
 from support.commands import Commands
-from support.identities import Identity, allow, code
+from support.errors import code
+from support.identities import Identity, allow
 from support.stonecrop import ACCESS_KEY, REGION, ROOT, SECRET_KEY
 
 pytestmark = pytest.mark.first_answer

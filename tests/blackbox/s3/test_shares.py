@@ -6,13 +6,12 @@ import time
 
 import pytest
 from botocore.auth import SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
 from support.console_pages import Visitor
 from support.identities import account
 from support.operators import Signer, allow, policy
+from support.signed import keys_of, sign
 from support.snowball import HEADER, archive, extract
 from support.warehouse import SCHEMA, Warehouse
 
@@ -26,8 +25,7 @@ def test_a_paused_archive_does_not_delay_another_account(make_server):
     server.client().create_bucket(Bucket="team")
     content = archive({"a": bytes(15 * MIB)})
     headers = HEADER | {"Content-Length": str(len(content)), "X-Amz-Content-SHA256": "UNSIGNED-PAYLOAD"}
-    request = AWSRequest("PUT", f"{server.endpoint}/lab/a.tar", headers)
-    SigV4Auth(Credentials(lab.access_key, lab.secret_key), "s3", "us-east-1").add_auth(request)
+    request = sign("PUT", f"{server.endpoint}/lab/a.tar", headers=headers, keys=keys_of(lab), signer=SigV4Auth)
     with contextlib.closing(http.client.HTTPConnection(server.host, timeout=60)) as paused:
         paused.request("PUT", "/lab/a.tar", content[:-1], dict(request.headers))
         extract(server.client(), "team", content)

@@ -1,6 +1,6 @@
 """The storage class that a bucket gives to objects that name none."""
 
-from support.identities import code
+from support.errors import code
 from support.multipart import complete, upload
 
 

@@ -3,23 +3,16 @@
 import hashlib
 
 import pytest
-from botocore.exceptions import ClientError
 
+from support.errors import error_response, refused
 from support.stonecrop import body
 
 NEVER_GIVEN_OUT = "00000000000000010000"
 
 
-def answer(error):
-    """Status, code and headers of a refusal."""
-    metadata = error.value.response["ResponseMetadata"]
-    return metadata["HTTPStatusCode"], error.value.response["Error"]["Code"], metadata["HTTPHeaders"]
-
-
-def refused(call, **arguments):
-    with pytest.raises(ClientError) as error:
-        call(**arguments)
-    return answer(error)
+def refused_with_headers(call, **arguments):
+    response = error_response(call, **arguments)
+    return response["ResponseMetadata"]["HTTPStatusCode"], response["Error"]["Code"], response["ResponseMetadata"]["HTTPHeaders"]
 
 
 @pytest.fixture
@@ -58,10 +51,10 @@ def test_versioning_is_off_then_enabled_or_suspended(s3, bucket):
         s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
         assert s3.get_bucket_versioning(Bucket=bucket)["Status"] == status
     configure = s3.put_bucket_versioning
-    assert refused(configure, Bucket=bucket, VersioningConfiguration={"Status": "On"})[:2] == (400, "MalformedXML")
-    assert refused(configure, Bucket=bucket, VersioningConfiguration={})[:2] == (400, "IllegalVersioningConfigurationException")
+    assert refused(configure, Bucket=bucket, VersioningConfiguration={"Status": "On"}) == (400, "MalformedXML")
+    assert refused(configure, Bucket=bucket, VersioningConfiguration={}) == (400, "IllegalVersioningConfigurationException")
     both = {"Status": "Enabled", "MFADelete": "Enabled"}
-    assert refused(configure, Bucket=bucket, VersioningConfiguration=both)[:2] == (403, "AccessDenied")
+    assert refused(configure, Bucket=bucket, VersioningConfiguration=both) == (403, "AccessDenied")
     status = refused(configure, Bucket="no-such-bucket-at-all", VersioningConfiguration={"Status": "Enabled"})
     assert status[:2] == (404, "NoSuchBucket")
 
@@ -72,7 +65,7 @@ def test_without_versioning_nothing_is_told_of_versions(s3, bucket):
     assert listed(s3, bucket) == [("key", "null", True, False)]
     deleted = s3.delete_object(Bucket=bucket, Key="key")
     assert "VersionId" not in deleted and "DeleteMarker" not in deleted
-    status, code, headers = refused(s3.get_object, Bucket=bucket, Key="key")
+    status, code, headers = refused_with_headers(s3.get_object, Bucket=bucket, Key="key")
     assert (status, code) == (404, "NoSuchKey") and "x-amz-delete-marker" not in headers
 
 
@@ -104,17 +97,17 @@ def test_a_delete_marker_hides_the_key_and_is_deleted_by_its_id(s3, versioned):
     marker = deleted["VersionId"]
     assert deleted["DeleteMarker"] is True and marker != version
     for call in (s3.get_object, s3.head_object):
-        status, _, headers = refused(call, Bucket=versioned, Key="key")
+        status, _, headers = refused_with_headers(call, Bucket=versioned, Key="key")
         assert status == 404
         assert headers["x-amz-delete-marker"] == "true" and headers["x-amz-version-id"] == marker
-        status, _, headers = refused(call, Bucket=versioned, Key="key", VersionId=marker)
+        status, _, headers = refused_with_headers(call, Bucket=versioned, Key="key", VersionId=marker)
         assert status == 405
         assert headers["x-amz-delete-marker"] == "true" and headers["allow"] == "DELETE" and "last-modified" in headers
     assert refused(s3.get_object, Bucket=versioned, Key="key")[1] == "NoSuchKey"
     assert refused(s3.get_object, Bucket=versioned, Key="key", VersionId=marker)[1] == "MethodNotAllowed"
     assert "Contents" not in s3.list_objects_v2(Bucket=versioned)
     assert read(s3, versioned, version) == b"1"
-    assert refused(s3.delete_bucket, Bucket=versioned)[:2] == (409, "BucketNotEmpty")
+    assert refused(s3.delete_bucket, Bucket=versioned) == (409, "BucketNotEmpty")
 
     removed = s3.delete_object(Bucket=versioned, Key="key", VersionId=marker)
     assert removed["DeleteMarker"] is True and removed["VersionId"] == marker
@@ -143,20 +136,20 @@ def test_the_null_version(s3, bucket):
     assert listed(s3, bucket) == [("key", "null", True, False), ("key", first, False, False)]
     deleted = s3.delete_object(Bucket=bucket, Key="key")
     assert deleted["DeleteMarker"] is True and deleted["VersionId"] == "null"
-    assert refused(s3.get_object, Bucket=bucket, Key="key", VersionId="null")[:2] == (405, "MethodNotAllowed")
+    assert refused(s3.get_object, Bucket=bucket, Key="key", VersionId="null") == (405, "MethodNotAllowed")
     s3.delete_object(Bucket=bucket, Key="key", VersionId="null")
     assert read(s3, bucket) == b"first"
-    assert refused(s3.get_object, Bucket=bucket, Key="key", VersionId="null")[:2] == (404, "NoSuchVersion")
+    assert refused(s3.get_object, Bucket=bucket, Key="key", VersionId="null") == (404, "NoSuchVersion")
 
 
 def test_ids_that_are_none(s3, versioned):
     put(s3, versioned, b"1")
     for version in ("x", "Null", NEVER_GIVEN_OUT + "0", NEVER_GIVEN_OUT.replace("1", "G")):
         for call in (s3.get_object, s3.head_object, s3.delete_object):
-            status, code, _ = refused(call, Bucket=versioned, Key="key", VersionId=version)
+            status, code = refused(call, Bucket=versioned, Key="key", VersionId=version)
             assert status == 400 and code in ("InvalidArgument", "400"), version
-    assert refused(s3.get_object, Bucket=versioned, Key="key", VersionId=NEVER_GIVEN_OUT)[:2] == (404, "NoSuchVersion")
-    assert refused(s3.get_object, Bucket=versioned, Key="other", VersionId=NEVER_GIVEN_OUT)[:2] == (404, "NoSuchVersion")
+    assert refused(s3.get_object, Bucket=versioned, Key="key", VersionId=NEVER_GIVEN_OUT) == (404, "NoSuchVersion")
+    assert refused(s3.get_object, Bucket=versioned, Key="other", VersionId=NEVER_GIVEN_OUT) == (404, "NoSuchVersion")
     deleted = s3.delete_object(Bucket=versioned, Key="key", VersionId=NEVER_GIVEN_OUT)
     assert deleted["VersionId"] == NEVER_GIVEN_OUT and "DeleteMarker" not in deleted
     assert len(listed(s3, versioned)) == 1
@@ -205,7 +198,7 @@ def test_versions_are_listed_in_pages_with_both_markers(s3, versioned):
     assert {key for key, *_ in listed(s3, versioned, Prefix="b/")} == {"b/1", "b/2"}
     above = s3.list_object_versions(Bucket=versioned, KeyMarker="b/1")
     assert {entry["Key"] for entry in above["Versions"]} == {"b/2", "c"}
-    assert refused(s3.list_object_versions, Bucket=versioned, VersionIdMarker="null")[:2] == (400, "InvalidArgument")
+    assert refused(s3.list_object_versions, Bucket=versioned, VersionIdMarker="null") == (400, "InvalidArgument")
 
 
 def test_copies_read_a_version_and_make_one(s3, versioned):
@@ -225,23 +218,23 @@ def test_copies_read_a_version_and_make_one(s3, versioned):
     status = refused(s3.copy_object, Bucket=versioned, Key="copy", CopySource=source | {"VersionId": marker})
     assert status[:2] == (400, "InvalidRequest")
     del source["VersionId"]
-    assert refused(s3.copy_object, Bucket=versioned, Key="copy", CopySource=source)[:2] == (404, "NoSuchKey")
+    assert refused(s3.copy_object, Bucket=versioned, Key="copy", CopySource=source) == (404, "NoSuchKey")
 
 
 @pytest.mark.first_answer
 def test_conditions_are_about_the_current_version(s3, versioned):
     first = s3.put_object(Bucket=versioned, Key="key", Body=b"1", IfNoneMatch="*")
     second = s3.put_object(Bucket=versioned, Key="key", Body=b"2", IfMatch=first["ETag"])
-    assert refused(s3.put_object, Bucket=versioned, Key="key", Body=b"3", IfMatch=first["ETag"])[:2] == (412, "PreconditionFailed")
-    assert refused(s3.put_object, Bucket=versioned, Key="key", Body=b"3", IfNoneMatch="*")[:2] == (412, "PreconditionFailed")
-    assert refused(s3.delete_object, Bucket=versioned, Key="key", IfMatch=first["ETag"])[:2] == (412, "PreconditionFailed")
+    assert refused(s3.put_object, Bucket=versioned, Key="key", Body=b"3", IfMatch=first["ETag"]) == (412, "PreconditionFailed")
+    assert refused(s3.put_object, Bucket=versioned, Key="key", Body=b"3", IfNoneMatch="*") == (412, "PreconditionFailed")
+    assert refused(s3.delete_object, Bucket=versioned, Key="key", IfMatch=first["ETag"]) == (412, "PreconditionFailed")
     assert s3.delete_object(Bucket=versioned, Key="key", IfMatch=second["ETag"])["DeleteMarker"] is True
     # A delete marker is no object, but something to be deleted.
-    assert refused(s3.put_object, Bucket=versioned, Key="key", Body=b"3", IfMatch="*")[:2] == (404, "NoSuchKey")
-    assert refused(s3.delete_object, Bucket=versioned, Key="key", IfMatch=second["ETag"])[:2] == (412, "PreconditionFailed")
+    assert refused(s3.put_object, Bucket=versioned, Key="key", Body=b"3", IfMatch="*") == (404, "NoSuchKey")
+    assert refused(s3.delete_object, Bucket=versioned, Key="key", IfMatch=second["ETag"]) == (412, "PreconditionFailed")
     s3.put_object(Bucket=versioned, Key="key", Body=b"3", IfNoneMatch="*")
     named = {"Bucket": versioned, "Key": "key", "VersionId": first["VersionId"]}
-    assert refused(s3.delete_object, IfMatch=second["ETag"], **named)[:2] == (412, "PreconditionFailed")
+    assert refused(s3.delete_object, IfMatch=second["ETag"], **named) == (412, "PreconditionFailed")
     s3.delete_object(IfMatch=first["ETag"], **named)
     assert len(listed(s3, versioned)) == 3
 

@@ -5,9 +5,10 @@ import json
 import pytest
 
 from support.admin_api import ask
+from support.errors import refused
 from support.kept_store import RELEASES, KeptStore
 from support.migration import run
-from support.provision import SECRET, YAML, check_everything, iam_client, names, refused
+from support.provision import SECRET, YAML, check_everything, iam_client, names
 from support.stonecrop import s3_client
 
 LIMITS = "limits: [{key: ANNSACCESSKEY000, read_requests: 500}, {bucket: photos, read_bytes: 100MiB}]\n"
@@ -43,7 +44,7 @@ def test_a_plan_is_applied_and_pruned_without_losing_objects(make_server):
     assert names(root) == ["archive", "photos"] and root.get_object(Bucket="photos", Key="a")["Body"].read() == b"a"
     assert iam_client(server).list_users()["Users"] == [] and "photos" not in run(server, "admin", "limit", "list")
     for read in (root.get_bucket_policy, root.get_bucket_lifecycle_configuration, root.get_bucket_cors, root.get_bucket_tagging):
-        assert refused(read, Bucket="photos").startswith("NoSuch")
+        assert refused(read, Bucket="photos")[1].startswith("NoSuch")
     assert SECRET not in server.log()
 
 

@@ -9,8 +9,9 @@ import urllib.request
 
 import pytest
 
+from support.errors import refused
 from support.machine_clock import machine_clock
-from support.object_lock import LOCKED, later, put, refused
+from support.object_lock import LOCKED, later, put
 from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin
 
 MODULES = ROOT / "tests/blackbox"

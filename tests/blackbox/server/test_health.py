@@ -1,8 +1,6 @@
 """The status says what is lost, what fails in the background, and how much is stored."""
 
-import http.server
 import json
-import threading
 
 import pytest
 from botocore.exceptions import ClientError
@@ -10,6 +8,7 @@ from botocore.exceptions import ClientError
 from support.admin_api import ask
 from support.classes import Operator
 from support.health import SIZE, fill, info, state, text, wait_for_warning, warnings
+from support.receiver import Receiver
 from support.stonecrop import admin, body, wait_until
 from support.two_sites import add_site, commands
 
@@ -179,32 +178,18 @@ def test_failing_replication_of_identities_is_a_warning(make_server, tmp_path):
     wait_until(lambda: not warnings(server), what="the end of the warning")
 
 
-class Webhook(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(self.server.status)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
 def test_a_failing_notification_target_is_a_warning(make_server):
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Webhook) as hook:
-        hook.status = 200
-        threading.Thread(target=hook.serve_forever, args=[0.05], daemon=True).start()
-        server = make_server(flags=["--notify", f"hook=http://127.0.0.1:{hook.server_port}"]).start()
+    with Receiver() as hook:
+        server = make_server(flags=["--notify", f"hook={hook.url}"]).start()
         s3 = fill(server, count=0)
         rule = {"QueueArn": "arn:stonecrop:sqs::hook:webhook", "Events": ["s3:ObjectCreated:*"]}
         s3.put_bucket_notification_configuration(Bucket="photos", NotificationConfiguration={"QueueConfigurations": [rule]})
         assert warnings(server) == []
-        hook.status = 500
+        hook.answer = lambda body: 500
         s3.put_object(Bucket="photos", Key="new", Body=b"")
         wait_for_warning(server, "hook:webhook")
-        hook.status = 200
+        hook.answer = lambda body: 200
         wait_until(lambda: not warnings(server), what="the end of the warning")
-        hook.shutdown()
 
 
 def test_an_overdue_backup_is_a_warning(make_server, tmp_path):

@@ -8,7 +8,8 @@ import time
 import pytest
 
 from support.cluster import join_token
-from support.provision import SECRET, YAML, check_everything, iam_client, names, refused
+from support.errors import code
+from support.provision import SECRET, YAML, check_everything, iam_client, names
 from support.stonecrop import binary, free_port, s3_client, wait_until
 
 WRONG_USE = 2
@@ -111,10 +112,10 @@ def test_what_people_have_decided_stays(make_server, tmp_path):
         write(plan, text)
         server.restart()
         assert names(root) == (["photos"] if text == YAML and "more" not in names(root) else ["more", "photos"])
-        assert refused(s3_client(server.endpoint, "ANNSACCESSKEY000", SECRET).list_buckets) == "InvalidAccessKeyId"
-        assert refused(root.get_bucket_policy, Bucket="photos") == "NoSuchBucketPolicy"
+        assert code(s3_client(server.endpoint, "ANNSACCESSKEY000", SECRET).list_buckets) == "InvalidAccessKeyId"
+        assert code(root.get_bucket_policy, Bucket="photos") == "NoSuchBucketPolicy"
         assert root.get_bucket_versioning(Bucket="photos")["Status"] == "Suspended"
-    assert refused(s3_client(server.endpoint, "BOBSACCESSKEY000", "bobs-secret-key").list_buckets) == "AccessDenied"
+    assert code(s3_client(server.endpoint, "BOBSACCESSKEY000", "bobs-secret-key").list_buckets) == "AccessDenied"
     assert "policy of the bucket photos was not set: it was changed outside the plan" in server.log()
     server.stop()
 

@@ -8,9 +8,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
-import pytest
-from botocore.exceptions import ClientError
-
+from support.errors import error_response
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, body, free_port, wait_until
 
 LARGE = 100_000
@@ -50,9 +48,7 @@ def health(endpoint, kind, prefix=HEALTH_PREFIXES[0]):
 
 def refusal(client, bucket):
     """Why a large object is not taken."""
-    with pytest.raises(ClientError) as error:
-        client.put_object(Bucket=bucket, Key="refused", Body=body(LARGE))
-    return error.value.response["Error"]
+    return error_response(client.put_object, Bucket=bucket, Key="refused", Body=body(LARGE))["Error"]
 
 
 def test_a_store_without_its_parity_says_what_it_still_does(mounted):

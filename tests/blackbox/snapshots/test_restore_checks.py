@@ -9,7 +9,8 @@ import pytest
 from support.commands import Commands
 from support.console_pages import Visitor
 from support.encryption import FakeVault
-from support.identities import Identity, allow, code, deny
+from support.errors import code
+from support.identities import Identity, allow, deny
 from support.replicas import KMS, RecreatingHandler, lose_disks, without_metadata
 from support.snapshots import ask, call, contents, forbid, snapshot_names, write
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, body
@@ -40,7 +41,6 @@ def with_vault(make_server, tmp_path):
         own.client().create_bucket(Bucket="docs")
         yield own, vault
         vault.resume.set()
-        vault.shutdown()
 
 
 def test_lost_shards_replace_no_readable_object(make_server, tmp_path):

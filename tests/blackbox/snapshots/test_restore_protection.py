@@ -2,7 +2,8 @@
 
 import pytest
 
-from support.identities import Identity, allow, code, deny
+from support.errors import code
+from support.identities import Identity, allow, deny
 from support.member_tour import CUSTOMER
 from support.snapshots import contents, forbid, write
 from support.stonecrop import ACCESS_KEY, SECRET_KEY

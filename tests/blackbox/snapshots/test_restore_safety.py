@@ -8,7 +8,8 @@ from urllib.parse import urlencode
 import pytest
 
 from support.commands import Commands
-from support.identities import Identity, allow, code
+from support.errors import code
+from support.identities import Identity, allow
 from support.snapshots import ask, call, contents, forbid, snapshot_names, write
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin
 

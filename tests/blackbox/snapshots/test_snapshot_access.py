@@ -3,7 +3,8 @@
 import pytest
 
 from support.commands import Commands
-from support.identities import Identity, allow, code, deny
+from support.errors import code
+from support.identities import Identity, allow, deny
 from support.stonecrop import ACCESS_KEY, SECRET_KEY
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]

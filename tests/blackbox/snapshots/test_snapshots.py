@@ -5,10 +5,9 @@ import json
 import os
 import subprocess
 
-import botocore.exceptions
 import pytest
 
-from support.errors import code_of, status_of
+from support.errors import refused
 from support.identities import Identity, allow
 from support.kept_store import RELEASES, KeptStore
 from support.snapshots import keys, read
@@ -34,12 +33,6 @@ def bucket(client, request):
     name = request.node.name.replace("_", "-")[5:45].strip("-")
     client.create_bucket(Bucket=name)
     return name
-
-
-def refused(call, **arguments):
-    with pytest.raises(botocore.exceptions.ClientError) as error:
-        call(**arguments)
-    return status_of(error), code_of(error)
 
 
 @pytest.mark.basic

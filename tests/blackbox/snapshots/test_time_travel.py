@@ -8,7 +8,8 @@ from datetime import datetime
 import pytest
 
 from support.commands import Commands
-from support.identities import Identity, allow, code, deny, policy
+from support.errors import code
+from support.identities import Identity, allow, deny, policy
 from support.snapshots import FIRST, LARGE, call, contents, fork_by_tag, read, spoil, write
 from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin, body, wait_until
 from support.terminal import typed

@@ -7,8 +7,8 @@ import re
 import pytest
 
 from support.classes import Operator
+from support.errors import code
 from support.full_metadata import start_cluster
-from support.identities import code
 from support.replicas import COMPLIANCE, is_readable, linked, lose_disks, with_vault
 from support.sites import Side
 from support.snapshots import contents

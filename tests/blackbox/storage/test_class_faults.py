@@ -6,7 +6,7 @@ import pytest
 
 from support.classes import BUCKET, Operator, check_objects, put_objects
 from support.cluster import SDK_RETRIES, Cluster
-from support.identities import code
+from support.errors import code
 from support.stonecrop import wait_until
 from support.tiers import Tiered
 

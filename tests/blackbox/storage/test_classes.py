@@ -9,7 +9,7 @@ import pytest
 
 from support.classes import BUCKET, Operator, check_objects, put_objects
 from support.disk_faults import SmallServer
-from support.identities import code
+from support.errors import code
 from support.kept_contents import MIB, content
 from support.mounts import CAN_MOUNT
 from support.stonecrop import Server, body, wait_until

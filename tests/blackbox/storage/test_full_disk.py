@@ -8,16 +8,11 @@ import pytest
 from botocore.exceptions import ClientError
 
 from support.disk_faults import NAMESPACE, SmallServer, fill
+from support.errors import refused
 from support.stonecrop import admin, body, wait_until
 
 MIB = 1 << 20
 CAN_MOUNT = subprocess.run([*NAMESPACE, "true"], capture_output=True).returncode == 0
-
-
-def refusal(call, **arguments):
-    with pytest.raises(ClientError) as refused:
-        call(Bucket="full", **arguments)
-    return refused.value.response["ResponseMetadata"]["HTTPStatusCode"], refused.value.response["Error"]["Code"]
 
 
 @pytest.fixture
@@ -35,9 +30,9 @@ def test_a_disk_filled_with_objects_goes_on_with_all_but_new_ones(small, size):
     s3 = small.client()
     kept = fill(s3, size)
     for arguments in ({"Key": "tiny", "Body": b"x"}, {"Key": "large", "Body": body(6 * MIB)}):
-        assert refusal(s3.put_object, **arguments) == (507, "XMinioStorageFull")
-    assert refusal(s3.create_multipart_upload, Key="upload") == (507, "XMinioStorageFull")
-    assert refusal(s3.copy_object, Key="copy", CopySource={"Bucket": "full", "Key": "object-0"}) == (507, "XMinioStorageFull")
+        assert refused(s3.put_object, Bucket="full", **arguments) == (507, "XMinioStorageFull")
+    assert refused(s3.create_multipart_upload, Bucket="full", Key="upload") == (507, "XMinioStorageFull")
+    assert refused(s3.copy_object, Bucket="full", Key="copy", CopySource={"Bucket": "full", "Key": "object-0"}) == (507, "XMinioStorageFull")
     for number in range(0, kept, 7):
         assert s3.get_object(Bucket="full", Key=f"object-{number}")["Body"].read() == body(size, number)
     assert small.health("live") == small.health("ready") == 200
@@ -93,7 +88,7 @@ def refused_as_full(s3, content):
     """Whether an object is refused for want of room; no other refusal will do."""
     try:
         s3.put_object(Bucket="full", Key="probe", Body=content)
-    except ClientError as refused:
-        assert refused.response["Error"]["Code"] == "XMinioStorageFull"
+    except ClientError as error:
+        assert error.response["Error"]["Code"] == "XMinioStorageFull"
         return True
     return False

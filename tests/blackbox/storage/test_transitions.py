@@ -3,15 +3,15 @@
 import datetime
 import itertools
 import json
-import threading
 
 import pytest
 
 from support.commands import Commands
-from support.lifecycle import configure, put, refused, rule
+from support.errors import refused
+from support.lifecycle import configure, put, rule
 from support.notifications import HOOK, drain, told
+from support.receiver import Receiver
 from support.stonecrop import Server, admin, body, wait_until
-from support.telemetry import Receiver
 from support.two_sites import add_site, digest
 
 LARGE = body(128 * 1024)
@@ -28,7 +28,6 @@ def define(server, name, profile):
 def classed(tmp_path_factory):
     """A server with the classes `DEFINED` and a webhook, whose days last two seconds."""
     with Receiver() as hook:
-        threading.Thread(target=hook.serve_forever, args=[0.05], daemon=True).start()
         flags = ["--lifecycle-day", "2", "--notify", f"hook={hook.url}"]
         server = Server(tmp_path_factory.mktemp("transitions"), disks=4, flags=flags).start()
         server.hook = hook
@@ -38,7 +37,6 @@ def classed(tmp_path_factory):
             yield server
         finally:
             server.stop()
-            hook.shutdown()
         assert server.fsck().returncode == 0
 
 

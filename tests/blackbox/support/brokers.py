@@ -16,8 +16,8 @@ import subprocess
 
 import pytest
 
+from support.receiver import HTTP
 from support.stonecrop import free_port, wait_until
-from support.telemetry import HTTP
 from support.tls import issue
 
 PASSWORD, LOGIN = "hush/hush", "ann:hush%2Fhush"

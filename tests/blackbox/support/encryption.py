@@ -2,11 +2,10 @@
 
 import base64
 import hashlib
-import http.server
 import json
 import subprocess
-import threading
 
+from support.http_mock import Handler, Mock
 from support.stonecrop import binary
 
 CONTEXT = base64.b64encode(b'{"project": "stonecrop"}').decode()
@@ -27,25 +26,16 @@ def key_file(directory):
     return path
 
 
-class FakeVault(http.server.ThreadingHTTPServer):
+class FakeVault(Mock):
     """Answers as Vault's transit engine does; its "encryption" only puts key, context and plaintext side by side."""
 
-    daemon_threads = True
-
     def __init__(self, tls=None):
-        super().__init__(("127.0.0.1", 0), FakeVaultHandler)
-        if tls:
-            self.socket = tls.wrap_socket(self.socket, server_side=True)
-        self.asked, self.keys = [], {"testkey-1", "testkey-2"}
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        super().__init__(FakeVaultHandler, tls, asked=[], keys={"testkey-1", "testkey-2"})
 
 
-class FakeVaultHandler(http.server.BaseHTTPRequestHandler):
-    def log_message(self, *_):
-        pass
-
+class FakeVaultHandler(Handler):
     def do_POST(self):
-        question = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        question = json.loads(self.read())
         _, _, mount, verb, key = self.path.split("/")
         self.server.asked.append(verb)
         status, answer = 200, {}
@@ -62,8 +52,4 @@ class FakeVaultHandler(http.server.BaseHTTPRequestHandler):
                 answer = {"data": {"plaintext": inside[2]}}
             else:
                 status, answer = 400, {"errors": ["cipher: message authentication failed"]}
-        text = json.dumps(answer).encode()
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(text)))
-        self.end_headers()
-        self.wfile.write(text)
+        self.reply(status, json.dumps(answer).encode())

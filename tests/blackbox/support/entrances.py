@@ -12,13 +12,11 @@ import uuid
 from urllib.parse import urlencode
 
 import urllib3
-from botocore.auth import S3SigV4PostAuth, S3SigV4QueryAuth, SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
+from botocore.auth import S3SigV4PostAuth, SigV4Auth
 
 from support.console_pages import Visitor
 from support.mcp_agent import META, Agent, request
-from support.signed import send
+from support.signed import presign, send, sign
 from support.snowball import archive
 from support.stonecrop import REGION, ROOT
 from support.warehouse import Refused, Response, Warehouse, table_path
@@ -62,8 +60,8 @@ def call_iam(node, keys, action, **parameters):
     """Calls IAM or STS. Unlike boto3, it can send the extension parameters."""
     service, version = ("sts", "2011-06-15") if action in ("AssumeRole", "GetSessionToken") else ("iam", "2010-05-08")
     form = urlencode({"Action": action, "Version": version} | parameters)
-    signed = AWSRequest("POST", f"{node.endpoint}/", data=form, headers={"Content-Type": "application/x-www-form-urlencoded"})
-    SigV4Auth(Credentials(*keys), service, REGION).add_auth(signed)
+    headers = {"Content-Type": "application/x-www-form-urlencoded"}
+    signed = sign("POST", f"{node.endpoint}/", form, headers, keys, service, signer=SigV4Auth)
     response = HTTP.request("POST", signed.url, body=form, headers=dict(signed.headers))
     return Response(response.status, response.headers, response.data)
 
@@ -142,16 +140,15 @@ def get(client):
 
 @column()
 def presigned_url(client):
-    signed = AWSRequest("GET", f"{client.node.endpoint}/{client.bucket}/docs/file")
-    S3SigV4QueryAuth(Credentials(*client.keys), "s3", REGION).add_auth(signed)
-    return lambda: HTTP.request("GET", signed.url).status
+    url = presign("GET", f"{client.node.endpoint}/{client.bucket}/docs/file", client.keys)
+    return lambda: HTTP.request("GET", url).status
 
 
 @column("s3/frontend:post_form")
 def form(client):
-    signed = AWSRequest("POST", f"{client.node.endpoint}/{client.bucket}")
-    signed.context["s3-presign-post-policy"] = {"expiration": "2100-01-01T00:00:00Z", "conditions": [{"bucket": client.bucket}, {"key": "form"}]}
-    S3SigV4PostAuth(Credentials(*client.keys), "s3", REGION).add_auth(signed)
+    policy = {"expiration": "2100-01-01T00:00:00Z", "conditions": [{"bucket": client.bucket}, {"key": "form"}]}
+    url = f"{client.node.endpoint}/{client.bucket}"
+    signed = sign("POST", url, keys=client.keys, signer=S3SigV4PostAuth, context={"s3-presign-post-policy": policy})
     parts = signed.context["s3-presign-post-fields"] | {"key": "form", "file": ("file", CONTENT)}
     return lambda: HTTP.request("POST", signed.url, fields=parts).status
 

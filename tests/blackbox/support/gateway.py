@@ -3,11 +3,11 @@
 import collections
 import contextlib
 import http.client
-import http.server
 import re
 import select
 import socket
-import threading
+
+from support.http_mock import Handler, Mock
 
 Seen = collections.namedtuple("Seen", "method path headers")
 
@@ -17,19 +17,13 @@ def refusal(status, code, message="refused", more="", headers=()):
     return status, dict(headers), document.encode()
 
 
-class Request(http.server.BaseHTTPRequestHandler):
+class Request(Handler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-
-    def log_message(self, *_):
-        pass
 
     def handle(self):
         with contextlib.suppress(ConnectionError):
             super().handle()
-
-    def read(self):
-        return self.rfile.read(int(self.headers.get("content-length", 0)))
 
     def forward(self):
         """Returns the status, the headers and the body with which the Stonecrop responds."""
@@ -72,23 +66,12 @@ class Request(http.server.BaseHTTPRequestHandler):
                 peers[source].sendall(data)
 
 
-class Gateway(http.server.ThreadingHTTPServer):
+class Gateway(Mock):
     """`rule` and `before_body` take a request, and return a response or None to let it pass."""
 
-    request_queue_size = 64
-
     def __init__(self, server, tls=None):
-        super().__init__(("127.0.0.1", 0), Request)
-        if tls:
-            self.socket = tls.wrap_socket(self.socket, server_side=True)
-        self.behind, self.seen, self.host = server.address, [], f"127.0.0.1:{self.server_port}"
-        self.endpoint = f"{'https' if tls else 'http'}://{self.host}"
-        self.rule = self.before_body = lambda _: None
-        threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
-
-    def __exit__(self, *_):
-        self.shutdown()
-        self.server_close()
+        super().__init__(Request, tls, behind=server.address, seen=[], rule=lambda _: None, before_body=lambda _: None)
+        self.endpoint = self.url
 
     def requests(self, method):
         return [seen for seen in self.seen if seen.method == method]

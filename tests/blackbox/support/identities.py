@@ -5,12 +5,7 @@ import os
 import subprocess
 
 import boto3
-import botocore.auth
-import botocore.awsrequest
 import botocore.config
-import botocore.credentials
-import botocore.exceptions
-import botocore.httpsession
 import pytest
 
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, binary
@@ -80,15 +75,6 @@ def policy(*statements):
 
 def trust(principal, action="sts:AssumeRole", **more):
     return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": action, "Principal": principal, **more}]})
-
-
-def code(call, *arguments, **parameters):
-    """The error code that a call ends with; `None` when it succeeds."""
-    try:
-        call(*arguments, **parameters)
-    except botocore.exceptions.ClientError as error:
-        return error.response["Error"]["Code"]
-    return None
 
 
 @pytest.fixture(scope="module")

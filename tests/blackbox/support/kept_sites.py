@@ -11,14 +11,12 @@ import pathlib
 import subprocess
 from typing import Any
 
-import botocore.auth
-import botocore.awsrequest
-import botocore.credentials
 import urllib3
 
 from support.kept_store import KeptStore
 from support.machine_clock import machine_clock
-from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, binary, wait_until
+from support.signed import sign
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, wait_until
 
 ARCHIVE_NAME = "sites"
 # `home` stores this address, so only one copy of the archive runs on a machine at a time. See `addresses_held`.
@@ -73,8 +71,7 @@ class Site(Server):
 
     def get_json(self, path: str) -> Any:
         """Sends a signed GET for an extension of the S3 API."""
-        request = botocore.awsrequest.AWSRequest("GET", f"{self.endpoint}/{path}")
-        botocore.auth.S3SigV4Auth(botocore.credentials.Credentials(ACCESS_KEY, SECRET_KEY), "s3", REGION).add_auth(request)
+        request = sign("GET", f"{self.endpoint}/{path}")
         with urllib3.PoolManager(retries=False) as pool:
             response = pool.request("GET", request.url, headers=dict(request.headers))
         assert response.status == 200, response.data

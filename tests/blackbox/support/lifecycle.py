@@ -3,18 +3,10 @@
 import re
 
 import pytest
-from botocore.exceptions import ClientError
 
-from support.errors import code_of, status_of
 
 # A "day" of the servers here, in seconds.
 DAY = 2
-
-
-def refused(call, **arguments):
-    with pytest.raises(ClientError) as error:
-        call(**arguments)
-    return status_of(error), code_of(error)
 
 
 def rule(name="rule", status="Enabled", **actions):

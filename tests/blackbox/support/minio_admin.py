@@ -9,7 +9,8 @@ from minio.credentials import StaticProvider
 from minio.crypto import encrypt
 from minio.error import MinioAdminException
 
-from support.identities import Identity, allow, code, policy
+from support.errors import code
+from support.identities import Identity, allow, policy
 from support.signed import send
 from support.stonecrop import ACCESS_KEY, SECRET_KEY
 

@@ -2,18 +2,8 @@
 
 import datetime
 
-import pytest
-from botocore.exceptions import ClientError
-
-from support.errors import code_of, status_of
 
 LOCKED = (403, "AccessDenied")
-
-
-def refused(call, **arguments):
-    with pytest.raises(ClientError) as error:
-        call(**arguments)
-    return status_of(error), code_of(error)
 
 
 def later(**span):

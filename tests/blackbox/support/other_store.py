@@ -2,11 +2,11 @@
 
 import contextlib
 import http.client
-import http.server
-import threading
+
+from support.http_mock import Handler, Mock
 
 
-class OtherStore(http.server.BaseHTTPRequestHandler):
+class OtherStore(Handler):
     """A proxy that hides checksums, as a store without them, and changes the first byte of an object on request."""
 
     protocol_version = "HTTP/1.1"
@@ -30,13 +30,6 @@ class OtherStore(http.server.BaseHTTPRequestHandler):
     do_HEAD = do_GET
 
 
-@contextlib.contextmanager
 def other_store(server):
     """Runs the proxy in front of `server`. It damages objects while its attribute `corrupts` is true."""
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), OtherStore) as proxy:
-        proxy.behind, proxy.corrupts = server.address, False
-        threading.Thread(target=proxy.serve_forever, daemon=True).start()
-        try:
-            yield proxy
-        finally:
-            proxy.shutdown()
+    return Mock(OtherStore, behind=server.address, corrupts=False)

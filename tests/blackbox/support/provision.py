@@ -1,9 +1,8 @@
 """A provisioning plan, and the check of its result."""
 
 import boto3
-import botocore.exceptions
-import pytest
 
+from support.errors import code
 from support.stonecrop import REGION, s3_client
 
 SECRET = "anns-secret-key"
@@ -49,18 +48,12 @@ def iam_client(server):
     return boto3.client("iam", endpoint_url=server.endpoint, region_name=REGION, **keys)
 
 
-def refused(call, **arguments):
-    with pytest.raises(botocore.exceptions.ClientError) as caught:
-        call(**arguments)
-    return caught.value.response["Error"]["Code"]
-
-
 def check_everything(server):
     """All that the file asks for is there."""
     root, ann = server.client(), s3_client(server.endpoint, "ANNSACCESSKEY000", SECRET)
     assert names(root) == ["archive", "photos"]
     ann.put_object(Bucket="photos", Key="a", Body=b"a")
-    assert refused(ann.put_object, Bucket="archive", Key="a", Body=b"a") == "AccessDenied"
+    assert code(ann.put_object, Bucket="archive", Key="a", Body=b"a") == "AccessDenied"
     assert root.get_bucket_versioning(Bucket="photos")["Status"] == "Enabled"
     assert root.get_object_lock_configuration(Bucket="archive")["ObjectLockConfiguration"]["ObjectLockEnabled"] == "Enabled"
     assert root.get_bucket_tagging(Bucket="photos")["TagSet"] == [{"Key": "team", "Value": "web"}]

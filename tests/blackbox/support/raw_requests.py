@@ -4,23 +4,22 @@ import datetime
 import http.client
 import xml.etree.ElementTree
 
-import botocore.config
 import botocore.session
 from botocore.auth import S3SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 
+from support.signed import sign
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 
 def signed(server, method, path, body=b"", headers=None, key=ACCESS_KEY, secret=SECRET_KEY, region=REGION, payload=None):
     """Headers of a correctly signed request, to be broken by the caller."""
-    request = AWSRequest(method, f"{server.endpoint}{path}", headers=headers or {}, data=body)
-    request.headers["Host"] = server.host
-    signer = S3SigV4Auth(Credentials(key, secret), "s3", region)
-    if payload:
-        signer.payload = lambda request: payload
-    signer.add_auth(request)
+
+    class Signer(S3SigV4Auth):
+        def payload(self, request):
+            return payload or super().payload(request)
+
+    headers = (headers or {}) | {"Host": server.host}
+    request = sign(method, f"{server.endpoint}{path}", body, headers, (key, secret), region=region, signer=Signer)
     return dict(request.headers.items())
 
 

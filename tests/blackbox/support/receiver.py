@@ -1,40 +1,44 @@
-"""A webhook in the test's own process that confirms and records every JSON message."""
+"""A webhook in the test's own process. It records notifications, audit events and spans."""
 
-import http.server
 import json
-import threading
-from typing import Any
+
+import urllib3
+
+from support.http_mock import Handler, Mock
+
+HTTP = urllib3.PoolManager(retries=False)
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
+class Recorder(Handler):
+    def do_POST(self):
+        body = self.read().decode()
+        status = self.server.answer(body)
+        self.server.posts.append((status, self.path, self.headers, body))
+        self.reply(status, self.server.reply, {"Location": "/elsewhere"})
+
+
+class PersistentRecorder(Recorder):
     protocol_version = "HTTP/1.1"
-    server: "Receiver"
-
-    def do_POST(self) -> None:
-        self.server.authorization = self.headers["Authorization"]
-        self.server.received.append((self.path, json.loads(self.rfile.read(int(self.headers["Content-Length"])))))
-        self.send_response(204)
-        self.end_headers()
-
-    def log_message(self, *_: Any) -> None:
-        pass
 
 
-class Receiver(http.server.ThreadingHTTPServer):
-    """Serves on a free loopback port until its `with` block ends."""
+class Receiver(Mock):
+    """`answer` returns the status for a request's body, and `reply` is the body of each response."""
 
-    request_queue_size = 64
+    def __init__(self, handler=Recorder):
+        super().__init__(handler, posts=[], answer=lambda body: 200, reply=b"")
 
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.received: list[tuple[str, Any]] = []
-        self.authorization: str | None = None
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+    def messages(self, path):
+        return [json.loads(body) for _, found, _, body in list(self.posts) if found == path]
 
-    def __exit__(self, *_: object) -> None:
-        self.shutdown()
-        self.server_close()
+    def taken(self):
+        return [json.loads(line) for status, _, _, body in self.posts if status == 200 for line in body.splitlines()]
 
-    def messages(self, path: str) -> list[Any]:
-        return [message for found, message in list(self.received) if found == path]
+    def spans(self):
+        return [span for export in self.taken() for span in export["resourceSpans"][0]["scopeSpans"][0]["spans"]]
+
+
+def persistent_receiver():
+    """Returns a receiver that keeps its connections open, and responds with 204."""
+    receiver = Receiver(PersistentRecorder)
+    receiver.answer = lambda body: 204
+    return receiver

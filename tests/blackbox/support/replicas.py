@@ -10,7 +10,8 @@ import pytest
 from botocore.exceptions import BotoCoreError, ClientError
 
 from support.encryption import FakeVaultHandler
-from support.identities import allow, code, deny, policy
+from support.errors import code
+from support.identities import allow, deny, policy
 from support.sites import Side
 from support.stonecrop import Server, binary, wait_until
 from support.two_sites import add_site, observe

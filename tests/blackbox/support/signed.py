@@ -1,15 +1,18 @@
-"""Sends signed requests that boto3 has no operation for."""
+"""Signs and sends requests that boto3 has no operation for."""
 
+import functools
 import http.client
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from botocore.auth import S3SigV4Auth
+from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
+
+ROOT_KEYS = ACCESS_KEY, SECRET_KEY
 
 
 class OrderOfMinio(S3SigV4Auth):
@@ -18,6 +21,32 @@ class OrderOfMinio(S3SigV4Auth):
     def canonical_query_string(self, request: AWSRequest) -> str:
         pairs = [pair.partition("=") for pair in urlsplit(request.url).query.split("&") if pair]
         return "&".join(f"{name}={value}" for name, _, value in sorted(pairs, key=lambda pair: pair[0]))
+
+
+def sign(
+    method: str,
+    url: str,
+    body: bytes | str | None = None,
+    headers: Mapping[str, str] | None = None,
+    keys: Sequence[str | None] = ROOT_KEYS,
+    service: str = "s3",
+    region: str = REGION,
+    signer: Callable[..., Any] = S3SigV4Auth,
+    context: Mapping[str, object] | None = None,
+) -> AWSRequest:
+    """Returns the signed request. `keys` may end with a session token, and `context` holds the options of botocore's signer."""
+    request = AWSRequest(method, url, data=body, headers=dict(headers or {}))
+    request.context.update(context or {})
+    signer(Credentials(*keys), service, region).add_auth(request)
+    return request
+
+
+def presign(method: str, url: str, keys: Sequence[str | None] = ROOT_KEYS, expires: int = 3600) -> str:
+    return sign(method, url, keys=keys, signer=functools.partial(S3SigV4QueryAuth, expires=expires)).url
+
+
+def keys_of(who: Any) -> tuple[str, str, str | None]:
+    return who.access_key, who.secret_key, who.token
 
 
 def send(
@@ -32,9 +61,7 @@ def send(
     sent_body: bytes | None = None,
 ) -> http.client.HTTPResponse:
     """Returns the open response. `who` signs in place of root, and `sent_body` replaces the body after the signing."""
-    request = AWSRequest(method, server.endpoint + path, data=body, headers=dict(headers or {}))
-    credentials = Credentials(who.access_key, who.secret_key, who.token) if who else Credentials(ACCESS_KEY, SECRET_KEY)
-    signer(credentials, "s3", region).add_auth(request)
+    request = sign(method, server.endpoint + path, body, headers, keys_of(who) if who else ROOT_KEYS, region=region, signer=signer)
     connection = http.client.HTTPConnection(urlsplit(server.endpoint).netloc, timeout=60)
     connection.request(method, path, body if sent_body is None else sent_body, dict(request.headers) | {"Connection": "close"})
     return connection.getresponse()

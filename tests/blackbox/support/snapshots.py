@@ -5,12 +5,9 @@ import urllib.error
 import urllib.request
 from urllib.parse import urlencode
 
-from botocore.auth import S3SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
-
 from support.identities import deny, policy
-from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, body
+from support.signed import sign
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, body
 
 
 def read(client, bucket, key, **more):
@@ -47,8 +44,7 @@ def spoil(s3, bucket):
 
 def call(server, method, path, credentials=(ACCESS_KEY, SECRET_KEY), data=None):
     """The status and the body of the answer to a signed request."""
-    request = AWSRequest(method, f"{server.endpoint}/{path}", data=data)
-    S3SigV4Auth(Credentials(*credentials), "s3", REGION).add_auth(request)
+    request = sign(method, f"{server.endpoint}/{path}", data, keys=credentials)
     try:
         with urllib.request.urlopen(urllib.request.Request(request.url, data, headers=dict(request.headers), method=method)) as answer:
             return answer.status, answer.read()

@@ -2,10 +2,8 @@
 
 import json
 
-import botocore.exceptions
-import pytest
-
 from support.commands import Commands
+from support.errors import refused
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 
 
@@ -42,9 +40,7 @@ class Tiered:
         return self.s3.get_object(Bucket="data", Key=key, **more)["Body"].read()
 
     def refusal(self, key):
-        with pytest.raises(botocore.exceptions.ClientError) as refused:
-            self.get(key)
-        return refused.value.response["ResponseMetadata"]["HTTPStatusCode"]
+        return refused(self.get, key)[0]
 
     def remote_keys(self):
         return [entry["Key"] for entry in self.cold.list_objects_v2(Bucket="cold").get("Contents", [])]

@@ -24,11 +24,9 @@ import uuid
 from urllib.parse import quote, urlencode, urlsplit
 
 from botocore.auth import SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
 
 from support import manifests
-from support.signed import send
+from support.signed import keys_of, send, sign
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 
 # PyIceberg and PyArrow run in this process, and must not look for an instance metadata service.
@@ -101,13 +99,13 @@ class Warehouse:
         target += "?" + urlencode(query, quote_via=quote) if query else ""
         data = b"" if body is None else body if isinstance(body, bytes) else json.dumps(body).encode()
         headers = {"Content-Type": "application/json"} | (VENDED if self.vended else {}) | (headers or {})
-        request = AWSRequest(method, self.server.endpoint + target, data=data, headers=headers)
+        url = self.server.endpoint + target
         if isinstance(self.who, str):
-            request.headers["Authorization"] = f"Bearer {self.who}"
+            headers["Authorization"] = f"Bearer {self.who}"
         elif self.who:
-            SigV4Auth(Credentials(self.who.access_key, self.who.secret_key, self.who.token), service, REGION).add_auth(request)
-        with contextlib.closing(http.client.HTTPConnection(urlsplit(request.url).netloc, timeout=120)) as connection:
-            connection.request(method, target, data, dict(request.headers))
+            headers = dict(sign(method, url, data, headers, keys_of(self.who), service, signer=SigV4Auth).headers)
+        with contextlib.closing(http.client.HTTPConnection(urlsplit(url).netloc, timeout=120)) as connection:
+            connection.request(method, target, data, headers)
             response = connection.getresponse()
             return Response(response.status, response.headers, response.read())
 

@@ -1,20 +1,18 @@
 """An OpenID Connect issuer, and requests to STS."""
 
 import base64
-import http.server
 import json
 import re
-import threading
 import time
 import urllib.parse
 
 import boto3
 import botocore
 import botocore.config
-import botocore.exceptions
 import rsa
 import urllib3
 
+from support.http_mock import Handler, Mock
 from support.keys import rsa_keys
 from support.stonecrop import REGION
 
@@ -36,7 +34,7 @@ class Issuer:
         self.key_id, self.asked, self.pretends = "first", 0, None
         issuer = self
 
-        class Handler(http.server.BaseHTTPRequestHandler):
+        class Documents(Handler):
             def do_GET(self):
                 issuer.asked += 1
                 documents = {
@@ -45,25 +43,12 @@ class Issuer:
                 }
                 found = documents.get(self.path)
                 if found is None:
-                    self.send_response(302)
-                    self.send_header("Location", issuer.url + "/keys")
-                    self.end_headers()
-                    return
-                text = json.dumps(found).encode()
-                self.send_response(200)
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text)
+                    self.reply(302, headers={"Location": issuer.url + "/keys"})
+                else:
+                    self.reply(200, json.dumps(found).encode())
 
-            def log_message(self, *_):
-                pass
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        if tls:
-            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
-        self.host = f"127.0.0.1:{self.server.server_port}/realm"
-        self.url = f"http{'s' if tls else ''}://{self.host}"
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+        self.server = Mock(Documents, tls)
+        self.host, self.url = f"{self.server.host}/realm", f"{self.server.url}/realm"
 
     def key(self):
         return {"kty": "RSA", "use": "sig", "alg": "RS256", "kid": self.key_id, "n": number(self.public.n), "e": number(self.public.e)}

@@ -6,7 +6,6 @@ import hashlib
 import http.client
 import json
 import socket
-import threading
 import time
 from urllib.parse import quote
 
@@ -15,13 +14,14 @@ import urllib3
 from botocore.auth import S3SigV4Auth, SigV4Auth
 
 from support.commands import Commands
-from support.identities import Identity, account, allow, code, deny, policy, trust
+from support.errors import code
+from support.identities import Identity, account, allow, deny, policy, trust
 from support.raw_requests import next_status
+from support.receiver import Receiver
 from support.signed import send
 from support.snowball import archive, extract
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY, Server, wait_until
 from support.tables import filled, login, oauth, reads_and_writes
-from support.telemetry import Receiver
 from support.warehouse import SCHEMA, Warehouse, duckdb, pyiceberg, table_path
 from support.web_identity import Issuer
 
@@ -49,7 +49,6 @@ def own(tmp_path_factory):
     """A server on loopback with a domain, a public URL, an OpenID Connect provider and an audit log. It has the warehouse `lake`."""
     issuer = Issuer()
     with Receiver() as audit:
-        threading.Thread(target=audit.serve_forever, args=[0.05], daemon=True).start()
         flags = ["--domain", "s3.test", "--public-url", "http://localhost:1", "--audit-webhook", f"{audit.url}/in"]
         server = Server(tmp_path_factory.mktemp("catalog"), flags=[*flags, "--oidc-issuer", issuer.url, "--oidc-client-id", "app"])
         try:
@@ -60,7 +59,6 @@ def own(tmp_path_factory):
         finally:
             server.kill()
             issuer.server.shutdown()
-            audit.shutdown()
 
 
 def basic(key, secret):

@@ -9,7 +9,8 @@ import pytest
 
 from support import migration
 from support.client_files import keys
-from support.identities import Identity, allow, code, deny
+from support.errors import code
+from support.identities import Identity, allow, deny
 from support.signed import send
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.table_files import CATALOG, list_keys

@@ -8,8 +8,8 @@ import threading
 
 import pytest
 
+from support.errors import code
 from support.gateway import Gateway, refusal
-from support.identities import code
 from support.sites import Side
 from support.snapshots import keys, read
 from support.stonecrop import Server, wait_until

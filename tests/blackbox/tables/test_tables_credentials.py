@@ -6,7 +6,8 @@ import botocore
 import pytest
 import urllib3
 
-from support.identities import Identity, allow, code, deny, policy
+from support.errors import code
+from support.identities import Identity, allow, deny, policy
 from support.signed import send
 from support.snowball import archive, extract
 from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY

@@ -12,7 +12,8 @@ from botocore.exceptions import BotoCoreError, ClientError
 
 from support import manifests, migration
 from support.commands import Commands
-from support.identities import Identity, account, allow, code, deny
+from support.errors import code
+from support.identities import Identity, account, allow, deny
 from support.metadata_tables import DISABLED, ENABLED, FOREVER, SHORT_DAYS, Watched, configure
 from support.sites import Side
 from support.snapshots import call, fork_by_tag

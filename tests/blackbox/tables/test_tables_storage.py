@@ -5,7 +5,8 @@ import json
 import pytest
 from botocore.exceptions import ClientError
 
-from support.identities import allow, code
+from support.errors import code
+from support.identities import allow
 from support.signed import send
 from support.sites import Side
 from support.snapshots import call, contents, write

@@ -7,8 +7,8 @@ import pytest
 
 from support.cluster import SDK_RETRIES, AllNodes, Cluster
 from support.commands import Commands
+from support.errors import code
 from support.gateway import Gateway
-from support.identities import code
 from support.inventory import configure as configure_inventory
 from support.metadata_tables import configure as configure_tables
 from support.sites import Side

@@ -1,11 +1,10 @@
 """`stonecrop admin` asks a server of release 0.1, as there are some while the nodes of a cluster are upgraded one by one."""
 
-import http.server
 import json
-import threading
 
 import pytest
 
+from support.http_mock import Handler, Mock
 from support.stonecrop import admin
 
 NOTHING = {"shards": 0, "bytes": 0}
@@ -55,34 +54,24 @@ ANSWERS = {
 }
 
 
-class Release01(http.server.BaseHTTPRequestHandler):
+class Release01(Handler):
     """Knows the routes of release 0.1 only."""
 
     protocol_version = "HTTP/1.1"
 
     def answer(self):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.read()
         self.server.asked.append(f"{self.command} {self.path}")
         status, answer = ANSWERS.get(f"{self.command} {self.path}", (404, None))
-        body = json.dumps(answer).encode() if answer is not None else b""
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+        self.reply(status, json.dumps(answer).encode() if answer is not None else b"")
 
     do_GET = do_POST = do_PUT = do_DELETE = answer
-
-    def log_message(self, *_):
-        pass
 
 
 @pytest.fixture
 def release_0_1():
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Release01) as server:
-        server.asked = []
-        threading.Thread(target=server.serve_forever).start()
+    with Mock(Release01, asked=[]) as server:
         yield server
-        server.shutdown()
 
 
 # Words after `admin`, what is asked in the end, and what is printed.

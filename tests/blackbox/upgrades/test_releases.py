@@ -12,13 +12,14 @@ import pytest
 
 from support import kept_services
 from support.classes import Operator
-from support.identities import Identity, allow, code, policy
+from support.errors import code
+from support.identities import Identity, allow, policy
 from support.kept_contents import content
 from support.kept_description import ENDING, describe, differences
 from support.kept_sites import ARCHIVE_NAME, EVENTS, LINKS, PAIRS, TARGETS, KeptSites, Site
 from support.kept_store import RELEASES, KeptStore, addresses_held
 from support.machine_clock import machine_clock
-from support.receiver import Receiver
+from support.receiver import persistent_receiver
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 from support.warehouse import Warehouse
 
@@ -227,7 +228,7 @@ def test_services_of_an_earlier_release_continue_their_work(archive, tmp_path):
 @pytest.mark.parametrize("is_reencoded", [False, True], ids=["unchanged", "reencoded"])
 def test_sites_of_an_earlier_release_continue_their_work(archive, is_reencoded, tmp_path):
     manifest = json.loads((archive.parent / f"{ARCHIVE_NAME}.json").read_text())
-    with addresses_held(), Receiver() as webhook:
+    with addresses_held(), persistent_receiver() as webhook:
         sites = KeptSites(tmp_path, webhook.url).unpack(archive)
         try:
             # Each site is read while the other is down, because replication changes both.
