@@ -122,6 +122,7 @@ fn with_part(
     let PartRecord { checksum, .. } = &command.part;
     object.parts.push(ObjectPart { number, size: command.part.size(), checksum: checksum.clone() });
     segments.push(segment);
+    debug_assert_eq!(object.parts.len(), segments.len(), "an object has one segment for each part");
     object.body = Body::Striped(segments);
     object.size += command.part.size();
     object.etag = command.etag.clone();

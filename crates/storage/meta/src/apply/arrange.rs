@@ -57,6 +57,10 @@ pub(super) fn arrange(
     let slot = |it: &Candidate| it.version.place.map_or_else(|| key.current(), |place| keys::version(key.name, place));
     let mut candidates: Vec<Candidate> = newest.into_iter().chain(new).collect();
     candidates.sort_by_key(slot);
+    debug_assert!(
+        candidates.windows(2).all(|pair| slot(&pair[0]) != slot(&pair[1])),
+        "two versions of a key never have the same position"
+    );
     let current = candidates.first().map_or(Current::Absent, |newest| newest.as_current(key, name));
     if name == VersionName::Null && key.versioning.is_some() {
         vacated.insert(keys::null_version(key.name));

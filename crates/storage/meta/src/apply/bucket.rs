@@ -95,6 +95,7 @@ pub(super) fn remove(draft: &mut Draft<'_>, command: &DeleteBucket) -> Decision<
 
 /// Removes everything that belongs to a bucket except its snapshots.
 fn leave(draft: &mut Draft<'_>, command: &DeleteBucket, record: &BucketRecord) -> Decision<Reply> {
+    assert!(record.snapshot_of.is_none(), "a snapshot is never deleted as a bucket, which would ignore its lock");
     if snapshot::leave_none(draft, command.bucket)? {
         forget(draft, command.bucket, record)?;
     } else {

@@ -188,10 +188,13 @@ fn set_bundle(draft: &mut Draft<'_>, id: BundleId, old: Option<&BundleRecord>, n
     if let Some(totals) = &mut draft.state.bundling {
         let sizes = |record: Option<&BundleRecord>| record.map_or((0, 0), |it| (it.live_bytes(), it.dead_bytes()));
         let (before, after) = (sizes(old), sizes(new.as_ref()));
+        debug_assert!(before.0 <= totals.packed_bytes, "the total of packed bytes includes every bundle");
+        debug_assert!(before.1 <= totals.dead_bytes, "the total of dead bytes includes every bundle");
         totals.packed_bytes = totals.packed_bytes.saturating_sub(before.0) + after.0;
         totals.dead_bytes = totals.dead_bytes.saturating_sub(before.1) + after.1;
     }
     let Some(mut new) = new else { return draft.remove(TreeId::Internal, keys::bundle(id)) };
+    debug_assert!(0 < new.live_bytes() || Bug::EmptyBundleKept.is_injected(), "a stored bundle has a live member");
     new.dead_since = new.dead_since.or((0 < new.dead_bytes()).then(|| draft.confirmed()));
     draft.put(TreeId::Internal, keys::bundle(id), &new);
 }
@@ -214,6 +217,10 @@ fn put_waiting(draft: &mut Draft<'_>, member: MemberId, bytes: &Bytes) {
 fn remove_waiting(draft: &mut Draft<'_>, member: MemberId, bytes: &Bytes) {
     draft.remove(TreeId::Internal, keys::waiting(member));
     if let Some(totals) = &mut draft.state.bundling {
+        debug_assert!(
+            bytes.len() as u64 <= totals.waiting_bytes,
+            "the total of waiting bytes includes every waiting member"
+        );
         totals.waiting_bytes = totals.waiting_bytes.saturating_sub(bytes.len() as u64);
     }
 }

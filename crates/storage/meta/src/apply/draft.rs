@@ -95,6 +95,8 @@ pub(super) struct Draft<'a> {
     pub(super) counts: Option<ResultCounts>,
     /// The guard that must hold. It is removed if the command is a replay, whose guard held when it took effect.
     pub(super) guard: Cell<Option<&'a Guard>>,
+    /// Whether the command's reply is the remembered result of an earlier proposal.
+    is_replay: Cell<bool>,
     /// The bucket that the command changes, if it is bound to a replication source.
     pub(super) bound: Cell<Option<BucketId>>,
     /// Writes that this command has marked as shared. Kept here because reads do not see pending edits.
@@ -122,6 +124,7 @@ impl<'a> Draft<'a> {
             cause: None,
             counts: None,
             guard: Cell::new(None),
+            is_replay: Cell::new(false),
             bound: Cell::new(None),
             shared: BTreeSet::new(),
         })
@@ -194,10 +197,13 @@ impl<'a> Draft<'a> {
 
     /// Makes `to` a copy of `from` as it was before this command. The command must not otherwise edit either tree.
     pub(super) fn copy_tree(&mut self, from: TreeId, to: TreeId) {
+        debug_assert_ne!(from, to, "a tree is never replaced by itself");
         self.edits.push(Edit::CopyTree { from, to });
     }
 
     pub(super) fn drop_tree(&mut self, tree: TreeId) {
+        let is_global = matches!(tree, TreeId::Catalog | TreeId::Internal | TreeId::Events);
+        assert!(!is_global, "only the trees of a bucket are dropped");
         self.edits.push(Edit::DropTree { tree });
     }
 
@@ -262,7 +268,48 @@ impl<'a> Draft<'a> {
             let state = self.state.encode();
             self.edits.push(Edit::Put { tree: TreeId::Internal, key: keys::state().into(), value: state });
         }
+        self.assert_settled();
+        self.assert_state_advances();
+        self.assert_state_consistent();
         self.edits
+    }
+
+    /// Asserts that the edits include all consequences of the command.
+    fn assert_settled(&self) {
+        assert!(self.growth.is_none(), "every change in usage reaches the quota counters");
+        assert!(self.events.is_empty() || self.replica.is_some(), "every event of a change is enqueued");
+        assert!(!self.is_replay.get() || self.edits.is_empty(), "a replay changes nothing");
+    }
+
+    /// Asserts what one command may do to the state record, whatever that record contained.
+    fn assert_state_advances(&self) {
+        let (before, after) = (&self.state_before, &self.state);
+        assert!(before.clock <= after.clock, "the log clock never goes back");
+        assert!(before.level <= after.level, "the feature level never falls");
+        assert!(before.intent_epoch <= after.intent_epoch, "the intent epoch never falls");
+        assert!(before.next_bucket <= after.next_bucket, "a bucket id is never used again");
+        assert!(before.last_pool <= after.last_pool, "a pool id is never used again");
+        let next_member = |state: &StateRecord| state.bundling.map(|bundling| bundling.next_member);
+        assert!(next_member(before) <= next_member(after), "a member number is never used again");
+        let writes = after.write_results.wrapping_sub(before.write_results);
+        let uploads = after.upload_results.wrapping_sub(before.upload_results);
+        assert!(matches!((writes, uploads), (0, 0 | 1) | (1, 0)), "a command remembers at most one result");
+        // A second change would overwrite the first in the owner index, because reads do not see the edits.
+        assert!(before.snapshots.abs_diff(after.snapshots) <= 1, "a command adds or removes at most one snapshot");
+    }
+
+    /// Asserts the relations between the fields of the state record. They depend on the stored record.
+    fn assert_state_consistent(&self) {
+        let (before, after) = (&self.state_before, &self.state);
+        debug_assert!(
+            before.intent_epoch_min <= after.intent_epoch_min,
+            "an intent epoch that has passed stays passed"
+        );
+        debug_assert!(after.intent_epoch_min <= after.intent_epoch, "writes of the present intent epoch may commit");
+        debug_assert!(
+            after.unreferenced_since <= Some(after.clock),
+            "a scan of the present state covers every request for a scan"
+        );
     }
 
     /// Returns the record of a bucket or snapshot to copy from. Refuses if it does not exist, or if some manifests are
@@ -289,6 +336,12 @@ impl<'a> Draft<'a> {
         match query::bucket_by_id(self.view, bucket)? {
             Some(record) if record.snapshot_of.is_some() => Err(Refusal::IsSnapshot.into()),
             Some(record) => {
+                debug_assert!(bucket.0 < self.state_before.next_bucket, "the id of every bucket was allocated");
+                debug_assert!(
+                    record.lock.is_none() || record.versioning == Some(Versioning::Enabled),
+                    "a bucket with object lock has versioning enabled"
+                );
+                debug_assert!(record.site.is_none() || record.binding.is_some(), "a paired bucket has a fencing token");
                 self.bound.set(record.is_read_only().then_some(bucket).or(self.bound.get()));
                 self.shadowed.set(record.shadow.map(|shadow| (bucket, shadow)));
                 self.observed.set(record.has_consumers.then_some(bucket));
@@ -328,6 +381,7 @@ impl<'a> Draft<'a> {
 
     fn replay(&self, record: ResultRecord) -> Reply {
         self.guard.set(None);
+        self.is_replay.set(true);
         record.reply.into()
     }
 

@@ -68,6 +68,7 @@ fn begin(draft: &mut Draft<'_>, bucket: BucketId) -> Hlc {
 /// Schedules the removal of a bucket's lifecycle index, if it has one.
 pub(super) fn drain(draft: &mut Draft<'_>, bucket: BucketId, record: &BucketRecord) {
     if let Some(generation) = record.lifecycle {
+        debug_assert!(generation < draft.now(), "a new lifecycle index never has the generation of a drained one");
         put_state(draft, bucket, generation, LifecycleIndex::Draining);
     }
 }

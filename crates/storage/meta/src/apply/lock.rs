@@ -22,6 +22,13 @@ pub(super) fn check_removal(
     if kept { Err(Refusal::Locked) } else { Ok(()) }
 }
 
+/// Asserts that a change of a version's retention from `before` to `after` respects compliance mode, which no command
+/// can bypass. The removal of a version changes its retention to `None`.
+pub(super) fn assert_compliant(draft: &Draft<'_>, key: &Key<'_>, before: Option<Retention>, after: Option<Retention>) {
+    let may_change = before.is_none_or(|before| before.may_become(after, draft.confirmed(), Governance::Bypassed));
+    assert!(!key.has_lock || may_change, "a version keeps its data and its compliance retention until that ends");
+}
+
 /// Returns the lock of a new version: the requested one, with the bucket's default retention if none was requested.
 pub(super) fn of_new_version(
     draft: &Draft<'_>,

@@ -52,7 +52,12 @@ impl Write {
 pub(super) fn read_write(draft: &Draft<'_>, write_id: WriteId) -> Result<Option<Write>> {
     let forward = draft.state.has_pools().then(|| keys::forward(write_id));
     for key in forward.into_iter().chain([keys::write(write_id)]) {
-        if let Some(record) = draft.read(TreeId::Internal, &key)? {
+        if let Some(record) = draft.read::<WriteRecord>(TreeId::Internal, &key)? {
+            debug_assert!(
+                record.manifest.as_ref().is_none_or(|manifest| manifest.write_id == write_id),
+                "the entry of a write holds the manifest of that write"
+            );
+            debug_assert!(record.layout.is_none() || record.manifest.is_none(), "a forward holds no manifest");
             return Ok(Some(Write { key, record }));
         }
     }
@@ -179,6 +184,7 @@ pub(super) fn adopt(
     key: &[u8],
     class: StorageClass,
 ) -> Result<()> {
+    assert!(check_shape(segment).is_ok(), "a segment is validated before it is adopted");
     let mut record = WriteRecord::referenced_by(tree, key.to_vec());
     if level::CLASSES <= draft.view().level() {
         record.class = class;
@@ -191,6 +197,8 @@ pub(super) fn adopt(
     }
     draft.put(TreeId::Internal, keys::write(segment.write_id), &record);
     for (&stripe, exception) in &segment.exceptions {
+        let shards_written = segment.shard_count() - exception.missing.len();
+        assert!(segment.write_quorum() <= shards_written, "every committed stripe has a write quorum");
         add_repair(draft, segment, stripe, exception);
         handoff::add(draft, segment, stripe, exception);
     }
@@ -248,7 +256,10 @@ pub(super) fn share(draft: &mut Draft<'_>, segment: &Segment, tree: TreeId, key:
 
 /// Returns the entry of a write that a record references.
 pub(super) fn require_write(draft: &Draft<'_>, write_id: WriteId) -> Result<Write> {
-    read_write(draft, write_id)?.ok_or(Error::Inconsistent("a referenced write is missing from the write index"))
+    let write = read_write(draft, write_id)?;
+    let write = write.ok_or(Error::Inconsistent("a referenced write is missing from the write index"))?;
+    debug_assert!(write.record.is_referenced(), "a write that a record references is not retired");
+    Ok(write)
 }
 
 /// Drops a reference to this segment from a tree that was last copied at `copied`. Retires the write, unless a copy may
@@ -265,6 +276,10 @@ pub(super) fn drop_name(draft: &mut Draft<'_>, segment: &Segment, copied: Option
         draft.state.unreferenced_since = Some(draft.now());
     } else {
         let layout = present_layout(draft, &write)?;
+        debug_assert!(
+            layout.as_ref().is_none_or(|layout| layout.size == segment.size),
+            "every layout of a write has the same size"
+        );
         retire(draft, &write, layout.as_ref().unwrap_or(segment));
     }
     Ok(())

@@ -182,6 +182,7 @@ pub(super) fn delete_only_version(
     current: Option<ObjectRecord>,
     precondition: &Precondition,
 ) -> Decision<ObjectDeleted> {
+    assert!(key.versioning.is_none(), "a deletion without a version id removes no version of a versioned bucket");
     let Some(current) = current else { return Ok(ObjectDeleted::default()) };
     check_precondition(precondition, Some(Subject::of_object(&current)))?;
     version::remove(draft, key, key.current(), &VersionRecord::Object(current), Governance::Observed)?;
@@ -277,6 +278,7 @@ pub(super) fn set_detail(draft: &mut Draft<'_>, command: &SetObjectDetail) -> De
     let lifecycle = lifecycle::of(draft, command.bucket, &bucket)?;
     let lifecycle = lifecycle.as_ref();
     let key = Key::of(command.bucket, &bucket, &command.key, lifecycle);
+    lock::assert_compliant(draft, &key, before.lock.retention, object.lock.retention);
     lifecycle::change(draft, &key, &tree_key, before, &object);
     event::detail_set(draft, key.name, &object, &command.detail);
     draft.put(key.tree(), tree_key, &object);

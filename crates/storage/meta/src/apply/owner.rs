@@ -120,6 +120,7 @@ fn add_snapshots(draft: &mut Draft<'_>, owner: &str, purpose: Purpose, change: i
     for key in count_keys(owner) {
         let mut counts = read_counts(draft, &key)?;
         let count = purpose.count_in(&mut counts);
+        debug_assert!(count.checked_add_signed(change).is_some(), "the owner index counts every snapshot");
         *count = count.saturating_add_signed(change);
         if counts == SnapshotCounts::default() {
             draft.remove(TreeId::Catalog, key);

@@ -67,6 +67,13 @@ pub(super) fn set_class(draft: &mut Draft<'_>, command: &SetClass) -> Decision<R
     if expected.is_none() {
         transition::request_scan(draft);
     }
+    debug_assert!(
+        classes
+            .classes
+            .values()
+            .all(|class| classes.pools.get(&class.pool).is_some_and(|pool| pool.state == PoolState::Open)),
+        "every storage class has an open pool"
+    );
     // All records are written, which stores the implied ones too. There are at most `POOLS_MAX` pools.
     classes.classes.iter().for_each(|(class, record)| draft.put(TreeId::Internal, keys::class(*class), record));
     classes.pools.iter().for_each(|(pool, record)| draft.put(TreeId::Internal, keys::pool(*pool), record));

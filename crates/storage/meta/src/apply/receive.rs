@@ -75,6 +75,7 @@ fn write(
         Received::Object(new) if new.record.body == Body::Apart => {
             let old = old.ok_or(Refusal::NoSuchKey)?;
             let amended = amend(draft, &key, old.clone(), new)?;
+            lock::assert_compliant(draft, &key, old.lock.retention, amended.lock.retention);
             event::amended(draft, key.name, &old, &amended);
             Some(candidate(VersionRecord::Object(amended), old_key))
         }

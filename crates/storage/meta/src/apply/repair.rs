@@ -147,6 +147,11 @@ fn replace_exception(
     before: &StripeException,
     after: StripeException,
 ) {
+    assert!(stripe < segment.stripe_count(), "a manifest has exceptions only for its own stripes");
+    debug_assert!(
+        after.missing.iter().all(|index| !after.overrides.contains_key(index)),
+        "a shard is never both missing and on a handoff disk"
+    );
     let same_place = repair_key(segment, stripe, before) == repair_key(segment, stripe, &after);
     if !same_place {
         remove_repair(draft, segment, stripe, before);

@@ -82,6 +82,7 @@ pub(super) fn enter(
 
 pub(super) fn set(draft: &mut Draft<'_>, command: &SetSnapshot) -> Decision<Reply> {
     let (_, key, mut record) = require(draft, command.snapshot)?;
+    let locked_before = record.locked_until;
     match command.term {
         SnapshotTerm::Lock(span) if Some(after(draft, span)) < record.locked_until => {
             return Err(Refusal::SnapshotLocked.into());
@@ -94,6 +95,7 @@ pub(super) fn set(draft: &mut Draft<'_>, command: &SetSnapshot) -> Decision<Repl
             }
         }
     }
+    assert!(locked_before <= record.locked_until, "the lock of a snapshot is never shortened");
     draft.put(TreeId::Catalog, key, &record);
     Ok(Reply::Done)
 }
@@ -141,6 +143,7 @@ fn remove(draft: &mut Draft<'_>, key: Vec<u8>, record: &SnapshotRecord) -> Decis
         return Err(Refusal::SnapshotLocked.into());
     }
     let snapshot: BucketRecord = draft.read(TreeId::Catalog, &keys::bucket(record.id))?.ok_or(Refusal::NoSuchBucket)?;
+    debug_assert!(snapshot.snapshot_of.is_some(), "the deletion of a snapshot never drops a live bucket");
     owner::leave_snapshot(draft, &snapshot.owner, Purpose::of(record.kind, own_name(&snapshot)?))?;
     draft.remove(TreeId::Catalog, key);
     draft.remove(TreeId::Catalog, keys::bucket(record.id));

@@ -69,6 +69,7 @@ pub(super) fn complete(draft: &mut Draft<'_>, command: &CompleteUpload) -> Decis
     let (bucket, upload) = require_upload(draft, command.bucket, &command.key, command.upload)?;
     let mut stored: BTreeMap<_, _> = query::parts(draft.view(), command.bucket, command.upload)?.into_iter().collect();
     let listed = take_listed(command, &mut stored)?;
+    assert_eq!(listed.len(), command.parts.len(), "a completed object has every listed part");
     let current = draft.current(command.bucket, &command.key)?;
     check_precondition(&command.precondition, current.as_ref().map(Subject::of_object))?;
 

@@ -99,6 +99,7 @@ pub(super) fn displace_current(
         }
     };
     if let Some(removed) = &replaced.object {
+        debug_assert!(removed.version.is_none(), "a new version replaces only the null version");
         lock::check_removal(draft, key, removed, Governance::Observed)?;
         draft.grow(key, -signed(removed.size), 0);
     }
@@ -147,6 +148,7 @@ pub(super) fn put_marker(
     (id, modified): (Option<VersionId>, Hlc),
     is_sole: bool,
 ) {
+    assert!(key.versioning.is_some(), "only a versioned bucket gets delete markers");
     let place = id.unwrap_or(VersionId::at(key.position(draft.now())));
     if id.is_none() {
         note_null_version(draft, key, place);
@@ -225,6 +227,7 @@ pub(super) fn successor(
 
 /// Makes the newest noncurrent version current.
 fn promote(draft: &mut Draft<'_>, key: &Key<'_>, tree_key: Vec<u8>, mut object: ObjectRecord) -> Result<()> {
+    debug_assert!(key.versioning.is_some(), "only a versioned bucket has noncurrent versions");
     if object.version.is_none() {
         draft.remove(key.tree(), keys::null_version(key.name));
     }
@@ -267,6 +270,7 @@ pub(super) fn own(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord, t
 
 /// Drops a removed object's references to its segments or its member, and deletes its annotations.
 pub(super) fn retire(draft: &mut Draft<'_>, key: &Key<'_>, object: &ObjectRecord) -> Decision<()> {
+    lock::assert_compliant(draft, key, object.lock.retention, None);
     for segment in object.segments() {
         manifest::drop_name(draft, segment, key.copied)?;
     }
