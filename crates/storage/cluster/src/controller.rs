@@ -196,6 +196,10 @@ impl Controller {
         };
         let candidates: Vec<Candidate> = fleet.nodes.members.iter().map(candidate).collect();
         let voters = choose_voters(&candidates);
+        assert!(
+            voters.iter().all(|voter| fleet.nodes.get(*voter).is_some_and(|node| !node.leaving)),
+            "only a member that is not leaving is chosen as a voter"
+        );
         // An interrupted change leaves a joint configuration, which also needs a majority of the former voters.
         let is_joint = 1 < self.consensus.metrics().borrow().membership_config.get_joint_config().len();
         if voters.is_empty() || (voters == current && !is_joint) {

@@ -102,9 +102,14 @@ pub(crate) async fn replace<T: Document>(
     value: &T,
 ) -> Result<Option<u64>> {
     let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
-    let command = SetDocument { name: name.to_owned(), expected, value: Some(value.encode()) };
+    let encoded = value.encode();
+    debug_assert!(T::decode(&encoded).is_ok(), "a stored document can be read again");
+    let command = SetDocument { name: name.to_owned(), expected, value: Some(encoded) };
     match consensus.propose(Command::SetDocument(command)).await? {
-        Ok(Reply::Version(version)) => Ok(Some(version)),
+        Ok(Reply::Version(stored)) => {
+            debug_assert_eq!(stored, version + 1, "a compare-and-swap raises the version of a document by one");
+            Ok(Some(stored))
+        }
         Ok(_) => Err(Error::Meta(meta::Error::Inconsistent("a document update returned no version"))),
         Err(Refusal::VersionChanged { .. }) => Ok(None),
         Err(refusal) => Err(Error::Refused { what: T::WHAT, refusal }),

@@ -141,6 +141,10 @@ impl TableKeeper {
 
     /// Stores and publishes the table `next`, if the document of its pool still has the version `based_on`.
     async fn swap(&self, based_on: u64, next: Table, fences: Vec<GroupFence>) -> Result<Swap> {
+        debug_assert!(
+            fences.iter().all(|fence| fence.accepted_from <= fence.epoch),
+            "a group accepts commits of its present epoch"
+        );
         let (pool, table) = (next.pool(), SetTable { based_on, table: next.encode(), fences });
         let command = match pool {
             PoolId::FIRST => Command::SetTable(table),
@@ -148,6 +152,7 @@ impl TableKeeper {
         };
         match self.consensus.propose(command).await? {
             Ok(Reply::Version(version)) => {
+                debug_assert_eq!(version, based_on + 1, "a table replaces the one from which it was planned");
                 self.publisher.set_table(&StoredTable { table: Arc::new(next), version });
                 Ok(Swap::Stored)
             }
@@ -188,6 +193,13 @@ pub(crate) fn first_table(
 
 /// Returns the epoch fence of each placement group that differs between two placement tables.
 fn fences(view: &dyn View, before: &Table, after: &Table) -> Result<Vec<GroupFence>> {
+    assert!(before.version() < after.version(), "every change of a placement table raises its version");
+    assert!(before.profile() == after.profile(), "the number and the roles of the positions in a group never change");
+    assert!(before.groups().len() <= after.groups().len(), "a placement group is never removed");
+    debug_assert!(
+        after.groups().all(|(group, row)| row.epoch == after.version() || before.group(group) == Some(row)),
+        "every group that changes gets a new epoch, and so a new fence"
+    );
     let mut fences = Vec::new();
     for (group, row) in after.groups().filter(|(_, row)| row.epoch == after.version()) {
         let accepted_before = query::group_fence(view, group)?.map(|fence| fence.accepted_from);

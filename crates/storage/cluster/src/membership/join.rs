@@ -271,7 +271,9 @@ fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::res
     let node = known.unwrap_or_else(|| nodes.next_id());
     let record =
         NodeRecord { address: request.address.clone(), rack: request.rack.clone(), public_key: key, leaving: false };
-    nodes.members.insert(node.0, record);
+    debug_assert!(!nodes.removed.contains(&node.0), "the ID of a removed node is never used again");
+    let replaced = nodes.members.insert(node.0, record);
+    assert_eq!(replaced.is_some(), known.is_some(), "a joining node replaces only its own record");
     Ok((node, nodes.clone()))
 }
 

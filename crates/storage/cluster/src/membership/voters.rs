@@ -69,6 +69,7 @@ pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
     {
         chosen.remove(&last);
     }
+    assert!(chosen.is_empty() || chosen.len() % 2 == 1, "the number of voters is odd");
     chosen
 }
 

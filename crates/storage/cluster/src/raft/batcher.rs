@@ -144,6 +144,10 @@ impl Batcher {
     }
 
     async fn commit(&self, proposals: &[Proposal]) -> Attempt {
+        assert!(
+            proposals.iter().all(|proposal| !proposal.attempted || proposal.command.is_replayable()),
+            "only an idempotent command is proposed again after an unknown outcome"
+        );
         let now = self.clock.monotonic();
         let latest = proposals.iter().map(|proposal| proposal.expires).max().unwrap_or(now);
         let mut expired = self.leaders.expiry(latest.saturating_sub(now));

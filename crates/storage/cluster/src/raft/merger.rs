@@ -82,6 +82,7 @@ fn fitting_count(batches: &[Queued]) -> usize {
 
 async fn propose(proposer: &Proposer, mut batches: Vec<Queued>) {
     let counts: Vec<usize> = batches.iter().map(|batch| batch.commands.len()).collect();
+    assert!(counts.len() == 1 || counts.iter().sum::<usize>() <= COMMANDS_MAX, "merged batches fit into one log entry");
     let commands = batches.iter_mut().flat_map(|batch| std::mem::take(&mut batch.commands)).collect();
     let abandoned = async {
         for batch in &mut batches {

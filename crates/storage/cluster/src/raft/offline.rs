@@ -130,6 +130,10 @@ pub(crate) async fn append_membership(opened: &Opened, vote: Vote, membership: M
     align_log(opened).await?;
     let index = opened.log.state().last.map_or(0, |id| id.index + 1);
     let id = meta_engine::LogId { term: vote.leader_id().term, node: vote.leader_id().node_id, index };
+    debug_assert!(
+        opened.log.state().last.is_none_or(|last| last.term < id.term),
+        "an entry that is appended offline begins a new term"
+    );
     let entry = Entry { log_id: entry::raft_log_id(id), payload: EntryPayload::Membership(membership) };
     let (durable, written) = oneshot::channel();
     let done = Box::new(move |result| drop(durable.send(result)));

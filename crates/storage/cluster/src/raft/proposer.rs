@@ -48,6 +48,7 @@ impl Proposer {
         if commands.iter().any(|(command, _)| command.is_limited_by_quota()) {
             self.timekeeper.note_dated();
         }
+        let command_count = commands.len();
         let view = self.engine.view();
         let is_confirmed = CONFIRMED_FROM <= view.level();
         let sorted = match (is_confirmed, has_guards) {
@@ -66,6 +67,7 @@ impl Proposer {
         match outcome::commit(&self.raft, batch).await {
             ProposalOutcome::Committed(mut outcomes) => {
                 held.into_iter().for_each(|(position, refused)| outcomes.insert(position, refused));
+                assert_eq!(outcomes.len(), command_count, "every command is either held back or applied");
                 ProposalOutcome::Committed(outcomes)
             }
             outcome => outcome,

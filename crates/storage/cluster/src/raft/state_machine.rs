@@ -57,6 +57,10 @@ impl StateMachine {
 
     async fn apply_entry(&self, entry: Entry, backlog: Backlog) -> io::Result<BatchOutcomes> {
         let id = entry::log_id(&entry.log_id);
+        debug_assert!(
+            self.engine.applied().is_none_or(|applied| applied.index < id.index),
+            "log entries are applied once, in the order of their indexes"
+        );
         match entry.payload {
             EntryPayload::Blank => {
                 self.engine.apply_blank(id);
@@ -78,6 +82,11 @@ impl StateMachine {
                 let applied = move || engine.apply_committed(id, &committed, &|index| backlog.first_from(index));
                 let outcomes = self.env.blocking(applied).await;
                 let outcomes = outcomes.map_err(failure)?;
+                assert_eq!(
+                    outcomes.len(),
+                    batch.content().commands.len(),
+                    "apply returns one outcome for each command"
+                );
                 if batch.content().commands.iter().any(Command::sets_document) {
                     self.progress.documents.send_modify(|count| *count += 1);
                 }

@@ -120,7 +120,8 @@ impl Epoch {
     /// Returns the first epoch of a history.
     pub(super) fn first(change: Change) -> Self {
         let Change { number, id, places, witnesses, mirrors } = change;
-        assert!(mirrors.is_subset(&witnesses) && witnesses.iter().all(|disk| places.contains_key(disk)));
+        assert!(mirrors.is_subset(&witnesses), "every disk with a current mirror is a witness");
+        assert!(witnesses.iter().all(|disk| places.contains_key(disk)), "an epoch is written to all its witnesses");
         Self { number, id, first: number, places, witnesses, mirrors, ..Self::default() }
     }
 

@@ -86,6 +86,10 @@ pub(super) fn change(env: &Env, disk: &Path, identity: DiskIdentity, change: imp
         read_newest(env, disk)?.unwrap_or((0, Stored { sequence: 0, ledger: Ledger::default() }));
     change(&mut ledger);
     let bytes = encode(sequence + 1, &ledger);
+    debug_assert!(
+        matches!(decode(&bytes), Ok(Some(stored)) if stored.ledger == ledger),
+        "a stored ledger can be read again"
+    );
     // The file that was read is overwritten last, because it may be the only valid one.
     for path in [1 - newest, newest].map(|position| disk.join(NAMES[position])) {
         overwrite(env, &path, &bytes).map_err(|source| Error::Io { operation: "write", path, source })?;

@@ -111,6 +111,10 @@ impl Witnesses {
         let mut version = 0;
         self.wishes.send_modify(|wish| {
             change(wish);
+            assert!(
+                wish.enlisted.keys().all(|disk| wish.disks.contains_key(disk)),
+                "every enlisted disk is among the disks of the next epoch"
+            );
             wish.version += 1;
             version = wish.version;
         });

@@ -169,6 +169,7 @@ impl Keeper {
     /// Runs both passes for `change`.
     async fn make(&mut self, committed: &Epoch, change: Change) -> Result<(), Failures> {
         let epoch = Arc::new(self.standing.borrow().proposed.successor(&[], change));
+        assert!(committed.number < epoch.number, "the number of the committed epoch only rises");
         for pass in [Pass::Propose, Pass::Commit] {
             let timeout = |disks: &BTreeSet<DiskId>| {
                 let mirror_count = disks.intersection(&epoch.mirrors).count();

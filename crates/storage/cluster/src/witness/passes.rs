@@ -93,6 +93,11 @@ impl Passes {
                 () = self.env.clock.sleep(left.unwrap_or_default().max(GRACE)), if left.is_some() => break,
             }
         }
+        assert_eq!(
+            finished.len() + failures.len(),
+            epoch.places.len(),
+            "every disk either finishes a pass or fails it"
+        );
         if failures.is_empty() { Ok(()) } else { Err(failures) }
     }
 }
