@@ -26,7 +26,7 @@ RUN cargo build --release --locked --package stonecrop
 COPY . .
 # Cargo compares modification times, and would otherwise keep the empty crates.
 RUN find crates -name '*.rs' -exec touch {} + && cargo build --release --locked --package stonecrop
-RUN scripts/third-party-notices > THIRD-PARTY-NOTICES
+RUN scripts/release/third-party-notices > THIRD-PARTY-NOTICES
 
 FROM $BASE
 # Health checks in compose files call curl.

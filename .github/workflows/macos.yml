@@ -36,4 +36,4 @@ jobs:
         run: |
           grep -oE '^[A-Za-z0-9._-]+==[^ ]+' tests/blackbox/requirements.txt > "$RUNNER_TEMP/versions.txt"
           python -m pip install --constraint "$RUNNER_TEMP/versions.txt" boto3
-      - run: python scripts/crash-loop --rounds 20
+      - run: python scripts/faults/crash-loop --rounds 20

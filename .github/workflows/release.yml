@@ -57,14 +57,14 @@ jobs:
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: sudo apt-get update && sudo apt-get install --yes podman podman-compose rpm
       - run: scripts/package archive deb rpm wheel image --tag "$IMAGE:$VERSION" --maintainer "$(git log -1 --format='%cn <%ce>')"
-      - run: scripts/check-packages notices dist/*
+      - run: scripts/release/check-packages notices dist/*
       - name: Test the images
         run: |
           mkdir images
           podman save --multi-image-archive --output "$IMAGES" "$IMAGE:$VERSION" "$IMAGE:minio"
           sudo podman load --input "$IMAGES"
-          sudo scripts/check-packages image "$IMAGE:$VERSION"
-          sudo scripts/check-packages volume "$IMAGE:$VERSION" "$IMAGE:minio"
+          sudo scripts/release/check-packages image "$IMAGE:$VERSION"
+          sudo scripts/release/check-packages volume "$IMAGE:$VERSION" "$IMAGE:minio"
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.architecture }}

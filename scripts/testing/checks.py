@@ -2,6 +2,7 @@
 
 import hashlib
 import pathlib
+import shlex
 import shutil
 import sys
 
@@ -12,10 +13,10 @@ from .run import ROOT, Run
 # Later compilers add lints that unchanged code may fail. Only this version turns warnings into errors.
 REFERENCE_COMPILER = "rustc 1.95."
 TIDY = Package("tidy", ROOT / "tests/tidy")
-# Scripts that predate the type check. Every other Python file in scripts/ is checked.
+# Files that predate the type check. Every other Python file below scripts/ is checked.
 UNTYPED = {
     "bench", "bench-cluster", "bench-floor", "bench-lifecycle", "bench-listing", "bench-memory",
-    "chaos", "crash-loop", "power-cut", "sim-probes",
+    "faults/chaos", "faults/crash-loop", "faults/power-cut", "faults/sim-probes",
 }  # fmt: skip
 
 
@@ -43,17 +44,22 @@ def documentation(run: Run) -> None:
     run.stage("documentation", "cargo", "doc", "--workspace", "--no-deps", "--locked", "--quiet", **flags)
 
 
-def typed_scripts() -> list[pathlib.Path]:
-    is_python = lambda path: path.is_file() and b"python" in path.read_bytes().partition(b"\n")[0]
-    return sorted(path for path in (ROOT / "scripts").iterdir() if is_python(path) and path.name not in UNTYPED)
+def typed_files() -> list[pathlib.Path]:
+    """Returns the Python modules and scripts below scripts/ that mypy checks."""
+    folder = ROOT / "scripts"
+    is_python = lambda path: path.suffix == ".py" or not path.suffix and b"python" in path.read_bytes().partition(b"\n")[0]
+    files = [path for path in folder.rglob("*") if path.is_file() and not path.is_symlink() and is_python(path)]
+    return sorted(path for path in files if path.relative_to(folder).as_posix() not in UNTYPED)
 
 
 def python_lints(run: Run) -> None:
     run.stage("Python lints", ".venv/bin/ruff", "check")
+    modules = [str(path) for path in typed_files() if path.suffix]
+    packages = "tests/blackbox/support/minio_policies/*.py packaging/python/*/*.py"
     # Every script is the module `__main__`, so each needs its own invocation. mypy reports only the files that it is given.
     mypy = ".venv/bin/mypy --config-file tests/mypy.ini"
-    commands = f'{mypy} scripts/*/*.py tests/blackbox/support/minio_policies/*.py packaging/python/*/*.py && for script; do {mypy} "$script" || exit 1; done'
-    run.stage("Python types", "sh", "-c", commands, "sh", *typed_scripts())
+    commands = f'{mypy} {shlex.join(modules)} {packages} && for script; do {mypy} "$script" || exit 1; done'
+    run.stage("Python types", "sh", "-c", commands, "sh", *(path for path in typed_files() if not path.suffix))
 
 
 def install_python_tools(run: Run) -> bool:

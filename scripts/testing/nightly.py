@@ -50,7 +50,7 @@ def documentation(run: Run) -> None:
 
 
 def advisories(run: Run) -> None:
-    run_as_test(run, "advisories", "scripts/check-dependencies", "advisories")
+    run_as_test(run, "advisories", "scripts/release/check-dependencies", "advisories")
 
 
 def sweeps(run: Run) -> None:
@@ -66,7 +66,7 @@ def upgrade_from(run: Run, release: str, older: str) -> None:
     selection, binaries = ["tests/blackbox", "-m", markers], {"STONECROP_BINARY": newer, "STONECROP_OLDER_BINARY": older}
     clients.pytest(run, f"upgrade of one node from {release}", *selection, suffix=f" (from {release})", **binaries)
     for scenario in ("finished", "taken-back"):
-        command = ["scripts/upgrade", older, "--newer", newer, "--only", scenario, "--seconds", "5"]
+        command = ["scripts/compatibility/upgrade", older, "--newer", newer, "--only", scenario, "--seconds", "5"]
         directory = run.work / f"upgrade-{release}-{scenario}"
         run_as_test(run, f"upgrade of a cluster from {release}: {scenario}", *command, STONECROP_CLUSTER_DIR=str(directory))
 
@@ -79,7 +79,7 @@ def upgrade(run: Run) -> None:
         upgrade_from(run, "$STONECROP_OLDER_BINARY", os.path.abspath(older))
         return
     for release, commit in OLDER_RELEASES.items():
-        built = run.stage(f"build of release {release}", "scripts/build-commit", commit)
+        built = run.stage(f"build of release {release}", "scripts/compatibility/build-commit", commit)
         if built.succeeded:
             upgrade_from(run, release, built.output.splitlines()[-1])
 

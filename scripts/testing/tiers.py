@@ -48,7 +48,7 @@ def cheap_checks(run: Run) -> None:
 
     def source() -> None:
         checks.rust_format(run)
-        run.stage("licences", "scripts/check-dependencies")
+        run.stage("licences", "scripts/release/check-dependencies")
         checks.tidy(run)
 
     step(run, python, source)

@@ -1,4 +1,4 @@
-# A compose file as projects have it for MinIO. scripts/check-packages changes the names of the images, and nothing else.
+# A compose file as projects have it for MinIO. scripts/release/check-packages changes the names of the images, and nothing else.
 # The credentials are those of the volumes in tests/minio-volumes.
 services:
   minio:

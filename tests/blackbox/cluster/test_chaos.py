@@ -1,4 +1,4 @@
-"""Real clusters broken under load: a sample of `scenarios`, with short phases. scripts/chaos runs them all.
+"""Real clusters broken under load: a sample of `scenarios`, with short phases. scripts/faults/chaos runs them all.
 
 As root on a machine with iptables the network is cut too; elsewhere those are skipped, and pytest says why.
 """

@@ -220,7 +220,7 @@ def write_until(stop, clients, writer):
 
 @pytest.mark.nightly
 def test_no_event_is_missing_whatever_is_killed(tmp_path):
-    """scripts/chaos-sites does the like for an hour."""
+    """scripts/faults/chaos-sites does the like for an hour."""
     port, journal, stop = free_port(), tmp_path / "journal", threading.Event()
     start_hook = lambda: subprocess.Popen([sys.executable, ROOT / "tests/blackbox/support/webhook.py", str(port), journal])
     cluster = Cluster(tmp_path / "nodes", loopback=True, settings={"STONECROP_NOTIFY": f"hook=http://127.0.0.1:{port}"})

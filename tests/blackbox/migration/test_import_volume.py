@@ -1,4 +1,4 @@
-"""`stonecrop import DIR...`, from the volumes that `scripts/keep-minio-volumes` has archived."""
+"""`stonecrop import DIR...`, from the volumes that `scripts/compatibility/keep-minio-volumes` has archived."""
 
 import hashlib
 import json

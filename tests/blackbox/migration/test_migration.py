@@ -1,4 +1,4 @@
-"""`scripts/migrate` in small."""
+"""`scripts/faults/migrate` in small."""
 
 import pytest
 

@@ -26,7 +26,7 @@ def test_the_decisions_are_those_of_minio(make_server, tmp_path, stride):
     record = json.loads(RECORD.read_text())
     candidates, rejected = Candidates(record["seed"]), record["rejected"].split()
     world = World(candidates, rejected, record["chosen"])
-    assert world.digest() == record["digest"], "the generator has changed: run scripts/compare-policies --record"
+    assert world.digest() == record["digest"], "the generator has changed: run scripts/compatibility/compare-policies --record"
     assert sum(map(len, world.calls)) >= 10_000
     old, new = make_server().start(), make_server().start()
     source, store = old.client(), Store(new.host)

@@ -23,4 +23,4 @@ def test_a_store_moves_between_the_portable_system_and_linux(make_server):
 
 def test_acknowledged_writes_survive_kills_under_load(monkeypatch):
     monkeypatch.setenv("STONECROP_TEST_SYSTEM", "portable")
-    subprocess.run([sys.executable, ROOT / "scripts/crash-loop", "--rounds=3", "--disks=3"], check=True)
+    subprocess.run([sys.executable, ROOT / "scripts/faults/crash-loop", "--rounds=3", "--disks=3"], check=True)

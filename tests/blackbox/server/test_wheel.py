@@ -23,7 +23,7 @@ def run(*command, code=0, **options):
 def python(tmp_path_factory):
     work = tmp_path_factory.mktemp("wheel")
     wheel = run(ROOT / "scripts/package", "wheel", "--binary", binary(), "--uncompressed-wheel", "--output", work).strip()
-    run(ROOT / "scripts/check-packages", "notices", wheel)
+    run(ROOT / "scripts/release/check-packages", "notices", wheel)
     venv.create(work / "venv", symlinks=True)
     # The pinned dependencies come from the suite's environment, so no network is needed. scripts/bench-pytest downloads them.
     (next(work.glob("venv/lib/*/site-packages")) / "dependencies.pth").write_text(sysconfig.get_path("purelib"))

@@ -379,5 +379,5 @@ def test_copied_parts_and_copies_of_multipart_objects_share_shards_too(make_serv
 
 
 def test_the_demo_ends_with_empty_disks():
-    done = subprocess.run([sys.executable, ROOT / "scripts/demo-time", "--objects", "8"], capture_output=True, text=True, timeout=600)
+    done = subprocess.run([sys.executable, ROOT / "scripts/tools/demo-time", "--objects", "8"], capture_output=True, text=True, timeout=600)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,4 +1,4 @@
-"""Fills a store with one of everything that a release keeps, small and well to compress: see scripts/keep-release.
+"""Fills a store with one of everything that a release keeps, small and well to compress: see scripts/compatibility/keep-release.
 
 `describe` in `kept_description` reads all of it back. Names begin with a word, so that a store can be filled again.
 """

@@ -1,4 +1,4 @@
-"""All that a store answers about what it holds, so that two releases can be compared: see scripts/keep-release."""
+"""All that a store answers about what it holds, so that two releases can be compared: see scripts/compatibility/keep-release."""
 
 import hashlib
 import json

@@ -1,4 +1,4 @@
-"""A store of a release with a tier, an unfinished rewrite, bundles, tables and MinIO's identities. scripts/keep-release archives it."""
+"""A store of a release with a tier, an unfinished rewrite, bundles, tables and MinIO's identities. scripts/compatibility/keep-release archives it."""
 
 import json
 import pathlib

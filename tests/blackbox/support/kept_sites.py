@@ -1,4 +1,4 @@
-"""Two sites of a release with events, replication and a backup repository. scripts/keep-release archives them.
+"""Two sites of a release with events, replication and a backup repository. scripts/compatibility/keep-release archives them.
 
 The site `home` runs all links and pairs. The site `tokyo` is their target. Both are killed with work pending: events are undelivered, and
 each site has changes that the other has not received.

@@ -1,4 +1,4 @@
-"""Whole stores of a release: begun, packed into an archive, unpacked, and started again. See scripts/keep-release."""
+"""Whole stores of a release: begun, packed into an archive, unpacked, and started again. See scripts/compatibility/keep-release."""
 
 import contextlib
 import lzma

@@ -1,6 +1,6 @@
 """Moves a filled store while clients go on, by import and by a shadow, and checks their history.
 
-`scripts/migrate` does it with many objects and a MinIO, `test_migration.py` with few and a second Stonecrop.
+`scripts/faults/migrate` does it with many objects and a MinIO, `test_migration.py` with few and a second Stonecrop.
 """
 
 import contextlib

@@ -36,8 +36,8 @@ def workspace(folder, expression):
         (path / "src").mkdir(parents=True)
         (path / "src/lib.rs").write_text("// Copyright 2026 Example Authors\n")
         (path / "Cargo.toml").write_text(f'[package]\nname = "{name}"\nversion = "1.0.0"\nedition = "2024"\nlicense = "{license}"\n{rest}')
-    (root / "scripts").mkdir()
-    for name in ("deny.toml", "LICENSE", "scripts/check-dependencies", "scripts/third-party-notices"):
+    (root / "scripts/release").mkdir(parents=True)
+    for name in ("deny.toml", "LICENSE", "scripts/release/check-dependencies", "scripts/release/third-party-notices"):
         shutil.copy(ROOT / name, root / name)
     run("cargo", "generate-lockfile", "--offline", cwd=root)
     return root
@@ -52,7 +52,7 @@ def workspace(folder, expression):
     ("", 1),
 ])
 def test_a_licence_must_be_allowed(tmp_path, expression, code):
-    output = run(workspace(tmp_path, expression) / "scripts/check-dependencies", code=code)
+    output = run(workspace(tmp_path, expression) / "scripts/release/check-dependencies", code=code)
     assert ("library 1.0.0: deny.toml does not allow the licence" if code else "licenses ok") in output
 
 
@@ -60,11 +60,11 @@ def test_a_git_dependency_is_refused(tmp_path):
     root = workspace(tmp_path, "MIT")
     with (root / "Cargo.lock").open("a") as lock:
         lock.write(f'\n[[package]]\nname = "forked"\nversion = "1.0.0"\nsource = "git+{tmp_path.as_uri()}/forked#0"\n')
-    assert "forked 1.0.0: deny.toml does not allow the source git+" in run(root / "scripts/check-dependencies", code=1)
+    assert "forked 1.0.0: deny.toml does not allow the source git+" in run(root / "scripts/release/check-dependencies", code=1)
 
 
 def test_advisories_that_cannot_be_checked_are_skipped_and_not_passed(tmp_path):
-    command = [sys.executable, ROOT / "scripts/check-dependencies", "advisories"]
+    command = [sys.executable, ROOT / "scripts/release/check-dependencies", "advisories"]
     assert "cargo-deny is not installed" in run(*command, code=SKIPPED, env={"PATH": str(tmp_path)})
     for name in ("cargo-deny", "git"):
         program(tmp_path / name, "echo failed to fetch database >&2; exit 1")
@@ -75,10 +75,10 @@ def test_advisories_that_cannot_be_checked_are_skipped_and_not_passed(tmp_path):
 
 def test_a_crate_without_a_licence_text_stops_packaging(tmp_path):
     root = workspace(tmp_path, "MIT")
-    assert "library 1.0.0 has no licence text" in run(root / "scripts/third-party-notices", code=1)
+    assert "library 1.0.0 has no licence text" in run(root / "scripts/release/third-party-notices", code=1)
     (root / "packaging/licenses").mkdir(parents=True)
     (root / "packaging/licenses/library.txt").write_text("Permission is hereby granted, says the repository")
-    notices = run(root / "scripts/third-party-notices")
+    notices = run(root / "scripts/release/third-party-notices")
     assert "says the repository" in notices and "Copyright 2026 Example Authors" in notices
 
 
@@ -90,7 +90,7 @@ def test_the_archive_and_the_image_have_the_notices_of_all_linked_crates(tmp_pat
     environment = os.environ | {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}"}
     run(ROOT / "scripts/package", "--binary", stand_in, "--output", tmp_path, "archive", "image", env=environment)
     [archive] = tmp_path.glob("*.tar.gz")
-    assert "ok: " in run(ROOT / "scripts/check-packages", "notices", archive)
+    assert "ok: " in run(ROOT / "scripts/release/check-packages", "notices", archive)
     notices = run("tar", "--extract", "--to-stdout", "--file", archive, "--wildcards", f"*/{NOTICES}")
 
     copies = re.findall(r"(?m)^COPY (\S+) (\S+)$", (tmp_path / "context/Dockerfile").read_text())
@@ -134,4 +134,4 @@ def test_a_package_without_notices_fails_the_check(tmp_path):
     (tmp_path / "stonecrop" / NOTICES).parent.mkdir(parents=True)
     (tmp_path / "stonecrop" / NOTICES).write_text("Tokio Contributors")
     run("tar", "--create", "--gzip", "--file", "incomplete.tar.gz", "stonecrop", cwd=tmp_path)
-    assert "Jason Evans" in run(ROOT / "scripts/check-packages", "notices", tmp_path / "incomplete.tar.gz", code=1)
+    assert "Jason Evans" in run(ROOT / "scripts/release/check-packages", "notices", tmp_path / "incomplete.tar.gz", code=1)

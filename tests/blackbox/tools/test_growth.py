@@ -1,4 +1,4 @@
-"""What scripts/soak takes for growth."""
+"""What scripts/faults/soak takes for growth."""
 
 import math
 import random

@@ -1,6 +1,6 @@
 """What earlier releases stored: every archive in `releases/` opens whole, serves, can be written to, and stays whole.
 
-scripts/keep-release makes them. What a manifest says is what the release itself answered.
+scripts/compatibility/keep-release makes them. What a manifest says is what the release itself answered.
 """
 
 import contextlib

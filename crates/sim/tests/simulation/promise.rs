@@ -1,4 +1,5 @@
-//! The health status and `safe-to-stop` keep their promises. `scripts/sim-probes` checks that a broken one is found.
+//! The health status and `safe-to-stop` keep their promises.
+//! `scripts/faults/sim-probes` checks that a broken one is found.
 
 use std::process::Command;
 

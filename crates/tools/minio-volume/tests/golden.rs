@@ -1,4 +1,4 @@
-//! Reads the volumes of `scripts/keep-minio-volumes`, and compares the result with what MinIO served.
+//! Reads the volumes of `scripts/compatibility/keep-minio-volumes`, and compares the result with what MinIO served.
 
 #![expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test that unpacks files of the repository")]
 

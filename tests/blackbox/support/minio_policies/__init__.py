@@ -1,1 +1,1 @@
-"""The differential test of MinIO's policy dialect. See scripts/compare-policies."""
+"""The differential test of MinIO's policy dialect. See scripts/compatibility/compare-policies."""

@@ -30,7 +30,7 @@ fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
             let path = entry.expect("entries of the repository can be read").path();
             if path.is_dir() && !path.ends_with("target") {
                 folders.push(path);
-            } else if path.extension().is_some_and(|own| own == extension) {
+            } else if path.extension().unwrap_or_default() == extension {
                 found.push(path);
             }
         }
@@ -227,8 +227,7 @@ fn black_box_tests_share_code_only_through_support() {
         |line: &str| ["from test_", "import test_"].iter().any(|start| line.trim_start().starts_with(start));
     let mut found = files_below(&root().join("tests/blackbox"), "py");
     assert!(100 < found.len(), "the tests are found");
-    let scripts = fs::read_dir(root().join("scripts")).unwrap().map(|entry| entry.unwrap().path());
-    found.extend(scripts.filter(|path| path.is_file()));
+    found.extend(["py", ""].into_iter().flat_map(|extension| files_below(&root().join("scripts"), extension)));
     found.retain(|path| fs::read_to_string(path).unwrap().lines().any(is_test_import));
     assert!(found.is_empty(), "move what these files import from test modules to tests/blackbox/support: {found:?}");
 }

@@ -1,0 +1,1 @@
+"""The query engines and the checks of scripts/compatibility/table-engines."""

@@ -1,1 +1,0 @@
-"""The query engines and the checks of scripts/table-engines."""
