@@ -1,4 +1,4 @@
-//! Fills a bucket of a stopped single-node store directly in its metadata, for `scripts/bench-scale`.
+//! Fills a bucket of a stopped single-node store directly in its metadata, for `scripts/bench scale`.
 //!
 //! The arguments are `BUCKET FIRST END DISK...`. The objects `fill/FIRST` up to `fill/END` are added, with ten digits
 //! and an inline body of 32 bytes. They bypass the Raft log, so this must never run on a node of a cluster.

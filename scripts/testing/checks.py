@@ -15,7 +15,8 @@ REFERENCE_COMPILER = "rustc 1.95."
 TIDY = Package("tidy", ROOT / "tests/tidy")
 # Files that predate the type check. Every other Python file below scripts/ is checked.
 UNTYPED = {
-    "bench", "bench-cluster", "bench-floor", "bench-lifecycle", "bench-listing", "bench-memory",
+    "benchmarks/cluster.py", "benchmarks/floor.py", "benchmarks/lifecycle.py", "benchmarks/listing.py", "benchmarks/memory.py",
+    "benchmarks/operations.py",
     "faults/chaos", "faults/crash-loop", "faults/power-cut", "faults/sim-probes",
 }  # fmt: skip
 

@@ -25,7 +25,7 @@ def python(tmp_path_factory):
     wheel = run(ROOT / "scripts/package", "wheel", "--binary", binary(), "--uncompressed-wheel", "--output", work).strip()
     run(ROOT / "scripts/release/check-packages", "notices", wheel)
     venv.create(work / "venv", symlinks=True)
-    # The pinned dependencies come from the suite's environment, so no network is needed. scripts/bench-pytest downloads them.
+    # The pinned dependencies come from the suite's environment, so no network is needed. `scripts/bench pytest-plugin` downloads them.
     (next(work.glob("venv/lib/*/site-packages")) / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
     run(sys.executable, "-m", "pip", "--python", work / "venv/bin/python", "install", "--no-index", wheel)
     yield work / "venv/bin/python"

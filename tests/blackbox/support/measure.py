@@ -43,7 +43,8 @@ def load(endpoint, operation, *flags, environment=CREDENTIALS):
 
 def use_release_build():
     """Measures the release build unless `STONECROP_BINARY` names another."""
-    os.environ.setdefault("STONECROP_BINARY", str(stonecrop.ROOT / "target/release/stonecrop"))
+    target = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", stonecrop.ROOT / "target"))
+    os.environ.setdefault("STONECROP_BINARY", str(target / "release/stonecrop"))
 
 
 def machine():

@@ -1,16 +1,16 @@
-"""The disk model, goals and options of the profiles of scripts/bench-peers. No test starts a server or needs root."""
+"""The disk model, goals and options of the profiles of `scripts/bench peers`. No test starts a server or needs root."""
 
 import json
 import os
 import threading
 
 import pytest
-from hardware_profiles import cpu, drive, rows, runner
-from hardware_profiles.table import Table
-from hardware_profiles.testbed import Figure, repeating
-from peer_benchmarks import arguments
-from peer_benchmarks.deployment import Failure
-from peer_benchmarks.results import OURS
+from benchmarks import main
+from benchmarks.harness.deployment import Failure
+from benchmarks.peers.profiles import cpu, drive, rows, runner
+from benchmarks.peers.profiles.table import Table
+from benchmarks.peers.profiles.testbed import Figure, repeating
+from benchmarks.peers.results import OURS
 
 MB = 10**6
 
@@ -82,8 +82,7 @@ def test_missing_prerequisites_are_named(monkeypatch, tmp_path):
         ("--profile all --peer other={port}", "only the built-in peer minio"),
     ],
 )
-def test_options_that_profiles_would_ignore_are_refused(monkeypatch, capsys, words, message):
-    monkeypatch.setattr("sys.argv", ["bench-peers", *words.split()])
+def test_options_that_profiles_would_ignore_are_refused(capsys, words, message):
     with pytest.raises(SystemExit):
-        arguments.parse("")
+        main.parse(["peers", *words.split()])
     assert message in capsys.readouterr().err

@@ -1,10 +1,10 @@
-"""The verdicts, limits and table of scripts/bench-peers, with made-up figures."""
+"""The verdicts, limits and table of `scripts/bench peers`, with made-up figures."""
 
 import pytest
-from peer_benchmarks import limits, report, rows
-from peer_benchmarks.limits import Limit
-from peer_benchmarks.results import OURS, Results, Sample, Series
-from peer_benchmarks.verdict import DASH, verdict
+from benchmarks.peers import limits, report, rows
+from benchmarks.peers.limits import Limit
+from benchmarks.peers.results import OURS, Results, Sample, Series
+from benchmarks.peers.verdict import DASH, verdict
 
 HARDWARE = {"disk write": 480, "disk read": 1600, "loopback": 2400, "MD5": 240, "SHA-256": 16}
 FAILED = Series(failures=["connection refused"])

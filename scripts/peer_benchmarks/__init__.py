@@ -1,1 +1,0 @@
-"""The parts of scripts/bench-peers, which compares Stonecrop with other S3 servers."""
