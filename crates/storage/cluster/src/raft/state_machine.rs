@@ -1,10 +1,12 @@
 //! Implements openraft's state machine on the metadata engine.
 
 use std::io;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use env::{Bug, Env};
-use futures_util::{Stream, TryStreamExt};
+use futures_util::{FutureExt, Stream, TryStreamExt};
 use meta::Command;
 use meta_engine::{Committed, MetaEngine, PageSource, SnapshotHeader};
 use openraft::storage::{EntryResponder, RaftStateMachine};
@@ -31,12 +33,18 @@ struct Progress {
     applied: watch::Sender<u64>,
     /// Counts the log entries that changed metadata documents or the placement table.
     documents: watch::Sender<u64>,
+    /// Whether the application of a log entry has panicked. No further entry is applied.
+    has_panicked: AtomicBool,
 }
 
 impl StateMachine {
     pub(crate) fn new(env: Env, engine: Arc<MetaEngine>, recent: Recent) -> Self {
         let applied = engine.applied().map_or(0, |id| id.index);
-        let progress = Progress { applied: watch::Sender::new(applied), documents: watch::Sender::new(0) };
+        let progress = Progress {
+            applied: watch::Sender::new(applied),
+            documents: watch::Sender::new(0),
+            has_panicked: AtomicBool::new(false),
+        };
         Self { env, engine, recent, progress: Arc::new(progress) }
     }
 
@@ -50,9 +58,25 @@ impl StateMachine {
         self.progress.documents.subscribe()
     }
 
+    /// Returns whether the application of a log entry has panicked.
+    pub(super) fn has_panicked(&self) -> bool {
+        self.progress.has_panicked.load(Ordering::Acquire)
+    }
+
     fn membership(&self) -> io::Result<StoredMembership> {
         let Some(bytes) = self.engine.membership() else { return Ok(StoredMembership::default()) };
         entry::decode_membership(&bytes).map_err(io::Error::other)
+    }
+
+    /// Applies `entry`, and converts a panic into an error, which stops Raft at once. openraft would notice the panic
+    /// only at its next call to the state machine, and the node would look healthy until then.
+    async fn apply_or_stop(&self, entry: Entry, backlog: Backlog) -> io::Result<BatchOutcomes> {
+        let index = entry.log_id.index;
+        // Unwinding is safe, because the engine publishes the effects of an entry only after its last command.
+        AssertUnwindSafe(self.apply_entry(entry, backlog)).catch_unwind().await.unwrap_or_else(|_| {
+            self.progress.has_panicked.store(true, Ordering::Release);
+            Err(io::Error::other(format!("the state machine panicked at log entry {index}")))
+        })
     }
 
     async fn apply_entry(&self, entry: Entry, backlog: Backlog) -> io::Result<BatchOutcomes> {
@@ -145,7 +169,7 @@ impl RaftStateMachine<Types> for StateMachine {
         let backlog = Backlog::new(&entries, self.recent.clone());
         for (entry, responder) in entries.into_iter().zip(responders) {
             let index = entry.log_id.index;
-            let outcomes = self.apply_entry(entry, backlog.clone()).await?;
+            let outcomes = self.apply_or_stop(entry, backlog.clone()).await?;
             self.recent.release(index);
             self.progress.applied.send_replace(index);
             if let Some(responder) = responder {

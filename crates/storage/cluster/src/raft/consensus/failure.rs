@@ -15,9 +15,12 @@ const MIRRORS_PERIOD: Duration = Duration::from_secs(1);
 const PANICKED: &str = "a consensus task panicked";
 
 impl RaftConsensus {
-    /// Returns whether the Raft task, or a task that serves a queue, has ended without reporting an error. After a
-    /// panic, the last metrics of the Raft task still show it as running.
+    /// Returns whether the state machine has panicked, or whether the Raft task or a task that serves a queue has ended
+    /// without reporting an error. After a panic, the last metrics of the Raft task still show it as running.
     pub(super) fn has_panicked(&self) -> bool {
+        if self.state_machine.has_panicked() {
+            return true;
+        }
         let is_closed =
             |queues: &Queues| queues.proposals.is_closed() || queues.reads.is_closed() || self.merger.is_closed();
         let mut metrics = self.metrics();

@@ -313,6 +313,23 @@ async fn a_node_whose_raft_task_has_panicked_does_not_decide_and_says_that_it_ha
     follower.listening.stop().await;
 }
 
+#[cfg(debug_assertions)]
+#[tokio::test]
+async fn a_node_whose_state_machine_has_panicked_reports_the_failure_without_a_further_entry() {
+    let Two { leader, follower, .. } = Two::start().await;
+    leader.set(0, 1).await;
+    follower.get().await.unwrap();
+    // The next entry now violates the assertion that indexes rise.
+    let engine = &follower.consensus.engine;
+    engine.apply_blank(meta_engine::LogId { index: 1000, ..engine.applied().unwrap() });
+    leader.set(1, 2).await;
+    let reason = follower.consensus.failed().await;
+    assert!(reason.contains("panicked"), "{reason}");
+    assert!(follower.consensus.has_panicked() && !follower.consensus.can_commit());
+    leader.kill().await;
+    follower.listening.stop().await;
+}
+
 #[tokio::test]
 async fn a_start_waits_for_a_majority_that_is_lost_meanwhile() {
     let Two { leader, follower, loses_entries, .. } = Two::start().await;
