@@ -4,17 +4,14 @@ import json
 import os
 import pathlib
 import re
-import signal
 import subprocess
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
-
 from support.browser import HOSTILE, MARKUP, client
-from support.console_pages import Visitor, question
+from support.console_pages import question
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, binary
 
 
@@ -220,38 +217,6 @@ def test_a_merge_checks_all_pages_first(tab, s3, bucket, command, tmp_path):
     tab.submit("Merge", confirm=True)
     tab.sees("1,009 added, 1 replaced")
     assert [one["Size"] for one in s3.list_objects_v2(Bucket=bucket, StartAfter="0998")["Contents"]] == [1] * 11
-
-
-@pytest.mark.nightly
-def test_an_interrupted_merge_is_continued_and_undone(own, s3, bucket, command, tmp_path):
-    def count():
-        return sum(page["KeyCount"] for page in s3.get_paginator("list_objects_v2").paginate(Bucket=bucket))
-
-    def merge():
-        return visitor.ask("POST", f"merge?bucket={bucket}&from={bucket}-fork&unencrypted=true", do="merge", confirmed="yes")
-
-    for number in range(5000):
-        (tmp_path / f"{number:04}").touch()
-    command("fork", bucket, f"{bucket}-fork")
-    command("sync", "./", f"s3://{bucket}-fork/")
-    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
-    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
-    visitor, (pid,) = Visitor(own).log_in(), own.pids()
-    with ThreadPoolExecutor() as pool:
-        response = pool.submit(merge)
-        # The first page has returned its warning once the second one has started.
-        while not response.done() and not s3.list_objects_v2(Bucket=bucket, MaxKeys=1, StartAfter="0999")["KeyCount"]:
-            pass
-        # The merge then reaches its time limit of 25 seconds, or fails because a write has timed out.
-        os.kill(pid, signal.SIGSTOP)
-        time.sleep(26)
-        os.kill(pid, signal.SIGCONT)
-    text = response.result().data.decode()
-    assert "The merge is incomplete" in text and "stay unencrypted" in text and 0 < count() < 5000
-    assert merge().status == 303 and count() == 5000
-    undo = re.search(r"restore the snapshot ([\w-]+)", visitor.ask("GET", f"time?bucket={bucket}").data.decode())[1]
-    assert visitor.ask("POST", f"changes?bucket={bucket}&snapshot={undo}", do="restore", confirmed="yes").status == 303
-    assert count() == 0
 
 
 def test_a_restore_by_age_and_a_pinned_snapshot(tab, s3, bucket, command):

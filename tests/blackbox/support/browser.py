@@ -111,6 +111,12 @@ class Tab:
             self.press("Confirm")
         self.page.locator("main:not([data-old]), #refusal").wait_for()
         self.page.wait_for_load_state()
+        # On a slow machine, a restore or a merge leads to its progress page.
+        if self.page.locator("#run").count():
+            self.page.locator("#run .notice").wait_for()
+            if refusal := self.page.locator("#run .bad").all_inner_texts():
+                return refusal[0]
+            self.follow("Continue")
         return "".join(self.page.locator("#refusal").all_inner_texts())
 
     def submit(self, *arguments, **options):

@@ -1,0 +1,133 @@
+"""Restores and merges that the console runs in the background, and unfinished ones in both clients."""
+
+import html
+import http.client
+import io
+import json
+import re
+import shlex
+import subprocess
+import tarfile
+import time
+import urllib.parse
+
+import pytest
+from support.console_pages import Visitor
+from support.signed import send
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, binary
+
+KEYS = 5000
+
+
+@pytest.fixture(scope="module")
+def own(tmp_path_factory):
+    server = Server(tmp_path_factory.mktemp("console-runs")).start()
+    yield server
+    server.stop()
+
+
+@pytest.fixture(scope="module")
+def s3(own):
+    return own.client()
+
+
+@pytest.fixture
+def command(own, tmp_path):
+    keys = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
+    variables = {"HOME": str(tmp_path), "AWS_ENDPOINT_URL": own.endpoint, **keys}
+    return lambda *words: subprocess.run([binary(), *words], env=variables, cwd=tmp_path, text=True, capture_output=True, check=True)
+
+
+def fill(s3, bucket, number):
+    archive = io.BytesIO()
+    with tarfile.open(fileobj=archive, mode="w") as writer:
+        for index in range(number):
+            writer.addfile(tarfile.TarInfo(f"logs/{index:04}"))
+    s3.put_object(Bucket=bucket, Key="all.tar", Body=archive.getvalue(), Metadata={"snowball-auto-extract": "true"})
+
+
+def count(s3, bucket):
+    return sum(page["KeyCount"] for page in s3.get_paginator("list_objects_v2").paginate(Bucket=bucket))
+
+
+def text(visitor, page):
+    return html.unescape(visitor.ask("GET", page).data.decode())
+
+
+def until(condition):
+    deadline = time.monotonic() + 240
+    while not (result := condition()):
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+    return result
+
+
+def test_a_restore_finishes_after_its_connection_is_closed(own, s3, bucket):
+    s3.create_bucket(Bucket=f"{bucket}--at-empty")
+    fill(s3, bucket, KEYS)
+    visitor = Visitor(own).log_in()
+    connection = http.client.HTTPConnection("127.0.0.1", own.admin_port)
+    form = urllib.parse.urlencode({"token": visitor.token, "do": "restore", "confirmed": "yes"})
+    connection.request("POST", f"/console/changes?bucket={bucket}&snapshot=empty&prefix=logs/", form, visitor.headers)
+    link = until(lambda: re.search(r'"/console/(run\?[^"]+)"', text(visitor, f"time?bucket={bucket}")))[1]
+    connection.close()
+    assert s3.list_objects_v2(Bucket=bucket, MaxKeys=1)["KeyCount"]
+    visitor.ask("POST", "", do="log-out")
+
+    visitor = Visitor(own).log_in()
+    until(lambda: "Restored all objects with the prefix" in text(visitor, link))
+    assert count(s3, bucket) == 0
+    assert "in progress" not in text(visitor, f"time?bucket={bucket}")
+
+
+@pytest.mark.nightly
+def test_a_merge_that_fails_midway_is_continued_and_undone(own, s3, bucket, command):
+    def merge():
+        return visitor.ask("POST", f"merge?bucket={bucket}&from={bucket}-fork&unencrypted=true", do="merge", confirmed="yes")
+
+    def result(response):
+        if response.status != 303:
+            return response.data.decode()
+        page = response.headers["Location"].removeprefix("/console/")
+        return until(lambda: "You can close this page" not in (shown := text(visitor, page)) and shown)
+
+    command("fork", bucket, f"{bucket}-fork")
+    fill(s3, f"{bucket}-fork", 2 * KEYS)
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    visitor = Visitor(own).log_in()
+    response = merge()
+    # The first page has returned its warning once the second one has started.
+    until(lambda: s3.list_objects_v2(Bucket=bucket, MaxKeys=1, StartAfter="logs/0999")["KeyCount"])
+    admin(own.admin_port, "bucket", "quota", bucket, "--objects", "1").check_returncode()
+    shown = result(response)
+    assert "The merge is incomplete" in shown and "stay unencrypted" in shown and 0 < count(s3, bucket) < 2 * KEYS
+    assert f"A merge from {bucket}-fork is in progress or was interrupted" in text(visitor, f"time?bucket={bucket}")
+
+    admin(own.admin_port, "bucket", "quota", bucket, "--none").check_returncode()
+    undo = re.search(r"restore the snapshot ([\w-]+)", result(merge()))[1]
+    assert count(s3, bucket) == 2 * KEYS
+    result(visitor.ask("POST", f"changes?bucket={bucket}&snapshot={undo}", do="restore", confirmed="yes"))
+    assert count(s3, bucket) == 0
+
+
+@pytest.mark.parametrize(("advice", "left"), [("continue", 0), ("undo", 3)])
+@pytest.mark.parametrize("client", ["command", "console"])
+def test_an_unfinished_restore_is_listed_until_its_advice_is_followed(own, s3, bucket, command, client, advice, left):
+    def unfinished():
+        return json.loads(send(own, "GET", f"/{bucket}?stonecrop-snapshots").read()).get("unfinished")
+
+    s3.create_bucket(Bucket=f"{bucket}--at-empty")
+    fill(s3, bucket, 3)
+    assert send(own, "POST", f"/{bucket}?stonecrop-restore&to=empty&prefix=logs%2F&max-keys=1&undo=before").status == 200
+    s3.put_object(Bucket=bucket, Key="later")
+    assert unfinished() == [{"to": "empty", "from": None, "prefix": "logs/", "key": None, "table": None, "undo": "before"}]
+    if client == "command":
+        printed = re.search(f"to {advice} it: stonecrop (.*)", command("snapshot", "list", bucket).stderr)[1]
+        command(*shlex.split(printed), "--yes")
+    else:
+        visitor = Visitor(own).log_in()
+        page = re.search(f'"/console/([^"]+)">{advice.title()} it', text(visitor, f"time?bucket={bucket}"))[1]
+        assert visitor.ask("POST", page, do="restore", confirmed="yes").status == 303
+    until(lambda: unfinished() is None)
+    assert count(s3, bucket) == left + 1
