@@ -2,14 +2,9 @@
 //! certificate directory.
 
 use anyhow::Context;
-use cli::arguments::read_text;
-use env::Files;
+use certificates::{AUTHORITIES_DIRECTORY, CertificateFiles, CertificateSource};
+use env::{Files, read_text};
 use https::Roots;
-
-use crate::config::{CertificateFiles, CertificateSource};
-
-/// The subdirectory of the certificate directory that holds the CAs.
-pub(crate) const DIRECTORY: &str = "CAs";
 
 /// Reads the CA certificates and returns them as concatenated PEM. Files without a certificate are ignored.
 ///
@@ -19,7 +14,7 @@ pub(crate) const DIRECTORY: &str = "CAs";
 pub(crate) fn read(files: &dyn Files, config: Option<&CertificateSource>) -> anyhow::Result<Vec<u8>> {
     let mut all = Vec::new();
     let Some(CertificateSource::Files(CertificateFiles::Directory(directory))) = config else { return Ok(all) };
-    let directory = directory.join(DIRECTORY);
+    let directory = directory.join(AUTHORITIES_DIRECTORY);
     if !files.exists(&directory).with_context(|| format!("cannot read {directory:?}"))? {
         return Ok(all);
     }
@@ -60,7 +55,7 @@ mod tests {
     #[test]
     fn certificates_count_and_nothing_else() {
         let (root, env) = (tempfile::tempdir().unwrap(), Env::real());
-        let directory = root.path().join(DIRECTORY);
+        let directory = root.path().join(AUTHORITIES_DIRECTORY);
         let write = |name: &str, text: &str| {
             let file = env.files.open(&directory.join(name), OpenMode::CreateOrOpen).unwrap();
             file.set_size(0).unwrap();

@@ -4,10 +4,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use cluster::{Health, HealthStatus};
+use keyring::{KeyPair, Origin};
 use s3_client::shell_word;
-
-use crate::config::KeyPair;
-use crate::keyring::Origin;
 
 /// The line for a first start. Blank directories do not show whether a store with other directories has lost them.
 const NEW_STORE: &str =

@@ -1,6 +1,6 @@
 //! Divides the file descriptor limit between the store and network connections.
 
-use s3::Limits;
+use http_server::Limits;
 
 /// Maximum number of open metadata files: packs, log segments and temporary files.
 const METADATA_FILES: usize = 320;

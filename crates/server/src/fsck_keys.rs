@@ -7,12 +7,10 @@ use std::path::Path;
 use cli::terminal::plain;
 use encryption::MASTER_KEY_NAME;
 use env::Env;
+use keyring::{KeyServiceConfig, KeysConfig, MASTER, envelopes, stored_master_keys};
 use s3_wire::snapshots::{KeyUsage, KeyUsagePage};
 use serde::Serialize;
 
-use crate::config::{KeyServiceConfig, KeysConfig};
-use crate::keyring::stored_master_keys;
-use crate::keys::{MASTER, envelopes};
 use crate::stack::Stack;
 
 /// The encryption keys that stored objects need and that `stonecrop fsck` did not have.

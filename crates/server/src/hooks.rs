@@ -1,15 +1,13 @@
 //! Passes the server's formats and rules to the commands of the crate `cli`.
 
 use cli::{Retention, ServerHooks};
+use keyring::{KeyPair, MASTER, ROOT, master_fingerprint};
 use s3_client::Keys;
 use store::class::Profile;
 use store::snapshot::Schedule;
 use store::tier::TierAddress;
 
-use crate::config::{KeyPair, read_plan_secrets};
-use crate::credentials::ROOT;
-use crate::keyring::master_fingerprint;
-use crate::keys::MASTER;
+use crate::config::read_plan_secrets;
 use crate::minio_volume::disks::SUBDIRECTORY;
 
 /// The server's formats and rules, as passed to every client and admin command.

@@ -10,16 +10,13 @@
 //! Invariant: only this crate reads the server's flags, environment variables and configuration file. `cli` reads the
 //! flags and variables of its own commands. No other crate reads any.
 
-mod acme;
 mod admin_pointer;
 mod arguments;
 mod authorities;
 mod banner;
 mod browser;
-mod certificates;
 mod config;
 mod cors;
-mod credentials;
 mod descriptors;
 mod ephemeral;
 mod first_classes;
@@ -29,7 +26,6 @@ mod fsck;
 mod fsck_keys;
 mod hard_disks;
 mod hooks;
-mod keyring;
 mod keys;
 mod logging;
 mod memory;
@@ -39,8 +35,6 @@ mod observers;
 mod operators;
 mod rate_limits;
 mod recover;
-mod secret_file;
-mod self_signed;
 mod serve;
 mod service_reports;
 mod signals;
@@ -85,7 +79,8 @@ fn main() -> ExitCode {
             terminal::print_json_error(message.trim_end());
         }
         logging::print_error(&format!("stonecrop: {}", message.trim_end()));
-        let is_usage = error.is::<config::Error>() || error.is::<exit::UsageError>();
+        let is_usage =
+            error.is::<config::Error>() || error.is::<keyring::IncompleteKeyPair>() || error.is::<exit::UsageError>();
         ExitCode::from(if is_usage { exit::WRONG_USE } else { exit::NO })
     });
     logging::flush();

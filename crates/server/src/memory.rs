@@ -194,7 +194,7 @@ impl Memory {
             2 * meta.overlay_bytes_max + meta.page_cache_bytes,
             meta.log_cache_bytes + meta.log_queue_bytes_max,
             self.disk_count * config.disk_index_bytes,
-            limits.connections_max * CONNECTION,
+            limits.http.connections_max * CONNECTION,
             limits.buffered_bytes_max() + limits.bucket_log_bytes_max,
             working + working.div_ceil(3),
             limits.settings_bytes_max + limits.web_session_bytes_max + self.share(Directory::CACHE_SIZE_DEFAULT),
@@ -292,11 +292,11 @@ impl Memory {
         let query_bytes_max = whole.share_above(QUERIES_MIN, limits.query_bytes_max);
         let working = usize::try_from(self.limit.unwrap_or(u64::MAX) / WORKING_SHARE).unwrap_or(usize::MAX);
         let working_max = query_bytes_max + WORKING_EXTRA_MAX;
-        let connections = whole.share(limits.connections_max * CONNECTION) / CONNECTION;
-        let connections_max = connections.min(limits.connections_max);
+        let connections = whole.share(limits.http.connections_max * CONNECTION) / CONNECTION;
+        let connections_max = connections.min(limits.http.connections_max);
+        let pauses_max = limits.http.pauses_max.min(connections_max / 2);
         Limits {
-            connections_max,
-            pauses_max: limits.pauses_max.min(connections_max / 2),
+            http: http_server::Limits { connections_max, pauses_max, ..limits.http },
             xml_bytes_max: whole.share(limits.xml_bytes_max).min(limits.xml_bytes_max),
             archive_bytes_max: whole.share(limits.archive_bytes_max).min(limits.archive_bytes_max),
             query_bytes_max,
@@ -304,7 +304,6 @@ impl Memory {
             web_session_bytes_max: self.share_above(limits.web_session_bytes_max / 4, limits.web_session_bytes_max),
             settings_bytes_max: self.share(limits.settings_bytes_max),
             bucket_log_bytes_max: self.share(limits.bucket_log_bytes_max).min(limits.bucket_log_bytes_max),
-            ..limits
         }
     }
 }
@@ -339,7 +338,7 @@ mod tests {
         assert_eq!(Some(2 * config.cached_metadata_bytes_max), memory.available);
         let limits = memory.limit_clients(Limits::default());
         assert!(limits.query_bytes_max + 2 * limits.archive_bytes_max <= limits.working_bytes_max.unwrap());
-        assert!(64 <= limits.connections_max && (8 << 20) <= config.meta.overlay_bytes_min);
+        assert!(64 <= limits.http.connections_max && (8 << 20) <= config.meta.overlay_bytes_min);
     }
 
     #[test]
@@ -392,7 +391,7 @@ mod tests {
     #[test]
     fn a_limit_of_the_default_size_admits_the_same_requests() {
         let limits = |all| Memory::new(limited(all), System::default(), 1).limit_clients(Limits::default());
-        let sizes = |it: Limits| [it.connections_max, it.xml_bytes_max, it.archive_bytes_max, it.query_bytes_max];
+        let sizes = |it: Limits| [it.http.connections_max, it.xml_bytes_max, it.archive_bytes_max, it.query_bytes_max];
         for (wanted, working) in [(None, None), (Some(1 << 30), Some(256 << 20))] {
             assert_eq!(sizes(limits(wanted)), sizes(Limits::default()));
             assert_eq!(limits(wanted).working_bytes_max, working);

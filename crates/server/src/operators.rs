@@ -3,18 +3,18 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use admin::{AdminState, Metrics, RootRotator};
+use admin::{AdminState, Metrics};
 use axum::Router;
+use certificates::KeptCertificates;
 use env::Env;
 use futures_util::FutureExt;
 use identity::Directory;
+use keyring::{MasterKeys, MissingKeys, RootRotator};
 use replication::Sites;
 use s3::Frontend;
 use shadow::MigrationSources;
 
-use crate::certificates::{self, KeptCertificates};
 use crate::config::Config;
-use crate::keyring::{MasterKeys, MissingKeys};
 use crate::minio_volume::{Adoption, Freeing};
 use crate::service_reports::{BACKUP_AGE_DEFAULT, Reports};
 use crate::stack::Stack;

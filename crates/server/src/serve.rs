@@ -22,27 +22,29 @@ use std::time::Duration;
 
 use admin::{Local, Metrics, MetricsAccess};
 use anyhow::Context;
+use certificates::KeptCertificates;
 use cli::exit;
 use cluster::{Entry, LocalMetadata, NO_PARITY_WARNING};
+use delivery::Delivery;
 use env::{CountedFiles, Env};
 use http::Extensions;
+use http_server::Peer;
 use identity::Directory;
 use jobs::{Group, Jobs, Schedule};
+use keyring::{KeyPair, Keyring, MasterKeys, MissingKeys, Origin, VaultWatch};
 use provision::Plan;
 use replication::Sites;
-use s3::{Frontend, Limits, Peer};
+use s3::{Frontend, Limits};
 use shadow::MigrationSources;
 use tokio::net::TcpListener;
 
 use crate::arguments::ServerArguments;
 use crate::banner::{Banner, redundancy};
-use crate::certificates::KeptCertificates;
-use crate::config::{Config, KeyPair, UnknownVariable};
+use crate::config::{Config, UnknownVariable};
 use crate::descriptors::Descriptors;
 use crate::first_classes::FirstClasses;
 use crate::forming::wait_for_disks;
 use crate::hooks::signing_keys;
-use crate::keyring::{self, Keyring, MasterKeys, MissingKeys, Origin, VaultWatch};
 use crate::memory::{Memory, System};
 use crate::minio_volume::{Adoption, Discarded, Freeing, Stage, Target};
 use crate::operators::{self, Services};
@@ -50,7 +52,7 @@ use crate::signals::Signals;
 use crate::stack::{Stack, StackConfig, Work};
 use crate::startup::{Startup, fail_checks};
 use crate::tasks::Tasks;
-use crate::{admin_pointer, authorities, browser, cors, credentials, logging, notifications, observers, supervisor};
+use crate::{admin_pointer, authorities, browser, cors, logging, notifications, observers, supervisor};
 
 /// Lifetime of the join token that the first start prints.
 const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
@@ -113,7 +115,7 @@ struct Resources {
 impl Resources {
     /// Returns the limits of a client listener.
     fn limits(self) -> Limits {
-        self.memory.limit_clients(self.descriptors.limits())
+        self.memory.limit_clients(Limits { http: self.descriptors.limits(), ..Limits::default() })
     }
 }
 
@@ -211,7 +213,7 @@ async fn run_node(
     let adoption = Adoption::new(&env, &config);
     let delays = || (&config.cluster.is_waiting, adoption.step.subscribe());
     let mut respond_early =
-        |name, listener| Startup::begin(&env, tasks, name, listener, (&acceptor, &limits), delays());
+        |name, listener| Startup::begin(&env, tasks, name, listener, (&acceptor, &limits.http), delays());
     let startup = respond_early("s3-startup-listener", listener)?;
     let admin_startup = admin_listener.map(|listener| respond_early("admin-startup-listener", listener)).transpose()?;
     let opened = tokio::select! {
@@ -254,11 +256,12 @@ async fn run_node(
         Sites::new(env.clone(), stack.store.clone(), directory.clone(), &authorities, s3::check_replicated_record);
     let sites = Arc::new(sites.through(crate::config::forward_proxies()));
     let public_url = config.addresses.public_url.clone();
+    let backend = stack.backend(&env, &directory, &sites, &limits);
+    #[cfg(feature = "tables")]
+    let catalog = backend.catalog.clone();
     let frontend = Frontend::new(
         env.clone(),
-        stack.store.clone(),
-        directory.clone(),
-        sites.clone(),
+        backend,
         s3::Config {
             limits: limits.clone(),
             authorities,
@@ -269,6 +272,8 @@ async fn run_node(
             ..config.s3.clone()
         },
     );
+    #[cfg(feature = "tables")]
+    let frontend = frontend.with_entrance(iceberg_api::IcebergApi::new(env.clone(), catalog.clone(), &limits));
     let (store, cluster, region) = (stack.store.clone(), stack.cluster.clone(), config.s3.region.clone());
     let minio_admin = minio_admin::MinioAdmin::new(env.clone(), directory.clone(), store, cluster, region)
         .with_targets(config.s3.notification_targets.clone());
@@ -293,8 +298,7 @@ async fn run_node(
     let is_new_and_empty = stack.cluster.is_new() && matches!(stage, Stage::Ready);
     if let Stage::Converting(surveyed) = stage {
         let internal = s3::Config { limits: limits.clone(), ..config.internal_s3() };
-        let internal =
-            Arc::new(Frontend::new(env.clone(), stack.store.clone(), directory.clone(), sites.clone(), internal));
+        let internal = Arc::new(Frontend::new(env.clone(), stack.backend(&env, &directory, &sites, &limits), internal));
         let admin = operators::routes(&internal, state.clone());
         let target = Target { env: &env, stack, s3: s3::router(internal), admin, root: signing_keys(pair.clone()) };
         tokio::select! {
@@ -314,13 +318,13 @@ async fn run_node(
         Some(_) => browser::with_console(&env, &config, frontend.clone(), logins, commands, address),
         None => commands,
     };
-    let credentials_file = credentials::file_of(&env, &directories, &pair);
+    let credentials_file = keyring::file_of(&env, &directories, &pair);
     let local = Local {
         peer: |extensions: &Extensions| extensions.get().map(|peer: &Peer| peer.address.ip()),
         credentials: {
             let (env, cluster) = (env.clone(), stack.cluster.clone());
             let stored = credentials_file.is_some().then(|| pair.clone());
-            Arc::new(move || Box::pin(credentials::current_file(env.clone(), cluster.clone(), stored.clone())))
+            Arc::new(move || Box::pin(keyring::current_file(env.clone(), cluster.clone(), stored.clone())))
         },
     };
     let access = if config.observers.has_public_metrics { MetricsAccess::Public } else { MetricsAccess::Token };
@@ -345,7 +349,7 @@ async fn run_node(
             public_url: config.addresses.public_url.as_deref(),
             console,
             has_tls: acceptor.is_some(),
-            certificate_file: crate::certificates::store_generated(certificates.as_ref(), &env, &keyring).await,
+            certificate_file: certificates::store_generated(certificates.as_ref(), &env, &keyring).await,
             region: &config.s3.region,
             redundancy: redundancy(&stack.cluster.health(), &status.with_notes(&adoption.notes(&stack.cluster))),
             suggestion: stack.store.classes().suggested_command(),
@@ -362,9 +366,16 @@ async fn run_node(
         },
     )?;
 
-    tracing::info!(memory = resources.memory.total(), connections = limits.connections_max, "resource limits");
+    tracing::info!(memory = resources.memory.total(), connections = limits.http.connections_max, "resource limits");
     note_uses(flushing, directory);
-    deliver_logs(flushing, frontend.clone());
+    let delivery = Delivery {
+        env: env.clone(),
+        store: stack.store.clone(),
+        settings: frontend.settings(),
+        region: config.s3.region.clone(),
+        day: config.s3.lifecycle_day,
+    };
+    delivery.clone().start_logs(flushing, frontend.bucket_logs(), config.s3.bucket_log_delivery);
     crate::rate_limits::start(&env, tasks, &stack.cluster, &frontend.gate, config.s3.fair_queuing);
     if let Some(freeing) = freeing {
         freeing.start(tasks.group());
@@ -378,8 +389,13 @@ async fn run_node(
     operators::keep_history(&env, tasks, &state);
     tasks.service("replication", |job| sites.run(job));
     #[cfg(feature = "tables")]
-    s3::start_table_jobs(tasks.group(), &frontend);
-    frontend.start_inventories(tasks.group());
+    {
+        let group = tasks.group();
+        catalog.start_purges(group);
+        catalog.start_maintenance(group, tables::SWEEP_PASS_SIZE);
+        catalog.start_metadata_tables(group, tables::Pacing::new(config.s3.lifecycle_day));
+    }
+    delivery.start_inventories(tasks.group());
     stack.store.shadows().start_sweep(tasks.group());
     missing_keys.start_search(tasks.group(), stack.store.clone(), may_lack_keys, vault_watch);
     if let Some(certificates) = certificates {
@@ -453,7 +469,7 @@ async fn open<'a>(
     let may_lack_keys = keyring.may_lack_keys(&config.keys).await?;
     let vault_watch = VaultWatch::if_needed(&env, &stack.store).await;
     tier::S3Connector::install(&env, &stack.store, authorities, crate::config::forward_proxies());
-    let (pair, origin, directory) = keyring.root(config).await?;
+    let (pair, origin, directory) = keyring.root(&config.root_start()).await?;
     let directories = keyring.directories();
     let token = match &config.cluster.node {
         Some(node) if node.entry == Entry::Init => Some(stack.cluster.create_join_token(TOKEN_VALIDITY).await?),
@@ -553,14 +569,6 @@ fn note_uses(group: &Group, directory: Arc<Directory>) {
     group.draining_service("key-last-use", |job, stop| async move {
         stop.run_until_cancelled(directory.keep_uses(&job)).await;
         directory.flush_uses().await;
-    });
-}
-
-/// Delivers bucket access logs periodically and at shutdown.
-fn deliver_logs(group: &Group, frontend: Arc<Frontend>) {
-    group.draining_service("access-logs", |job, stop| async move {
-        frontend.deliver_logs(&job, &stop).await;
-        frontend.flush_logs(&job).await;
     });
 }
 

@@ -3,9 +3,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use admission::Shares;
 use anyhow::Context;
 use cluster::{Cluster, ClusterConfig, LocalMetadata, Provenance, Purpose};
 use env::Env;
+use identity::Directory;
+use replication::Sites;
+use s3::{Backend, Limits};
 use store::{Background, Maintenance, Store, StoreConfig};
 
 use crate::hard_disks;
@@ -82,6 +86,26 @@ impl Stack {
         }
         let background = has_background.then(|| Background::start_without_rules(&maintenance, queues));
         Ok(Self { cluster, store, maintenance, named_directories, is_alone_at_start, background })
+    }
+
+    /// Returns the services behind one S3 frontend, with a table catalog of its own.
+    #[cfg_attr(not(feature = "tables"), expect(unused_variables, reason = "only the catalog needs `env`"))]
+    pub(crate) fn backend(
+        &self,
+        env: &Env,
+        directory: &Arc<Directory>,
+        sites: &Arc<Sites>,
+        limits: &Limits,
+    ) -> Backend {
+        let working_memory = limits.working_bytes_max.map(Shares::with_reserve);
+        Backend {
+            store: self.store.clone(),
+            directory: directory.clone(),
+            sites: sites.clone(),
+            #[cfg(feature = "tables")]
+            catalog: Arc::new(tables::Catalog::new(env.clone(), self.store.clone()).within(working_memory.clone())),
+            working_memory,
+        }
     }
 
     /// Starts applying lifecycle rules and snapshot schedules, if the stack has background work.

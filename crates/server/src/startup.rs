@@ -10,8 +10,8 @@ use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse;
 use env::Env;
 use http::StatusCode;
-use jobs::{Group, JobHandle};
-use s3::Limits;
+use http_server::Limits;
+use jobs::Group;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
@@ -67,8 +67,8 @@ impl Startup {
         let held = s3::hold(env, health, router.subscribe(), is_waiting.clone(), step);
         let held = admin::refuse_while_waiting(held, is_waiting.clone());
         let (env, stop, guard) = (env.clone(), shutdown.clone(), drained.clone().drop_guard());
-        tasks.service(name, |job| async move {
-            temporary.run(env, job, held, stop).await;
+        tasks.service(name, |_| async move {
+            temporary.run(env, held, stop).await;
             drop(guard);
         });
         Ok(Self { main, router, shutdown, drained })
@@ -79,8 +79,8 @@ impl Startup {
         let (Self { main, router: waiting, shutdown, drained }, env) = (self, env.clone());
         waiting.send_replace(Some(router.clone()));
         shutdown.cancel();
-        group.draining_service(name, |job, stop| async move {
-            main.run(env, job, router, stop).await;
+        group.draining_service(name, |_, stop| async move {
+            main.run(env, router, stop).await;
             drained.cancelled().await;
         });
     }
@@ -102,10 +102,7 @@ pub(crate) fn fail_checks(routes: Router, checks: &'static [&str], reason: watch
 
 impl Server {
     /// Serves `router` until `shutdown` is cancelled, and then waits for the requests in progress, with a timeout.
-    async fn run(self, env: Env, job: JobHandle, router: Router, shutdown: CancellationToken) {
-        if let Err(error) = s3::serve(&env, self.listener, self.acceptor, router, self.limits, shutdown).await {
-            tracing::error!(%error, "a listener failed");
-            job.abandon(&error);
-        }
+    async fn run(self, env: Env, router: Router, shutdown: CancellationToken) {
+        http_server::serve(&env, self.listener, self.acceptor, router, self.limits, shutdown).await;
     }
 }

@@ -22,8 +22,8 @@ pub(crate) struct Warnings {
     pub(crate) sites: Arc<Sites>,
     pub(crate) notifier: Arc<notify::Notifier>,
     pub(crate) maintenance: Maintenance,
-    pub(crate) missing_keys: crate::keyring::MissingKeys,
-    pub(crate) master_keys: Arc<crate::keyring::MasterKeys>,
+    pub(crate) missing_keys: keyring::MissingKeys,
+    pub(crate) master_keys: Arc<keyring::MasterKeys>,
     pub(crate) directory: Arc<identity::Directory>,
     /// The value of `--backup-max-age`.
     pub(crate) backup_age_max: Option<Duration>,

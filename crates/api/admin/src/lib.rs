@@ -26,9 +26,7 @@ mod report;
 mod start_command;
 mod v1;
 
-pub use api::master_key::{MasterKeyAdmin, MasterKeyError};
 pub use api::minio_volume::MinioVolumeAdmin;
-pub use api::root::RootRotator;
 pub use api::services::ServiceReports;
 pub use api::trace::{TraceReader, TraceWait};
 pub use api::{AdminState, api_routes};

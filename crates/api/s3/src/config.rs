@@ -1,5 +1,6 @@
 //! Configuration of the S3 frontend.
 
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use iam::Network;
@@ -43,7 +44,7 @@ pub struct Config {
     /// Timeouts and size limits.
     pub limits: Limits,
     /// The console to which browsers at the service root are pointed.
-    pub console: Option<crate::ConsolePointer>,
+    pub console: Option<ConsolePointer>,
     /// Whether the only client is the server itself. Its requests are not logged, and its reads cause no events. The
     /// dates that it writes are not compared with the clock, which may be wrong.
     pub is_internal: bool,
@@ -90,6 +91,17 @@ impl Config {
     }
 }
 
+/// Where a node serves its console.
+#[derive(Clone, Copy, Debug)]
+pub struct ConsolePointer {
+    /// The listen address of the console.
+    pub address: SocketAddr,
+    /// The IP address on which the node listens for S3 requests.
+    pub s3_ip: IpAddr,
+    /// Whether the console uses TLS.
+    pub has_tls: bool,
+}
+
 /// The requests for which Signature Version 2 is accepted. It covers less of a request than Version 4.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version2 {
@@ -105,19 +117,8 @@ pub enum Version2 {
 /// Timeouts and resource limits for clients.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// The maximum number of concurrent connections. Further ones wait in the kernel's listen queue.
-    pub connections_max: usize,
-    /// The timeout for a request head, and the idle timeout between two requests on a connection.
-    pub header_timeout: Duration,
-    /// The timeout for receiving the next few kilobytes of a request body. It also applies to sending the next bytes of
-    /// a response if `pauses_max` is reached.
-    pub body_timeout: Duration,
-    /// The number of clients that may stop reading a response indefinitely.
-    pub pauses_max: usize,
-    /// The time that a shutdown waits for requests in progress.
-    pub shutdown_timeout: Duration,
-    /// The time that a connection accepted just before a shutdown has to send its first request.
-    pub first_request_timeout: Duration,
+    /// The timeouts and limits of connections.
+    pub http: http_server::Limits,
     /// The memory budget for the buffered XML bodies of all requests, in bytes.
     pub xml_bytes_max: usize,
     /// The maximum size of a snowball archive, before and after decompression, in bytes. All archives together take at
@@ -158,12 +159,7 @@ impl Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            connections_max: 4096,
-            header_timeout: Duration::from_secs(60),
-            body_timeout: Duration::from_secs(30),
-            pauses_max: 2048,
-            shutdown_timeout: Duration::from_secs(30),
-            first_request_timeout: Duration::from_secs(1),
+            http: http_server::Limits::default(),
             xml_bytes_max: 64 * 1024 * 1024,
             archive_bytes_max: 64 * 1024 * 1024,
             query_bytes_max: 128 * 1024 * 1024,

@@ -11,7 +11,11 @@ use s3_wire::timestamp;
 use store::bucket::{SNAPSHOT_COUNT_MAX, SNAPSHOT_TOTAL_MAX};
 use store::{BodyError, DeleteMarker};
 
-use crate::response::{DELETE_MARKER, VERSION_ID};
+/// The response header with the ID of the version that was read, written or deleted.
+pub(crate) const VERSION_ID: HeaderName = HeaderName::from_static("x-amz-version-id");
+
+/// The response header that tells whether the version that was read or deleted is a delete marker.
+pub(crate) const DELETE_MARKER: HeaderName = HeaderName::from_static("x-amz-delete-marker");
 
 /// The result of decoding and handling a request.
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
@@ -103,6 +107,29 @@ impl Error {
     /// Adds the headers that describe a delete marker.
     fn delete_marker(self, marker: &DeleteMarker) -> Self {
         self.header(DELETE_MARKER, "true").header(VERSION_ID, marker.version.to_string())
+    }
+}
+
+/// Maps `NoSuchKey` to `AccessDenied` for callers without `s3:ListBucket`, so that they cannot probe for keys.
+pub(crate) fn hide_missing(error: Error, may_list: bool) -> Error {
+    match error.code() {
+        ErrorCode::NoSuchKey if !may_list => ErrorCode::AccessDenied.into(),
+        _ => error,
+    }
+}
+
+impl From<http_server::ProxyError> for Error {
+    fn from(error: http_server::ProxyError) -> Self {
+        Self::with_message(ErrorCode::InvalidRequest, error.to_string())
+    }
+}
+
+impl From<bucket_access::Error> for Error {
+    fn from(error: bucket_access::Error) -> Self {
+        match error {
+            bucket_access::Error::Store(error) => error.into(),
+            bucket_access::Error::S3(error) => error.into(),
+        }
     }
 }
 

@@ -3,11 +3,11 @@
 //! Each target is defined next to the code that it tests. `fuzz/` runs them with libFuzzer. The test below replays the
 //! saved corpus.
 
-pub use crate::archive::fuzzing::archive;
-pub use crate::auth::fuzzing::signature;
-pub use crate::body::fuzzing::chunks;
-pub use crate::form::fuzzing::{form, form_policy};
-pub use crate::operation::fuzzing::document;
+pub use crate::authenticate::fuzzing::signature;
+pub use crate::decode::archive::fuzzing::archive;
+pub use crate::decode::form::fuzzing::{form, form_policy};
+pub use crate::operate::fuzzing::document;
+pub use crate::request::body::fuzzing::chunks;
 
 #[cfg(test)]
 mod tests {

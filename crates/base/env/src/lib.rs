@@ -30,7 +30,7 @@ pub use descriptors::raise_open_files;
 pub use entropy::{Entropy, RealEntropy, SeededEntropy};
 pub use file::{
     Call, CountedFiles, DirectoryId, DirectoryStamp, Failure, File, FileCounts, FileLock, Files, Flip, OpenMode,
-    OverlayFiles, RealFiles, SimFiles, Space, Watch, Watchdog,
+    OverlayFiles, RealFiles, SimFiles, Space, Watch, Watchdog, read_text,
 };
 pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive, limit_unsent};
 pub use probe::{Bug, CoveragePoint, Mishap};

@@ -1,10 +1,10 @@
 //! Settings for encryption keys other than the server's master key.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::Args;
-use encryption::{DataKey, KeyFile, KeyName};
+use encryption::{KeyFile, KeyName};
+use keyring::{KeyServiceConfig, KeysConfig};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
@@ -56,28 +56,6 @@ pub(super) struct EncryptionSettings {
     #[arg(skip)]
     #[serde(skip)]
     pub(super) key_of_minio: Option<Zeroizing<String>>,
-}
-
-/// The configuration of encryption keys other than the master key.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct KeysConfig {
-    /// The source of named keys, if any.
-    pub(crate) service: Option<KeyServiceConfig>,
-    /// The named encryption key that SSE-S3 uses.
-    pub(crate) s3_key: Option<String>,
-    /// The fingerprints of the keys that the operator has declared lost.
-    pub(crate) lost_keys: Vec<String>,
-}
-
-/// A source of the named encryption keys, which SSE-KMS and optionally SSE-S3 use.
-#[derive(Clone, Debug)]
-pub(crate) enum KeyServiceConfig {
-    /// The named keys are read from a key file.
-    File(PathBuf),
-    /// The named keys are given directly in the configuration.
-    Keys(BTreeMap<KeyName, DataKey>),
-    /// The named keys are in the transit engine of a Vault server.
-    Vault { address: String, mount: String, token_file: PathBuf, authorities: Option<PathBuf> },
 }
 
 impl EncryptionSettings {

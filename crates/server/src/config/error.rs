@@ -56,8 +56,8 @@ pub(crate) enum Error {
     /// A file that a setting names cannot be read.
     #[error("{0:#}")]
     File(anyhow::Error),
-    #[error("the root credentials are incomplete: set both {names}, or neither")]
-    IncompleteKeyPair { names: String },
+    #[error(transparent)]
+    IncompleteKeyPair(#[from] keyring::IncompleteKeyPair),
     /// A MinIO setting requests a protection that this server cannot apply.
     #[error("{name} requests protection that this server would not apply: {remedy}. Then unset {name}")]
     UnappliedProtection { name: String, remedy: &'static str },

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use cli::arguments::read_text;
-use env::{Env, Files, OpenMode};
+use env::{Env, Files, OpenMode, read_text};
 use provision::{Plan, SecretSource};
 use serde::Deserialize;
 

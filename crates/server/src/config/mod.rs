@@ -40,10 +40,11 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use certificates::TlsConfig;
 use clap::{Args, Command, FromArgMatches};
-use cli::arguments::read_text;
 use cluster::ClusterConfig;
-use env::Files;
+use env::{Files, read_text};
+use keyring::{KeysConfig, RootConfig, RootStart};
 use provision::Plan;
 use store::StoreConfig;
 
@@ -62,7 +63,6 @@ use root::RootSettings;
 use tls::TlsSettings;
 
 pub(crate) use basic::Addresses;
-pub(crate) use encryption::{KeyServiceConfig, KeysConfig};
 pub(crate) use error::Error;
 pub(crate) use first_start::read_plan_secrets;
 pub(crate) use log::LogFormat;
@@ -70,8 +70,6 @@ pub(crate) use login::LoginConfig;
 pub(crate) use minio::MinioVariables;
 pub(crate) use minio_classes::MinioClasses;
 pub(crate) use observers::ObserversConfig;
-pub(crate) use root::{KeyPair, RootConfig};
-pub(crate) use tls::{AcmeConfig, CertificateFiles, CertificateSource, TlsConfig};
 pub(crate) use variables::UnknownVariable;
 
 /// All server settings as they were given, before validation, group by group.
@@ -165,6 +163,17 @@ impl Config {
     pub(crate) fn internal_s3(&self) -> s3::Config {
         s3::Config { is_internal: true, domains: Vec::new(), website_domains: Vec::new(), ..self.s3.clone() }
     }
+
+    /// Returns the settings from which the keyring chooses the root credentials.
+    pub(crate) fn root_start(&self) -> RootStart<'_> {
+        let show_key = |account: &str, access_key: &str, secret_key: &str| {
+            let account = cli::terminal::plain(account);
+            let line = format!("New root key of the account {account}, shown only once: {access_key} {secret_key}\n");
+            cli::terminal::print(&line);
+        };
+        let (is_from_minio, lost_keys) = (self.minio.give_credentials, &self.keys.lost_keys);
+        RootStart { root: &self.root, is_from_minio, lost_keys, show_key }
+    }
 }
 
 impl Settings {
@@ -222,7 +231,7 @@ impl Settings {
         self.background.check(&mut store, &mut s3)?;
         let root = self.root.check(files)?;
         if root.lone_secret.is_some() && cluster.disks.iter().all(|disk| matches!(files.exists(disk), Ok(false))) {
-            return Err(Error::IncompleteKeyPair { names: root.names });
+            return Err(keyring::IncompleteKeyPair { names: root.names }.into());
         }
         let targets = self.targets.check(&mut store, &mut s3)?;
         let plan = self.first_start.check(files, s3.lifecycle_day)?;
@@ -265,7 +274,7 @@ pub(crate) fn forward_proxies() -> https::Proxies {
 /// Returns the secret `given`, or else the trimmed content of the file at `path`.
 fn secret(files: &dyn Files, given: Option<String>, path: Option<PathBuf>) -> Result<Option<String>, Error> {
     let Some(path) = path.filter(|_| given.is_none()) else { return Ok(given) };
-    let text = read_text(files, &path).map_err(Error::File)?;
+    let text = read_text(files, &path).map_err(|error| Error::File(error.into()))?;
     Ok(Some(text.trim_start_matches('\u{feff}').trim().to_owned()))
 }
 

@@ -5,10 +5,11 @@ use std::path::PathBuf;
 use clap::Args;
 use cluster::{ClusterSecret, Discovery, Entry, NodeConfig};
 use env::Files;
+use keyring::KeyPair;
 use serde::Deserialize;
 
 use super::machines::{Machines, own_address};
-use super::{Error, KeyPair, secret};
+use super::{Error, secret};
 
 const RACK_SIZE_MAX: usize = 64;
 

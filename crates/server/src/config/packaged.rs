@@ -6,10 +6,9 @@
 use std::path::{Path, PathBuf};
 
 use env::Files;
+use keyring::{MASTER, ROOT};
 
 use super::Error;
-use crate::credentials::ROOT;
-use crate::keys::MASTER;
 
 /// The variable in which systemd passes the directory of `StateDirectory=`.
 pub(super) const STATE_DIRECTORY: &str = "STATE_DIRECTORY";

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 use env::Files;
-use iam::{AccessKey, SecretKey};
+use iam::SecretKey;
+use keyring::{KeyPair, RootConfig};
 use serde::Deserialize;
 
 use super::{Error, secret};
@@ -51,33 +52,6 @@ pub(super) struct RootSettings {
     pub(super) names: String,
 }
 
-/// The configured root credentials.
-#[derive(Clone, Debug)]
-pub(crate) struct RootConfig {
-    /// The root user's key pair. With `None`, credentials are generated and stored.
-    pub(crate) credentials: Option<KeyPair>,
-    /// A secret key that was given without an access key. It belongs to the stored access key.
-    pub(crate) lone_secret: Option<SecretKey>,
-    /// The previous root secret, under which the secrets of other users are still sealed.
-    pub(crate) previous_secret: Option<SecretKey>,
-    /// The names under which the user has set the two keys, for error messages.
-    pub(crate) names: String,
-}
-
-/// Root credentials.
-#[derive(Clone, Debug)]
-pub(crate) struct KeyPair {
-    pub(crate) access_key: AccessKey,
-    pub(crate) secret_key: SecretKey,
-}
-
-impl KeyPair {
-    /// Validates the syntax of an access key and its secret key.
-    pub(crate) fn parse(access_key: &str, secret_key: &str) -> iam::Result<Self> {
-        Ok(Self { access_key: AccessKey::parse(access_key)?, secret_key: SecretKey::parse(secret_key)? })
-    }
-}
-
 impl RootSettings {
     pub(super) fn check(self, files: &dyn Files) -> Result<RootConfig, Error> {
         let unusable = |reason| Error::KeyPair { names: self.names.clone(), reason };
@@ -89,7 +63,7 @@ impl RootSettings {
             (Some(access_key), Some(secret_key)) => {
                 (Some(KeyPair::parse(&access_key, &secret_key).map_err(unusable)?), None)
             }
-            (Some(_), None) => return Err(Error::IncompleteKeyPair { names: self.names.clone() }),
+            (Some(_), None) => return Err(keyring::IncompleteKeyPair { names: self.names.clone() }.into()),
         };
         let unusable = |reason| Error::KeyPair { names: "--previous-secret-key".to_owned(), reason };
         let previous_secret = previous_secret_key.as_deref().map(SecretKey::parse).transpose().map_err(unusable)?;

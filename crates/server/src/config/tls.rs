@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use certificates::{AcmeConfig, CertificateFiles, CertificateSource, LETS_ENCRYPT, TlsConfig};
 use clap::Args;
 use env::Files;
-use instant_acme::LetsEncrypt;
 use serde::Deserialize;
 
 use super::Error;
@@ -69,43 +69,6 @@ pub(super) struct TlsSettings {
     tls_acme_directory: Option<String>,
 }
 
-/// The TLS configuration for client connections.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TlsConfig {
-    pub(crate) certificates: CertificateSource,
-    /// The file with the CAs that sign client certificates.
-    pub(crate) client_authorities: Option<PathBuf>,
-}
-
-/// The source of the server's certificates.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum CertificateSource {
-    /// The certificates are read from files that the operator provides.
-    Files(CertificateFiles),
-    /// An ACME server.
-    Acme(AcmeConfig),
-    /// The server generates a certificate for these hosts.
-    SelfSigned(Vec<String>),
-}
-
-/// The location of the certificate files.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum CertificateFiles {
-    /// One certificate and its key.
-    Pair { certificate: PathBuf, key: PathBuf },
-    /// A directory with one or more certificates.
-    Directory(PathBuf),
-}
-
-/// The ACME server and the domains to request a certificate for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct AcmeConfig {
-    pub(crate) domains: Vec<String>,
-    pub(crate) email: Option<String>,
-    /// The directory URL of the ACME server.
-    pub(crate) directory: String,
-}
-
 impl TlsSettings {
     /// Selects MinIO's default certificate directory, if it has a certificate and no setting names one. Returns that
     /// directory.
@@ -146,7 +109,7 @@ impl TlsSettings {
         match (self.tls_cert, self.tls_key, self.certs_dir, self.tls_acme) {
             (None, None, None, Some(domains)) => {
                 let domains = check_domains("--tls-acme takes a DNS name such as s3.example.com", Some(domains))?;
-                let directory = self.tls_acme_directory.unwrap_or_else(|| LetsEncrypt::Production.url().to_owned());
+                let directory = self.tls_acme_directory.unwrap_or_else(|| LETS_ENCRYPT.to_owned());
                 Ok(Some(CertificateSource::Acme(AcmeConfig { domains, email: self.tls_acme_email, directory })))
             }
             (_, _, _, None) if self.tls_acme_email.is_some() || self.tls_acme_directory.is_some() => {

@@ -27,6 +27,16 @@ const QUEUE_SIZE_MAX: usize = 4 << 20;
 /// Maximum time that an exit or a panic waits for the reader.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The log targets of earlier releases, each with a crate that now has some of its code.
+const SUCCESSORS: [(&str, &str); 6] = [
+    ("sites", "replication"),
+    ("s3", "http_server"),
+    ("s3", "bucket_access"),
+    ("s3", "delivery"),
+    ("stonecrop", "keyring"),
+    ("stonecrop", "certificates"),
+];
+
 /// The queues of a server. They are global, as are the streams and the subscriber.
 static QUEUES: OnceLock<Queues> = OnceLock::new();
 
@@ -145,13 +155,17 @@ fn install(
     Ok(())
 }
 
-/// Replaces the crate name `sites`, which earlier releases used, by `replication` in the directives of `filter`.
+/// Extends the directives of `filter` that name a crate to the crates that have taken over its code.
 fn with_current_names(filter: &str) -> String {
-    let rename = |directive: &str| match directive.trim_start().strip_prefix("sites") {
-        Some(rest) if rest.is_empty() || rest.starts_with(['=', ':', '[']) => format!("replication{rest}"),
-        _ => directive.to_owned(),
+    let of_successor = |directive: &str, (former, current): (&str, &str)| {
+        let rest = directive.trim_start().strip_prefix(former)?;
+        let is_same_name =
+            rest.is_empty() || rest.starts_with(['=', '[']) || former == "sites" && rest.starts_with(':');
+        is_same_name.then(|| format!("{current}{rest},"))
     };
-    filter.split(',').map(rename).collect::<Vec<_>>().join(",")
+    // The added directives come first, so that an explicit one for the same crate replaces them.
+    let added = filter.split(',').flat_map(|directive| SUCCESSORS.map(|names| of_successor(directive, names)));
+    added.flatten().collect::<String>() + filter
 }
 
 #[cfg(test)]
@@ -159,8 +173,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_filter_for_sites_selects_replication() {
-        assert_eq!(with_current_names("warn,sites=debug,sites::pair"), "warn,replication=debug,replication::pair");
+    fn a_filter_follows_code_that_has_moved() {
+        assert_eq!(
+            with_current_names("sites=off,sites::pair"),
+            "replication=off,replication::pair,sites=off,sites::pair"
+        );
+        assert_eq!(with_current_names("warn,s3=off"), "http_server=off,bucket_access=off,delivery=off,warn,s3=off");
         assert_eq!(with_current_names("sitesmith=off,s3::sites=off"), "sitesmith=off,s3::sites=off");
     }
 }

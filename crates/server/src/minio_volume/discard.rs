@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use env::Files;
+use keyring::replace_file;
 
 use super::disks::is_blank;
-use crate::secret_file::replace_file;
 
 const MARK: &str = "discarded";
 

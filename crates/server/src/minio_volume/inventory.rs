@@ -9,6 +9,7 @@ use std::path::Path;
 use anyhow::{Context, ensure};
 use cluster::Cluster;
 use env::UserFiles;
+use keyring::replace_file;
 use meta::query;
 use minio_volume::{Inventory, Volume};
 use tokio::sync::watch;
@@ -16,7 +17,6 @@ use tokio::sync::watch;
 use super::Adoption;
 use super::disks::SUBDIRECTORY;
 use super::survey::Surveyed;
-use crate::secret_file::replace_file;
 
 /// The name of the file in the storage directory.
 pub(super) const FILE_NAME: &str = "minio-inventory";

@@ -6,16 +6,15 @@ use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use cli::arguments::read_text;
 use cluster::{Cluster, added_disks, is_of_cluster};
-use env::{FileLock, Files, UserFiles};
+use env::{FileLock, Files, UserFiles, read_text};
+use keyring::replace_file;
 use minio_volume::{CONVERTED, Stamp, Volume};
 
 use super::disks::{SUBDIRECTORY, is_of_minio};
 use super::record::Record;
 use super::stamp::is_newer;
 use super::{Adoption, fence};
-use crate::secret_file::replace_file;
 
 /// The file on each drive while `keep minio` is unfinished. It has the number of the new directories.
 const MARK: &str = ".stonecrop-keep-minio";

@@ -44,13 +44,13 @@ use std::sync::Arc;
 use anyhow::ensure;
 use cluster::Cluster;
 use env::Env;
+use keyring::MASTER;
 use meta::level;
 use s3_client::shell_word;
 use tokio::sync::watch;
 
 use crate::config::Config;
 use crate::first_classes::is_new;
-use crate::keys::MASTER;
 use record::{Record, State};
 use stamp::Sensor;
 use survey::Surveyed;

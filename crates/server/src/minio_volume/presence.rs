@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
+use keyring::replace_file;
 use minio_volume::{CONVERTED, Volume};
 use s3_client::shell_word;
 
 use super::Adoption;
 use super::disks::{SUBDIRECTORY, is_of_minio, nearest_existing};
 use super::keep::check_count;
-use crate::secret_file::replace_file;
 
 impl Adoption {
     /// Marks MinIO's drives as converted. A full or read-only drive does not prevent the start.

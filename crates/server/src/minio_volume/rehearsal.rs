@@ -15,6 +15,7 @@ use cluster::ClusterConfig;
 use env::{Env, Pace, SimFiles, SimSpawn};
 use https::Roots;
 use jobs::Jobs;
+use keyring::{KeyServiceConfig, Keyring, KeysConfig, MasterKeys, MissingKeys};
 use minio_volume::{Finding, Findings, Volume};
 use notify::Notifier;
 use replication::Sites;
@@ -23,9 +24,8 @@ use shadow::MigrationSources;
 use tracing::subscriber::NoSubscriber;
 
 use super::{Adoption, Target};
-use crate::config::{Config, KeyServiceConfig, KeysConfig, forward_proxies};
+use crate::config::{Config, forward_proxies};
 use crate::hooks::signing_keys;
-use crate::keyring::{self, Keyring, MasterKeys, MissingKeys};
 use crate::operators::{self, Services};
 use crate::stack::{Stack, StackConfig, Work};
 
@@ -66,7 +66,7 @@ impl Adoption {
 
     /// Returns the server's settings, without those that refer to files or to a Vault. Blocks.
     fn config_in_memory(&self) -> anyhow::Result<Config> {
-        let named = crate::keys::local_keys(&self.env, self.config.keys.service.as_ref())?;
+        let named = keyring::local_keys(&self.env, self.config.keys.service.as_ref())?;
         let service = (!named.is_empty()).then_some(KeyServiceConfig::Keys(named));
         let mut config = Config::clone(&self.config);
         config.cluster = ClusterConfig::new(vec![DISK.into()]);
@@ -84,11 +84,11 @@ async fn import(env: Env, config: &Config, volume: Volume, progress: ConversionP
     let store = &stack.store;
     let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
     let master_keys = MasterKeys::unlock(&keyring, store, &config.keys, &[]).await?;
-    let (pair, origin, directory) = keyring.root(config).await?;
+    let (pair, origin, directory) = keyring.root(&config.root_start()).await?;
     let directory = Arc::new(directory);
     let sites = Arc::new(Sites::new(env.clone(), store.clone(), directory.clone(), &[], s3::check_replicated_record));
-    let frontend = Frontend::new(env.clone(), store.clone(), directory.clone(), sites.clone(), config.internal_s3());
-    let frontend = Arc::new(frontend);
+    let backend = stack.backend(&env, &directory, &sites, &config.s3.limits);
+    let frontend = Arc::new(Frontend::new(env.clone(), backend, config.internal_s3()));
     let (proxies, etags) = (forward_proxies(), config.shadow_etags);
     let services = Services {
         adoption: Adoption::new(&env, config),

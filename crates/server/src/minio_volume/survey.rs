@@ -142,7 +142,7 @@ impl Adoption {
 
     /// Opens the volume with all local keys, from `MINIO_KMS_SECRET_KEY` or from a key file. Blocks.
     pub(super) fn open_volume(&self) -> anyhow::Result<Volume> {
-        let keys = crate::keys::local_keys(&self.env, self.config.keys.service.as_ref())?;
+        let keys = keyring::local_keys(&self.env, self.config.keys.service.as_ref())?;
         let keys = keys.iter().filter_map(|(name, key)| {
             StaticKey::parse(&Zeroizing::new(format!("{name}:{}", STANDARD.encode(key.expose()))))
         });

@@ -139,9 +139,15 @@ impl Door {
         let identities = Arc::new(directory);
         let sites =
             Arc::new(Sites::new(env.clone(), store.clone(), identities.clone(), &[], s3::check_replicated_record));
-        let frontend = Arc::new(
-            Frontend::new(env.clone(), store.clone(), identities.clone(), sites, config).observed_by(observers),
-        );
+        let backend = s3::Backend {
+            store: store.clone(),
+            directory: identities.clone(),
+            sites,
+            #[cfg(feature = "tables")]
+            catalog: Arc::new(tables::Catalog::new(env.clone(), store.clone())),
+            working_memory: None,
+        };
+        let frontend = Arc::new(Frontend::new(env.clone(), backend, config).observed_by(observers));
         let door = Self { env, frontend, cluster, store, observed, identities, other, directory: folder };
         door.put("/bucket").send().await;
         door

@@ -96,6 +96,26 @@ fn crates_use_those_that_the_architecture_names_and_no_later_layer() {
 }
 
 #[test]
+fn a_module_of_s3_uses_only_those_that_are_declared_before_it() {
+    let root_file = fs::read_to_string(root().join("crates/api/s3/src/lib.rs")).unwrap();
+    let declared = root_file.lines().filter_map(|line| line.trim_start_matches("pub ").strip_prefix("mod "));
+    let modules: Vec<&str> = declared.map(|rest| rest.trim_end_matches(';')).collect();
+    for (name, text) in sources() {
+        let Some(path) = name.strip_prefix("crates/api/s3/src/").filter(|path| *path != "lib.rs") else { continue };
+        let parts: Vec<&str> = path.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
+        let allowed = &modules[..=modules.iter().position(|module| *module == parts[0]).unwrap()];
+        let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+        // A re-export of `lib.rs` and a group in braces would hide their module, so both are refused.
+        for rest in code.flat_map(|line| line.split("crate::").skip(1)) {
+            let used = rest.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next().unwrap();
+            assert!(allowed.contains(&used), "{name} uses crate::{rest}, but may use only {allowed:?}");
+        }
+        let product = text.split("\nmod tests {").next().unwrap();
+        assert!(!product.contains(&"super::".repeat(parts.len())), "{name} leaves its module through `super`");
+    }
+}
+
+#[test]
 fn a_crate_whose_unit_tests_are_not_built_has_none() {
     for (name, text) in sources() {
         let Some((folder, _)) = name.split_once("/src/") else { continue };

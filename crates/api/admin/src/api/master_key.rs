@@ -5,38 +5,11 @@ use admin_wire::refusal::Code;
 use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
-use futures_util::future::BoxFuture;
 use http::StatusCode;
+use keyring::MasterKeyError;
 
 use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
-
-/// The operations on the master key, which the server implements.
-pub trait MasterKeyAdmin: Send + Sync {
-    /// Returns the keys, and their use on each node.
-    fn status(&self) -> BoxFuture<'_, Result<MasterKeyStatus, MasterKeyError>>;
-
-    /// Begins or resumes the rotation to `new`. Cancel safe.
-    fn rotate(&self, new: NewMasterKey) -> BoxFuture<'_, Result<MasterKeyStatus, MasterKeyError>>;
-}
-
-/// Why an operation on the master key has failed.
-#[derive(Debug)]
-pub enum MasterKeyError {
-    /// The key is malformed.
-    Malformed,
-    /// The store has had this key before. Send another.
-    FormerKey,
-    /// A concurrent rotation has won.
-    Overtaken,
-    /// The cluster's feature level is too low.
-    UpgradeUnfinished,
-    /// A node, a disk or the metadata is unavailable. Repeat the request later.
-    Unavailable {
-        /// The description of the failure.
-        reason: String,
-    },
-}
 
 impl From<MasterKeyError> for Refused {
     fn from(error: MasterKeyError) -> Self {

@@ -80,7 +80,7 @@ pub struct AdminState {
     /// Returns the TLS certificates that this node presents to clients.
     pub certificates: Arc<dyn Fn() -> Vec<admin_wire::activity::Certificate> + Send + Sync>,
     /// Reports and rotates the master key.
-    pub master_keys: Arc<dyn master_key::MasterKeyAdmin>,
+    pub master_keys: Arc<keyring::MasterKeys>,
     /// Frees the MinIO volume on which this node was started, if there is one.
     pub minio_volume: Option<Arc<dyn minio_volume::MinioVolumeAdmin>>,
     /// Returns whether a bucket is public.
@@ -88,7 +88,7 @@ pub struct AdminState {
     /// The length of a day in the lifecycle rules of provisioning files.
     pub lifecycle_day: Duration,
     /// Rotates the root secret.
-    pub rotate_root: root::RootRotator,
+    pub rotate_root: keyring::RootRotator,
     /// Returns remarks for the health status that are not faults.
     pub notes: Arc<dyn Fn() -> Vec<String> + Send + Sync>,
     /// Returns warnings about failing replication, notification targets and backups.

@@ -1,22 +1,15 @@
 //! Root secret rotation.
 
-use std::sync::Arc;
-
 use admin_wire::refusal::Code;
 use admin_wire::request;
 use admin_wire::root::{NewRootSecret, Rotation};
 use axum::Json;
 use axum::extract::State;
-use futures_util::future::BoxFuture;
 use http::StatusCode;
 use iam::SecretKey;
 
 use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
-
-/// A callback that replaces the root secret (first argument) with a new one (second argument) on all nodes. An error
-/// gives the reason why the rotation was not committed.
-pub type RootRotator = Arc<dyn Fn(SecretKey, SecretKey) -> BoxFuture<'static, Result<Rotation, String>> + Send + Sync>;
 
 /// Replaces the root secret on all nodes, without a restart.
 ///

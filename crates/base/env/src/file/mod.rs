@@ -10,12 +10,14 @@ mod overlay;
 mod real;
 mod sim;
 mod system_files;
+mod text;
 mod watch;
 
 pub use counted::{CountedFiles, FileCounts};
 pub use overlay::OverlayFiles;
 pub use real::RealFiles;
 pub use sim::{Failure, Flip, SimFiles};
+pub use text::read_text;
 pub use watch::{Call, Watch, Watchdog};
 
 use std::io;

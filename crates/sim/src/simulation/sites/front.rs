@@ -64,8 +64,10 @@ impl Front {
         let directory = Arc::new(Directory::open(env.clone(), node.cluster.consensus(), root, None).await?);
         let sites = Sites::new(env.clone(), node.store.clone(), directory.clone(), &[], s3::check_replicated_record);
         let sites = Arc::new(sites.with_pair_failures_max(self.pair_failures_max));
-        let config = s3::Config::default();
-        let frontend = Arc::new(Frontend::new(env.clone(), node.store.clone(), directory, sites.clone(), config));
+        let catalog = Arc::new(tables::Catalog::new(env.clone(), node.store.clone()));
+        let backend =
+            s3::Backend { store: node.store.clone(), directory, sites: sites.clone(), catalog, working_memory: None };
+        let frontend = Arc::new(Frontend::new(env.clone(), backend, s3::Config::default()));
         *self.sites.lock() = Some(sites.clone());
         let listener = env.net.listen(format!("0.0.0.0:{PORT}")).await?;
         node.cluster.jobs().group().service("replication", |job| sites.clone().run(job));

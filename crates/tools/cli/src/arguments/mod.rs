@@ -20,14 +20,13 @@ mod shell;
 mod signing;
 mod tables;
 mod targets;
-mod text_file;
 
 pub use admin::{AdminArguments, FreeArguments};
 pub use client::ClientCommand;
+pub(crate) use env::read_text;
 pub use examples::EXAMPLES;
 pub use login::LoginArguments;
 pub use shell::ServiceArguments;
-pub use text_file::read_text;
 
 pub(crate) use access_keys::{AccessKeyAction, KeySettings};
 pub(crate) use admin::{

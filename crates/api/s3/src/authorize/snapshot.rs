@@ -1,0 +1,157 @@
+//! Authorization for snapshots. Reading one requires permission to read versions under the bucket's current settings.
+
+use iam::Action;
+use store::bucket::Bucket;
+use store::{Object, VersionName};
+
+use super::{BucketAccess, ObjectFacts, ResourceContext};
+use crate::authorize::Authorizer;
+use crate::error::{Error, ErrorCode, Result};
+use crate::request::Request;
+
+/// Pairs of an IAM action on current objects and the corresponding action on versions.
+const OF_VERSIONS: [(Action, Action); 6] = [
+    (Action::GetObject, Action::GetObjectVersion),
+    (Action::GetObjectAcl, Action::GetObjectVersionAcl),
+    (Action::GetObjectAnnotation, Action::GetObjectVersionAnnotation),
+    (Action::GetObjectAttributes, Action::GetObjectVersionAttributes),
+    (Action::GetObjectTagging, Action::GetObjectVersionTagging),
+    (Action::ListObjectAnnotations, Action::ListObjectVersionAnnotations),
+];
+
+/// The current state of a snapshot's version in the live bucket.
+pub(super) enum Today {
+    /// The snapshot's version still exists in the live bucket, but with different tags.
+    Retagged(Box<ObjectFacts>),
+    /// The snapshot's version was removed or overwritten in the live bucket, so its last tags are unknown.
+    Gone,
+}
+
+/// Returns the action on the live bucket that is required for `action` on its snapshot. `s3:*` does not allow deleting
+/// a snapshot, so that a key with write access cannot also destroy the means of recovery.
+pub(super) fn action(action: Action) -> Action {
+    match action {
+        Action::ListBucket => Action::ListBucketVersions,
+        Action::DeleteBucket => Action::DeleteSnapshot,
+        other => OF_VERSIONS.iter().find(|(current, _)| *current == other).map_or(other, |(_, version)| *version),
+    }
+}
+
+/// Returns the action on current objects whose explicit denial also denies `action` in a snapshot. The policy of a
+/// bucket without versioning has no reason to deny actions on versions.
+pub(super) fn also_deniable(action: Action) -> Option<Action> {
+    OF_VERSIONS.iter().find(|(_, version)| *version == action).map(|(current, _)| *current)
+}
+
+impl Authorizer {
+    /// Requires `s3:ListBucketVersions` for an object in a snapshot. Such an object is addressed by its key alone, so
+    /// `s3:Get*` would expose deleted objects. In the live bucket, those can be read only with a version ID.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`.
+    pub(super) fn check_may_see_snapshot(&self, request: &Request, access: &BucketAccess, key: &str) -> Result<()> {
+        if access.bucket.snapshot_of.is_none() {
+            return Ok(());
+        }
+        self.check(request, ResourceContext::for_key(access, key), Action::ListBucket, &access.bucket.name).map(drop)
+    }
+
+    /// Returns the state of `object` of `snapshot` in the live bucket, or `None` if it still exists with the same tags.
+    pub(super) async fn today(&self, snapshot: &Bucket, key: &str, object: &Object) -> Result<Option<Today>> {
+        if snapshot.snapshot_of.is_none() || snapshot.is_deleted() {
+            return Ok(None);
+        }
+        let bucket = self.backend.store.buckets().source_of(snapshot).await?.without_shadow();
+        let found = self.object_if_present(&bucket, key, Some(object.version.unwrap_or(VersionName::Null))).await?;
+        Ok(match found.filter(|found| found.etag == object.etag) {
+            Some(found) if found.tags == object.tags => None,
+            Some(found) => Some(Today::Retagged(Box::new(ObjectFacts::new(None, found.tags)))),
+            None => Some(Today::Gone),
+        })
+    }
+
+    /// Rejects `action` on an object in a snapshot unless the object's current tags permit it. A removed version has no
+    /// current tags. Only a caller who may restore it can access it, because a restore also restores its old tags.
+    pub(super) fn decide_by_today(
+        &self,
+        request: &Request,
+        resource_context: ResourceContext<'_>,
+        action: Action,
+        resource: &str,
+    ) -> Result<(), String> {
+        let ResourceContext { access: Some(access), object: Some(object), .. } = resource_context else {
+            return Ok(());
+        };
+        match (&object.today, resource.split_once('/')) {
+            (Some(Today::Retagged(today)), _) => {
+                self.decide(request, ResourceContext::new(access, Some(today)), action, resource).map(drop)
+            }
+            (Some(Today::Gone), Some((bucket, key))) => {
+                let reason = "because a policy depends on tags and the bucket no longer has this version, so reading \
+                              it requires stonecrop:RestoreBucket";
+                let decided =
+                    self.decide(request, ResourceContext::for_key(access, key), Action::RestoreBucket, bucket);
+                decided.map(drop).map_err(|_| reason.to_owned())
+            }
+            (Some(Today::Gone), None) | (None, _) => Ok(()),
+        }
+    }
+}
+
+/// Maps a resource name in `snapshot` to the corresponding name in the live bucket, which policies use.
+pub(super) fn resource(snapshot: &Bucket, resource: &str) -> String {
+    let inside = resource.strip_prefix(&snapshot.name).unwrap_or_default();
+    format!("{}{inside}", snapshot.plain_name())
+}
+
+/// Returns whether `action` changes nothing.
+pub(super) fn only_reads(action: Action) -> bool {
+    let (_, verb) = action.name().split_once(':').unwrap_or_default();
+    verb.starts_with("Get") || verb.starts_with("List")
+}
+
+/// Rejects an action that would modify a snapshot, before the body is read.
+///
+/// # Errors
+///
+/// `MethodNotAllowed`.
+pub(super) fn check_unchanged(action: Action) -> Result<()> {
+    let reads = only_reads(action) || matches!(action, Action::DeleteBucket | Action::ForkBucket);
+    let message = "Snapshots are read-only. Copy the objects that you need into a bucket.";
+    if reads { Ok(()) } else { Err(Error::with_message(ErrorCode::MethodNotAllowed, message)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::Operation;
+    use s3_wire::uri::Query;
+
+    #[test]
+    fn what_reads_passes_and_what_writes_does_not() {
+        for (operation, passes) in [
+            (Operation::GetObject, true),
+            (Operation::HeadObject, true),
+            (Operation::HeadBucket, true),
+            (Operation::ListObjectsV2, true),
+            (Operation::GetBucketVersioning, true),
+            (Operation::DeleteBucket, true),
+            (Operation::PutObject, false),
+            (Operation::DeleteObject, false),
+            (Operation::DeleteObjects, false),
+            (Operation::CreateMultipartUpload, false),
+            (Operation::PutBucketPolicy, false),
+            (Operation::PutObjectTagging, false),
+        ] {
+            let action = operation.action(&Query::default());
+            assert_eq!(check_unchanged(action).is_ok(), passes, "{operation:?}");
+        }
+    }
+
+    #[test]
+    fn policies_of_the_bucket_decide_by_its_own_names() {
+        assert_eq!(action(Action::GetObject), Action::GetObjectVersion);
+        assert_eq!(action(Action::DeleteBucket).name(), "stonecrop:DeleteSnapshot");
+    }
+}

@@ -1,0 +1,86 @@
+//! Restoring bucket settings from a backup, and the order in which they are applied.
+
+use bucket_config::{BucketPolicy, Document, Lifecycle};
+use replication_wire::protocol::{LifecycleRules, Settings};
+use replication_wire::settings::SERVICES;
+use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod};
+use store::object::RetentionMode;
+use store::{Store, lifecycle};
+
+use super::kinds::{HANDLING, Stage};
+use super::services;
+use crate::error::Result;
+use crate::operate::Permitted;
+
+/// Converts a default retention from the form of [`Settings::retention`] to an Object Lock configuration.
+pub(super) fn lock((is_compliance, counts_years, count): (bool, bool, u32)) -> BucketLock {
+    let mode = if is_compliance { RetentionMode::Compliance } else { RetentionMode::Governance };
+    let period = if counts_years { RetentionPeriod::Years(count) } else { RetentionPeriod::Days(count) };
+    BucketLock { default: Some(DefaultRetention { mode, period }) }
+}
+
+/// Sets and activates the lifecycle rules in `document`. The bucket must not be bound to a replication source.
+///
+/// Transitions may lead to classes that are not defined, because a restore must not fail at its end in a new cluster.
+/// The data of such a class stays in the pool of `STANDARD`.
+pub(super) async fn set_lifecycle(frontend: &Permitted<'_>, bucket: &Bucket, document: &Lifecycle) -> Result<()> {
+    frontend.store.require_level(document.level())?;
+    if !document.transition_classes().is_empty() {
+        frontend.store.buckets().check_allows_transitions(bucket)?;
+    }
+    let rules = lifecycle::rules(frontend.config.lifecycle_day, document.enabled());
+    let lifecycle = lifecycle::Lifecycle { document: document.write().into_bytes(), rules };
+    Ok(frontend.store.buckets().inherit_lifecycle(bucket, Some(lifecycle)).await?)
+}
+
+/// Restores the access control settings. Runs before the first object is restored.
+pub(crate) async fn protect(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
+    let policy = settings.configurations.get(&BucketPolicy::KIND);
+    if let Some(policy) = policy.and_then(|text| BucketPolicy::parse(text.as_bytes(), &bucket.name).ok()) {
+        store.require_level(policy.level())?;
+    }
+    set(store, bucket, settings, Stage::Protect).await
+}
+
+/// Restores the bucket settings other than access control, and makes the bucket writable. Runs after the last object is
+/// restored.
+pub(crate) async fn finish(
+    frontend: &Permitted<'_>,
+    bucket: &Bucket,
+    settings: &Settings,
+    rules: LifecycleRules,
+) -> Result<()> {
+    let store = frontend.store;
+    set(store, bucket, settings, Stage::Finish).await?;
+    if let Some(retention) = settings.retention {
+        store.buckets().set_lock(bucket, lock(retention)).await?;
+    }
+    if let Some((bytes, objects)) = settings.quota.filter(|quota| *quota != (None, None)) {
+        store.buckets().set_quota(bucket, Some(Quota { bytes, objects })).await?;
+    }
+    for kind in SERVICES {
+        let Some(text) = settings.configurations.get(&kind) else { continue };
+        match services::check(frontend, bucket, kind, text).await {
+            Ok(()) => services::write(frontend, bucket, kind, Some(text)).await?,
+            // A missing notification target must not keep the objects read-only. The client reports the setting.
+            Err(error) => tracing::warn!(bucket = bucket.name, kind, %error, "cannot restore a bucket setting"),
+        }
+    }
+    store.records().promote(bucket).await?;
+    let Some(text) = settings.configurations.get(&Lifecycle::KIND) else { return Ok(()) };
+    let mut document = Lifecycle::parse(text.as_bytes(), &bucket.name)?;
+    if rules == LifecycleRules::Disabled {
+        document.disable();
+    }
+    set_lifecycle(frontend, bucket, &document).await
+}
+
+async fn set(store: &Store, bucket: &Bucket, settings: &Settings, stage: Stage) -> Result<()> {
+    for handling in HANDLING.into_iter().filter(|handling| handling.stage == stage) {
+        let Some(text) = settings.configurations.get(&handling.kind) else { continue };
+        (handling.check)(text, &bucket.name)?;
+        let kind = ConfigurationKind::new(handling.kind).expect("kinds are not zero");
+        store.buckets().set_configuration(bucket, kind, Some(text.clone().into_bytes())).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,500 @@
+//! [`Heir`]: inheritance of bucket settings by a replica, or by a bucket that is being restored.
+//!
+//! The replica stores the last settings that its source sent (the offer), so a promotion does not need the source. A
+//! takeover binds an existing bucket to a new source and overwrites it. Three rules apply:
+//!
+//! 1. A value that was set at the replica is kept. Only a takeover replaces it, and never a public access block.
+//! 2. No setting that grants access or deletes data applies before the promotion (`translation`).
+//! 3. A request of the operator applies all offered values. Any other request applies only the values that its caller
+//!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source.
+
+use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
+use encryption::Protection;
+use iam::PublicAccessBlock;
+use iam::acl::Acl;
+use replication_wire::message;
+use replication_wire::protocol::{Acquire, FencingToken, LifecycleRules, Settings};
+use replication_wire::settings::{
+    Comparison, DENIALS_DEFERRED, DENIALS_MISSING, Difference, INHERITANCE, Inheritance, KINDS, METADATA_TABLES,
+    NOTIFICATIONS, Offer, QUOTA, RETENTION, SERVICES, Value, Values,
+};
+use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
+
+use super::{backup, services, translation};
+use crate::error::{Error, ErrorCode, Result};
+use crate::operate::Permitted;
+
+/// The kind of bucket configuration that stores the [`Inheritance`]: the settings that a replica got from its source.
+const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("the kind is not zero");
+
+/// Whether a request may apply the bucket settings that a replica's source has sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trust {
+    /// The request is the operator's, and may apply all settings that the source has sent.
+    Operator,
+    /// The request may store the settings that the source has sent, and reinstate the bucket's own values. Other
+    /// changes need permission to set the value.
+    Limited,
+}
+
+/// A replica or a bucket being restored, with its current settings and those that it inherits from its source.
+pub(crate) struct Heir<'a> {
+    frontend: &'a Permitted<'a>,
+    bucket: Bucket,
+    /// The fencing token of the bucket's replication source. `None` for an ordinary bucket or one in a two-way
+    /// replication.
+    binding: Option<FencingToken>,
+    current: Values,
+    state: Inheritance,
+    /// The inheritance state as it was last stored in the metadata.
+    saved: Inheritance,
+}
+
+/// The value that a bucket setting has after the replica's promotion.
+struct Outcome {
+    value: Option<Value>,
+    /// The reason why the setting's value differs from that of the replication source.
+    note: Option<String>,
+}
+
+/// New values of bucket settings, by kind. `None` removes a setting.
+type Changes = Vec<(u8, Option<Value>)>;
+
+impl<'a> Heir<'a> {
+    /// Loads the current settings and inheritance state of `bucket`.
+    pub(crate) async fn load(frontend: &'a Permitted<'a>, bucket: &Bucket) -> Result<Self> {
+        let (buckets, records) = (frontend.store.buckets(), frontend.store.records());
+        let bucket = Some(buckets.find(&bucket.name).await?).filter(|found| found.id == bucket.id);
+        let bucket = bucket.ok_or(ErrorCode::NoSuchBucket)?;
+        let pairing = records.pairing(&bucket).await?;
+        let binding = pairing.description.binding.filter(|_| !pairing.is_paired);
+        let stored = buckets.configuration(&bucket, KIND).await?;
+        // Ignore a stale inheritance record. An older release leaves it behind when it promotes the bucket or binds it
+        // to another source.
+        let is_valid = |state: &Inheritance| binding.map_or(state.outlasts_binding, |it| it.source == state.source);
+        let empty = Inheritance { source: binding.map_or(0, |it| it.source), ..Inheritance::default() };
+        let state = stored.and_then(|stored| message::decode(&stored).ok()).filter(is_valid).unwrap_or(empty);
+        let current = records.offer(&bucket).await?.settings.values();
+        Ok(Self { frontend, bucket, binding, current, saved: state.clone(), state })
+    }
+
+    /// Stores the settings (`offer`) of the source with this binding, and applies the `settable` kinds as far as a
+    /// replica may have them. If `fences` is set, the policy would lock out the source and is deferred until the
+    /// promotion.
+    pub(crate) async fn receive(
+        mut self,
+        binding: FencingToken,
+        offer: Offer,
+        trust: Trust,
+        mut settable: Vec<u8>,
+        fences: bool,
+    ) -> Result<()> {
+        self.require_binding(binding).await?;
+        let store = self.frontend.store;
+        store.records().follow_versioning(&self.bucket, offer.versioning).await?;
+        self.bucket.lock = store.buckets().find(&self.bucket.name).await?.lock;
+        (self.state.offer, self.state.outlasts_binding) = (Some(offer), false);
+        // Disable the bucket's own lifecycle rules that were set aside. The source has been the primary since then, so
+        // they might delete what it keeps.
+        if let Some(Value::Document(text)) = self.state.set_aside.get_mut(&Lifecycle::KIND) {
+            *text = translation::disabled(text, &self.bucket.name)?;
+        }
+        if self.state.is_takeover {
+            // A takeover replaces the bucket's own policy and ACL. Access that the source does not grant must end, even
+            // if the source has no policy or ACL at all.
+            for kind in [BucketPolicy::KIND, Acl::KIND].into_iter().filter(|kind| settable.contains(kind)) {
+                self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
+            }
+        } else if trust == Trust::Limited {
+            // Apply only kinds of settings that the bucket already has. A new Deny statement could lock out the
+            // source's access key, although no operator requested the change.
+            settable.retain(|kind| self.current.contains_key(kind));
+        }
+        if fences && settable.contains(&BucketPolicy::KIND) {
+            settable.retain(|kind| *kind != BucketPolicy::KIND);
+            if self.state.is_takeover {
+                self.apply(vec![(BucketPolicy::KIND, None)]).await?;
+            }
+        }
+        self.take_over(&settable).await;
+        self.restrict(&settable).await?;
+        self.save().await
+    }
+
+    /// Binds a bucket that may have its own settings to a new source. Its lifecycle rules are set aside if they are
+    /// `settable`. Otherwise they make the binding fail.
+    pub(crate) async fn acquire(self, acquire: Acquire, settable: &[u8]) -> Result<()> {
+        let obstacles = settable.contains(&Lifecycle::KIND).then_some(Lifecycle::KIND);
+        self.acquire_without(acquire, None, obstacles.as_slice(), LifecycleRules::Kept).await
+    }
+
+    /// Binds a bucket for a restore. Sets aside its lifecycle rules, its quota, and a default encryption whose key
+    /// does not exist.
+    pub(crate) async fn acquire_for_restore(
+        self,
+        acquire: Acquire,
+        mut offer: Option<Offer>,
+        rules: LifecycleRules,
+    ) -> Result<()> {
+        if let Some(offer) = offer.as_mut().filter(|_| rules == LifecycleRules::Disabled) {
+            services::disable_maintenance(&mut offer.settings);
+        }
+        let offered = offer.as_mut().and_then(|offer| offer.settings.configurations.get_mut(&Lifecycle::KIND));
+        if let Some(text) = offered.filter(|_| rules == LifecycleRules::Disabled) {
+            *text = translation::disabled(text, &self.bucket.name)?;
+        }
+        let mut obstacles = vec![Lifecycle::KIND, QUOTA];
+        if let Some(Value::Document(text)) = self.current.get(&BucketEncryption::KIND) {
+            let protection = BucketEncryption::parse(text.as_bytes(), &self.bucket.name)?.protection();
+            match self.frontend.store.records().check_protection(&self.bucket, protection.as_ref()).await {
+                Err(store::Error::Key(encryption::Error::NoSuchKey { .. })) => obstacles.push(BucketEncryption::KIND),
+                checked => checked?,
+            }
+        }
+        self.acquire_without(acquire, offer, &obstacles, rules).await
+    }
+
+    /// Finishes a complete restore. The bucket's own values are reinstated for settings that the backup lacks.
+    pub(crate) async fn finish(mut self, mut settings: Settings, rules: LifecycleRules) -> Result<()> {
+        if rules == LifecycleRules::Disabled {
+            services::disable_maintenance(&mut settings);
+        }
+        backup::finish(self.frontend, &self.bucket, &settings, rules).await?;
+        let restored = settings.values();
+        for (kind, value) in self.state.set_aside.iter().filter(|(kind, _)| !restored.contains_key(kind)) {
+            self.write(*kind, Some(value), None).await?;
+        }
+        self.forget().await
+    }
+
+    /// Promotes the replica to an ordinary bucket. Returns the settings that changed and those that still differ from
+    /// the source.
+    pub(crate) async fn promote(mut self, trust: Trust) -> Result<Comparison> {
+        let mut comparison = self.compare().await;
+        if self.state.offer.is_some() || !self.state.set_aside.is_empty() {
+            self.state.outlasts_binding = true;
+            self.save().await?;
+        }
+        let applies_offer = trust == Trust::Operator && self.state.offer.is_some();
+        // Apply the source's settings before the promotion, because the first write after it must get their encryption
+        // and retention.
+        if applies_offer && self.binding.is_some() {
+            self.restrict(&all_kinds()).await?;
+        }
+        #[cfg(feature = "tables")]
+        if self.binding.is_some()
+            && let Err(error) = Box::pin(self.frontend.catalog.note_promotion(&self.bucket)).await
+        {
+            tracing::warn!(bucket = self.bucket.name, %error, "the journal table may repeat replicated changes");
+        }
+        self.frontend.store.records().promote(&self.bucket).await?;
+        self.binding = None;
+        let mut changes = self.reinstated();
+        if applies_offer {
+            changes.clear();
+            for (kind, _) in KINDS {
+                changes.push((kind, self.outcome(kind).await.value));
+            }
+            // Clients can already write, and their events need the rules.
+            changes.sort_by_key(|(kind, _)| *kind != NOTIFICATIONS);
+        }
+        self.apply(changes).await?;
+        if applies_offer || self.state.offer.is_none() {
+            self.forget().await?;
+            return Ok(comparison);
+        }
+        // A setting that was set aside and reinstated counts as the bucket's own again, unless the source's value is
+        // still to replace it.
+        let offered = self.state.offer.as_ref().map(|offer| offer.settings.values()).unwrap_or_default();
+        for kind in std::mem::take(&mut self.state.set_aside).into_keys().filter(|kind| !offered.contains_key(kind)) {
+            let stamp = self.current.get(&kind).map(|value| value.stamp(kind));
+            self.state.adopted.retain(|adopted| Some(*adopted) != stamp);
+        }
+        for difference in comparison.differences.iter_mut().filter(|difference| difference.is_pending) {
+            let note = "to apply it, repeat the promotion as the root user".to_owned();
+            (difference.is_pending, difference.note) = (false, note);
+        }
+        self.save().await?;
+        Ok(comparison)
+    }
+
+    /// Lists the settings that the operator's promotion of the replica would change, and those that would still differ
+    /// from the source.
+    pub(crate) async fn compare(&self) -> Comparison {
+        let differing = |setting: &str, note: &str| Difference {
+            setting: setting.to_owned(),
+            is_pending: false,
+            note: note.to_owned(),
+        };
+        let Some(offer) = &self.state.offer else {
+            let unknown = differing("all settings", "the source has sent no settings, so this bucket has only its own");
+            let aside = KINDS.into_iter().filter(|(kind, _)| self.state.set_aside.contains_key(kind));
+            let pending =
+                aside.map(|(_, name)| Difference { is_pending: true, ..differing(name, "the bucket's own value") });
+            return Comparison { stamp: None, differences: pending.chain(self.binding.map(|_| unknown)).collect() };
+        };
+        let mut differences = Vec::new();
+        for (kind, name) in KINDS {
+            let Outcome { value, note } = self.outcome(kind).await;
+            if let Some(note) = note {
+                let lacks_denials = kind == BucketPolicy::KIND
+                    && !translation::has_denials(value.as_ref(), self.renamed(kind).as_ref());
+                let note = if lacks_denials { format!("{note}; {DENIALS_MISSING}") } else { note };
+                differences.push(differing(name, &note));
+            } else if value.as_ref() != self.current.get(&kind) {
+                let defers =
+                    kind == BucketPolicy::KIND && !translation::has_denials(self.current.get(&kind), value.as_ref());
+                let note = value.map(|value| translation::consequence(kind, &value, &self.bucket.name));
+                let note = note.map(|note| if defers { format!("{note}; {DENIALS_DEFERRED}") } else { note });
+                differences.push(Difference { is_pending: true, ..differing(name, note.as_deref().unwrap_or("none")) });
+            }
+        }
+        let has_arrived = |name: &str| {
+            KINDS.iter().any(|(kind, own)| *own == name && offer.settings.configurations.contains_key(kind))
+        };
+        let omitted = offer.omitted.iter().filter(|name| !has_arrived(name));
+        differences.extend(omitted.map(|name| differing(name, "not replicated")));
+        Comparison { stamp: Some(offer.stamp()), differences }
+    }
+
+    /// Returns the bucket's own settings that were set aside when it was bound, except lifecycle rules that those of
+    /// the source supersede.
+    fn reinstated(&self) -> Changes {
+        let has_rules = |offer: &Offer| offer.settings.configurations.contains_key(&Lifecycle::KIND);
+        let is_superseded = |kind| kind == Lifecycle::KIND && self.state.offer.as_ref().is_some_and(has_rules);
+        let aside = self.state.set_aside.iter().filter(|(kind, _)| !self.is_own(**kind) && !is_superseded(**kind));
+        aside.map(|(kind, value)| (*kind, Some(value.clone()))).collect()
+    }
+
+    async fn acquire_without(
+        mut self,
+        acquire: Acquire,
+        offer: Option<Offer>,
+        obstacles: &[u8],
+        rules: LifecycleRules,
+    ) -> Result<()> {
+        self.frontend.store.records().require_level()?;
+        let (previous, mut changes, mut undo) = (self.state.clone(), Changes::new(), Changes::new());
+        let source = acquire.binding.source;
+        // The bucket's own settings that are set aside must survive a crash before it is bound to the source, and a
+        // crash after it is released.
+        self.state = Inheritance { source, offer, is_takeover: true, outlasts_binding: true, ..previous.clone() };
+        for &kind in obstacles {
+            let Some(value) = self.current.get(&kind).cloned() else { continue };
+            let harmless = match kind {
+                Lifecycle::KIND => translation::restricted(kind, value.clone(), &self.bucket.name)?,
+                BucketEncryption::KIND => Some(Value::Document(translation::MANAGED_KMS.to_owned())),
+                _ => None,
+            };
+            if self.is_own(kind) {
+                let disabled =
+                    harmless.clone().filter(|_| kind == Lifecycle::KIND && rules == LifecycleRules::Disabled);
+                self.state.set_aside.insert(kind, disabled.unwrap_or_else(|| value.clone()));
+            }
+            changes.push((kind, harmless));
+            undo.push((kind, Some(value)));
+        }
+        // A backup does not record which versions had SSE-KMS. They keep it only if the default precedes them.
+        if !self.current.contains_key(&BucketEncryption::KIND) && self.offers_kms()? {
+            changes.push((BucketEncryption::KIND, self.outcome(BucketEncryption::KIND).await.value));
+            undo.push((BucketEncryption::KIND, None));
+        }
+        self.take_over(&all_kinds()).await;
+        self.save().await?;
+        self.apply(changes).await?;
+        let records = self.frontend.store.records();
+        let acquired = records.acquire(&self.bucket, acquire).await;
+        if acquired.is_err() && records.describe(&self.bucket).await?.binding == acquire.expected {
+            self.apply(undo).await?;
+            self.state = previous;
+            self.save().await?;
+        }
+        Ok(acquired?)
+    }
+
+    /// Lets the first settings that the source sends after a takeover replace the bucket's own values of these kinds.
+    async fn take_over(&mut self, kinds: &[u8]) {
+        if !self.state.is_takeover || self.state.offer.is_none() {
+            return;
+        }
+        for &kind in kinds {
+            if kind != PublicAccessBlock::KIND
+                && let Some(Ok(_)) = self.offered(kind).await
+            {
+                self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
+            }
+        }
+        self.state.is_takeover = false;
+    }
+
+    /// Applies the settings of these kinds in the restricted form that a replica has before its promotion.
+    async fn restrict(&mut self, kinds: &[u8]) -> Result<()> {
+        let mut changes = Changes::new();
+        for (kind, _) in KINDS {
+            if !kinds.contains(&kind) || self.is_own(kind) || translation::is_deferred(kind, &self.current) {
+                continue;
+            }
+            let value = self.outcome(kind).await.value;
+            let restricted = value.map(|value| translation::restricted(kind, value, &self.bucket.name));
+            changes.push((kind, restricted.transpose()?.flatten()));
+        }
+        self.apply(changes).await
+    }
+
+    /// Returns whether the source's default encryption is SSE-KMS or DSSE-KMS.
+    fn offers_kms(&self) -> Result<bool> {
+        let Some(Value::Document(text)) = self.renamed(BucketEncryption::KIND) else { return Ok(false) };
+        let protection = BucketEncryption::parse(text.as_bytes(), &self.bucket.name)?.protection();
+        Ok(matches!(protection, Some(Protection::Kms(_) | Protection::Dual(_))))
+    }
+
+    fn is_own(&self, kind: u8) -> bool {
+        self.current.get(&kind).is_some_and(|value| !self.state.adopted.contains(&value.stamp(kind)))
+    }
+
+    /// Returns the source's value of a setting, rewritten to use the name of this bucket.
+    fn renamed(&self, kind: u8) -> Option<Value> {
+        let offer = self.state.offer.as_ref()?;
+        Some(translation::renamed(kind, &offer.settings.values().remove(&kind)?, offer, &self.bucket))
+    }
+
+    /// Returns the source's value of a setting for this bucket, or the reason why the bucket cannot use it.
+    async fn offered(&self, kind: u8) -> Option<Result<Value>> {
+        let (offer, value) = (self.state.offer.as_ref()?, self.renamed(kind)?);
+        if self.current.get(&kind) == Some(&value) {
+            return Some(Ok(value));
+        }
+        if kind == METADATA_TABLES && offer.bucket != self.bucket.name {
+            let message = "the tables belong to the name of the source bucket";
+            return Some(Err(Error::with_message(ErrorCode::InvalidRequest, message)));
+        }
+        if self.blocks(kind) && translation::is_public(kind, &value, &self.bucket.name) {
+            let message = "the public access block of this bucket forbids it";
+            return Some(Err(Error::with_message(ErrorCode::AccessDenied, message)));
+        }
+        let checked = translation::check(self.frontend, &self.bucket, (kind, &value), &offer.settings.owner).await;
+        Some(checked.map(|()| value))
+    }
+
+    /// Returns whether the bucket's own public access block rejects a public policy or, for any other `kind`, a public
+    /// ACL.
+    fn blocks(&self, kind: u8) -> bool {
+        let Some(Value::Document(text)) = self.current.get(&PublicAccessBlock::KIND) else { return false };
+        let blocks = |block: PublicAccessBlock| {
+            if kind == BucketPolicy::KIND { block.block_public_policy } else { block.block_public_acls }
+        };
+        self.is_own(PublicAccessBlock::KIND)
+            && PublicAccessBlock::parse(text.as_bytes(), &self.bucket.name).ok().is_none_or(blocks)
+    }
+
+    async fn outcome(&self, kind: u8) -> Outcome {
+        let (current, aside) = (self.current.get(&kind).cloned(), self.state.set_aside.get(&kind).cloned());
+        let kept = |value: Option<Value>, reason: &str| {
+            let is_public = value.as_ref().is_some_and(|value| translation::is_public(kind, value, &self.bucket.name));
+            let public = if is_public { ", which allows public access" } else { "" };
+            let note = value.as_ref().map(|_| format!("this bucket keeps its own value{public}; {reason}"));
+            Outcome { value, note }
+        };
+        match (self.offered(kind).await, self.is_own(kind)) {
+            (Some(Ok(value)), is_own) if !is_own || current.as_ref() == Some(&value) => {
+                Outcome { value: Some(value), note: None }
+            }
+            (Some(_), true) => kept(current, "the source has a different value"),
+            (None, true) => kept(current, "the source has no value"),
+            (None | Some(Ok(_)), false) => kept(aside, "the source has no value"),
+            (Some(Err(error)), false) => {
+                // Fall back to the managed key if the source's encryption key is unusable, because new objects must
+                // still not be stored as plain text.
+                let is_encryption = kind == BucketEncryption::KIND;
+                let fallback = is_encryption.then(|| Value::Document(translation::MANAGED_KMS.to_owned()));
+                let note = format!("the source's value cannot be used on this site: {}", error.message());
+                // If a policy is rejected because of its Allow statements, its Deny statements must still apply.
+                let policy = self.renamed(kind).filter(|_| kind == BucketPolicy::KIND);
+                let denials = policy.and_then(|policy| translation::valid_denials(&policy, &self.bucket.name));
+                Outcome { value: denials.or(aside).or(current).or(fallback), note: Some(note) }
+            }
+        }
+    }
+
+    /// Writes the settings that differ from the bucket's current ones. They are first recorded as adopted from the
+    /// source, so that after a crash none is mistaken for the bucket's own.
+    async fn apply(&mut self, mut changes: Changes) -> Result<()> {
+        changes.retain(|(kind, value)| value.as_ref() != self.current.get(kind));
+        if changes.is_empty() {
+            return Ok(());
+        }
+        self.state.adopted.extend(changes.iter().filter_map(|(kind, value)| Some(value.as_ref()?.stamp(*kind))));
+        // The source's new settings record (the offer) is stored last, because the source treats its stamp as
+        // confirmation that it was applied.
+        self.store(Inheritance { adopted: self.state.adopted.clone(), ..self.saved.clone() }).await?;
+        for (kind, value) in changes {
+            self.write(kind, value.as_ref(), self.binding).await?;
+            self.current.remove(&kind);
+            self.current.extend(value.map(|value| (kind, value)));
+        }
+        let stamps: Vec<_> = self.current.iter().map(|(kind, value)| value.stamp(*kind)).collect();
+        self.state.adopted.retain(|stamp| stamps.contains(stamp));
+        Ok(())
+    }
+
+    /// Sets or removes one bucket setting. A replica must still be bound to the source of `binding`.
+    async fn write(&self, kind: u8, value: Option<&Value>, binding: Option<FencingToken>) -> Result<()> {
+        let (buckets, bucket) = (self.frontend.store.buckets(), &self.bucket);
+        if let Some(binding) = binding {
+            self.require_binding(binding).await?;
+        }
+        let number = ConfigurationKind::new(kind).expect("kinds are not zero");
+        match (kind, value) {
+            (_, Some(Value::Retention(retention))) => buckets.set_lock(bucket, backup::lock(*retention)).await?,
+            (RETENTION, None) => buckets.set_lock(bucket, BucketLock::default()).await?,
+            (_, Some(Value::Quota((bytes, objects)))) => {
+                buckets.set_quota(bucket, Some(Quota { bytes: *bytes, objects: *objects })).await?;
+            }
+            (QUOTA, None) => buckets.set_quota(bucket, None).await?,
+            (Lifecycle::KIND, None) => buckets.set_lifecycle(bucket, None).await?,
+            // Only an unbound bucket activates lifecycle rules. A bucket that is bound to a source stores the document
+            // but does not execute its rules.
+            (Lifecycle::KIND, Some(Value::Document(text))) if binding.is_none() => {
+                backup::set_lifecycle(self.frontend, bucket, &Lifecycle::parse(text.as_bytes(), &bucket.name)?).await?;
+            }
+            (_, Some(Value::Document(text))) if SERVICES.contains(&kind) => {
+                services::write(self.frontend, bucket, kind, Some(text)).await?;
+            }
+            (_, None) if SERVICES.contains(&kind) => services::write(self.frontend, bucket, kind, None).await?,
+            (_, Some(Value::Document(text))) => {
+                buckets.set_configuration(bucket, number, Some(text.clone().into_bytes())).await?;
+            }
+            (_, None) => buckets.set_configuration(bucket, number, None).await?,
+        }
+        Ok(())
+    }
+
+    async fn require_binding(&self, binding: FencingToken) -> Result<()> {
+        let now = self.frontend.store.records().describe(&self.bucket).await?.binding;
+        if self.binding == Some(binding) && now.is_some_and(|now| now.source == binding.source) {
+            return Ok(());
+        }
+        Err(Error::with_message(ErrorCode::InvalidBucketState, "The bucket was promoted, or its source has changed"))
+    }
+
+    async fn save(&mut self) -> Result<()> {
+        self.store(self.state.clone()).await
+    }
+
+    async fn store(&mut self, state: Inheritance) -> Result<()> {
+        if state != self.saved {
+            self.frontend.store.buckets().set_configuration(&self.bucket, KIND, Some(message::encode(&state))).await?;
+            self.saved = state;
+        }
+        Ok(())
+    }
+
+    async fn forget(&mut self) -> Result<()> {
+        Ok(self.frontend.store.buckets().set_configuration(&self.bucket, KIND, None).await?)
+    }
+}
+
+/// Returns the numbers of all [`KINDS`] of bucket settings that a replica inherits.
+pub(super) fn all_kinds() -> Vec<u8> {
+    KINDS.map(|(kind, _)| kind).to_vec()
+}

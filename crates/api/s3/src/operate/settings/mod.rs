@@ -1,0 +1,11 @@
+//! Copies the settings of a bucket from a replication source or a backup (decision 0114).
+
+pub(super) mod backup;
+pub(super) mod inherited;
+mod kinds;
+pub(super) mod rights;
+pub(super) mod services;
+mod translation;
+mod wildcards;
+
+pub(super) use bucket_access::kind;

@@ -1,0 +1,62 @@
+//! The permissions that a replication source needs to take over a bucket and to replace each of its settings.
+
+use std::sync::Arc;
+
+use bucket_config::{BucketPolicy, Document};
+use iam::{Action, PublicAccessBlock};
+use replication_wire::settings::{Offer, Value};
+
+use super::inherited::all_kinds;
+use super::kinds::HANDLING;
+use super::translation;
+use crate::error::Result;
+use crate::operate::Context;
+use crate::request::{BucketAccess, Request, Settings};
+
+/// Returns the kinds of settings that the caller may set and remove with ordinary requests.
+pub(crate) fn settable_kinds(frontend: &Context, request: &Request) -> Vec<u8> {
+    if request.caller.is_operator() {
+        return all_kinds();
+    }
+    let may = |action: &Action| frontend.check_bucket(request, request.access(), *action).is_ok();
+    HANDLING.into_iter().filter(|it| !it.actions.is_empty() && it.actions.iter().all(may)).map(|it| it.kind).collect()
+}
+
+/// Returns the kinds of settings that are replaced when the caller takes over a bucket as its replication source. An
+/// existing public access block is excluded.
+pub(crate) fn replaceable_kinds(frontend: &Context, request: &Request) -> Vec<u8> {
+    if check_replaces_all(frontend, request).is_err() {
+        return Vec::new();
+    }
+    let mut kinds = settable_kinds(frontend, request);
+    kinds.retain(|kind| *kind != PublicAccessBlock::KIND || request.settings().public_access.is_none());
+    kinds
+}
+
+/// Returns whether the Deny statements in the source's settings `offer` would reject the caller's replication requests
+/// to the bucket.
+pub(crate) fn is_fenced_by(frontend: &Context, request: &Request, offer: &Offer) -> bool {
+    let BucketAccess { bucket, settings } = request.access();
+    let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| !request.caller.is_operator());
+    let renamed = offered.map(|value| translation::renamed(BucketPolicy::KIND, &value, offer, bucket));
+    let Some(Value::Document(text)) = renamed.and_then(|value| translation::valid_denials(&value, &bucket.name)) else {
+        return false;
+    };
+    let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name).ok();
+    let settings = Settings { policy, tags: settings.tags.clone(), abac: settings.abac, ..Settings::default() };
+    let access = BucketAccess { bucket: bucket.clone(), settings: Arc::new(settings) };
+    let is_refused = |action| frontend.check_bucket(request, &access, action).is_err();
+    [Action::ExportBucket, Action::ReceiveReplica].into_iter().any(is_refused)
+}
+
+/// Authorizes the takeover of a bucket by a replication source, or the start of a two-way replication. Either can
+/// replace all contents of the bucket and remove any lock that is removable.
+pub(crate) fn check_replaces_all(frontend: &Context, request: &Request) -> Result<()> {
+    if request.caller.is_operator() {
+        return Ok(());
+    }
+    if request.found().lock.is_some() {
+        request.caller.require_operator()?;
+    }
+    frontend.check_bucket(request, request.access(), Action::RestoreBucket)
+}

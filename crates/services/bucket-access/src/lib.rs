@@ -1,0 +1,23 @@
+//! [`BucketAccess`]: the record of a bucket with its parsed configurations, for requests and for deliveries.
+//!
+//! `bucket-config` parses the documents. This crate reads them from the store, and caches them until they change.
+
+mod inventories;
+mod settings;
+
+pub use inventories::read_inventories;
+pub use settings::{BucketAccess, Settings, SettingsCache, kind, read};
+
+/// Why a bucket cannot be read or changed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The store has failed, or has refused the operation.
+    #[error(transparent)]
+    Store(#[from] store::Error),
+    /// A configuration is unreadable, or forbids the operation.
+    #[error(transparent)]
+    S3(#[from] s3_wire::Error),
+}
+
+/// The result of an operation on a bucket.
+pub type Result<T, E = Error> = std::result::Result<T, E>;

@@ -1,0 +1,142 @@
+//! Rotates the root secret on running nodes. Decision 0040 states the rule.
+
+use std::sync::Arc;
+
+use admin_wire::root::{NodeRotation, Rotation};
+use anyhow::{Context, bail};
+use cluster::Topic;
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, StreamExt, stream};
+use iam::SecretKey;
+use identity::Directory;
+use jobs::Group;
+use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
+
+use super::{KeyPair, Keyring, Origin};
+
+/// A callback that replaces the root secret (first argument) with a new one (second argument) on all nodes. An error
+/// gives the reason why the rotation was not committed.
+pub type RootRotator = Arc<dyn Fn(SecretKey, SecretKey) -> BoxFuture<'static, Result<Rotation, String>> + Send + Sync>;
+
+/// One node's role in a rotation of the root secret.
+struct Participant {
+    keyring: Keyring,
+    directory: Arc<Directory>,
+    origin: Origin,
+    /// Serializes the adoption of new root secrets from concurrent rotations, so that the last committed secret is
+    /// stored last.
+    turn: Mutex<()>,
+}
+
+/// An operator's request to replace the root secret `verified` with `secret`.
+struct Request {
+    verified: SecretKey,
+    secret: SecretKey,
+    outcome: oneshot::Sender<anyhow::Result<Rotation>>,
+}
+
+/// Lets this node take part in rotations of the root secret until `group` is stopped, and returns the function that
+/// requests one.
+///
+/// Rotations run in a task of `group`, so that neither a disconnecting client nor a shutdown interrupts one after its
+/// commit.
+pub fn rotator(group: &Group, keyring: Keyring, directory: Arc<Directory>, origin: Origin) -> RootRotator {
+    let participant = Arc::new(Participant { keyring, directory, origin, turn: Mutex::default() });
+    let weak = Arc::downgrade(&participant);
+    participant.keyring.cluster.queries(Topic::RootSecret).respond(Arc::new(move |step: Vec<u8>| {
+        let participant = weak.upgrade();
+        async move {
+            let secret = if step.is_empty() { None } else { Some(SecretKey::parse(str::from_utf8(&step).ok()?).ok()?) };
+            serde_json::to_vec(&participant?.take_step(secret.as_ref()).await).ok()
+        }
+        .boxed()
+    }));
+    let (requests, received) = mpsc::channel(1);
+    group.draining_service("root-secret-rotation", |_, stop| participant.coordinate(received, stop));
+    Arc::new(move |verified, secret| {
+        let (requests, (outcome, receiver)) = (requests.clone(), oneshot::channel());
+        async move {
+            requests.send(Request { verified, secret, outcome }).await.map_err(|error| error.to_string())?;
+            receiver.await.map_err(|error| error.to_string())?.map_err(|error| format!("{error:#}"))
+        }
+        .boxed()
+    })
+}
+
+impl Keyring {
+    /// Returns another running node that has the current root secret. It finds one by sending the prepare step of a
+    /// rotation, which changes nothing.
+    pub(super) async fn node_with_root_secret(&self) -> Option<u64> {
+        let responses = self.cluster.queries(Topic::RootSecret).query_others(&[]).await.into_values().flatten();
+        let mut steps = responses.filter_map(|bytes| serde_json::from_slice::<NodeRotation>(&bytes).ok());
+        steps.find(|step| step.error.is_none()).map(|step| step.node)
+    }
+}
+
+impl Participant {
+    /// Runs the requested rotations until `stop` is cancelled, and then finishes those in progress.
+    async fn coordinate(self: Arc<Self>, mut requests: mpsc::Receiver<Request>, stop: CancellationToken) {
+        let requests = stream::poll_fn(|context| requests.poll_recv(context)).take_until(stop.cancelled());
+        let run = |Request { verified, secret, outcome }| {
+            let coordinator = self.clone();
+            // The outcome may be undeliverable, because the client may have disconnected.
+            async move { drop(outcome.send(coordinator.rotate(&verified, &secret).await)) }
+        };
+        requests.for_each_concurrent(None, run).await;
+    }
+
+    async fn rotate(&self, verified: &SecretKey, secret: &SecretKey) -> anyhow::Result<Rotation> {
+        for NodeRotation { node, error, .. } in self.take_step_everywhere(None).await {
+            if let Some(error) = error {
+                bail!("the root secret is unchanged, because node {node} cannot take part: {error}");
+            }
+        }
+        self.directory.commit_rotation(verified, secret).await.context("the rotation may not have been committed")?;
+        Ok(Rotation { nodes: self.take_step_everywhere(Some(secret)).await })
+    }
+
+    /// Runs a step of a root secret rotation on all nodes. This node goes first, so that the stored credentials follow
+    /// the commit without a delay.
+    async fn take_step_everywhere(&self, secret: Option<&SecretKey>) -> Vec<NodeRotation> {
+        let mut nodes = vec![self.take_step(secret).await];
+        for (node, response) in self
+            .keyring
+            .cluster
+            .queries(Topic::RootSecret)
+            .query_others(secret.map_or("", SecretKey::expose).as_bytes())
+            .await
+        {
+            let response = response.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string()));
+            let failed = |error| NodeRotation { node: node.0, error: Some(error), ..NodeRotation::default() };
+            nodes.push(response.unwrap_or_else(failed));
+        }
+        nodes.sort_by_key(|it| it.node);
+        nodes
+    }
+
+    /// Prepares a rotation of the root secret on this node, or adopts its committed `secret`.
+    async fn take_step(&self, secret: Option<&SecretKey>) -> NodeRotation {
+        let result = match secret {
+            Some(secret) => self.adopt(secret).await,
+            None => self.directory.prepare_rotation().await.map(|()| false).map_err(Into::into),
+        };
+        NodeRotation {
+            node: self.keyring.cluster.node().0,
+            changed: matches!(result, Ok(true)),
+            configured: self.origin == Origin::Configured,
+            error: result.err().map(|error| format!("{error:#}")),
+        }
+    }
+
+    async fn adopt(&self, secret: &SecretKey) -> anyhow::Result<bool> {
+        let _turn = self.turn.lock().await;
+        let is_new = self.directory.adopt_root_secret(secret).await?;
+        if is_new {
+            tracing::warn!("the root secret was rotated: this node no longer accepts the former secret");
+        }
+        let pair = KeyPair { access_key: self.directory.root_key().clone(), secret_key: secret.clone() };
+        self.keyring.update_root(&pair).await.context("the new secret is in use, but it was not stored")?;
+        Ok(is_new)
+    }
+}
