@@ -1,7 +1,6 @@
 //! [`Console`]: the entry point, which validates and routes each browser request.
 
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +8,6 @@ use axum::Router;
 use axum::body::Body;
 use axum::response::Response;
 use env::Env;
-use futures_util::future::{Either, select};
 use http::{Extensions, Method, Request, StatusCode};
 use oidc::RelyingParty;
 use s3_wire::uri::Query;
@@ -148,8 +146,8 @@ async fn post(request: &mut PageRequest) -> Result<Response> {
 }
 
 async fn read_form(env: &Env, body: Body, size_max: usize) -> Result<Query> {
-    match select(pin!(axum::body::to_bytes(body, size_max)), env.clock.sleep(FORM_TIME_MAX)).await {
-        Either::Left((Ok(bytes), _)) => Ok(Query::parse(
+    match env::timeout(&*env.clock, FORM_TIME_MAX, axum::body::to_bytes(body, size_max)).await {
+        Some(Ok(bytes)) => Ok(Query::parse(
             str::from_utf8(&bytes).map_err(|_| Failure::invalid("The form data is not valid UTF-8."))?,
         )?),
         _ => Err(Failure::invalid("The form data is too large, or the request timed out.")),

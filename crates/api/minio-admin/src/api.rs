@@ -99,11 +99,9 @@ impl MinioAdmin {
 
     /// Runs `work`, which derives a payload key, outside the reactor and after the derivations of earlier requests.
     pub(crate) async fn derive<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-        let turn = tokio::select! {
-            biased;
-            turn = self.derivation.clone().lock_owned() => turn,
-            () = self.env.clock.sleep(DERIVATION_WAIT_MAX) => return Err(ErrorCode::SlowDown.into()),
-        };
+        let turn = env::timeout(&*self.env.clock, DERIVATION_WAIT_MAX, self.derivation.clone().lock_owned())
+            .await
+            .ok_or(ErrorCode::SlowDown)?;
         // The thread owns the guard, because it continues after the client has disconnected.
         let guarded = move || {
             let _turn = turn;

@@ -182,11 +182,8 @@ impl Documents {
 
     async fn change_erased(&self, change: ErasedChange) -> Result<Box<dyn Any + Send>> {
         let deadline = self.env.clock.monotonic() + CHANGE_TIMEOUT;
-        let mut counts = tokio::select! {
-            biased;
-            turn = self.turn.lock() => turn,
-            () = self.env.clock.sleep(CHANGE_TIMEOUT) => return Err(Error::Contended),
-        };
+        let mut counts =
+            env::timeout(&*self.env.clock, CHANGE_TIMEOUT, self.turn.lock()).await.ok_or(Error::Contended)?;
         let mut conflicts = 0;
         loop {
             if let Some(result) = self.try_change(change.clone(), &mut counts).await? {

@@ -64,10 +64,9 @@ impl Directory {
         if [name, password].iter().any(|text| text.is_empty() || TEXT_SIZE_MAX < text.len() || text.contains('\0')) {
             return Err(Error::Refused);
         }
-        tokio::select! {
-            user = self.connect_and_look_up(name, password) => user,
-            () = self.env.clock.sleep(TIME_MAX) => Err(Error::Timeout),
-        }
+        env::timeout(&*self.env.clock, TIME_MAX, self.connect_and_look_up(name, password))
+            .await
+            .unwrap_or(Err(Error::Timeout))
     }
 
     async fn connect_and_look_up(&self, name: &str, password: &str) -> Result<User, Error> {

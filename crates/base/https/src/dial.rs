@@ -67,11 +67,9 @@ pub(crate) async fn first_success<T, F: Future<Output = io::Result<T>>>(
 
 /// Awaits `work` with a timeout.
 pub(crate) async fn within<T>(env: &Env, time: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    tokio::select! {
-        biased;
-        done = work => done,
-        () = env.clock.sleep(time) => Err(io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for the server")),
-    }
+    env::timeout(&*env.clock, time, work)
+        .await
+        .unwrap_or_else(|| Err(io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for the server")))
 }
 
 impl Reach {

@@ -107,15 +107,6 @@ impl Endpoint {
         Ok(if endpoint.is_encrypted() { Self { roots: Roots::of_system(), ..endpoint } } else { endpoint })
     }
 
-    /// Adds the session token of temporary credentials.
-    pub fn with_session_token(self, token: &str) -> Self {
-        let with_token = |own: Credentials| {
-            let token = Some(token.to_owned());
-            Credentials::new(own.access_key_id(), own.secret_access_key(), token, None, "stonecrop")
-        };
-        Self { credentials: self.credentials.map(with_token), ..self }
-    }
-
     /// Signs with fixed credentials.
     pub fn with_keys(self, Keys { access_key, secret_key, session_token }: Keys) -> Self {
         let credentials = Credentials::new(access_key, secret_key, session_token, None, "stonecrop");

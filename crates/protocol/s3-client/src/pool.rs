@@ -228,14 +228,6 @@ impl Pool {
         found.map(|index| idle.remove(index))
     }
 
-    async fn within_silence<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
-        tokio::select! {
-            biased;
-            done = work => done,
-            () = self.0.env.clock.sleep(SILENCE_MAX) => Err(Error::Silent),
-        }
-    }
-
     fn successes(&self) -> u64 {
         self.0.successes.load(Ordering::Relaxed)
     }
@@ -266,7 +258,9 @@ impl Download {
     ///
     /// Connection errors, and [`Error::Silent`] on a timeout.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
-        let piece = self.pool.within_silence(self.body.get_mut().try_next()).await?;
+        let piece = env::timeout(&*self.pool.0.env.clock, SILENCE_MAX, self.body.get_mut().try_next())
+            .await
+            .ok_or(Error::Silent)??;
         // The connection can be reused only after the whole body has been read.
         if let Some(connection) = self.connection.take_if(|_| piece.is_none()) {
             self.pool.0.idle.lock().push(connection);

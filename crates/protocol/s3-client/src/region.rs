@@ -64,11 +64,7 @@ impl Pool {
                 None => named_region(&self.probe(Call::new(Method::HEAD, format!("/{bucket}"))).await?),
             }
         };
-        let region = tokio::select! {
-            biased;
-            region = lookup => region,
-            () = self.env().clock.sleep(LOOKUP_TIME_MAX) => None,
-        };
+        let region = env::timeout(&*self.env().clock, LOOKUP_TIME_MAX, lookup).await.flatten();
         if let Some(region) = region {
             learned.lock().set_region(bucket, &region);
         }

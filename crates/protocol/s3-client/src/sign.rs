@@ -248,7 +248,9 @@ mod tests {
     fn all_headers_are_signed_and_the_token_is_sent() {
         let endpoint = Endpoint::new("http://127.0.0.1:9000", "us-east-1", "KEY", "SECRET").unwrap();
         let call = Call::new(Method::PUT, "/photos/a").with_header("content-type", "image/jpeg").unwrap();
-        let request = endpoint.with_session_token("TOKEN").signed(&call, Cover::Head, UnixMillis(0)).unwrap();
+        let keys =
+            crate::Keys { access_key: "KEY".into(), secret_key: "SECRET".into(), session_token: Some("TOKEN".into()) };
+        let request = endpoint.with_keys(keys).signed(&call, Cover::Head, UnixMillis(0)).unwrap();
         let authorization = request.headers()["authorization"].to_str().unwrap();
         assert!(authorization.contains("SignedHeaders=content-type;host;"), "{authorization}");
         assert_eq!(request.headers()["x-amz-security-token"], "TOKEN");

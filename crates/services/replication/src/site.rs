@@ -206,11 +206,7 @@ impl Sites {
     }
 
     async fn within<T>(&self, timeout: Duration, response: impl Future<Output = Result<T>>) -> Result<T> {
-        tokio::select! {
-            biased;
-            response = response => response,
-            () = self.env.clock.sleep(timeout) => Err(s3_client::Error::Silent.into()),
-        }
+        env::timeout(&*self.env.clock, timeout, response).await.unwrap_or_else(|| Err(s3_client::Error::Silent.into()))
     }
 
     pub(crate) async fn site(&self, name: &str) -> Result<Stored<Site>> {

@@ -141,11 +141,7 @@ impl RemoteBucket {
     }
 
     async fn in_time<T>(&self, response: impl Future<Output = s3_client::Result<T>>) -> s3_client::Result<T> {
-        tokio::select! {
-            biased;
-            response = response => response,
-            () = self.clock.sleep(SILENCE_MAX) => Err(Error::Silent),
-        }
+        env::timeout(&*self.clock, SILENCE_MAX, response).await.unwrap_or(Err(Error::Silent))
     }
 }
 

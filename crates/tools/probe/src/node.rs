@@ -109,10 +109,9 @@ impl<'a> Node<'a> {
     pub(crate) fn send(&self, request: Request) -> LocalBoxFuture<'_, s3_client::Result<Reply>> {
         Box::pin(async move {
             let (operation, began) = (request.operation, self.env.clock.monotonic());
-            let result = tokio::select! {
-                result = self.exchange(request, began) => result,
-                () = self.env.clock.sleep(self.timeout) => Err(Error::Silent),
-            };
+            let result = env::timeout(&*self.env.clock, self.timeout, self.exchange(request, began))
+                .await
+                .unwrap_or(Err(Error::Silent));
             match &result {
                 Err(error) if !describes_state(error) => self.record_failure(operation, error),
                 _ => self.record_success(operation, self.env.clock.monotonic() - began),

@@ -58,8 +58,8 @@ pub fn console_routes(frontend: Arc<Frontend>) -> Router {
         respond(possible::folders::list(&frontend.context, head).await)
     }
     Router::new()
-        .route("/admin/v2/possible-actions", get(of_actions))
-        .route("/admin/v2/granted-folders", get(of_folders))
+        .route(admin_wire::console::POSSIBLE_ACTIONS, get(of_actions))
+        .route(admin_wire::console::GRANTED_FOLDERS, get(of_folders))
         .with_state(frontend)
 }
 

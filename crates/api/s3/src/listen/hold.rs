@@ -39,10 +39,7 @@ pub fn hold(
         };
         async move {
             let come = async { later.wait_for(Option::is_some).await.ok()?.clone() };
-            let router = tokio::select! {
-                router = come => router,
-                () = env.clock.sleep(timeout) => None,
-            };
+            let router = env::timeout(&*env.clock, timeout, come).await.flatten();
             match router {
                 Some(router) => router.oneshot(request).await.into_response(),
                 None => {

@@ -76,9 +76,5 @@ async fn decode(frontend: &Permitted<'_>, request: &mut Request) -> Result<(Quer
 }
 
 async fn next(messages: &mut Messages, clock: &dyn Clock) -> Option<Result<Vec<u8>>> {
-    tokio::select! {
-        biased;
-        message = messages.recv() => message,
-        () = clock.sleep(SILENCE_MAX) => Some(Ok(event::keep_alive())),
-    }
+    env::timeout(clock, SILENCE_MAX, messages.recv()).await.unwrap_or_else(|| Some(Ok(event::keep_alive())))
 }

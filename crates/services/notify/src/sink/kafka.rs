@@ -92,10 +92,9 @@ fn brokers(target: &Target) -> Option<Vec<(String, u16)>> {
 async fn bootstrap(dialer: &Dialer, target: &Target) -> Attempt<Broker> {
     let mut opened = Err("no broker is configured".into());
     for (host, port) in brokers(target).unwrap_or_default() {
-        opened = tokio::select! {
-            opened = open(dialer, target, &host, port) => opened,
-            () = dialer.env.clock.sleep(BOOTSTRAP_TIME_MAX) => Err(format!("{host}:{port} does not respond").into()),
-        };
+        opened = env::timeout(&*dialer.env.clock, BOOTSTRAP_TIME_MAX, open(dialer, target, &host, port))
+            .await
+            .unwrap_or_else(|| Err(format!("{host}:{port} does not respond").into()));
         if opened.is_ok() {
             break;
         }

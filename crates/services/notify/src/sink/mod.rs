@@ -93,11 +93,9 @@ pub(crate) static KINDS: &[Kind] = &[
 ];
 
 pub(crate) async fn within(dialer: &Dialer, time: Duration, work: impl Future<Output = Attempt<()>>) -> Attempt<()> {
-    tokio::select! {
-        biased;
-        done = work => done,
-        () = dialer.env.clock.sleep(time) => Err(format!("no response within {} s", time.as_secs()).into()),
-    }
+    env::timeout(&*dialer.env.clock, time, work)
+        .await
+        .unwrap_or_else(|| Err(format!("no response within {} s", time.as_secs()).into()))
 }
 
 /// Partitions messages by key into `count` sequences, which may be sent concurrently.

@@ -125,11 +125,7 @@ impl Catalog {
     /// timeout, nothing waits.
     pub async fn pause_changes(&self, bucket: &Bucket, plan: &TransferPlan) -> impl Send + use<> {
         let names: BTreeSet<&Identifier> = plan.replaced.values().map(|version| &version.identifier).collect();
-        tokio::select! {
-            biased;
-            guards = self.locks.lock(bucket.id, names) => Some(guards),
-            () = self.env.clock.sleep(LOCK_TIMEOUT) => None,
-        }
+        env::timeout(&*self.env.clock, LOCK_TIMEOUT, self.locks.lock(bucket.id, names)).await
     }
 
     /// Returns whether the snapshot `undo` has each state that `plan` replaces.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use admin_wire::refusal::Code;
 use admin_wire::{Refusal, Request};
-use anyhow::{Context, bail};
+use anyhow::Context;
 use bytes::Bytes;
 use env::Env;
 use http::StatusCode;
@@ -131,13 +131,10 @@ impl Session {
     }
 
     async fn within<T>(&self, limit: Duration, pending: impl Future<Output = T>) -> anyhow::Result<T> {
-        tokio::select! {
-            result = pending => Ok(result),
-            () = self.env.clock.sleep(limit) => {
-                let (node, seconds) = (&self.url, limit.as_secs());
-                bail!("the node at {node} timed out after {seconds} seconds: select another node with --endpoint")
-            }
-        }
+        env::timeout(&*self.env.clock, limit, pending).await.with_context(|| {
+            let (node, seconds) = (&self.url, limit.as_secs());
+            format!("the node at {node} timed out after {seconds} seconds: select another node with --endpoint")
+        })
     }
 
     async fn send<T>(&self, request: &Request<T>) -> s3_client::Result<Bytes> {

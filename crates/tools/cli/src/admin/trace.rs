@@ -100,10 +100,10 @@ async fn begin(
     for node in nodes.iter().filter(|node| !known.contains(&node.id)) {
         let Some(url) = likely_url(&first.url, &node.address) else { continue };
         let session = first.beside(&url, arguments)?;
-        let result = tokio::select! {
-            result = session.request(request::trace(&Default::default())) => result.ok(),
-            () = first.env.clock.sleep(GUESS_TIMEOUT) => None,
-        };
+        let result =
+            env::timeout(&*first.env.clock, GUESS_TIMEOUT, session.request(request::trace(&Default::default())))
+                .await
+                .and_then(Result::ok);
         match result.and_then(|response| read::<Trace>(&response).ok()).filter(|begun| begun.node == node.id) {
             Some(begun) => followed.push((session, begun)),
             None => silent.push(node.id.to_string()),

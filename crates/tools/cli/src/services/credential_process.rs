@@ -43,11 +43,9 @@ impl CredentialProcess {
         let input = if io::stdin().is_terminal() { Stdio::inherit() } else { Stdio::null() };
         let mut child =
             Command::new(&self.program).args(&self.arguments).stdin(input).stdout(Stdio::piped()).spawn()?;
-        let output = tokio::select! {
-            biased;
-            output = wait_for_output(env, &mut child) => output,
-            () = env.clock.sleep(RUN_TIME_MAX) => Err(io::ErrorKind::TimedOut.into()),
-        };
+        let output = env::timeout(&*env.clock, RUN_TIME_MAX, wait_for_output(env, &mut child))
+            .await
+            .unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()));
         // Both calls do nothing if the program has exited.
         env.blocking(move || child.kill().and_then(|()| child.wait())).await?;
         output

@@ -1,10 +1,8 @@
 //! Queries and renders the status of the replication to one target.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use admin_wire::services::ListedLink;
-use futures_util::future::{Either, select};
 use maud::{Markup, html};
 use replication_client::PAUSED_NOTE;
 use s3_client::{count, size};
@@ -29,10 +27,7 @@ pub(super) async fn query(request: &PageRequest, bucket: &str) -> Result<Replica
 
 /// Like [`query`], but returns `None` if the query is slow.
 pub(super) async fn query_in_time(request: &PageRequest, bucket: &str) -> Result<Option<ReplicationStatus>> {
-    match select(pin!(query(request, bucket)), request.console.env.clock.sleep(STATUS_TIME_MAX)).await {
-        Either::Left((status, _)) => status.map(Some),
-        Either::Right(_) => Ok(None),
-    }
+    env::timeout(&*request.console.env.clock, STATUS_TIME_MAX, query(request, bucket)).await.transpose()
 }
 
 /// Renders the state that is known without querying the site.

@@ -100,10 +100,7 @@ impl Queries {
             let _limited = Some(self.limited.take(account, 1).await);
             self.turn(clock, account).await.map(|turn| Turn { _limited, ..turn })
         };
-        tokio::select! {
-            turn = turn => turn,
-            () = clock.sleep(self.timeout) => Err(ErrorCode::SlowDown.into()),
-        }
+        env::timeout(clock, self.timeout, turn).await.unwrap_or_else(|| Err(ErrorCode::SlowDown.into()))
     }
 }
 
