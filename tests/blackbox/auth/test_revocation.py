@@ -25,7 +25,7 @@ WITHOUT_KEY = {
     "iam-api/external:check_login",
     "iam-api/external:start",
     "iam-api/web_identity:assume_role",
-    "s3/iceberg/login:find_web_user",
+    "iceberg-api/login:find_web_user",
 }
 
 

@@ -29,7 +29,7 @@ COLUMNS = {}
 
 # A call that looks up credentials, or that runs an S3 operation for a caller.
 ENTERS = re.compile(
-    r"(?:directory(?:\(\))?|backend|frontend|self)\s*\.(?:authenticate(?:_in)?\(|perform\(|find\([^;{]*?(?:token|None))"
+    r"(?:directory(?:\(\))?|backend|frontend|keys|self)\s*\.(?:authenticate(?:_in)?\(|perform\(|look_up\(|find\([^;{]*?(?:token|None))"
     r"|find_bearer\(|find_table_credential\(|\.begin_session\(|Request::new\(Operation"
 )
 
@@ -133,7 +133,7 @@ def column(*sources, kind="bucket"):
     return register
 
 
-@column("s3/frontend:serve_operation", "s3/authenticate:authenticate", "s3/authenticate:authenticate_in")
+@column("s3/dispatch/mod:serve_operation", *(f"s3/authenticate/keys:{name}" for name in ("authenticate", "authenticate_in", "look_up")))
 def get(client):
     return client.reader(client.keys)
 
@@ -144,7 +144,7 @@ def presigned_url(client):
     return lambda: HTTP.request("GET", url).status
 
 
-@column("s3/frontend:post_form")
+@column("s3/dispatch/mod:post_form")
 def form(client):
     policy = {"expiration": "2100-01-01T00:00:00Z", "conditions": [{"bucket": client.bucket}, {"key": "form"}]}
     url = f"{client.node.endpoint}/{client.bucket}"
@@ -190,7 +190,7 @@ def select(client):
     return lambda: client.s3("POST", "/docs/file?select&select-type=2", query).status
 
 
-@column("s3/minio/snowball:authorized")
+@column("s3/operate/minio/snowball:authorized")
 def snowball(client):
     return lambda: client.s3("PUT", "/batch.tar", archive({"entry": CONTENT}), {"x-amz-meta-snowball-auto-extract": "true"}).status
 
@@ -252,12 +252,12 @@ def mcp(client):
     return probe
 
 
-@column("s3/website/mod:fetch", kind="anonymous")
+@column("s3/dispatch/website/mod:fetch", kind="anonymous")
 def website(client):
     return lambda: HTTP.request("GET", client.node.endpoint, headers={"Host": f"{client.bucket}.{WEBSITE_DOMAIN}"}).status
 
 
-@column("s3/minio/listen:authorize_again")
+@column("s3/operate/minio/listen:authorize_again")
 def listener(client):
     prefix = unique()
     path = f"/{client.bucket}?events=s3%3AObjectCreated%3A%2A&ping=60&prefix={prefix}"
@@ -271,12 +271,12 @@ def listener(client):
     return probe
 
 
-@column("s3/iam_call:claim_call", kind="cluster")
+@column("s3/dispatch/iam_call:claim_call", kind="cluster")
 def iam(client):
     return lambda: call_iam(client.node, client.keys, "GetRole", RoleName="first").status
 
 
-@column("s3/signed:check_signature", kind="cluster")
+@column("s3/dispatch/routes:check_signature", kind="cluster")
 def admin_api(client):
     return lambda: call(admin_address(client.node), client.keys, "GET", "/admin/v2/accounts").status
 
@@ -292,7 +292,7 @@ def trace(client):
     return lambda: call(admin_address(client.node), client.keys, "GET", "/admin/v2/trace").status
 
 
-@column("s3/minio/admin:perform", kind="cluster")
+@column("s3/dispatch/minio_call:perform", kind="cluster")
 def minio_admin(client):
     return lambda: call(client.node, client.keys, "GET", "/minio/admin/v3/groups").status
 
@@ -323,7 +323,7 @@ def console_zip(client):
     return console_page(client, "zip?prefix=docs/")
 
 
-@column("s3/access/possible/mod:authenticate")
+@column("s3/authorize/possible/mod:authenticate")
 def console_search(client):
     return console_page(client, "search?prefix=docs/&name=file")
 
@@ -342,12 +342,12 @@ def console_move(client):
     return probe
 
 
-@column("s3/iceberg/login:authenticate")
+@column("s3/dispatch/entrance:verify", "iceberg-api/routes:perform")
 def catalog_signature(client):
     return lambda: client.load_table(client.keys)
 
 
-@column("s3/iceberg/login:find_bearer")
+@column("iceberg-api/login:find_bearer")
 def catalog_bearer_token(client):
     return functools.partial(client.load_table, client.log_in_to_catalog().json["access_token"])
 
@@ -356,12 +356,12 @@ def load_with_new_token(client, response):
     return client.load_table(response.json["access_token"]) if response.status == 200 else response.status
 
 
-@column("s3/iceberg/oauth:authenticate_client")
+@column("iceberg-api/oauth:authenticate_client")
 def catalog_login(client):
     return lambda: load_with_new_token(client, client.log_in_to_catalog())
 
 
-@column("s3/iceberg/oauth:exchange")
+@column("iceberg-api/oauth:renew")
 def catalog_token_exchange(client):
     exchange = {
         "grant_type": "urn:ietf:params:oauth:grant-type:token-exchange",
@@ -376,7 +376,7 @@ def table_reader(client, keys):
     return lambda: client.s3("GET", f"/{table.folder}file", keys=table.credentials).status
 
 
-@column("s3/iceberg/files:perform_on_files")
+@column("s3/dispatch/table_files:perform_on_files")
 def table_credentials(client):
     return table_reader(client, client.keys)
 

@@ -27,12 +27,16 @@ const QUEUE_SIZE_MAX: usize = 4 << 20;
 /// Maximum time that an exit or a panic waits for the reader.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The log targets of earlier releases, each with a crate that now has some of its code.
-const SUCCESSORS: [(&str, &str); 6] = [
+/// The log targets of earlier releases, each with a target that now has some of its code.
+const SUCCESSORS: [(&str, &str); 10] = [
     ("sites", "replication"),
     ("s3", "http_server"),
     ("s3", "bucket_access"),
     ("s3", "delivery"),
+    ("s3::serve", "http_server::serve"),
+    ("s3::bucket_logs", "delivery::bucket_logs"),
+    ("s3::inventories", "delivery::inventories"),
+    ("stonecrop::acme", "certificates::acme"),
     ("stonecrop", "keyring"),
     ("stonecrop", "certificates"),
 ];
@@ -179,6 +183,7 @@ mod tests {
             "replication=off,replication::pair,sites=off,sites::pair"
         );
         assert_eq!(with_current_names("warn,s3=off"), "http_server=off,bucket_access=off,delivery=off,warn,s3=off");
+        assert_eq!(with_current_names("s3::inventories=warn"), "delivery::inventories=warn,s3::inventories=warn");
         assert_eq!(with_current_names("sitesmith=off,s3::sites=off"), "sitesmith=off,s3::sites=off");
     }
 }
