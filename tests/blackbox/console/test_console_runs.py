@@ -1,5 +1,6 @@
 """Restores and merges that the console runs in the background, and unfinished ones in both clients."""
 
+import contextlib
 import html
 import http.client
 import io
@@ -13,6 +14,7 @@ import urllib.parse
 
 import pytest
 from support.console_pages import Visitor
+from support.entrances import Keys, call_iam
 from support.signed import send
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, admin, binary
 
@@ -46,6 +48,14 @@ def fill(s3, bucket, number):
     s3.put_object(Bucket=bucket, Key="all.tar", Body=archive.getvalue(), Metadata={"snowball-auto-extract": "true"})
 
 
+@contextlib.contextmanager
+def slowed(server, bucket):
+    """Makes each page of a run take a second."""
+    admin(server.admin_port, "limit", "set", "--bucket", bucket, "--write-requests", "1").check_returncode()
+    yield
+    admin(server.admin_port, "limit", "delete", "--bucket", bucket).check_returncode()
+
+
 def count(s3, bucket):
     return sum(page["KeyCount"] for page in s3.get_paginator("list_objects_v2").paginate(Bucket=bucket))
 
@@ -68,10 +78,11 @@ def test_a_restore_finishes_after_its_connection_is_closed(own, s3, bucket):
     visitor = Visitor(own).log_in()
     connection = http.client.HTTPConnection("127.0.0.1", own.admin_port)
     form = urllib.parse.urlencode({"token": visitor.token, "do": "restore", "confirmed": "yes"})
-    connection.request("POST", f"/console/changes?bucket={bucket}&snapshot=empty&prefix=logs/", form, visitor.headers)
-    link = until(lambda: re.search(r'"/console/(run\?[^"]+)"', text(visitor, f"time?bucket={bucket}")))[1]
-    connection.close()
-    assert s3.list_objects_v2(Bucket=bucket, MaxKeys=1)["KeyCount"]
+    with slowed(own, bucket):
+        connection.request("POST", f"/console/changes?bucket={bucket}&snapshot=empty&prefix=logs/", form, visitor.headers)
+        link = until(lambda: re.search(r'"/console/(run\?[^"]+)"', text(visitor, f"time?bucket={bucket}")))[1]
+        connection.close()
+        assert s3.list_objects_v2(Bucket=bucket, MaxKeys=1)["KeyCount"]
     visitor.ask("POST", "", do="log-out")
 
     visitor = Visitor(own).log_in()
@@ -92,21 +103,22 @@ def test_a_merge_that_fails_midway_is_continued_and_undone(own, s3, bucket, comm
         return until(lambda: "You can close this page" not in (shown := text(visitor, page)) and shown)
 
     command("fork", bucket, f"{bucket}-fork")
-    fill(s3, f"{bucket}-fork", 2 * KEYS)
+    fill(s3, f"{bucket}-fork", KEYS)
     rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
     s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
     visitor = Visitor(own).log_in()
-    response = merge()
-    # The first page has returned its warning once the second one has started.
-    until(lambda: s3.list_objects_v2(Bucket=bucket, MaxKeys=1, StartAfter="logs/0999")["KeyCount"])
-    admin(own.admin_port, "bucket", "quota", bucket, "--objects", "1").check_returncode()
+    with slowed(own, bucket):
+        response = merge()
+        # The first page has returned its warning once the second one has started.
+        until(lambda: s3.list_objects_v2(Bucket=bucket, MaxKeys=1, StartAfter="logs/0999")["KeyCount"])
+        admin(own.admin_port, "bucket", "quota", bucket, "--objects", "1").check_returncode()
     shown = result(response)
-    assert "The merge is incomplete" in shown and "stay unencrypted" in shown and 0 < count(s3, bucket) < 2 * KEYS
-    assert f"A merge from {bucket}-fork is in progress or was interrupted" in text(visitor, f"time?bucket={bucket}")
+    assert "The merge is incomplete" in shown and "stay unencrypted" in shown and 0 < count(s3, bucket) < KEYS
+    assert "is in progress or was interrupted" in text(visitor, f"time?bucket={bucket}")
 
     admin(own.admin_port, "bucket", "quota", bucket, "--none").check_returncode()
     undo = re.search(r"restore the snapshot ([\w-]+)", result(merge()))[1]
-    assert count(s3, bucket) == 2 * KEYS
+    assert count(s3, bucket) == KEYS
     result(visitor.ask("POST", f"changes?bucket={bucket}&snapshot={undo}", do="restore", confirmed="yes"))
     assert count(s3, bucket) == 0
 
@@ -123,7 +135,7 @@ def test_an_unfinished_restore_is_listed_until_its_advice_is_followed(own, s3, b
     s3.put_object(Bucket=bucket, Key="later")
     assert unfinished() == [{"to": "empty", "from": None, "prefix": "logs/", "key": None, "table": None, "undo": "before"}]
     if client == "command":
-        printed = re.search(f"to {advice} it: stonecrop (.*)", command("snapshot", "list", bucket).stderr)[1]
+        printed = re.search(f"to {advice} it[^:]*: stonecrop (.*)", command("snapshot", "list", bucket).stderr)[1]
         command(*shlex.split(printed), "--yes")
     else:
         visitor = Visitor(own).log_in()
@@ -131,3 +143,56 @@ def test_an_unfinished_restore_is_listed_until_its_advice_is_followed(own, s3, b
         assert visitor.ask("POST", page, do="restore", confirmed="yes").status == 303
     until(lambda: unfinished() is None)
     assert count(s3, bucket) == left + 1
+
+
+@pytest.mark.parametrize("undone", ["", "&prefix=logs%2F", "&prefix=logs%2F&max-keys=1"])
+@pytest.mark.parametrize("operation", ["restore", "merge"])
+def test_a_run_stops_once_its_undo_has_begun(own, s3, bucket, command, operation, undone):
+    def post(query):
+        response = send(own, "POST", f"/{bucket}?stonecrop-{query}")
+        return response.status, response.read().decode()
+
+    fill(s3, bucket, 1)
+    command("fork", bucket, f"{bucket}-fork")
+    fill(s3, f"{bucket}-fork", 4)
+    if operation == "restore":
+        fill(s3, bucket, 4)
+        s3.create_bucket(Bucket=f"{bucket}--at-full")
+        for index in range(1, 4):
+            s3.delete_object(Bucket=bucket, Key=f"logs/{index:04}")
+    run = "restore&to=full&prefix=logs%2F" if operation == "restore" else f"merge&from={bucket}-fork&prefix=logs%2F"
+    assert post(f"{run}&undo=first&max-keys=2")[0] == 200 and 1 < count(s3, bucket) < 4
+    assert post(f"restore&to=first&undo=second{undone}")[0] == 200
+    left = count(s3, bucket)
+    status, body = post(f"{run}&undo=first&after=logs%2F0001")
+    assert status == 409 and "<StonecropReason>Undone<" in body and count(s3, bucket) == left
+
+    # A new attempt is a new decision of the user.
+    assert post(f"{run}&undo=third&max-keys=2")[0] == 200
+    assert post(f"{run}&undo=third&after=logs%2F0000")[0] == 200 and count(s3, bucket) == 4
+
+
+def test_a_restricted_key_of_the_same_user_cannot_read_a_run(own, s3, bucket, tmp_path):
+    def log_in(*flags):
+        created = json.loads(admin(own.admin_port, "key", "create", "ann", "--json", *flags).stdout)
+        visitor = Visitor(own)
+        visitor.ask("GET", "login")
+        visitor.ask("POST", "login", name=created["access_key"], secret=created["secret_key"])
+        assert visitor.ask("GET", "").status == 200
+        return visitor
+
+    def allowing(action):
+        return json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": action, "Resource": "*"}]})
+
+    root = Keys(ACCESS_KEY, SECRET_KEY)
+    call_iam(own, root, "CreateUser", UserName="ann").checked()
+    call_iam(own, root, "PutUserPolicy", UserName="ann", PolicyName="all", PolicyDocument=allowing(["s3:*", "stonecrop:*"])).checked()
+    (tmp_path / "limited.json").write_text(allowing("s3:ListAllMyBuckets"))
+    starter, other, limited = log_in(), log_in(), log_in("--policy", str(tmp_path / "limited.json"))
+    s3.create_bucket(Bucket=f"{bucket}--at-empty")
+    fill(s3, bucket, KEYS)
+    page = f"changes?bucket={bucket}&snapshot=empty&prefix=logs/"
+    with slowed(own, bucket):
+        link = starter.ask("POST", page, do="restore", confirmed="yes").headers["Location"].removeprefix("/console/")
+        assert limited.ask("POST", page, do="restore", confirmed="yes").status == 403
+    assert [visitor.ask("GET", link).status for visitor in (starter, other, limited)] == [200, 200, 404]

@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use http::StatusCode;
 use parking_lot::Mutex;
@@ -36,6 +37,10 @@ pub(crate) struct Entry {
     pub(crate) id: String,
     /// The ARN of the user who has started the run. Nobody else sees it.
     pub(crate) owner: String,
+    /// The ID of the run's access key. Other keys of the same user may have fewer permissions.
+    pub(crate) access_key: String,
+    /// Whether a page has shown the result.
+    pub(crate) is_reported: AtomicBool,
     pub(crate) bucket: String,
     pub(crate) operation: Operation,
     /// The keys and the source, in words.
@@ -59,18 +64,33 @@ impl Entry {
         }
     }
 
+    /// Returns the state for a page that shows it.
+    pub(crate) fn report(&self) -> State {
+        let state = self.state();
+        self.is_reported.store(!matches!(state, State::Active(_)), Ordering::Relaxed);
+        state
+    }
+
+    /// Returns whether the run has failed, and no page has shown that.
+    pub(crate) fn has_unreported_failure(&self) -> bool {
+        matches!(self.state(), State::Failed(_)) && !self.is_reported.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn is_active(&self) -> bool {
         matches!(self.state(), State::Active(_))
     }
 }
 
 impl Runs {
-    /// Adds `new`, and returns it. If its user has the same run in progress, returns that one instead.
+    /// Adds `new`, and returns it. If its access key has the same run in progress, returns that one instead.
     pub(crate) fn add(&self, new: &Arc<Entry>) -> Result<Arc<Entry>> {
         let mut all = self.0.lock();
         let active = Vec::from_iter(all.iter().filter(|run| run.is_active()));
         let own = Vec::from_iter(active.iter().filter(|run| run.owner == new.owner));
-        if let Some(same) = own.iter().find(|run| run.bucket == new.bucket && run.operation == new.operation) {
+        if let Some(same) = own
+            .iter()
+            .find(|run| run.access_key == new.access_key && run.bucket == new.bucket && run.operation == new.operation)
+        {
             return Ok(Arc::clone(same));
         }
         if ACTIVE_MAX <= active.len() || ACTIVE_OF_USER_MAX <= own.len() {
@@ -99,8 +119,17 @@ mod tests {
     fn start(runs: &Runs, owner: &str, to: usize) -> Result<(watch::Sender<State>, bool)> {
         let (sender, state) = watch::channel(State::Active(String::new()));
         let operation = Operation::Restore(Restore { to: to.to_string(), ..Restore::default() });
-        let (id, subject) = Default::default();
-        let new = Arc::new(Entry { id, owner: owner.to_owned(), bucket: "b".to_owned(), operation, subject, state });
+        let (id, subject, access_key, is_reported) = Default::default();
+        let new = Arc::new(Entry {
+            id,
+            owner: owner.to_owned(),
+            bucket: "b".to_owned(),
+            operation,
+            subject,
+            state,
+            access_key,
+            is_reported,
+        });
         runs.add(&new).map(|added| (sender, Arc::ptr_eq(&added, &new)))
     }
 

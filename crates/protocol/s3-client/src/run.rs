@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use s3_wire::Reason;
 use s3_wire::extension::snapshots::{Diff, ListSnapshots, Merge, Restore, Selection, Step};
 use s3_wire::snapshots::{Change, ChangePage, RemovedVersions};
 
@@ -115,8 +116,10 @@ impl Run {
                 page => page,
             },
         };
-        if page.is_err() {
-            self.find_undo().await;
+        match &page {
+            Err(error) if error.has_reason(Reason::Undone) => self.totals.undo = None,
+            Err(_) => self.find_undo().await,
+            Ok(_) => {}
         }
         Ok(Some(self.take(page?)))
     }
@@ -149,7 +152,7 @@ impl Run {
             && let Ok(list) = self.service.call(&self.bucket, &ListSnapshots::default()).await
             && list.snapshots.iter().any(|snapshot| snapshot.name == own)
         {
-            self.totals.undo = list.undo.or(Some(own));
+            self.totals.undo = Some(own);
         }
     }
 

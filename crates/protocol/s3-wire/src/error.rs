@@ -26,6 +26,8 @@ pub enum Reason {
     UnknownMessage,
     /// `InvalidRequest`: the listener accepts only HTTPS.
     HttpsRequired,
+    /// `InvalidBucketState`: the restore or merge was undone while it ran.
+    Undone,
 }
 
 impl Reason {
@@ -41,11 +43,12 @@ impl Reason {
     pub fn is_stated(self, document: &Element) -> bool {
         let text = |name| document.child_text(name).ok().flatten();
         let released = match self {
-            Self::HasSnapshots => "The bucket you tried to delete has snapshots",
-            Self::UnknownMessage => "a message is damaged, or of a newer release",
-            Self::HttpsRequired => "accepts only HTTPS",
+            Self::HasSnapshots => Some("The bucket you tried to delete has snapshots"),
+            Self::UnknownMessage => Some("a message is damaged, or of a newer release"),
+            Self::HttpsRequired => Some("accepts only HTTPS"),
+            Self::Undone => None,
         };
-        let is_in_message = || text("Message").is_some_and(|message| message.contains(released));
+        let is_in_message = || text("Message").zip(released).is_some_and(|(message, part)| message.contains(part));
         text(Self::ELEMENT).map_or_else(is_in_message, |name| name == self.name())
     }
 }

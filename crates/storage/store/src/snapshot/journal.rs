@@ -230,6 +230,15 @@ impl Journal {
         snapshots.iter().find(is_undone).filter(|_| !run.is_finished).or(Some(first))
     }
 
+    /// Returns whether an undo of the run of `attempt` has changed the bucket since `attempt` did. Snapshot ids rise.
+    pub(super) fn is_undone(&self, attempt: &Attempt, snapshots: &[Snapshot]) -> bool {
+        let run = self.runs.iter().rfind(|run| run.is_for(attempt) && run.attempts.contains(&attempt.undo));
+        let Some((run, own)) = run.zip(undo_snapshot(snapshots, &attempt.undo)) else { return false };
+        let undoes = |other: &&Run| run.undo_snapshots(snapshots).any(|undo| undo.bucket.id == other.source);
+        let mut later = self.runs.iter().filter(undoes).flat_map(|other| other.undo_snapshots(snapshots));
+        later.any(|snapshot| own.bucket.id < snapshot.bucket.id)
+    }
+
     /// Returns the source, the keys and the first undo snapshot of each unfinished restore or merge that has one.
     pub(super) fn unfinished<'a>(&self, snapshots: &'a [Snapshot]) -> Vec<(BucketId, KeySelection, &'a Snapshot)> {
         let open = self.runs.iter().filter(|run| !run.is_finished && !run.is_lease());

@@ -94,6 +94,17 @@ impl Snapshots<'_> {
         self.metadata.query_on(reading, list).await
     }
 
+    /// Returns whether a restore to an undo snapshot of `attempt` has begun since its first change. Its further pages
+    /// would then mix both states. The caller holds the bucket's lease.
+    ///
+    /// # Errors
+    ///
+    /// Only server errors.
+    pub async fn is_undone(self, bucket: &Bucket, attempt: &Attempt) -> Result<bool> {
+        let State { journal, snapshots, .. } = self.load(bucket.id).await?;
+        Ok(journal.is_undone(attempt, &snapshots))
+    }
+
     /// Returns the name of the snapshot that undoes the last restore or merge of any of `keys` in `bucket`.
     ///
     /// # Errors

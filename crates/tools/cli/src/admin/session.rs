@@ -178,6 +178,9 @@ fn reason(status: StatusCode, body: &str) -> String {
         Ok(Refusal { code: Code::Other(code), message }) if code == "AccessDenied" => format!("{code}: {message}"),
         Ok(Refusal { code: Code::Other(code), .. }) if status == StatusCode::FORBIDDEN => code,
         Ok(Refusal { message, .. }) => message,
+        Err(_) if body.trim().is_empty() && status == StatusCode::NOT_FOUND => {
+            "the server has no such command".to_owned()
+        }
         Err(_) if body.trim().is_empty() => format!("the server responded with {status}"),
         Err(_) => {
             let refusal: Option<Value> = serde_json::from_str(body).ok();

@@ -100,7 +100,8 @@ async fn preview(request: &PageRequest) -> Result<Markup> {
                 "Enter a prefix, or use “stonecrop merge --dry-run”."
             }
         }
-        @if !is_empty {
+        // A merge without further changes still finishes an interrupted one.
+        @if !is_empty || request.query.has("unfinished") {
             .split {
                 div {
                     p { @if is_first { "In total: " } @else { "From this page on: " } (summary(&pages)) "." }

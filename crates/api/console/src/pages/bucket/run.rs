@@ -40,6 +40,8 @@ impl<R: FnOnce(&Totals, &[Change]) -> (String, String) + Send + 'static> Job<R> 
         let new = Arc::new(Entry {
             id: console.random_token(),
             owner: request.session()?.arn.clone(),
+            access_key: request.session()?.keys.access_key.clone(),
+            is_reported: false.into(),
             bucket: request.required("bucket")?.to_owned(),
             operation: self.operation.clone(),
             subject: self.subject.clone(),
@@ -57,7 +59,7 @@ impl<R: FnOnce(&Totals, &[Change]) -> (String, String) + Send + 'static> Job<R> 
         let mut state = run.state.clone();
         let ended = async { state.wait_for(|state| !matches!(state, State::Active(_))).await.is_ok() };
         let _ = env::timeout(console.env.clock.as_ref(), WAIT_MAX, ended).await;
-        match run.state() {
+        match run.report() {
             State::Active(_) => Ok(request.redirect(&link(&run))),
             State::Done { page, notice } => request.done_at(&page, notice),
             State::Failed(failure) => Err(failure),
@@ -151,8 +153,12 @@ fn link(run: &Entry) -> String {
     url("run", &[("bucket", &run.bucket), ("id", &run.id)])
 }
 
+/// Returns the user's runs. Those of the user's other keys require the permission that also lists unfinished runs.
 fn own_runs(request: &PageRequest) -> Result<Vec<Arc<Entry>>> {
-    Ok(request.console.runs.of(&request.session()?.arn, request.required("bucket")?))
+    let session = request.session()?;
+    let mut runs = request.console.runs.of(&session.arn, request.required("bucket")?);
+    runs.retain(|run| run.access_key == session.keys.access_key || request.may_open("time"));
+    Ok(runs)
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
@@ -160,7 +166,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
                    lists the unfinished ones.";
     let run = own_runs(request)?.into_iter().find(|run| run.id == request.parameter("id"));
     let run = run.ok_or_else(|| Failure::new(StatusCode::NOT_FOUND, unknown))?;
-    let state = run.state();
+    let state = run.report();
     Ok(super::page(request).render(html! {
         section.card id="run" data-live[matches!(state, State::Active(_))] {
             h2 { "The " (run.operation.name()) " of " (short(&run.subject, 300)) }
@@ -183,7 +189,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 /// Renders the user's runs in progress, the failure of the last one, and the runs that the server lists as unfinished.
 pub(super) fn notices(request: &PageRequest, unfinished: &[UnfinishedRun]) -> Result<Markup> {
     let own = own_runs(request)?;
-    let last_failed = own.last().filter(|run| matches!(run.state(), State::Failed(_)));
+    let last_failed = own.last().filter(|run| run.has_unreported_failure());
     Ok(html! {
         @for run in own.iter().filter(|run| run.is_active()).chain(last_failed) {
             p.notice.fair {
@@ -207,7 +213,8 @@ fn unfinished_notice(bucket: &str, UnfinishedRun { to, from, prefix, key, table,
         Some(name) => url("table-restore", &[("bucket", bucket), ("name", name), ("snapshot", to)]),
         None => url("changes", &[("bucket", bucket), ("snapshot", to), ("prefix", prefix), ("key", key)]),
     };
-    let merge = |from: &str| url("merge", &[("bucket", bucket), ("from", from), ("prefix", prefix)]);
+    let merge =
+        |from: &str| url("merge", &[("bucket", bucket), ("from", from), ("prefix", prefix), ("unfinished", "true")]);
     let part = [table.as_deref().unwrap_or_default(), key, prefix].into_iter().find(|part| !part.is_empty());
     html! {
         p.notice.fair {
@@ -218,8 +225,11 @@ fn unfinished_notice(bucket: &str, UnfinishedRun { to, from, prefix, key, table,
             }
             @if let Some(part) = part { ", limited to “" (short(part, 200)) "”," }
             " is in progress or was interrupted. "
-            @if let Some(again) = to.as_deref().map(restore).or(from.as_deref().map(merge)) { a href=(again) { "Continue it" } " · " }
+            @if let Some(again) = to.as_deref().map(restore).or(from.as_deref().filter(|_| key.is_empty()).map(merge)) { a href=(again) { "Continue it" } " · " }
             a href=(restore(undo)) { "Undo it" }
+            ". To continue, select the same options again. An undo also reverts later changes"
+            @if table.is_some() { ". If the table was purged, continue first" }
+            "."
         }
     }
 }

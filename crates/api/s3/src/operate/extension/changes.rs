@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 
 use bucket_config::Document;
 use iam::Action;
+use s3_wire::Reason;
 use s3_wire::extension::snapshots::{Diff, KeyPage, Merge, Restore, Selection, Step, TableName, Winner};
 use s3_wire::extension::{Limit, Request as _};
 use s3_wire::snapshots::{Change, ChangeKind, ChangePage, Outcome, RemovedVersions, Side};
 use s3_wire::timestamp::iso_8601;
+use store::bucket::Bucket;
 use store::lifecycle::{self, Lifecycle};
 use store::snapshot::{Attempt, ChangedKey, Conflicts, Growth, KeyOutcome, KeySelection, ObjectBase, SnapshotKind};
 
 use crate::authorize::denial::is_denied;
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::operate::extension::change_checks::{Progress, Whole, check_page, check_whole, encryption_warning};
 use crate::operate::extension::snapshot::{chosen_name, taken};
@@ -67,7 +69,8 @@ pub(crate) async fn restore_bucket(frontend: &Permitted<'_>, mut request: Reques
         let (source, selection, attempt) = (&snapshot, &selection, attempt.as_ref());
         let step = TableStep { source, selection, table: None, merge: None, attempt };
         let page = Box::pin(carry_out(frontend, request, step));
-        return if attempt.is_some() { snapshots.with_lease(&bucket, page).await? } else { page.await };
+        let Some(attempt) = attempt else { return page.await };
+        return snapshots.with_lease(&bucket, Box::pin(unless_undone(frontend, &bucket, attempt, page))).await?;
     };
     // A dry run of a restore queries the replication partner only in its last request.
     let of_partner = if keeps_lifecycle || undo.is_none() && checked.is_some() {
@@ -105,7 +108,11 @@ async fn restore_table(
     undo: Option<String>,
 ) -> Result<Response> {
     if restore.keeps_lifecycle || !matches!(restore.keys, Selection::Page(KeyPage { prefix: None, .. })) {
-        return Err(Error::invalid_argument("The parameter excludes key, prefix and keep-lifecycle", "table", name));
+        return Err(Error::invalid_argument(
+            "The parameter excludes key, prefix and keep-lifecycle",
+            "parameter",
+            "table",
+        ));
     }
     frontend.store.require_level(meta::level::TABLES)?;
     let (snapshots, bucket) = (frontend.store.snapshots(), request.found().clone());
@@ -117,7 +124,12 @@ async fn restore_table(
     let attempt = undo.map(|undo| Attempt::new(source, selection, undo));
     let step = TableStep { source, selection, table, merge: None, attempt: attempt.as_ref() };
     let transfer = Box::pin(transfer_tables(frontend, &mut request, &step));
-    let (page, _) = if attempt.is_some() { snapshots.with_lease(&bucket, transfer).await?? } else { transfer.await? };
+    let (page, _) = match &attempt {
+        Some(attempt) => {
+            snapshots.with_lease(&bucket, Box::pin(unless_undone(frontend, &bucket, attempt, transfer))).await??
+        }
+        None => transfer.await?,
+    };
     Ok(response::json(&page))
 }
 
@@ -144,7 +156,23 @@ pub(crate) async fn merge_bucket(frontend: &Permitted<'_>, mut request: Request)
         let source = &snapshots.pin_source(&bucket, &from, attempt).await?;
         carry_out(frontend, request, TableStep { source, attempt: Some(attempt), ..step }).await
     });
-    snapshots.with_merge_lease(&bucket, &from, page).await?
+    snapshots.with_merge_lease(&bucket, &from, Box::pin(unless_undone(frontend, &bucket, attempt, page))).await?
+}
+
+/// Runs one `page` of a restore or a merge, unless that was undone since an earlier page.
+async fn unless_undone<T>(
+    frontend: &Permitted<'_>,
+    bucket: &Bucket,
+    attempt: &Attempt,
+    page: impl Future<Output = Result<T>>,
+) -> Result<T> {
+    if frontend.store.snapshots().is_undone(bucket, attempt).await? {
+        let message = "This operation has stopped, because another one has begun to undo it.";
+        return Err(
+            Error::with_message(ErrorCode::InvalidBucketState, message).detail(Reason::ELEMENT, Reason::Undone.name())
+        );
+    }
+    page.await
 }
 
 /// Continues the tables of a restore or a merge. Once they are done, checks one page of other keys and copies them.

@@ -262,7 +262,7 @@ fn unfinished_text(bucket: &Remote, run: &UnfinishedRun) -> String {
         None => format!("stonecrop restore {} --to {}", shell_word(&bucket.at(path).shown()), shell_word(to)),
     };
     let merge = |from: &str| {
-        let only = if prefix.is_empty() { String::new() } else { format!(" --prefix {}", shell_word(prefix)) };
+        let only = if prefix.is_empty() { String::new() } else { format!(" --prefix={}", shell_word(prefix)) };
         format!(
             "stonecrop merge {} {}{only}",
             shell_word(&bucket.with_bucket(from).shown()),
@@ -271,13 +271,15 @@ fn unfinished_text(bucket: &Remote, run: &UnfinishedRun) -> String {
     };
     let (kind, again) = match (to, from) {
         (Some(to), _) => ("restore", restore(to)),
+        (_, Some(_)) if key.is_some() => ("merge", format!("repeat the request for the key {}", shell_word(path))),
         (_, Some(from)) => ("merge", merge(from)),
         _ => ("restore or merge", "impossible, because its source was deleted".to_owned()),
     };
+    let caveat = if table.is_some() { " (if the table was purged, continue first)" } else { "" };
     let lines = [
         format!("a {kind} in {} is in progress or was interrupted", bucket.shown()),
-        format!("  to continue it: {again}"),
-        format!("  to undo it: {}", restore(undo)),
+        format!("  to continue it, add the options that it had: {again}"),
+        format!("  to undo it and all later changes{caveat}: {}", restore(undo)),
     ];
     lines.map(|line| printable(&line).into_owned()).join("\n")
 }
