@@ -172,6 +172,33 @@ def test_a_run_stops_once_its_undo_has_begun(own, s3, bucket, command, operation
     assert post(f"{run}&undo=third&after=logs%2F0000")[0] == 200 and count(s3, bucket) == 4
 
 
+@pytest.mark.parametrize(
+    "history",
+    [
+        # A continuation that has changed nothing yet.
+        ["one to=empty max-keys=1", "two to=empty max-keys=1 after=logs/0003", "back to=one", "!two to=empty after=logs/0000"],
+        # A repetition stops an undo.
+        ["one to=empty", "back to=one max-keys=1", "two to=empty", "!back to=one after=logs/0000"],
+        # One of two concurrent attempts has finished.
+        ["one to=empty max-keys=1", "two to=empty max-keys=1", "one to=empty", "two to=empty", "back to=one", "!two to=empty"],
+        # A concurrent attempt has replaced one that had changed nothing.
+        ["one to=empty max-keys=1", "two to=empty after=logs/0003", "one to=empty", "back to=one", "!two to=empty after=logs/0000"],
+        # The restore of another key stops nothing.
+        ["one to=empty max-keys=1", "back to=one key=other", "one to=empty after=logs/0000"],
+    ],
+)
+def test_only_the_earlier_of_two_opposing_runs_is_refused(own, s3, bucket, history):
+    s3.create_bucket(Bucket=f"{bucket}--at-empty")
+    fill(s3, bucket, 4)
+    for step in history:
+        undo, *parameters = step.lstrip("!").split()
+        query = {"undo": undo} | dict(parameter.split("=") for parameter in parameters)
+        query |= {} if "key" in query else {"prefix": "logs/"}
+        s3.put_object(Bucket=bucket, Key="other", Body=step)
+        response = send(own, "POST", f"/{bucket}?stonecrop-restore&{urllib.parse.urlencode(query)}")
+        assert (response.status, b">Undone<" in response.read()) == ((409, True) if step[0] == "!" else (200, False)), step
+
+
 def test_a_restricted_key_of_the_same_user_cannot_read_a_run(own, s3, bucket, tmp_path):
     def log_in(*flags):
         created = json.loads(admin(own.admin_port, "key", "create", "ann", "--json", *flags).stdout)

@@ -2,8 +2,8 @@
 //!
 //! [`Console::respond`] handles a request under `/console`. `guard` checks its origin. `login` and `session` identify
 //! the user. `pages` has one function for each page and each form. These functions call the S3, IAM and admin APIs
-//! through `api`, which uses `s3-client`, and render HTML with the components in `view`. A form is posted to the URL of its page and names its
-//! action. Restores and merges continue in the background, as `runs`.
+//! through `api`, which uses `s3-client`, and render HTML with the components in `view`. A form is posted to the URL of
+//! its page and names its action. Restores and merges continue in the background, as `runs`.
 //!
 //! Invariants:
 //!

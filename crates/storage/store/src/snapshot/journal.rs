@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use meta::{View, query};
+use meta::{View, query, warehouse};
 use serde::{Deserialize, Serialize};
 
 use super::bases::BaseHistory;
@@ -230,13 +230,21 @@ impl Journal {
         snapshots.iter().find(is_undone).filter(|_| !run.is_finished).or(Some(first))
     }
 
-    /// Returns whether an undo of the run of `attempt` has changed the bucket since `attempt` did. Snapshot ids rise.
+    /// Returns whether an opposing run has made a request since the last one of `attempt`. Two runs oppose each other
+    /// if they share keys, and one restores an undo snapshot of the other, or of a repetition of the other.
     pub(super) fn is_undone(&self, attempt: &Attempt, snapshots: &[Snapshot]) -> bool {
-        let run = self.runs.iter().rfind(|run| run.is_for(attempt) && run.attempts.contains(&attempt.undo));
-        let Some((run, own)) = run.zip(undo_snapshot(snapshots, &attempt.undo)) else { return false };
-        let undoes = |other: &&Run| run.undo_snapshots(snapshots).any(|undo| undo.bucket.id == other.source);
-        let mut later = self.runs.iter().filter(undoes).flat_map(|other| other.undo_snapshots(snapshots));
-        later.any(|snapshot| own.bucket.id < snapshot.bucket.id)
+        // A concurrent attempt removes the name of one that has changed nothing.
+        let is_own =
+            |run: &Run| run.is_for(attempt) && (!attempt.is_first_page || run.attempts.contains(&attempt.undo));
+        let Some(index) = self.runs.iter().rposition(is_own) else { return false };
+        let undoes = |undo: &Run, done: &Run| {
+            let repetitions = self.runs.iter().filter(|run| run.source == done.source && run.scope == done.scope);
+            repetitions.flat_map(|run| run.undo_snapshots(snapshots)).any(|it| it.bucket.id == undo.source)
+        };
+        let own = &self.runs[index];
+        self.runs[index + 1..]
+            .iter()
+            .any(|later| own.may_share_keys(later) && (undoes(later, own) || undoes(own, later)))
     }
 
     /// Returns the source, the keys and the first undo snapshot of each unfinished restore or merge that has one.
@@ -268,6 +276,12 @@ impl Run {
     /// Returns the undo snapshots of the attempts, in their order.
     pub(super) fn undo_snapshots<'a>(&self, snapshots: &'a [Snapshot]) -> impl Iterator<Item = &'a Snapshot> {
         self.attempts.iter().filter_map(|name| undo_snapshot(snapshots, name))
+    }
+
+    /// The scope of a run for one table is a key in the catalog, and omits the table's files.
+    fn may_share_keys(&self, other: &Self) -> bool {
+        self.scope.overlaps(&other.scope)
+            || [self, other].iter().any(|run| run.scope.start.starts_with(warehouse::PREFIX))
     }
 
     fn is_lease(&self) -> bool {

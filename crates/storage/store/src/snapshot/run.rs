@@ -94,8 +94,8 @@ impl Snapshots<'_> {
         self.metadata.query_on(reading, list).await
     }
 
-    /// Returns whether a restore to an undo snapshot of `attempt` has begun since its first change. Its further pages
-    /// would then mix both states. The caller holds the bucket's lease.
+    /// Returns whether an undo of `attempt`, or a repetition of what it undoes, has begun since its last page. Its
+    /// further pages would then mix both states. The caller holds the bucket's lease.
     ///
     /// # Errors
     ///

@@ -148,7 +148,8 @@ pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
     change(request, None).await
 }
 
-/// Shows the effects of a change as a prompt, and makes the change once the user has confirmed it. `None` removes the class.
+/// Shows the effects of a change as a prompt, and makes the change once the user has confirmed it.
+/// `None` removes the class.
 async fn change(request: &PageRequest, new: Option<NewClass>) -> Result<Response> {
     let name = name(request)?;
     let call = |options| match &new {

@@ -38,8 +38,8 @@ fn parse(text: &str) -> Result<Name> {
     Ok(name)
 }
 
-/// Checks the name of a warehouse. The catalog also accepts URLs and ARNs, which the other pages and the client settings
-/// do not.
+/// Checks the name of a warehouse. The catalog also accepts URLs and ARNs, which the other pages and the client
+/// settings do not.
 fn warehouse(bucket: &str) -> Result<&str> {
     if bucket.contains('/') { Err(Failure::invalid("The bucket name is not valid.")) } else { Ok(bucket) }
 }

@@ -167,7 +167,8 @@ async fn unless_undone<T>(
     page: impl Future<Output = Result<T>>,
 ) -> Result<T> {
     if frontend.store.snapshots().is_undone(bucket, attempt).await? {
-        let message = "This operation has stopped, because another one has begun to undo it.";
+        let message = "This operation has stopped, because a later one reverses it. The list of snapshots shows whether \
+                       it is left unfinished.";
         return Err(
             Error::with_message(ErrorCode::InvalidBucketState, message).detail(Reason::ELEMENT, Reason::Undone.name())
         );
