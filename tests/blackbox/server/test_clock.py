@@ -75,7 +75,7 @@ def test_a_clock_that_was_ahead_once_unlocks_nothing_and_dates_nothing_later(mak
 def test_a_restart_around_the_correction_of_a_slow_clock_holds_the_lifecycle_rules(make_server, tmp_path, steps):
     behind = machine_clock(tmp_path, ahead_seconds=-40 * 24 * 3600)
     server = make_server(environment=behind).start()
-    client = "import sys, stonecrop; s3 = stonecrop.s3_client(*sys.argv[1:]); s3.create_bucket(Bucket='kept')"
+    client = "import sys; from support import stonecrop; s3 = stonecrop.s3_client(*sys.argv[1:]); s3.create_bucket(Bucket='kept')"
     arguments = [sys.executable, "-c", f"{client}; s3.put_object(Bucket='kept', Key='early')", server.endpoint, ACCESS_KEY, SECRET_KEY]
     subprocess.run(arguments, cwd=MODULES, env=behind, check=True)
     for step in steps.split():
