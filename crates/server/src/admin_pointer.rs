@@ -5,9 +5,10 @@ use axum::Router;
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn, map_response};
 use axum::response::{IntoResponse, Response};
-use cli::discovery::{ADMIN_PORT_HEADER, CLUSTER_HEADER, PROBE};
+use cli::discovery::{ADMIN_PORT_HEADER, CLUSTER_HEADER};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode, Uri};
+use s3_wire::health::{LISTENER, LIVE, PREFIX};
 
 use crate::config::Config;
 
@@ -47,7 +48,7 @@ pub(crate) fn explain_wrong_port(routes: Router, config: &Config) -> Router {
 
 fn with_header(routes: Router, name: &'static str, value: HeaderValue) -> Router {
     routes.route_layer(map_response(move |uri: Uri, mut response: Response| {
-        if uri.path_and_query().is_some_and(|target| target == PROBE) {
+        if uri.query() == Some(LISTENER) && uri.path().strip_prefix(PREFIX) == Some(LIVE) {
             response.headers_mut().insert(name, value.clone());
         }
         std::future::ready(response)

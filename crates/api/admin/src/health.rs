@@ -11,28 +11,17 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get};
 use cluster::{Cluster, HealthStatus};
 use http::StatusCode;
+use s3_wire::health::{LIVE, MAINTENANCE, MINIO_PREFIX, PREFIX, READ, READY, WRITE};
 use tokio::sync::Semaphore;
 
 use crate::refused::Refused;
 
 const WAITING: &str = "the node is waiting for its disks: see its log";
 
-/// The path prefixes of the health checks. `/-/health/…` cannot collide with a bucket, whose name is at least three
-/// characters long. `/minio/health/…` serves load balancers that were configured for MinIO. It hides the keys below
-/// `health/` in a bucket named `minio`.
-const PREFIXES: [&str; 2] = ["/-/health", "/minio/health"];
+const PREFIXES: [&str; 2] = [PREFIX, MINIO_PREFIX];
 
 /// Returns the routes that report whether the process is alive and which requests it can serve. They need no signature,
 /// because they reveal no names.
-///
-/// | path | returns 200 if |
-/// |---|---|
-/// | `live` | the process is running |
-/// | `ready` | the node is ready for clients |
-/// | `cluster` | objects can be written |
-/// | `cluster/read` | all objects can be read |
-///
-/// With `?maintenance=true`, the last two return 412 unless their condition also holds without this node.
 pub fn health_routes(cluster: &Arc<Cluster>) -> Router {
     let (mut routes, checks) = (Router::new(), Checks { cluster: cluster.clone(), turn: Arc::new(Semaphore::new(1)) });
     for prefix in PREFIXES {
@@ -40,10 +29,10 @@ pub fn health_routes(cluster: &Arc<Cluster>) -> Router {
         let read = checks.cluster_route(|status| status.tolerance.reads.is_some() && !status.has_unreadable);
         let write = checks.cluster_route(|status| status.tolerance.reads.and(status.tolerance.writes).is_some());
         routes = routes
-            .route(&format!("{prefix}/live"), get(async || StatusCode::OK))
-            .route(&format!("{prefix}/ready"), ready)
-            .route(&format!("{prefix}/cluster"), write)
-            .route(&format!("{prefix}/cluster/read"), read);
+            .route(&format!("{prefix}{LIVE}"), get(async || StatusCode::OK))
+            .route(&format!("{prefix}{READY}"), ready)
+            .route(&format!("{prefix}{WRITE}"), write)
+            .route(&format!("{prefix}{READ}"), read);
     }
     routes
 }
@@ -56,9 +45,9 @@ pub fn starting_routes(is_waiting: Arc<AtomicBool>) -> Router {
         false => (StatusCode::SERVICE_UNAVAILABLE, "the node is starting\n".to_owned()),
     });
     PREFIXES.into_iter().fold(Router::new(), |routes, prefix| {
-        let routes = routes.route(&format!("{prefix}/live"), get(async || StatusCode::OK));
-        let others = ["ready", "cluster", "cluster/read"];
-        others.into_iter().fold(routes, |routes, path| routes.route(&format!("{prefix}/{path}"), starting.clone()))
+        let routes = routes.route(&format!("{prefix}{LIVE}"), get(async || StatusCode::OK));
+        let others = [READY, WRITE, READ];
+        others.into_iter().fold(routes, |routes, path| routes.route(&format!("{prefix}{path}"), starting.clone()))
     })
 }
 
@@ -103,7 +92,7 @@ impl Checks {
         if !is_served(&now) {
             return health_response(StatusCode::SERVICE_UNAVAILABLE, now);
         }
-        if !query.split('&').any(|parameter| parameter == "maintenance=true") {
+        if !query.split('&').any(|parameter| parameter == MAINTENANCE) {
             return health_response(StatusCode::OK, now);
         }
         let _turn = self.turn.acquire().await;

@@ -58,7 +58,7 @@ fn is_local(peer: IpAddr, headers: &HeaderMap) -> bool {
 /// Returns the route `/-/credentials-file`, which reports the path of the root credentials to local clients only. The
 /// file's permissions control who can use the credentials.
 pub(crate) fn local_routes(local: Local) -> Router {
-    Router::new().route("/-/credentials-file", get(credentials_file)).with_state(local)
+    Router::new().route(CredentialsFile::PATH, get(credentials_file)).with_state(local)
 }
 
 async fn credentials_file(State(local): State<Local>, request: Request) -> ApiResult<CredentialsFile> {

@@ -355,6 +355,11 @@ pub struct CredentialsFile {
     pub file: String,
 }
 
+impl CredentialsFile {
+    /// The route on the admin port, which needs no signature.
+    pub const PATH: &str = "/-/credentials-file";
+}
+
 /// A bearer token for scraping metrics that contain bucket names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MetricsToken {

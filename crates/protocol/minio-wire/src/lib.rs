@@ -13,5 +13,5 @@ pub mod s2;
 
 pub use equivalent::equivalent;
 pub use error::{Error, Result};
-pub use operation::Operation;
+pub use operation::{EXPORT_BUCKETS, EXPORT_IDENTITIES, Operation};
 pub use payload::{decrypt, decrypt_chunks, encrypt};

@@ -1,5 +1,10 @@
 //! [`Operation`]: the routes of MinIO's admin protocol that Stonecrop serves and sends.
 
+/// The GET route at which MinIO exports its identities. Stonecrop only sends it.
+pub const EXPORT_IDENTITIES: &str = "export-iam";
+/// The GET route at which MinIO exports the settings of its buckets. Stonecrop only sends it.
+pub const EXPORT_BUCKETS: &str = "export-bucket-metadata";
+
 macro_rules! operations {
     ($($method:ident $path:literal $name:ident;)*) => {
         /// A route below `/minio/admin/v3/` and `/minio/admin/v4/`.

@@ -2,7 +2,7 @@
 
 use env::UnixMillis;
 use http::Method;
-use s3_wire::uri::{decode, encode};
+use s3_wire::uri::{decode_form, encode};
 use s3_wire::xml::Element;
 
 use crate::service::{bucket_path, child_time, document, text};
@@ -195,8 +195,7 @@ impl Keys {
         if !self.are_escaped {
             return Ok(key.to_owned());
         }
-        // Some servers encode a space as `+`. A literal plus is always escaped.
-        decode(&key.replace('+', " "))
+        decode_form(key)
             .map_err(|_| Error::InvalidResponse { operation: "the listing", what: "a valid URL-encoded key" })
     }
 }

@@ -15,14 +15,14 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn minio_admin(
         &self,
-        method: Method,
-        route: &str,
+        (method, route): (&str, &str),
         query: &[(&str, &str)],
         body: Vec<u8>,
     ) -> Result<Bytes> {
         let mut pairs: Vec<String> = query.iter().map(|(name, value)| format!("{name}={}", encode(value))).collect();
         // MinIO verifies repeated parameters in the order of the request, whereas the signature sorts them.
         pairs.sort();
+        let method = Method::try_from(method).map_err(http::Error::from)?;
         let call = Call::new(method, format!("/minio/admin/v3/{route}?{}", pairs.join("&"))).with_body(body);
         let call = Call { cover: Cover::Body, ..call }.with_header("content-type", "application/octet-stream")?;
         // This header tells the request from one for an object of a bucket named `minio`.

@@ -232,7 +232,8 @@ impl Service {
     /// # Errors
     ///
     /// Same as [`Service::buckets`].
-    pub async fn administer(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Bytes> {
+    pub async fn administer(&self, method: impl AsRef<str>, path: &str, body: Vec<u8>) -> Result<Bytes> {
+        let method = Method::try_from(method.as_ref()).map_err(http::Error::from)?;
         let call = Call { cover: Cover::Body, ..Call::new(method, path).with_body(body) };
         self.pool.request(&call).await.map(Response::into_body)
     }

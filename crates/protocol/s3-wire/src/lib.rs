@@ -14,6 +14,7 @@ pub mod events;
 pub mod extension;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+pub mod health;
 pub mod inventory;
 pub mod replica;
 pub mod sites;

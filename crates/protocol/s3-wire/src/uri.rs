@@ -1,7 +1,5 @@
 //! Percent encoding, and the query of a request.
 
-use std::borrow::Cow;
-
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::{Error, ErrorCode, Result};
@@ -73,6 +71,15 @@ pub fn read_limit(name: &'static str, text: &str, max: u16) -> Result<u16> {
     Err(Error::invalid_argument(message, name, text))
 }
 
+/// Decodes a query parameter, or a key of a listing with `encoding-type=url`. A `+` stands for a space.
+///
+/// # Errors
+///
+/// Same as [`decode`].
+pub fn decode_form(text: &str) -> Result<String> {
+    if text.contains('+') { decode(&text.replace('+', " ")) } else { decode(text) }
+}
+
 /// The decoded query parameters of a request, in their original order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
@@ -86,10 +93,6 @@ impl Query {
     ///
     /// `InvalidURI` for a broken escape or for bytes that are not UTF-8.
     pub fn parse(raw: &str) -> Result<Self> {
-        let decode_form = |text: &str| {
-            let text = if text.contains('+') { Cow::Owned(text.replace('+', " ")) } else { Cow::Borrowed(text) };
-            decode(&text)
-        };
         let decode_pair = |segment: &str| {
             let (name, value) = segment.split_once('=').unwrap_or((segment, ""));
             Ok((decode_form(name)?, decode_form(value)?))

@@ -1,6 +1,6 @@
 //! Finds the admin address from an S3 address, and the root credentials of a server on this machine.
 //!
-//! Both listeners answer [`PROBE`] with the cluster's id, and the S3 listener adds the admin port.
+//! Both listeners answer [`listener_probe`] with the cluster's id, and the S3 listener adds the admin port.
 //!
 //! Invariants: all requests are anonymous, and a response cannot direct the client to another host.
 
@@ -13,12 +13,10 @@ use bytes::Bytes;
 use env::Env;
 use http::{HeaderMap, Method, Uri};
 use s3_client::{Connection, Keep, Keys, Response};
+use s3_wire::health::listener_probe;
 
 use crate::arguments::read_text;
 use crate::services::{Alias, Services, is_on_this_machine};
-
-/// The request target that asks a listener to identify itself.
-pub const PROBE: &str = "/-/health/live?listener";
 
 /// The response header with the id of the listener's cluster.
 pub const CLUSTER_HEADER: &str = "x-stonecrop-cluster";
@@ -52,7 +50,7 @@ pub(crate) struct Discovery<'a> {
 impl Discovery<'_> {
     /// Identifies the listener at `url`.
     pub(crate) async fn identify(self, url: &str) -> Listener {
-        match self.get(url, PROBE, Keep::Nothing).await {
+        match self.get(url, &listener_probe(), Keep::Nothing).await {
             Ok(Response { headers, .. }) if headers.contains_key(ADMIN_PORT_HEADER) => {
                 Listener::S3(self.admin_address(url, &headers).await)
             }
@@ -66,7 +64,7 @@ impl Discovery<'_> {
         let url: Uri = url.parse().ok()?;
         let admin = format!("{}://{}:{port}", url.scheme_str()?, url.host()?);
         // Behind a tunnel or a port mapping, the reported port can belong to another cluster.
-        let there = self.get(&admin, PROBE, Keep::Nothing).await.ok()?.headers;
+        let there = self.get(&admin, &listener_probe(), Keep::Nothing).await.ok()?.headers;
         let is_same = there.get(CLUSTER_HEADER)? == headers.get(CLUSTER_HEADER)?;
         (is_same && !there.contains_key(ADMIN_PORT_HEADER)).then_some(admin)
     }
@@ -75,7 +73,7 @@ impl Discovery<'_> {
     /// control access.
     pub(crate) async fn root_keys(self, url: &str, decode: KeyDecoder) -> anyhow::Result<Keys> {
         ensure!(is_on_this_machine(url), "stored root credentials are used only for a loopback address");
-        let response = self.get(url, "/-/credentials-file", Keep::Body).await?;
+        let response = self.get(url, CredentialsFile::PATH, Keep::Body).await?;
         let CredentialsFile { file } = serde_json::from_slice(&response.body).context("cannot parse the response")?;
         let path = PathBuf::from(file);
         decode(read_text(self.env.files.as_ref(), &path)?.as_bytes()).with_context(|| format!("{path:?} is corrupt"))
@@ -92,7 +90,7 @@ impl Discovery<'_> {
         let pending =
             async { Connection::open(self.env, &endpoint).await?.send(Method::GET, path, Bytes::new(), keep).await };
         // A starting server answers the probe at once, but delays other requests.
-        let limit = if path == PROBE { TIME_LIMIT } else { 6 * TIME_LIMIT };
+        let limit = if path == listener_probe() { TIME_LIMIT } else { 6 * TIME_LIMIT };
         tokio::select! {
             response = pending => Ok(response?),
             () = self.env.clock.sleep(limit) => bail!("the node at {url} timed out"),

@@ -2,7 +2,6 @@
 
 use s3_client::{Listed, Object};
 use s3_wire::timestamp::iso_8601;
-use s3_wire::uri::decode;
 
 use super::Parameters;
 use super::call::pairs;
@@ -80,9 +79,4 @@ impl Entry {
         let modified = if kind == Kind::Folder { String::new() } else { iso_8601(modified) };
         Self { kind, key, size, modified, version, is_latest, tags }
     }
-}
-
-/// Decodes a key of a listing with `encoding-type=url`.
-pub(crate) fn decode_key(key: &str) -> Result<String> {
-    Ok(decode(&key.replace('+', " "))?)
 }

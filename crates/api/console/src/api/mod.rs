@@ -73,8 +73,7 @@ impl<'a> Api<'a> {
     /// Sends a request of the admin API.
     pub(crate) async fn admin<T: DeserializeOwned>(self, request: admin_wire::Request<T>) -> Result<T> {
         let service = self.service_at(&self.request.console.config.admin, None);
-        let method = request.method.parse().expect("a route has a valid method");
-        serde_json::from_slice(&service.administer(method, &request.path, request.body).await?)
+        serde_json::from_slice(&service.administer(request.method, &request.path, request.body).await?)
             .map_err(|_| Failure::unreadable())
     }
 

@@ -31,10 +31,10 @@ impl Shell {
             let mut connection = Connection::open(&self.env, endpoint).await?;
             connection.send(Method::GET, path, Bytes::new(), Keep::Nothing).await
         };
-        tokio::select! {
-            response = pending => response.err(),
-            () = self.env.clock.sleep(RESPONSE_TIMEOUT) => Some(s3_client::Error::Silent),
-        }
+        env::timeout(self.env.clock.as_ref(), RESPONSE_TIMEOUT, pending)
+            .await
+            .unwrap_or(Err(s3_client::Error::Silent))
+            .err()
     }
 
     /// Polls the health check at `path` of the service `name` until it succeeds. There is no overall timeout.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, value_parser};
+use s3_wire::health::{LIVE, MINIO_PREFIX};
 use serde_json::json;
 
 use super::{success, text};
@@ -42,7 +43,7 @@ impl Ping {
         let (mut times, mut errors_in_a_row) = (Times::default(), 0);
         for counter in 1..=u32::MAX {
             let started = clock.monotonic();
-            let failure = shell.health_failure(&endpoint, "/minio/health/live").await;
+            let failure = shell.health_failure(&endpoint, &format!("{MINIO_PREFIX}{LIVE}")).await;
             let time = clock.monotonic() - started;
             if failure.is_some() {
                 (times.errors, errors_in_a_row) = (times.errors + 1, errors_in_a_row + 1);

@@ -1,6 +1,7 @@
 //! `mc ready`: the health check of a server.
 
 use clap::Args;
+use s3_wire::health::{MAINTENANCE, MINIO_PREFIX, READ, WRITE};
 
 use crate::{Result, Shell};
 
@@ -19,10 +20,10 @@ pub(super) struct Ready {
 impl Ready {
     pub(super) async fn run(self, shell: &Shell) -> Result<()> {
         let path = match self {
-            Self { cluster_read: true, .. } => "/minio/health/cluster/read",
-            Self { maintenance: true, .. } => "/minio/health/cluster?maintenance=true",
-            _ => "/minio/health/cluster",
+            Self { cluster_read: true, .. } => format!("{MINIO_PREFIX}{READ}"),
+            Self { maintenance: true, .. } => format!("{MINIO_PREFIX}{WRITE}?{MAINTENANCE}"),
+            _ => format!("{MINIO_PREFIX}{WRITE}"),
         };
-        shell.wait_until_ready(&self.alias, path).await
+        shell.wait_until_ready(&self.alias, &path).await
     }
 }

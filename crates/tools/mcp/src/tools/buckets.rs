@@ -7,6 +7,7 @@ use http::{Method, StatusCode};
 use s3_client::{Connection, Keep, Service};
 use s3_wire::extension::Limit;
 use s3_wire::extension::snapshots::{Diff, KeyPage, ListSnapshots, Selection};
+use s3_wire::health::{PREFIX, READ, READY, WRITE};
 use s3_wire::snapshots::SnapshotList;
 use s3_wire::timestamp::iso_8601;
 use serde_json::{Value, json};
@@ -80,10 +81,10 @@ fn refused(operation: &'static str) -> impl FnOnce(s3_client::Error) -> Error {
 /// Runs the health checks of the S3 address, which need no permission.
 pub(crate) async fn health(workspace: &Workspace, _: &Arguments) -> Result<Value> {
     let (mut result, mut problems) = (json!({}), Vec::new());
-    for (name, check) in [("ready", "ready"), ("readable", "cluster/read"), ("writable", "cluster")] {
+    for (name, check) in [("ready", READY), ("readable", READ), ("writable", WRITE)] {
         // A plain connection does not retry a 503, which is a valid response here.
         let mut connection = Connection::open(&workspace.env, workspace.service.endpoint()).await?;
-        let response = connection.send(Method::GET, &format!("/-/health/{check}"), Bytes::new(), Keep::Nothing).await;
+        let response = connection.send(Method::GET, &format!("{PREFIX}{check}"), Bytes::new(), Keep::Nothing).await;
         result[name] = response.is_ok().into();
         match response {
             Ok(_) => {}

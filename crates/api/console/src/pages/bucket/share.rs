@@ -12,7 +12,6 @@ use s3_client::{hex_md5, shell_word};
 use s3_wire::uri::{encode, encode_path};
 use serde_json::Value;
 
-use crate::api::listing::decode_key;
 use crate::api::{Api, Xml};
 use crate::failure::{Failure, Result, optional, permitted};
 use crate::page_request::PageRequest;
@@ -70,7 +69,7 @@ impl<'a> Folder<'a> {
             (self.anonymous(), [("prefix", self.prefix), ("max-keys", SAMPLE_SIZE), ("encoding-type", "url")]);
         let listing = api.bucket(Method::GET, self.bucket).with(&sample).xml("ListBucketResult").await?;
         for key in listing.texts("Contents/Key") {
-            let key = decode_key(key)?;
+            let key = s3_wire::uri::decode_form(key)?;
             let head = api.object(Method::HEAD, self.bucket, &key).run().await;
             if head.is_err_and(|failure| failure.status == StatusCode::FORBIDDEN) {
                 return Ok(Some(key));

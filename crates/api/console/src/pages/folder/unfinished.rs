@@ -6,7 +6,6 @@ use maud::html;
 use s3_wire::uri::{decode, encode};
 
 use crate::api::Xml;
-use crate::api::listing::decode_key;
 use crate::failure::Result;
 use crate::page_request::PageRequest;
 use crate::pages::bucket;
@@ -24,7 +23,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let page = request.bucket(Method::GET, "uploads")?.with(&page).xml("ListMultipartUploadsResult").await?;
     let (mut rows, mut markers) = (Vec::new(), Vec::new());
     for upload in page.all("Upload") {
-        let (id, key) = (upload.at("UploadId"), decode_key(upload.at("Key"))?);
+        let (id, key) = (upload.at("UploadId"), s3_wire::uri::decode_form(upload.at("Key"))?);
         markers.push(format!("{id} {key}"));
         rows.push(html! {
             td { (short(&key, 200)) }

@@ -187,9 +187,8 @@ async fn call_admin<T: DeserializeOwned>(
     admin: &Service,
     request: Request<T>,
 ) -> Result<std::result::Result<T, String>> {
-    let method = request.method.parse().expect("a route has a valid method");
     let place = admin.endpoint().to_string();
-    let understood = match admin.administer(method, &request.path, request.body).await {
+    let understood = match admin.administer(request.method, &request.path, request.body).await {
         Ok(response) => serde_json::from_slice(&response).map(Ok),
         Err(source) if !import.is_difference(&source) => return Err(Error::Service { place, source }),
         Err(s3_client::Error::Refused { status, body, .. }) if status != StatusCode::FORBIDDEN => {

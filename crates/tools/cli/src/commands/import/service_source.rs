@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use futures_util::stream;
-use http::Method;
 use s3_client::{Checksum, Details, Histories, History, KeyRange, Object};
 
 use super::Import;
@@ -44,11 +43,11 @@ impl Source for ServiceSource {
 
     fn export<'a>(&'a self, import: &'a Import, export: Export) -> Reading<'a, Option<Archive>> {
         let (export, subject) = match export {
-            Export::Identities => ("export-iam", "identities"),
-            Export::Buckets => ("export-bucket-metadata", "quotas"),
+            Export::Identities => (minio_wire::EXPORT_IDENTITIES, "identities"),
+            Export::Buckets => (minio_wire::EXPORT_BUCKETS, "quotas"),
         };
         Box::pin(async move {
-            match self.0.service.administer(Method::GET, &format!("/minio/admin/v3/{export}"), Vec::new()).await {
+            match self.0.service.minio_admin(("GET", export), &[], Vec::new()).await {
                 Ok(bytes) => Archive::unpack(&bytes).map(Some).map_err(unusable(export)),
                 Err(s3_client::Error::Refused { status, .. }) => {
                     let text = format!(

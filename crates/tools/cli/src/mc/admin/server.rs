@@ -1,7 +1,6 @@
 //! [`Target`]: the server that an admin command addresses, and the requests to it.
 
 use clap::Args;
-use http::Method;
 use minio_wire::Operation;
 use serde_json::Value;
 
@@ -42,7 +41,6 @@ impl Target {
         body: &str,
     ) -> Result<Value> {
         let (method, route) = operation.route();
-        let method: Method = method.parse().expect("a route has a valid method");
         let remote = Remote::parse(&shell.services, &self.alias)?;
         let password = remote.service.minio_admin_password().await.map_err(remote.error())?;
         let is_encrypted = ENCRYPTED.iter().any(|part| route.contains(part));
@@ -50,8 +48,8 @@ impl Target {
         if is_encrypted && !body.is_empty() {
             body = minio_wire::encrypt(&password, &body, shell.env.entropy.as_ref());
         }
-        let is_read = method == Method::GET;
-        let response = remote.service.minio_admin(method, route, query, body).await.map_err(remote.error())?;
+        let is_read = method == "GET";
+        let response = remote.service.minio_admin((method, route), query, body).await.map_err(remote.error())?;
         if response.is_empty() && !is_read {
             return Ok(Value::Null);
         }
