@@ -183,6 +183,13 @@ def test_a_run_stops_once_its_undo_has_begun(own, s3, bucket, command, operation
         ["one to=empty max-keys=1", "two to=empty max-keys=1", "one to=empty", "two to=empty", "back to=one", "!two to=empty"],
         # A concurrent attempt has replaced one that had changed nothing.
         ["one to=empty max-keys=1", "two to=empty after=logs/0003", "one to=empty", "back to=one", "!two to=empty after=logs/0000"],
+        # A repetition revives no stopped attempt, whether or not the undo has finished.
+        ["one to=empty max-keys=1", "back to=one", "two to=empty max-keys=1", "!one to=empty after=logs/0000"],
+        ["one to=empty max-keys=2", "back to=one max-keys=1", "two to=empty max-keys=1", "!one to=empty after=logs/0001", "two to=empty"],
+        # An undo of keys that the run has not reached yet changes nothing.
+        ["one to=empty max-keys=1", "back to=one key=logs/0003", "!one to=empty after=logs/0000"],
+        # A repetition with other keys stops an undo too.
+        ["one to=empty", "back to=one max-keys=1", "two to=empty key=logs/0000", "!back to=one after=logs/0000"],
         # The restore of another key stops nothing.
         ["one to=empty max-keys=1", "back to=one key=other", "one to=empty after=logs/0000"],
     ],
@@ -197,6 +204,18 @@ def test_only_the_earlier_of_two_opposing_runs_is_refused(own, s3, bucket, histo
         s3.put_object(Bucket=bucket, Key="other", Body=step)
         response = send(own, "POST", f"/{bucket}?stonecrop-restore&{urllib.parse.urlencode(query)}")
         assert (response.status, b">Undone<" in response.read()) == ((409, True) if step[0] == "!" else (200, False)), step
+
+
+def test_the_interrupted_undo_of_an_interrupted_merge_is_not_offered_for_an_undo(own, s3, bucket, command):
+    def post(query):
+        assert send(own, "POST", f"/{bucket}?stonecrop-{query}&prefix=logs%2F").status == 200
+        return [run["undo"] for run in json.load(send(own, "GET", f"/{bucket}?stonecrop-snapshots")).get("unfinished", [])]
+
+    command("fork", bucket, f"{bucket}-fork")
+    fill(s3, f"{bucket}-fork", 4)
+    assert post(f"merge&from={bucket}-fork&undo=one&max-keys=2") == ["one"]
+    assert post("restore&to=one&undo=back&max-keys=1") == ["one"]
+    assert post(f"merge&from={bucket}-fork&undo=two") == [] and count(s3, bucket) == 4
 
 
 def test_a_restricted_key_of_the_same_user_cannot_read_a_run(own, s3, bucket, tmp_path):

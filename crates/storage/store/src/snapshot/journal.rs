@@ -17,8 +17,8 @@ use crate::bucket::{Bucket, BucketId};
 pub(super) const NAME_PREFIX: &str = "restores/";
 /// The format version of the journal, stored in the first byte of its document.
 const VERSION: u8 = 1;
-/// Maximum number of restores and merges that a journal records. A finished one is kept only while it has an undo
-/// snapshot.
+/// Maximum number of restores and merges that a journal records. A finished one is kept only while it has or
+/// restores an undo snapshot.
 const RUN_COUNT_MAX: usize = 100;
 
 /// The journal of the restores and merges of one bucket.
@@ -165,8 +165,15 @@ impl Journal {
     pub(super) fn enter(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) -> &mut Run {
         let is_last = |run: &Run| run.attempts.last() == Some(&attempt.undo);
         let index = self.runs.iter().rposition(|run| run.is_for(attempt) && (!run.is_finished || is_last(run)));
-        let mut run =
-            index.map_or_else(|| Run::new(attempt.source, attempt.scope.clone()), |index| self.runs.remove(index));
+        let mut run = match index {
+            None => Run::new(attempt.source, attempt.scope.clone()),
+            // A copy keeps the earlier attempts before the run that has stopped them.
+            Some(index) if self.is_opposed(index, snapshots) => {
+                let stopped = Run { pinned: None, is_finished: true, ..self.runs[index].clone() };
+                std::mem::replace(&mut self.runs[index], stopped)
+            }
+            Some(index) => self.runs.remove(index),
+        };
         if !is_last(&run) {
             // Requests of concurrent merge attempts alternate, so the attempts share the snapshot of the fork that the
             // newer one took.
@@ -194,9 +201,12 @@ impl Journal {
         self.enter(attempt, snapshots).has_skipped = true;
     }
 
-    /// Records the last page of a merge. A complete merge finishes the merges of the same source within its key range.
+    /// Records the last page of a merge. A complete merge finishes the merges of the same source within its key range,
+    /// and its own undos.
     pub(super) fn finish_merge(&mut self, attempt: &Attempt, snapshots: &[Snapshot]) {
-        self.finish(attempt, snapshots, |run| run.source == attempt.source);
+        let own = self.enter(attempt, snapshots).undo_snapshots(snapshots);
+        let undos: BTreeSet<BucketId> = own.map(|snapshot| snapshot.bucket.id).collect();
+        self.finish(attempt, snapshots, |run| run.source == attempt.source || undos.contains(&run.source));
     }
 
     /// Records the last page of a restore. A complete restore sets all keys of its range, and so finishes all restores
@@ -230,32 +240,44 @@ impl Journal {
         snapshots.iter().find(is_undone).filter(|_| !run.is_finished).or(Some(first))
     }
 
-    /// Returns whether an opposing run has made a request since the last one of `attempt`. Two runs oppose each other
-    /// if they share keys, and one restores an undo snapshot of the other, or of a repetition of the other.
+    /// Returns whether an opposing run has made a request since the last one of `attempt`.
     pub(super) fn is_undone(&self, attempt: &Attempt, snapshots: &[Snapshot]) -> bool {
+        let named = self.runs.iter().position(|run| run.is_for(attempt) && run.attempts.contains(&attempt.undo));
         // A concurrent attempt removes the name of one that has changed nothing.
-        let is_own =
-            |run: &Run| run.is_for(attempt) && (!attempt.is_first_page || run.attempts.contains(&attempt.undo));
-        let Some(index) = self.runs.iter().rposition(is_own) else { return false };
+        let unnamed = || self.runs.iter().rposition(|run| run.is_for(attempt) && !attempt.is_first_page);
+        named.or_else(unnamed).is_some_and(|index| self.is_opposed(index, snapshots))
+    }
+
+    /// Returns whether an opposing run follows the run at `index`. Two runs oppose each other if they share keys, and
+    /// one restores an undo snapshot of the other, or of a run with the other's source and some of its keys.
+    fn is_opposed(&self, index: usize, snapshots: &[Snapshot]) -> bool {
         let undoes = |undo: &Run, done: &Run| {
-            let repetitions = self.runs.iter().filter(|run| run.source == done.source && run.scope == done.scope);
+            let repetitions = self.runs.iter().filter(|run| run.source == done.source && run.may_share_keys(done));
             repetitions.flat_map(|run| run.undo_snapshots(snapshots)).any(|it| it.bucket.id == undo.source)
         };
         let own = &self.runs[index];
-        self.runs[index + 1..]
-            .iter()
-            .any(|later| own.may_share_keys(later) && (undoes(later, own) || undoes(own, later)))
+        let mut later = self.runs[index + 1..].iter();
+        later.any(|later| own.may_share_keys(later) && (undoes(later, own) || undoes(own, later)))
     }
 
-    /// Returns the source, the keys and the first undo snapshot of each unfinished restore or merge that has one.
+    /// Returns the source, the keys and the first undo snapshot of each unfinished restore or merge that has one. The
+    /// undo of such a run is omitted, because its own undo would restore the half-done state.
     pub(super) fn unfinished<'a>(&self, snapshots: &'a [Snapshot]) -> Vec<(BucketId, KeySelection, &'a Snapshot)> {
         let open = self.runs.iter().filter(|run| !run.is_finished && !run.is_lease());
-        open.filter_map(|run| Some((run.source, run.scope.selection(), run.first_snapshot(snapshots)?))).collect()
+        let mut open = Vec::from_iter(
+            open.filter_map(|run| Some((run.source, run.scope.selection(), run.first_snapshot(snapshots)?))),
+        );
+        let undos: BTreeSet<BucketId> = open.iter().map(|(_, _, undo)| undo.bucket.id).collect();
+        open.retain(|(source, _, _)| !undos.contains(source));
+        open
     }
 
     /// Removes the restores, merges and merge bases that no later request can need from the journal.
     pub(super) fn prune(&mut self, snapshots: &[Snapshot]) {
-        self.runs.retain(|run| !run.is_finished || run.first_snapshot(snapshots).is_some());
+        // An undo that has changed nothing has no snapshot, but must still stop the run that it opposes.
+        let is_undo =
+            |run: &Run| snapshots.iter().any(|it| it.kind == SnapshotKind::Undo && it.bucket.id == run.source);
+        self.runs.retain(|run| !run.is_finished || run.first_snapshot(snapshots).is_some() || is_undo(run));
         let leases = self.runs.iter().take_while(|run| run.is_lease()).count();
         self.runs.drain(leases..self.runs.len().saturating_sub(RUN_COUNT_MAX).max(leases));
         let ids: BTreeSet<BucketId> = snapshots.iter().map(|snapshot| snapshot.bucket.id).collect();
