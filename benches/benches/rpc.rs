@@ -54,7 +54,13 @@ async fn node(env: &Env, directory: &Path, entry: Entry) -> (Cluster, String) {
     let address = free.local_addr().expect("it listens").to_string();
     drop(free);
     let mut config = ClusterConfig::new((0..DISKS).map(|disk| directory.join(disk.to_string())).collect());
-    config.node = Some(NodeConfig { address: address.clone(), rack: String::new(), entry, discovery: None });
+    config.node = Some(NodeConfig {
+        address: address.clone(),
+        rack: String::new(),
+        role: cluster::Role::All,
+        entry,
+        discovery: None,
+    });
     (Cluster::open(env, config).await.expect("the node starts"), address)
 }
 

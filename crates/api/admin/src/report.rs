@@ -88,14 +88,15 @@ fn unreadable(objects: UnreadableObjects) -> Option<Unreadable> {
 }
 
 fn node(node: NodeOverview) -> Node {
-    let NodeOverview { id, address, rack, votes, state, clock_offset_seconds, metadata } = node;
+    let NodeOverview { id, address, rack, role, votes, state, clock_offset_seconds, metadata } = node;
     let metadata = metadata.map(|report| NodeMetadata {
         bytes: report.stored_bytes,
         free_bytes: report.spare_bytes,
         stalled: report.is_stalled,
         seek_bound: report.is_seek_bound,
     });
-    Node { id, address, rack, votes, state: state.to_owned().into(), clock_offset_seconds, metadata }
+    let role = Some(role.name().to_owned().into());
+    Node { id, address, rack, role, votes, state: state.to_owned().into(), clock_offset_seconds, metadata }
 }
 
 fn heal_progress(report: &HealReport) -> Progress {

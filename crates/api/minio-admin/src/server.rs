@@ -91,7 +91,10 @@ impl<'a> Survey<'a> {
             });
             (disk.node, without_empty(drive))
         };
-        let drives = overview.disks.iter().filter(|disk| disk.state != "removed").enumerate().map(drive).collect();
+        // Clients sum the drives to a capacity, so those that hold only metadata are omitted.
+        let stores_shards = |id| overview.nodes.iter().any(|node| node.id == id && node.role.stores_shards());
+        let drives = overview.disks.iter().filter(|disk| disk.state != "removed" && stores_shards(disk.node));
+        let drives = drives.enumerate().map(drive).collect();
         Ok(Self { call, overview, drives })
     }
 

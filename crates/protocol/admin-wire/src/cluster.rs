@@ -169,6 +169,8 @@ pub struct Node {
     pub address: String,
     /// The rack of the node. Empty if none is set.
     pub rack: String,
+    /// What the node stores. Not reported by releases up to 0.7, whose nodes all have the role `all`.
+    pub role: Option<NodeRole>,
     /// Whether the node is a Raft voter. Other nodes follow the metadata log without voting.
     pub votes: bool,
     /// The state of the node.
@@ -178,6 +180,23 @@ pub struct Node {
     pub clock_offset_seconds: Option<i64>,
     /// The condition of the node's metadata. Null if the node does not respond. Not reported by releases up to 0.6.1.
     pub metadata: Option<NodeMetadata>,
+}
+
+impl Node {
+    /// Returns whether the disks of the node hold shards.
+    pub fn stores_shards(&self) -> bool {
+        self.role != Some(NodeRole::Metadata)
+    }
+}
+
+words! {
+    /// What a node stores.
+    NodeRole {
+        /// The node stores the metadata and shards.
+        All = "all",
+        /// The node stores the metadata, and no shards.
+        Metadata = "metadata",
+    }
 }
 
 /// The condition of the metadata on one node.

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use cluster::{ClusterSecret, Discovery, Entry, NodeConfig};
+use cluster::{ClusterSecret, Discovery, Entry, NodeConfig, Role};
 use env::Files;
 use keyring::KeyPair;
 use serde::Deserialize;
@@ -70,6 +70,14 @@ pub(super) struct NodeSettings {
     /// to the unnamed rack.
     #[arg(long, value_name = "NAME", env = "STONECROP_RACK")]
     rack: Option<String>,
+
+    /// Set what this node stores: `all` (metadata and shards) or `metadata` (no shards) [default: all].
+    ///
+    /// A small node with the role `metadata` lets two data nodes survive the loss of any one node. It stores all
+    /// metadata, keys and objects of up to 16 KiB, and serves requests like any other node. A role never changes, so
+    /// set it at every start. If all nodes lose the disks with their metadata, all objects are lost.
+    #[arg(long, value_name = "ROLE", env = "STONECROP_ROLE")]
+    role: Option<String>,
 }
 
 impl NodeSettings {
@@ -96,6 +104,11 @@ impl NodeSettings {
     /// a join token.
     pub(super) fn check(self, files: &dyn Files) -> Result<Option<NodeConfig>, Error> {
         let rack = self.rack.unwrap_or_default();
+        let role = match self.role.filter(|name| !name.is_empty()) {
+            Some(name) => (Role::ALL.into_iter().find(|role| role.name() == name))
+                .ok_or_else(|| Error::value("--role takes all or metadata", name))?,
+            None => Role::All,
+        };
         let token = secret(files, self.token, self.token_file)?;
         let shared = secret(files, self.cluster_secret, self.cluster_secret_file)?;
         if shared.as_ref().is_some_and(|secret| secret.chars().count() < CLUSTER_SECRET_SIZE_MIN) {
@@ -115,8 +128,10 @@ impl NodeSettings {
             // An empty `STONECROP_JOIN` or `join = []` names no cluster.
             let is_alone = !self.init
                 && self.join.as_ref().is_none_or(|seeds| seeds.iter().all(String::is_empty))
-                && rack.is_empty();
-            let message = "--init, --join and --rack apply only to a cluster node: add --node-address HOST:PORT";
+                && rack.is_empty()
+                && role == Role::All;
+            let message =
+                "--init, --join, --rack and --role apply only to a cluster node: add --node-address HOST:PORT";
             return if is_alone { Ok(None) } else { Err(Error::Together(message)) };
         };
         check_node_address(&address)?;
@@ -136,10 +151,10 @@ impl NodeSettings {
         };
         let discovery = |secret: String| {
             let secret = ClusterSecret::new(&secret);
-            Discovery { secret, listed: entry.seeds().to_vec() }
+            Discovery { secret, listed: entry.seeds().to_vec(), metadata_count: 0 }
         };
         let discovery = shared.map(discovery);
-        Ok(Some(NodeConfig { address, rack, entry, discovery }))
+        Ok(Some(NodeConfig { address, rack, role, entry, discovery }))
     }
 }
 

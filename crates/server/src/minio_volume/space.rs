@@ -28,7 +28,7 @@ pub(super) struct Need {
 /// Returns the space that a new store with `config` needs for the surveyed volume. Blocks.
 pub(super) fn needs(files: &dyn Files, config: &ClusterConfig, survey: &Survey) -> anyhow::Result<Vec<Need>> {
     let disk_count = config.disks.len();
-    let profile = config.first_profile(disk_count, 1)?;
+    let profile = config.first_profile(&[disk_count])?;
     ensure!(profile.shards() <= disk_count, cluster::Error::TooFewDisks { profile, disks: disk_count });
     let mut systems = BTreeMap::new();
     for directory in config.disks.iter().map(|disk| nearest_existing(files, disk)) {

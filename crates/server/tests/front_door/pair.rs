@@ -42,7 +42,8 @@ impl Pair {
 
 async fn start(env: Env, entry: Entry, level: FeatureLevel) -> (Door, String) {
     let address = env.net.listen("127.0.0.1:0".to_owned()).await.unwrap().local_address().unwrap().to_string();
-    let node = NodeConfig { address: address.clone(), rack: String::new(), entry, discovery: None };
+    let node =
+        NodeConfig { address: address.clone(), rack: String::new(), role: cluster::Role::All, entry, discovery: None };
     let configure = |config: &mut ClusterConfig| {
         config.node = Some(node);
         config.profile = Some("1+1".parse().unwrap());

@@ -74,6 +74,8 @@ pub(super) struct Machine {
     pub(super) tier: OnceLock<MemoryTier>,
     /// The name of the machine's rack, in runs with racks.
     pub(super) rack: OnceLock<String>,
+    /// What the machine stores, in runs with roles.
+    pub(super) node_role: OnceLock<cluster::Role>,
     /// The rate limit of repair, in runs that set one.
     pub(super) repair_rate: OnceLock<u64>,
     pub(super) clock: Arc<SimClock>,
@@ -122,6 +124,7 @@ impl Machine {
             front: OnceLock::new(),
             tier: OnceLock::new(),
             rack: OnceLock::new(),
+            node_role: OnceLock::new(),
             repair_rate: OnceLock::new(),
             applied_max: AtomicU64::new(0),
             clock: Arc::new(SimClock::new(number as u64)),
@@ -433,7 +436,8 @@ impl Machine {
         }
         if let Role::Member(entry) = role {
             let rack = self.rack.get().cloned().unwrap_or_default();
-            config.node = Some(NodeConfig { address: self.address(), rack, entry, discovery: None });
+            let role = self.node_role.get().copied().unwrap_or_default();
+            config.node = Some(NodeConfig { address: self.address(), rack, role, entry, discovery: None });
         }
         config
     }

@@ -185,11 +185,17 @@ impl Simulation {
         let (drawn, some) = (rng.pick(&[1, 3, 3, 4, 5]), rng.pick(&[1, 2, 2, 3]));
         let nodes = self.nodes.unwrap_or(drawn);
         let disks = if nodes == 1 { rng.pick(&[1, 3, 4, 6]) } else { some };
-        let profile = Profile::default_for(nodes * disks, nodes);
+        // In some runs of the newest release, the last machine stores no shards.
+        let has_roles = self.seed % 5 == 2 && 3 <= nodes && !upgrading.is_under_way();
+        let data_nodes = nodes - usize::from(has_roles);
+        let profile = Profile::default_for(data_nodes * disks, data_nodes);
         let has_racks = rng.below(2) == 0;
         let machine = |number| {
             let release = upgrading.first_of(number);
             let machine = Machine::new(number, disks, profile, release, rng.below(u64::MAX));
+            if data_nodes < number {
+                machine.node_role.get_or_init(|| cluster::Role::Metadata);
+            }
             if has_racks {
                 machine.rack.get_or_init(|| format!("rack-{}", number % RACKS));
             }

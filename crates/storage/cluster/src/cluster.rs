@@ -54,6 +54,7 @@ pub struct SlotSeen {
 /// A running node: its disks, the consensus on the metadata, and the placement tables.
 pub struct Cluster {
     pub(crate) cluster_id: u128,
+    pub(crate) role: crate::Role,
     pub(crate) consensus: Arc<RaftConsensus>,
     pub(crate) witnesses: Witnesses,
     pub(crate) publisher: Arc<Publisher>,
@@ -228,6 +229,11 @@ impl Cluster {
             settled += self.tables.change(pool, plan).await?;
         }
         Ok(settled)
+    }
+
+    /// Returns the role with which this node was started.
+    pub fn role(&self) -> crate::Role {
+        self.role
     }
 
     /// Returns whether this node admitted new disks at its current start.

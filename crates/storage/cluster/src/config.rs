@@ -12,6 +12,7 @@ use placement::Profile;
 
 use crate::copy::Provenance;
 use crate::error::{Error, Result};
+use crate::membership::role::Role;
 use crate::security::ClusterSecret;
 
 /// Maximum number of shards of a profile that is derived from its parity. MinIO's erasure sets have the same limit.
@@ -35,6 +36,8 @@ pub struct NodeConfig {
     pub address: String,
     /// The node's failure domain: the name of a rack, a room or a zone. Empty if it has none.
     pub rack: String,
+    /// What the node stores. It must be the same at every start.
+    pub role: Role,
     /// Whether the node creates or joins a cluster when its storage directories are blank.
     pub entry: Entry,
     /// Settings for cluster discovery, which runs on blank directories if `entry` is [`Entry::Member`].
@@ -48,6 +51,8 @@ pub struct Discovery {
     pub secret: ClusterSecret,
     /// The `HOST:PORT` of each machine. The first machine creates the cluster.
     pub listed: Vec<String>,
+    /// The number of listed machines that store no shards, as far as discovery has found them.
+    pub metadata_count: usize,
 }
 
 /// How a node with blank storage directories enters a cluster.
@@ -173,21 +178,26 @@ impl ClusterConfig {
         }
     }
 
-    /// Returns the erasure coding profile of a new cluster that has `disks` disks on `nodes` equal nodes.
+    /// Returns the role of this node.
+    pub fn role(&self) -> Role {
+        self.node.as_ref().map_or(Role::All, |node| node.role)
+    }
+
+    /// Returns the erasure coding profile of a new cluster. `disk_counts` has the disks for shards of each node.
     ///
     /// # Errors
     ///
     /// [`Error::TooFewDisks`] if the requested parity leaves no disk for a data shard.
-    pub fn first_profile(&self, disks: usize, nodes: usize) -> Result<Profile> {
-        let disk_counts = vec![disks / nodes; nodes];
+    pub fn first_profile(&self, disk_counts: &[usize]) -> Result<Profile> {
+        let (disks, nodes) = (disk_counts.iter().sum(), disk_counts.iter().filter(|count| 0 < **count).count().max(1));
         match (self.profile, self.parity) {
             (Some(profile), _) => Ok(profile),
-            (None, None) => Ok(Profile::default_for_nodes(&disk_counts)),
+            (None, None) => Ok(Profile::default_for_nodes(disk_counts)),
             (None, Some(parity)) => {
                 let narrowest = Profile::new(1, parity).expect("1+255 is a valid profile");
                 let widest = profile_with_parity(parity, disks, nodes);
                 let widest = widest.ok_or(Error::TooFewDisks { profile: narrowest, disks })?;
-                Ok(widest.narrowed_for(&disk_counts).unwrap_or(widest))
+                Ok(widest.narrowed_for(disk_counts).unwrap_or(widest))
             }
         }
     }
@@ -224,7 +234,7 @@ mod tests {
         ] {
             let config = ClusterConfig { parity: Some(parity), ..ClusterConfig::new(Vec::new()) };
             assert_eq!(
-                config.first_profile(disks, nodes).unwrap().to_string(),
+                config.first_profile(&vec![disks / nodes; nodes]).unwrap().to_string(),
                 expected,
                 "{disks} disks, {nodes} nodes"
             );

@@ -216,7 +216,8 @@ impl Controller {
     async fn declare_lost(&mut self, fleet: &Fleet, pools: &Pools) -> Result<()> {
         let now = self.env.clock.monotonic();
         let irreplaceable = irreplaceable(fleet, pools, |disk| !self.silent_disks.contains_key(&disk));
-        for (node, id, _) in fleet.disks() {
+        // A disk without shards leaves nothing to rebuild. It stays in the health status until an operator acts.
+        for (node, id, _) in fleet.shard_disks() {
             let expired =
                 self.silent_disks.get(&id).is_some_and(|since| self.absence_max <= now.saturating_sub(*since));
             if expired && !irreplaceable.contains(&id) {
@@ -324,7 +325,7 @@ impl Controller {
 fn irreplaceable(fleet: &Fleet, pools: &Pools, is_working: impl Fn(DiskId) -> bool) -> BTreeSet<DiskId> {
     let mut irreplaceable = BTreeSet::new();
     for (table, settings, _) in pools.on_disks() {
-        let of_kind = fleet.disks().filter(|(_, _, entry)| is_of_kind(settings, entry.kind.as_deref()));
+        let of_kind = fleet.shard_disks().filter(|(_, _, entry)| is_of_kind(settings, entry.kind.as_deref()));
         let of_kind: Vec<DiskId> = of_kind.map(|(_, id, _)| id).collect();
         if of_kind.iter().filter(|id| is_working(**id)).count() < table.profile().shards() {
             irreplaceable.extend(of_kind.into_iter().chain(table.disks()));
@@ -375,7 +376,7 @@ mod tests {
 
     async fn set_second_node(controller: &Controller, leaving: bool) {
         let consensus: Arc<dyn Consensus> = controller.consensus.clone();
-        let record = NodeRecord { address: String::new(), rack: String::new(), public_key: None, leaving };
+        let record = NodeRecord { leaving, ..NodeRecord::default() };
         documents::change(&consensus, NODES, |nodes: &mut Nodes| Ok(nodes.members.insert(2, record.clone())))
             .await
             .unwrap();

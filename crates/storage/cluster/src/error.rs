@@ -472,6 +472,26 @@ pub enum Error {
         /// The node.
         node: placement::NodeId,
     },
+    /// A node was started with another role than the one it has joined with.
+    #[error(
+        "node {0} has the role {existing}, and a role never changes: start it with --role {existing}. For the role \
+         {wanted}, run `stonecrop admin node delete {0}`, wait until the node has left, and join with empty directories",
+        node.0
+    )]
+    RoleChanged {
+        /// The node.
+        node: placement::NodeId,
+        /// The node's role.
+        existing: crate::Role,
+        /// The role of this start.
+        wanted: crate::Role,
+    },
+    /// A node without shards cannot choose the erasure coding profile of a new cluster.
+    #[error(
+        "a node with --role metadata needs --erasure to create a cluster, because it does not know the disks of the \
+         other nodes: add --erasure K+M, or let a node with the role all create the cluster (the first in --join)"
+    )]
+    ProfileNeeded,
     /// The join token cannot be parsed.
     #[error(
         "invalid join token: use the complete token that the first node or `stonecrop admin token` prints, which \

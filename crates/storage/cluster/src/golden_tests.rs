@@ -37,6 +37,7 @@ fn golden_documents() {
         rack: "rack".to_owned(),
         public_key: key.map(|byte| PublicKey([byte; 32])),
         leaving,
+        ..NodeRecord::default()
     };
     let members = BTreeMap::from([(1, node(None, false)), (300, node(Some(7), true))]);
     add(&mut samples, "nodes", &Nodes { members, removed: vec![2, 301] });
@@ -87,7 +88,7 @@ fn release_of(method: Method) -> FeatureLevel {
         | Method::ShardReadXxh3 => 7,
         Method::Position | Method::MetadataDisks | Method::SlowDisks | Method::MasterKey | Method::Space => 8,
         Method::RaftAppendNext | Method::RaftElection | Method::RaftConfirm | Method::ReadPosition => 8,
-        Method::ShardPositions | Method::Readability => 8,
+        Method::ShardPositions | Method::Readability | Method::JoinWithRole => 8,
         _ => level::FIRST,
     }
 }

@@ -4,7 +4,7 @@
 //! the disks with the node's roster and lets the planner update the placement table (`start`). Readers and writers use
 //! a [`Topology`], an immutable view of the pools and the disks. All metadata changes go through [`meta::Consensus`].
 //!
-//! * `membership/`: bootstrap, discovery, joining, the choice of voters, and recovery from a lost quorum.
+//! * `membership/`: bootstrap, discovery, joining, roles, the choice of voters, and recovery from a lost quorum.
 //! * `disks/`: the roster, disk states and handles, adding disks, and the monitor that detects failed disks.
 //! * `witness/`: the epochs with which a node proves that its metadata is current.
 //! * `health/`: detection of failed, stalled and full nodes, the health status, capacity and speed tests.
@@ -89,6 +89,7 @@ pub use health::speed::{DiskSpeed, LinkSpeed};
 pub use health::status::{HealthState, HealthStatus, UnreadableObjects, too_few};
 pub use health::{DiskHealth, Health};
 pub use membership::recovery::{LogState, StoppedNode};
+pub use membership::role::Role;
 pub use meta_engine::PrefetchCounts;
 pub use node_queries::{Queries, QueryHandler, Topic};
 pub use paused_work::{PausedWork, Work};

@@ -14,7 +14,7 @@
 //! | 5 | 0.6 | notifications and change feeds; inventory configurations; bound buckets and sites |
 //! | 6 | 0.6 | paired buckets, which two sites write to |
 //! | 7 | 0.7 | classes; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3; tables |
-//! | 8 | unreleased | handoff and owner indexes; replay limit; guards; key rotations; session links; owners of limits |
+//! | 8 | unreleased | handoff and owner indexes; replay limit; guards; key rotations; session links; node roles |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
@@ -152,6 +152,8 @@ pub const UNCLAIMED_FILES: FeatureLevel = 8;
 
 /// The feature level from which a document holds a sample for each key of a remote key service.
 pub const KEY_SAMPLES: FeatureLevel = 8;
+/// The feature level from which a node can have a role other than `all`.
+pub const ROLES: FeatureLevel = 8;
 
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);

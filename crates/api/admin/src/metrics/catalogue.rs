@@ -137,6 +137,7 @@ const HEALTH: &[Metric] = &[
         &[],
         "Number of nodes in the cluster that respond. Cached for 15 seconds, or longer while it cannot be refreshed.",
     ),
+    (Gauge, "stonecrop_node_role", &["role"], "Always 1. The label has the role of this node: `all` or `metadata`."),
     (
         Gauge,
         "stonecrop_nodes_out_of_service",

@@ -22,6 +22,7 @@ pub(super) fn set_all(seen: &Observation) {
     let Losses { disks, nodes, .. } = health_status.tolerance.writes.unwrap_or_default();
     set("stonecrop_write_disks_may_fail", disks as u64);
     set("stonecrop_write_nodes_may_fail", nodes as u64);
+    metrics::gauge!("stonecrop_node_role", "role" => seen.role.name()).set(1.0);
     set("stonecrop_disks_in_service", status.disks_in_service as u64);
     set("stonecrop_disks_out_of_service", status.disks_out_of_service as u64);
     set("stonecrop_slots_waiting_for_shards", status.open_slots as u64);

@@ -27,6 +27,7 @@ pub(super) struct Observation {
     pub(super) health_status: HealthStatus,
     pub(super) health: Health,
     pub(super) metadata: Option<MetadataReport>,
+    pub(super) role: cluster::Role,
     pub(super) prefetch: PrefetchCounts,
     pub(super) jobs: Vec<jobs::JobStatus>,
     pub(super) bundles: Option<BundleReport>,
@@ -112,6 +113,7 @@ impl Observer {
         }
         Observation {
             node: cluster.node().0,
+            role: cluster.role(),
             status: maintenance.status(),
             health_status,
             health: cluster.health(),

@@ -101,7 +101,8 @@ impl ClassWorkload {
     }
 
     fn disk_count(&self) -> usize {
-        self.machines.iter().map(|machine| machine.disk_count).sum()
+        let stores_shards = |machine: &&Arc<Machine>| machine.node_role.get().is_none_or(|role| role.stores_shards());
+        self.machines.iter().filter(stores_shards).map(|machine| machine.disk_count).sum()
     }
 
     fn note(&self, what: &str) {

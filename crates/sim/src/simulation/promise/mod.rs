@@ -46,6 +46,9 @@ const SHAPES: [(usize, usize, (u8, u8)); 11] = [
     (3, 4, (8, 4)),
     (4, 2, (4, 2)),
 ];
+/// As [`SHAPES`], for clusters in which one of the nodes has the role `metadata`, and one or two disks.
+const SHAPES_WITH_ROLES: [(usize, usize, (u8, u8)); 5] =
+    [(3, 1, (1, 1)), (3, 2, (1, 2)), (3, 3, (2, 2)), (3, 4, (2, 2)), (4, 2, (3, 2))];
 /// The sizes of the objects of one round. The first is stored in the metadata.
 const SIZES: [usize; 6] = [100, 17_000, 17_000, 17_000, 20_000, 70_000];
 /// The time within which a promised request must succeed, and within which a new cluster must settle.
@@ -114,7 +117,9 @@ pub(super) fn run(
 }
 
 fn new_machines(simulation: Simulation, rng: &Rng) -> Machines {
-    let shapes = Vec::from_iter(SHAPES.into_iter().filter(|shape| simulation.nodes.is_none_or(|it| it == shape.0)));
+    let has_roles = simulation.seed % 4 == 2 && simulation.nodes.is_none_or(|nodes| 3 <= nodes);
+    let shapes = if has_roles { &SHAPES_WITH_ROLES[..] } else { &SHAPES };
+    let shapes = Vec::from_iter(shapes.iter().copied().filter(|shape| simulation.nodes.is_none_or(|it| it == shape.0)));
     let (nodes, disks, profile) = match (shapes.as_slice(), simulation.nodes) {
         ([], Some(nodes)) => (nodes, 2, Profile::default_for(2 * nodes, nodes)),
         _ => {
@@ -123,10 +128,18 @@ fn new_machines(simulation: Simulation, rng: &Rng) -> Machines {
         }
     };
     let mut release = Release::NEWEST;
-    if rng.below(5) == 0 {
+    if rng.below(5) == 0 && !has_roles {
         release.highest = HANDOFF_INDEX - 1;
     }
-    let machine = |number| Arc::new(Machine::new(number, disks, profile, release, rng.below(u64::MAX)));
+    let without_shards = has_roles.then(|| rng.pick(&[1, nodes]));
+    let machine = |number| {
+        if Some(number) != without_shards {
+            return Arc::new(Machine::new(number, disks, profile, release, rng.below(u64::MAX)));
+        }
+        let machine = Machine::new(number, rng.pick(&[1, 2]), profile, release, rng.below(u64::MAX));
+        machine.node_role.get_or_init(|| cluster::Role::Metadata);
+        Arc::new(machine)
+    };
     Arc::new((1..=nodes).map(machine).collect())
 }
 

@@ -67,13 +67,13 @@ impl Cluster {
         self.evidence().with_mirror_count(self.mirrors().target_with(table.profile())).tolerance_when_whole(table)
     }
 
-    /// Returns the space on the file systems of all disks that respond.
+    /// Returns the space on the file systems of all disks that respond and may hold shards.
     pub async fn file_system_space(&self) -> Vec<FileSystemSpace> {
         let capacities = self.capacities().await;
         let topology = self.topology();
         let mut file_systems: BTreeMap<(NodeId, u64), BTreeSet<DiskId>> = BTreeMap::new();
         for (id, file_system) in capacities.file_systems() {
-            if let Some(disk) = topology.disks().get(&id) {
+            if let Some(disk) = topology.disks().get(&id).filter(|_| topology.stores_shards(id)) {
                 file_systems.entry((disk.node, file_system)).or_default().insert(id);
             }
         }

@@ -19,6 +19,7 @@ use crate::health::status::HealthStatus;
 use crate::health::watcher::Watcher;
 use crate::membership::fleet::Fleet;
 use crate::membership::nodes::{NODES, Nodes};
+use crate::membership::role::Role;
 use crate::space::DiskUsage;
 use crate::topology::Topology;
 
@@ -67,6 +68,8 @@ pub struct NodeOverview {
     pub address: String,
     /// The name of the node's failure domain.
     pub rack: String,
+    /// What the node stores.
+    pub role: Role,
     /// Whether the node is a Raft voter rather than a learner.
     pub votes: bool,
     /// The node's state: `up`, `down` (as seen by the responding node) or `leaving`.
@@ -176,6 +179,7 @@ impl Cluster {
             id,
             address: node.address.clone(),
             rack: node.rack.clone(),
+            role: node.role,
             votes: voters.contains(&id),
             state: match (node.leaving, topology.is_down(NodeId(id))) {
                 (true, _) => "leaving",

@@ -31,6 +31,11 @@ impl Taken {
             Self::Node(taken) => taken == node,
         }
     }
+
+    /// Returns whether the disks belong to a node that stores no shards, so that no pool depends on them.
+    fn has_only_metadata(self, fleet: &Fleet) -> bool {
+        fleet.all_disks().any(|(node, id, _)| self.includes(node, id) && !fleet.nodes.stores_shards(node))
+    }
 }
 
 /// The disks that the open pool of a storage class needs.
@@ -43,6 +48,9 @@ struct Demand {
 impl Demand {
     /// Returns whether the pool may use one of the disks that are `taken`.
     fn is_affected(&self, fleet: &Fleet, taken: Taken) -> bool {
+        if taken.has_only_metadata(fleet) {
+            return false;
+        }
         let mut disks = fleet.disks().filter(|(node, id, _)| taken.includes(*node, *id));
         self.settings.disk_kind.is_none()
             || disks.any(|(_, _, entry)| is_of_kind(&self.settings, entry.kind.as_deref()))
@@ -109,6 +117,9 @@ impl SafetyChecks<'_> {
     /// Refuses a drain if the remaining disks lack space for the shards of the drained disks and of all others that are
     /// leaving. The check is made for all disks, and for the disks of each kind that an open pool is limited to.
     async fn refuse_no_space(&self, taken: Taken) -> Result<()> {
+        if taken.has_only_metadata(self.fleet) {
+            return Ok(());
+        }
         let capacities = self.cluster.capacities().await;
         refuse_overfill(&capacities, self.fleet, &DiskPool::default(), taken)?;
         let demands = self.demands(taken)?;
@@ -217,7 +228,7 @@ fn refuse_last(fleet: &Fleet, node: NodeId, disk: DiskId) -> Result<()> {
 /// of the others.
 fn refuse_overfill(capacities: &DiskCapacities, fleet: &Fleet, settings: &DiskPool, taken: Taken) -> Result<()> {
     let staying = staying(fleet, settings, taken);
-    let of_kind = fleet.disks().filter(|(_, _, entry)| is_of_kind(settings, entry.kind.as_deref()));
+    let of_kind = fleet.shard_disks().filter(|(_, _, entry)| is_of_kind(settings, entry.kind.as_deref()));
     let leaving: BTreeSet<DiskId> = of_kind.map(|(_, id, _)| id).filter(|id| !staying.contains(id)).collect();
     let (needed, free) = capacities.needed_and_free(&leaving, &staying);
     if free < needed { Err(Error::NoRoom { needed, free }) } else { Ok(()) }

@@ -48,7 +48,7 @@ fn mirrors_for(profile: Profile, voters: usize, nodes: usize) -> usize {
 
 /// Returns the number of mirrors that a node needs for a pool with `profile`.
 fn mirrors_of_profile(profile: Profile, topology: &Topology, consensus: &RaftConsensus) -> usize {
-    let nodes: BTreeSet<NodeId> = topology.disks().values().map(|disk| disk.node).collect();
+    let nodes: BTreeSet<NodeId> = topology.shard_disks().map(|(_, disk)| disk.node).collect();
     mirrors_for(profile, consensus.metrics().borrow().membership_config.voter_ids().count(), nodes.len())
 }
 

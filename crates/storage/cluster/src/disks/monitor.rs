@@ -170,7 +170,8 @@ impl Monitor {
         // If the disk cannot report its usage, the next check detects the failure.
         let usage = disk.usage().await.ok();
         self.usages.extend(usage.map(|usage| (id, usage)));
-        let full = usage.is_some_and(is_full);
+        // The state refers to the space for shards. The metadata engine reports the space for its mirrors itself.
+        let full = self.config.role().stores_shards() && usage.is_some_and(is_full);
         let observed = match doubt {
             Some(_) => ObservedState::Suspect { full },
             None => ObservedState::InService { full },

@@ -87,7 +87,7 @@ pub(crate) async fn identify(
                 let key = NodeKey::generate(env);
                 refuse_unreadable(sites)?;
                 links.bind(&node.address).await?;
-                let client = JoinClient { token: &token, seeds, address: &node.address, rack: &node.rack, key };
+                let client = JoinClient { token: &token, seeds, node, key };
                 let file = client.join(env, &links.levels).await?;
                 tracing::info!(node = file.credentials.node.0, "this node was admitted to the cluster");
                 format_all(env, config, sites, token.cluster_id, Some(file.clone())).await?;
@@ -116,11 +116,17 @@ pub(crate) async fn identify(
 ///
 /// # Errors
 ///
-/// [`Error::TooFewDisks`].
+/// [`Error::TooFewDisks`], [`Error::ProfileNeeded`].
 pub(crate) fn initial_profile(config: &ClusterConfig, disks: usize) -> Result<Profile> {
-    // Assume that every listed machine has as many disks as this one, because all are started with the same command.
-    let nodes = config.node.as_ref().and_then(|node| node.discovery.as_ref()).map_or(1, |all| all.listed.len().max(1));
-    let profile = config.first_profile(disks * nodes, nodes)?;
+    if !config.role().stores_shards() {
+        return config.profile.ok_or(Error::ProfileNeeded);
+    }
+    let discovery = config.node.as_ref().and_then(|node| node.discovery.as_ref());
+    let (nodes, metadata_count) = discovery.map_or((1, 0), |all| (all.listed.len().max(1), all.metadata_count));
+    // Assume that the other data nodes have as many disks as this one, because all are started with the same command.
+    let mut disk_counts = vec![disks; nodes - metadata_count];
+    disk_counts.resize(nodes, 0);
+    let profile = config.first_profile(&disk_counts)?;
     let waits = config.node.is_some() && (config.profile.is_some() || 1 < nodes);
     if disks < profile.shards() && !waits { Err(Error::TooFewDisks { profile, disks }) } else { Ok(profile) }
 }

@@ -27,6 +27,7 @@ use crate::disks::{Found, Site};
 use crate::error::Result;
 use crate::links::{Links, listen};
 use crate::membership::bootstrap::refuse_unreadable;
+use crate::membership::role::Role;
 use crate::rpc::{
     Call, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Response, Server, Tls, call_stranger,
 };
@@ -53,6 +54,22 @@ enum Standing {
     },
     /// The machine is a member of the cluster `cluster_id`.
     Member { cluster_id: u128 },
+    /// As `Blank`, for a machine with a role other than `all`.
+    BlankWithRole { machine: u128, first: Option<u128>, role: Role },
+}
+
+impl Standing {
+    fn blank(machine: u128, first: Option<u128>, role: Role) -> Self {
+        if role == Role::All { Self::Blank { machine, first } } else { Self::BlankWithRole { machine, first, role } }
+    }
+
+    /// Returns the fields `machine` and `first`, unless the machine is a member.
+    fn ids(self) -> Option<(u128, Option<u128>)> {
+        match self {
+            Self::Blank { machine, first } | Self::BlankWithRole { machine, first, .. } => Some((machine, first)),
+            Self::Member { .. } => None,
+        }
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -123,7 +140,7 @@ enum Step {
 /// exactly one address.
 fn first_of(met: &[Vec<Option<Met>>]) -> Option<u128> {
     match met.first()?.as_slice() {
-        [Some(Met { state: Standing::Blank { machine, .. }, .. })] => Some(*machine),
+        [Some(met)] => Some(met.state.ids()?.0),
         _ => None,
     }
 }
@@ -134,15 +151,20 @@ fn decide(own: u128, before: &[Vec<Option<Met>>], met: &[Vec<Option<Met>>]) -> S
     let mut everybody = met.iter().flatten().copied();
     let member = everybody.clone().flatten().find_map(|met| match met.state {
         Standing::Member { cluster_id } => Some(Step::Join { cluster_id, fingerprint: met.fingerprint }),
-        Standing::Blank { .. } => None,
+        Standing::Blank { .. } | Standing::BlankWithRole { .. } => None,
     });
-    let follows = |met: Option<Met>| match met.map(|met| met.state) {
-        Some(Standing::Blank { machine, first }) => machine == own || first == Some(own),
-        _ => false,
+    let follows = |met: Option<Met>| {
+        met.and_then(|met| met.state.ids()).is_some_and(|(machine, first)| machine == own || first == Some(own))
     };
     let all_named = met.iter().all(|addresses| !addresses.is_empty());
     let may_begin = before == met && first_of(met) == Some(own) && all_named && everybody.all(follows);
     member.unwrap_or(if may_begin { Step::Begin } else { Step::QueryAgain })
+}
+
+/// Returns the number of listed names at which only blank machines without shards have responded.
+fn metadata_count(met: &[Vec<Option<Met>>]) -> usize {
+    let has_no_shards = |met: &Option<Met>| matches!(met, Some(Met { state: Standing::BlankWithRole { role, .. }, .. }) if !role.stores_shards());
+    met.iter().filter(|addresses| addresses.iter().all(has_no_shards)).count()
 }
 
 /// Resolves each `HOST:PORT` in `listed` to its addresses. An unresolvable name gives an empty list. A name with a
@@ -173,19 +195,25 @@ pub(crate) async fn find_entry(env: &Env, config: &mut ClusterConfig, links: &Li
     let Some(node) = config.node.as_mut().filter(|_| is_blank && config.purpose == Purpose::Serve) else {
         return Ok(());
     };
-    let (Some(discovery), Entry::Member { .. }) = (&node.discovery, &node.entry) else { return Ok(()) };
+    let (Some(discovery), Entry::Member { .. }) = (&mut node.discovery, &node.entry) else { return Ok(()) };
     refuse_unreadable(sites)?;
-    node.entry = discover(env, &links.levels, &node.address, discovery).await?;
+    node.entry = discover(env, &links.levels, &node.address, node.role, discovery).await?;
     Ok(())
 }
 
-async fn discover(env: &Env, levels: &Arc<FeatureLevels>, address: &str, discovery: &Discovery) -> Result<Entry> {
+async fn discover(
+    env: &Env,
+    levels: &Arc<FeatureLevels>,
+    address: &str,
+    role: Role,
+    discovery: &mut Discovery,
+) -> Result<Entry> {
     let own = env.random_u128();
     let credentials = passing_credentials(env)?;
     let introduction = Arc::new(Introduction {
         secret: discovery.secret.clone(),
         fingerprint: fingerprint(&credentials.authority),
-        state: Mutex::new(Standing::Blank { machine: own, first: None }),
+        state: Mutex::new(Standing::blank(own, None, role)),
     });
     let server = Server::new(env.clone(), levels.clone(), Arc::new(Tls::new(env, &credentials)?));
     server.register(&[Method::Introduce], introduction.clone());
@@ -193,7 +221,7 @@ async fn discover(env: &Env, levels: &Arc<FeatureLevels>, address: &str, discove
     let stopping = watch::Sender::new(false);
     let listener = env.spawn.task("discovery", Box::pin(server.run(listener, stopping.subscribe())));
     tracing::info!(machines = discovery.listed.join(" "), "storage directories are new: starting cluster discovery");
-    let entry = agree(env, levels, discovery, own, &introduction).await;
+    let entry = agree(env, levels, discovery, (own, role), &introduction).await;
     stopping.send_replace(true);
     listener.join().await?;
     Ok(entry)
@@ -203,8 +231,8 @@ async fn discover(env: &Env, levels: &Arc<FeatureLevels>, address: &str, discove
 async fn agree(
     env: &Env,
     levels: &FeatureLevels,
-    discovery: &Discovery,
-    own: u128,
+    discovery: &mut Discovery,
+    (own, role): (u128, Role),
     introduction: &Introduction,
 ) -> Entry {
     let mut before = Vec::new();
@@ -212,9 +240,12 @@ async fn agree(
         let names = resolve(env, &discovery.listed).await;
         let query = |address: &String| query(env, levels, &discovery.secret, address.clone());
         let met = join_all(names.iter().map(|addresses| join_all(addresses.iter().map(query)))).await;
-        *introduction.state.lock() = Standing::Blank { machine: own, first: first_of(&met) };
+        *introduction.state.lock() = Standing::blank(own, first_of(&met), role);
         match decide(own, &before, &met) {
-            Step::Begin => return Entry::Init,
+            Step::Begin => {
+                discovery.metadata_count = metadata_count(&met);
+                return Entry::Init;
+            }
             Step::Join { cluster_id, fingerprint } => {
                 let token = JoinToken { cluster_id, fingerprint, secret: discovery.secret.admission(cluster_id) };
                 let members = names.iter().flatten().zip(met.iter().flatten());
@@ -436,9 +467,14 @@ mod tests {
                 Standing::Blank { machine: 5, first: None }
             ],
             Member: [Standing::Member { cluster_id: 1 << 100 }],
+            BlankWithRole: [Standing::blank(5, Some(300), Role::Metadata)],
         });
         for (name, state) in states {
-            samples.add_postcard(3, &name, &SignedState { state, proof: [8; 32] });
+            samples.add_postcard(
+                if matches!(state, Standing::BlankWithRole { .. }) { 8 } else { 3 },
+                &name,
+                &SignedState { state, proof: [8; 32] },
+            );
         }
         samples.check();
     }

@@ -43,6 +43,11 @@ impl Fleet {
         self.all_disks().filter(|(_, _, entry)| !entry.state.is_lost())
     }
 
+    /// Returns the disks that are not lost and may hold shards, with their nodes.
+    pub(crate) fn shard_disks(&self) -> impl Iterator<Item = (NodeId, DiskId, &Entry)> {
+        self.disks().filter(|(node, _, _)| self.nodes.stores_shards(*node))
+    }
+
     /// Returns the effective state of a disk of `node`, given that the nodes in `down` are unreachable.
     pub(crate) fn state(&self, node: NodeId, entry: &Entry, down: &BTreeSet<NodeId>) -> DiskState {
         let state = entry.state.wanted(self.nodes.desired_state(node, entry.state.desired()));
@@ -50,10 +55,11 @@ impl Fleet {
         if down.contains(&node) { state.also_seen(ObservedState::Unreachable { full }) } else { state }
     }
 
-    /// Returns the kinds of the disks and the racks of the nodes.
+    /// Returns the kinds of the disks and the racks and roles of the nodes.
     pub(crate) fn labels(&self) -> Labels {
         let disk_kinds = self.all_disks().filter_map(|(_, id, entry)| Some((id, entry.kind.clone()?))).collect();
-        Labels { disk_kinds, racks: self.nodes.racks() }
+        let without_shards = self.nodes.ids().filter(|node| !self.nodes.stores_shards(*node)).collect();
+        Labels { disk_kinds, racks: self.nodes.racks(), without_shards }
     }
 
     /// Returns the disks as the planner's input for a pool with `settings`.
@@ -71,7 +77,7 @@ impl Fleet {
             };
             DiskSpec { id, node, rack, weight: entry.weight, state }
         };
-        self.disks().map(spec).collect()
+        self.shard_disks().map(spec).collect()
     }
 }
 
@@ -82,7 +88,7 @@ mod tests {
 
     #[test]
     fn disks_of_a_node_that_leaves_are_drained() {
-        let record = |leaving| NodeRecord { address: String::new(), rack: String::new(), public_key: None, leaving };
+        let record = |leaving| NodeRecord { leaving, ..NodeRecord::default() };
         let nodes = Nodes { members: BTreeMap::from([(1, record(false)), (2, record(true))]), removed: Vec::new() };
         let rosters =
             [1, 2].map(|node| (NodeId(node), Roster { disks: [(DiskId(node.into()), Entry::default())].into() }));

@@ -5,15 +5,17 @@ use std::time::Duration;
 
 use env::{Env, UnixMillis};
 use meta::Consensus;
-use meta::level::FeatureLevel;
+use meta::level::{self, FeatureLevel};
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 
+use crate::config::NodeConfig;
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::membership::discovery::resolve;
 use crate::membership::fleet::Fleet;
 use crate::membership::nodes::{NODES, NodeRecord, Nodes, TOKENS, Tokens};
+use crate::membership::role::Role;
 use crate::rpc::{
     Call, CallError, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Peers, Response, call_stranger,
 };
@@ -34,6 +36,10 @@ const TWIN_DEADLINE: Duration = Duration::from_secs(3);
 /// How long a join is retried before the startup fails.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
+/// The refusal of a role that the cluster cannot record yet.
+const NEEDS_UPGRADE: &str =
+    "--role needs release 0.8 on all nodes: upgrade them, and run `stonecrop admin upgrade finish`";
+
 /// A join request.
 #[derive(Serialize, Deserialize)]
 struct Request {
@@ -41,6 +47,9 @@ struct Request {
     public_key: PublicKey,
     address: String,
     rack: String,
+    /// The role, which [`Method::JoinWithRole`] sends after the request.
+    #[serde(skip)]
+    role: Role,
 }
 
 /// The response to a join request.
@@ -68,8 +77,7 @@ struct Admission {
 pub(crate) struct JoinClient<'a> {
     pub(crate) token: &'a JoinToken,
     pub(crate) seeds: &'a [String],
-    pub(crate) address: &'a str,
-    pub(crate) rack: &'a str,
+    pub(crate) node: &'a NodeConfig,
     pub(crate) key: NodeKey,
 }
 
@@ -95,6 +103,9 @@ impl JoinClient<'_> {
                     Ok(Reply::AdmittedWithTrust(admission, trust)) => return Ok(self.admitted(admission, trust)),
                     Ok(Reply::Refused(reason)) => return Err(Error::NotAdmitted { reason }),
                     Ok(Reply::Later(reason)) | Err(DoorFault::Failed(reason)) => reason,
+                    Err(DoorFault::NotUnderstood) if self.node.role != Role::All => {
+                        return Err(Error::NotAdmitted { reason: NEEDS_UPGRADE.to_owned() });
+                    }
                     Err(DoorFault::NotUnderstood) => "the node runs an incompatible release".to_owned(),
                     Err(DoorFault::AnotherCluster) => {
                         wrong_doors += 1;
@@ -121,13 +132,12 @@ impl JoinClient<'_> {
         seed: &str,
         public_key: PublicKey,
     ) -> std::result::Result<Reply, DoorFault> {
-        let request = Request {
-            secret: self.token.secret,
-            public_key,
-            address: self.address.to_owned(),
-            rack: self.rack.to_owned(),
+        let NodeConfig { address, rack, role, .. } = self.node.clone();
+        let request = Request { secret: self.token.secret, public_key, address, rack, role };
+        let call = match role {
+            Role::All => Call::new(Method::Join, &request, DEADLINE),
+            _ => Call::new(Method::JoinWithRole, &(request, role), DEADLINE),
         };
-        let call = Call::new(Method::Join, &request, DEADLINE);
         let (response, _) = call_stranger(env, levels, seed, Some(self.token.fingerprint), call).await?;
         response.parse(NodeId(0)).map_err(|error| DoorFault::Failed(error.to_string()))
     }
@@ -178,6 +188,9 @@ impl JoinHandler {
                 "the join token is not valid or has expired: create a new one with `stonecrop admin token`".to_owned(),
             ));
         }
+        if request.role != Role::All && level < level::ROLES {
+            return Ok(Reply::Refused(NEEDS_UPGRADE.to_owned()));
+        }
         if !self.peers.trusts(authorities.stage.signer()?.certificate()) {
             let reason = "the metadata has an outdated certificate authority: see `stonecrop admin info`";
             return Ok(Reply::Later(reason.to_owned()));
@@ -199,7 +212,7 @@ impl JoinHandler {
             Ok(entered) => entered,
             Err(reason) => return Ok(Reply::Refused(reason)),
         };
-        tracing::info!(node = node.0, address = request.address, "node is joining the cluster");
+        tracing::info!(node = node.0, address = request.address, role = %request.role, "node is joining the cluster");
         let others = nodes.members.into_iter().filter(|(id, _)| *id != node.0);
         // A rotation waits for the node only since its entry, so an earlier read could be several steps behind.
         let view = self.consensus.read().await?.view;
@@ -222,7 +235,10 @@ impl JoinHandler {
     }
 
     async fn respond(&self, call: Call) -> Option<Response> {
-        let request: Request = call.parse()?;
+        let request = match call.method {
+            Method::JoinWithRole => call.parse().map(|(request, role): (Request, Role)| Request { role, ..request })?,
+            _ => call.parse()?,
+        };
         let reply = self.reply(request, call.reaches).await.unwrap_or_else(|error| Reply::Later(error.to_string()));
         Some(Response::new(&reply))
     }
@@ -269,8 +285,13 @@ fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::res
     let key = Some(request.public_key);
     let known = nodes.members.iter().find(|(_, node)| node.public_key == key).map(|(id, _)| NodeId(*id));
     let node = known.unwrap_or_else(|| nodes.next_id());
-    let record =
-        NodeRecord { address: request.address.clone(), rack: request.rack.clone(), public_key: key, leaving: false };
+    let record = NodeRecord {
+        address: request.address.clone(),
+        rack: request.rack.clone(),
+        public_key: key,
+        leaving: false,
+        role: request.role,
+    };
     debug_assert!(!nodes.removed.contains(&node.0), "the ID of a removed node is never used again");
     let replaced = nodes.members.insert(node.0, record);
     assert_eq!(replaced.is_some(), known.is_some(), "a joining node replaces only its own record");
@@ -322,13 +343,20 @@ mod tests {
     use super::*;
 
     fn request(key: u8, address: &str) -> Request {
-        Request { secret: [0; 32], public_key: PublicKey([key; 32]), address: address.into(), rack: String::new() }
+        Request {
+            secret: [0; 32],
+            public_key: PublicKey([key; 32]),
+            address: address.into(),
+            rack: String::new(),
+            role: Role::All,
+        }
     }
 
     #[test]
     fn golden_calls_to_join() {
         let mut samples = golden::Samples::new("calls-join");
         samples.add_postcard(1, "request", &Request { rack: "rack".to_owned(), ..request(7, "a:1") });
+        samples.add_postcard(level::ROLES, "request-with-role", &(request(7, "a:1"), Role::Metadata));
         let admission = || Admission {
             node: NodeId(300),
             certificate: b"certificate".to_vec(),

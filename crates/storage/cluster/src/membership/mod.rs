@@ -8,4 +8,5 @@ pub(crate) mod fleet;
 pub(crate) mod join;
 pub(crate) mod nodes;
 pub(crate) mod recovery;
+pub(crate) mod role;
 pub(crate) mod voters;

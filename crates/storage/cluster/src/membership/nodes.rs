@@ -11,6 +11,7 @@ use crate::admin::DiskCommand;
 use crate::disks::state::DesiredState;
 use crate::documents::Document;
 use crate::error::{Error, Result};
+use crate::membership::role::Role;
 use crate::security::{PublicKey, TokenRecord};
 
 /// Name of the document that lists the [`Nodes`].
@@ -21,9 +22,11 @@ pub(crate) const TOKENS: &str = "cluster/tokens";
 
 /// Format version of the metadata documents for nodes, join tokens and other cluster-wide values.
 const VERSION: u8 = 1;
+/// The version of the list of nodes that appends their roles. It is written only if a node has a role other than `all`.
+const WITH_ROLES: u8 = 2;
 
 /// One node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeRecord {
     /// The `HOST:PORT` at which other nodes reach the node. Empty for a standalone node.
     pub(crate) address: String,
@@ -33,6 +36,9 @@ pub(crate) struct NodeRecord {
     pub(crate) public_key: Option<PublicKey>,
     /// Whether the node's removal was requested. It is removed once its disks are empty.
     pub(crate) leaving: bool,
+    /// The role, which [`WITH_ROLES`] stores after the list.
+    #[serde(skip)]
+    pub(crate) role: Role,
 }
 
 /// The cluster's nodes by ID. IDs are never reused.
@@ -62,6 +68,23 @@ impl Nodes {
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.members.keys().copied().map(NodeId)
+    }
+
+    /// Returns whether the disks of `node` hold shards.
+    pub(crate) fn stores_shards(&self, node: NodeId) -> bool {
+        self.get(node).is_none_or(|node| node.role.stores_shards())
+    }
+
+    /// Refuses a start of `node` with the role `wanted` if it has joined with another one.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::RoleChanged`].
+    pub(crate) fn check_role(&self, node: NodeId, wanted: Role) -> Result<()> {
+        match self.get(node) {
+            Some(record) if record.role != wanted => Err(Error::RoleChanged { node, existing: record.role, wanted }),
+            _ => Ok(()),
+        }
     }
 
     /// Returns the effective desired state of a disk of `node`, given the disk's own desired state `disk`. A leaving
@@ -101,11 +124,27 @@ impl Document for Nodes {
     const WHAT: &'static str = "list of nodes";
 
     fn encode(&self) -> Vec<u8> {
-        encode(self)
+        let roles: BTreeMap<u64, Role> =
+            self.members.iter().map(|(id, node)| (*id, node.role)).filter(|(_, role)| *role != Role::All).collect();
+        if roles.is_empty() {
+            return encode(self);
+        }
+        postcard::to_stdvec(&(WITH_ROLES, self, roles)).expect("plain values always encode")
     }
 
     fn decode(bytes: &[u8]) -> Result<Self> {
-        decode(bytes, Self::WHAT)
+        let damaged = |reason| Error::Damaged { what: Self::WHAT, reason };
+        let (mut nodes, roles): (Self, BTreeMap<u64, Role>) = match bytes.split_first() {
+            Some((&WITH_ROLES, body)) => postcard::from_bytes(body).map_err(|_| damaged("invalid encoding"))?,
+            Some((&found, _)) if WITH_ROLES < found => {
+                return Err(Error::UnknownFormat { what: Self::WHAT, found, known: WITH_ROLES });
+            }
+            _ => return decode(bytes, Self::WHAT),
+        };
+        for (id, role) in roles {
+            nodes.members.get_mut(&id).ok_or(damaged("the role of an unknown node"))?.role = role;
+        }
+        Ok(nodes)
     }
 }
 
@@ -154,7 +193,7 @@ mod tests {
     use super::*;
 
     fn node(rack: &str) -> NodeRecord {
-        NodeRecord { address: "10.0.0.1:9002".into(), rack: rack.into(), public_key: None, leaving: false }
+        NodeRecord { address: "10.0.0.1:9002".into(), rack: rack.into(), ..NodeRecord::default() }
     }
 
     #[test]
@@ -165,7 +204,21 @@ mod tests {
         nodes.removed.clear();
         assert_eq!(nodes.next_id(), NodeId(3));
         assert_eq!(nodes.racks(), [(NodeId(1), RackId(1)), (NodeId(2), RackId(0))].into());
-        assert!(matches!(Nodes::decode(&[2]), Err(Error::UnknownFormat { found: 2, .. })));
+        assert!(matches!(Nodes::decode(&[3]), Err(Error::UnknownFormat { found: 3, .. })));
         assert!(matches!(Nodes::decode(&[1, 9]), Err(Error::Damaged { .. })));
+    }
+
+    #[test]
+    fn golden_nodes_with_roles() {
+        let members = [(1, node("a")), (300, NodeRecord { role: Role::Metadata, ..node("b") })].into();
+        let mut nodes = Nodes { members, removed: vec![7] };
+        let bytes = Document::encode(&nodes);
+        assert_eq!(Nodes::decode(&bytes).unwrap(), nodes);
+        assert!((1..bytes.len()).all(|size| matches!(Nodes::decode(&bytes[..size]), Err(Error::Damaged { .. }))));
+        nodes.members.remove(&300);
+        assert_eq!(Document::encode(&nodes)[0], VERSION);
+        let mut samples = golden::Samples::new("document-node-roles");
+        samples.add(meta::level::ROLES, "nodes", bytes);
+        samples.check();
     }
 }

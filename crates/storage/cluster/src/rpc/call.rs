@@ -25,6 +25,8 @@ pub(crate) enum Class {
 pub(crate) enum Method {
     /// Requests admission to the cluster.
     Join,
+    /// As [`Method::Join`], for a node with a role other than `all`. Not supported by releases up to 0.7.
+    JoinWithRole,
     /// A cluster discovery query from a machine that knows the cluster secret. Not supported by release 0.1.
     Introduce,
     /// Raft's AppendEntries.
@@ -112,8 +114,9 @@ pub(crate) enum Method {
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 41] = [
+    pub(crate) const ALL: [Self; 42] = [
         Self::Join,
+        Self::JoinWithRole,
         Self::Introduce,
         Self::RaftAppend,
         Self::RaftAppendNext,
@@ -160,6 +163,7 @@ impl Method {
     fn name(self) -> &'static str {
         match self {
             Self::Join => "join",
+            Self::JoinWithRole => "join-with-role",
             Self::Introduce => "introduce",
             Self::RaftAppend => "raft/append",
             Self::RaftAppendNext => "raft/append-next",
@@ -205,7 +209,7 @@ impl Method {
 
     /// Returns whether callers without a certificate may use the RPC method.
     pub(crate) fn is_open(self) -> bool {
-        matches!(self, Self::Join | Self::Introduce)
+        matches!(self, Self::Join | Self::JoinWithRole | Self::Introduce)
     }
 
     /// Returns the request path for a caller at feature level `level`. Methods that need no certificate always use the
@@ -234,7 +238,7 @@ impl Method {
             Self::Introduce | Self::Addresses | Self::ReadClock | Self::Metadata | Self::MetadataDisks => {
                 Class::Control
             }
-            Self::RaftElection => Class::Control,
+            Self::RaftElection | Self::JoinWithRole => Class::Control,
             Self::Readability => Class::Metadata,
             Self::RaftAppendNext | Self::RaftConfirm | Self::ReadPosition => Class::Metadata,
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,

@@ -267,7 +267,7 @@ mod tests {
     use crate::membership::nodes::NodeRecord;
 
     fn nodes(leaving: bool) -> Nodes {
-        let record = NodeRecord { address: String::new(), rack: String::new(), public_key: None, leaving };
+        let record = NodeRecord { leaving, ..NodeRecord::default() };
         Nodes { members: [(1, record)].into(), removed: Vec::new() }
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use disk::{Disk, DiskConfig};
 use env::Env;
-use meta::{Consensus, query};
+use meta::{Consensus, level, query};
 use meta_engine::Opened;
 use placement::{DiskId, NodeId, Table};
 use tokio::sync::watch;
@@ -37,6 +37,7 @@ use crate::links::Links;
 use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, initial_profile};
 use crate::membership::certificate_renewal::{Issuer, Renewal};
 use crate::membership::nodes::{NODES, NodeRecord, Nodes};
+use crate::membership::role::Role;
 use crate::paused_work::PausedWork;
 use crate::pools::Pools;
 use crate::raft::RaftConsensus;
@@ -215,6 +216,11 @@ impl Parts {
         if self.inspects() && self.consensus.has_other_voters(self.node()).await? {
             return Err(Error::NotAlone { node: self.node() });
         }
+        if !self.inspects() {
+            // A role never changes, so the refusal needs no quorum.
+            let nodes: Nodes = documents::read(self.consensus.newest().view.as_ref(), NODES)?;
+            nodes.check_role(self.node(), self.config.role())?;
+        }
         let is_new = self.node() == BOOTSTRAP_NODE && query::is_blank(self.consensus.newest().view.as_ref())?;
         if self.node() == BOOTSTRAP_NODE {
             self.consensus.begin(self.address()).await?;
@@ -240,7 +246,7 @@ impl Parts {
         let steps = reconcile(disks.roster(), &sites);
         let steps = if self.witnesses.is_transient() { without_admissions(steps, self.config.purpose)? } else { steps };
         let existing = Pools::read(consensus.read().await?.view.as_ref())?;
-        if let Some(pools) = existing {
+        if let Some(pools) = existing.filter(|_| self.config.role().stores_shards()) {
             confirm_new_disks(&self.env, &self.config, pools.standard().table.profile(), &steps).await?;
         }
         let mut admitted = Vec::new();
@@ -275,6 +281,7 @@ impl Parts {
             availability_tracker: AvailabilityTracker::default(),
             stored_bytes: Default::default(),
             leaving: watch::Sender::new(false),
+            role: self.config.role(),
             cluster_id: self.identity.cluster_id,
             consensus: self.consensus.clone(),
             witnesses: self.witnesses.clone(),
@@ -429,7 +436,7 @@ impl Parts {
         }
     }
 
-    /// Records this node's address and rack in the list of nodes. A node with an address also gets a new certificate.
+    /// Records this node's address, rack and role in the list of nodes. A node with an address also gets a new certificate.
     async fn become_member(
         &self,
         consensus: &Arc<dyn Consensus>,
@@ -437,14 +444,19 @@ impl Parts {
         sites: &[Site],
     ) -> Result<Option<Renewal>> {
         let rack = self.config.node.as_ref().map_or("", |node| node.rack.as_str());
-        let (id, address) = (self.node().0, self.address());
+        let (id, address, role) = (self.node().0, self.address(), self.config.role());
+        if role != Role::All {
+            level::require(consensus.newest().view.as_ref(), level::ROLES)?;
+        }
         let enter = |nodes: &mut Nodes| {
             if nodes.removed.contains(&id) {
                 return Err(Error::Removed { node: NodeId(id) });
             }
-            let new = || NodeRecord { address: String::new(), rack: String::new(), public_key: None, leaving: false };
-            let record = nodes.members.entry(id).or_insert_with(new);
+            // Disks that a node had before its record may hold shards.
+            let first_role = if roster.disks.is_empty() { role } else { Role::All };
+            let record = nodes.members.entry(id).or_insert(NodeRecord { role: first_role, ..NodeRecord::default() });
             (record.address, record.rack) = (address.to_owned(), rack.to_owned());
+            nodes.check_role(NodeId(id), role)?;
             Ok(nodes.clone())
         };
         let nodes = documents::change(consensus, NODES, enter).await?;

@@ -119,7 +119,7 @@ impl Parts {
                 node: self.node(),
                 peers: self.links.peers.clone(),
             };
-            server.register(&[Method::Join], Arc::new(join));
+            server.register(&[Method::Join, Method::JoinWithRole], Arc::new(join));
             server.register(&[Method::EffectsMarks], Arc::new(MarksHandler(self.consensus.clone())));
             let comparison = Comparison {
                 env: self.env.clone(),

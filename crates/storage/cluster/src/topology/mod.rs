@@ -36,6 +36,8 @@ pub(crate) struct Labels {
     pub(crate) disk_kinds: BTreeMap<DiskId, String>,
     /// The rack of each node.
     pub(crate) racks: BTreeMap<NodeId, RackId>,
+    /// The nodes whose role stores no shards.
+    pub(crate) without_shards: BTreeSet<NodeId>,
 }
 
 /// The placement groups of one pool that accept new stripes, and the disks that the pool uses.
@@ -176,9 +178,26 @@ impl Topology {
         groups
     }
 
-    /// Returns whether `disk` is of the kind that `pool` uses. A tier and an unknown pool accept no disk.
+    /// Returns whether `disk` may hold shards, and is of the kind that `pool` uses. A tier and an unknown pool accept
+    /// no disk.
     pub fn accepts(&self, pool: PoolId, disk: DiskId) -> bool {
-        self.classes().disk_pool(pool).is_some_and(|settings| is_of_kind(settings, self.disk_kind(disk)))
+        self.stores_shards(disk)
+            && self.classes().disk_pool(pool).is_some_and(|settings| is_of_kind(settings, self.disk_kind(disk)))
+    }
+
+    /// Returns whether the role of the node of `disk` allows shards on it.
+    pub fn stores_shards(&self, disk: DiskId) -> bool {
+        self.cluster_disks.get(&disk).is_none_or(|disk| !self.labels.without_shards.contains(&disk.node))
+    }
+
+    /// Returns the disks that may hold shards, including absent ones.
+    pub fn shard_disks(&self) -> impl Iterator<Item = (&DiskId, &ClusterDisk)> {
+        self.cluster_disks.iter().filter(|(_, disk)| !self.labels.without_shards.contains(&disk.node))
+    }
+
+    /// Returns the number of nodes whose role stores no shards.
+    pub fn metadata_node_count(&self) -> usize {
+        self.labels.without_shards.len()
     }
 
     /// Returns the kind of `disk`, such as `ssd` or `hdd`, if it has one.
@@ -244,7 +263,7 @@ impl Topology {
         self.cluster_disks.values().any(|cluster_disk| cluster_disk.node == node && is_silent(cluster_disk))
     }
 
-    /// Returns all disks of the cluster, including absent ones.
+    /// Returns all disks of the cluster, including absent ones and those that hold only metadata.
     pub fn disks(&self) -> &BTreeMap<DiskId, ClusterDisk> {
         &self.cluster_disks
     }

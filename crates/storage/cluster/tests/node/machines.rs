@@ -97,8 +97,13 @@ impl Machines {
         entry: Entry,
     ) -> cluster::Result<Cluster> {
         let mut config = ClusterConfig::new(disks);
-        config.node =
-            Some(NodeConfig { address: self.addresses[machine].clone(), rack: String::new(), entry, discovery: None });
+        config.node = Some(NodeConfig {
+            address: self.addresses[machine].clone(),
+            rack: String::new(),
+            role: cluster::Role::All,
+            entry,
+            discovery: None,
+        });
         config.profile = Some(Profile::new(1, 1).unwrap());
         config.meta.highest_level = highest;
         config.meta.log_segment_bytes = 1 << 20;

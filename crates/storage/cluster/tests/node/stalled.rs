@@ -31,7 +31,13 @@ impl Machine {
     /// Starts the node with the directories 1 to `disks`.
     async fn start(&self, disks: usize, entry: Entry) -> Cluster {
         let mut config = ClusterConfig::new((1..=disks).map(path).collect());
-        config.node = Some(NodeConfig { address: self.address.clone(), rack: String::new(), entry, discovery: None });
+        config.node = Some(NodeConfig {
+            address: self.address.clone(),
+            rack: String::new(),
+            role: cluster::Role::All,
+            entry,
+            discovery: None,
+        });
         config.profile = Some(Profile::new(1, 1).unwrap());
         config.meta.log_segment_bytes = 256 << 10;
         config.extent_size_max = 1 << 20;

@@ -98,7 +98,13 @@ async fn wrong_directories_are_refused_with_a_reason() {
 }
 
 fn node_at(address: &str, entry: Entry) -> Option<NodeConfig> {
-    Some(NodeConfig { address: address.to_owned(), rack: String::new(), entry, discovery: None })
+    Some(NodeConfig {
+        address: address.to_owned(),
+        rack: String::new(),
+        role: cluster::Role::All,
+        entry,
+        discovery: None,
+    })
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -411,7 +417,13 @@ async fn node_with_an_address_takes_empty_directories_as_a_lone_one_does() {
     let world = World::new(12);
     let addressed = |disks, entry| {
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let node = NodeConfig { address: format!("127.0.0.1:{port}"), rack: String::new(), entry, discovery: None };
+        let node = NodeConfig {
+            address: format!("127.0.0.1:{port}"),
+            rack: String::new(),
+            role: cluster::Role::All,
+            entry,
+            discovery: None,
+        };
         ClusterConfig { node: Some(node), ..config(disks) }
     };
     let node = world.try_open(&addressed(6, Entry::Init)).await.unwrap();

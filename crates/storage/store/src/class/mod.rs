@@ -122,7 +122,8 @@ impl StorageClasses<'_> {
     /// feature level does not allow a change, or a disk with data is unavailable.
     pub fn suggestion(&self) -> Option<Profile> {
         let (present, disks) = self.changeable_standard()?;
-        node_loss::remedy(present, &disks).or_else(|| spread::better_profile(present, &disks))
+        let metadata_count = self.store.cluster().topology().metadata_node_count();
+        self.node_loss_remedy().or_else(|| spread::better_profile(present, &disks, metadata_count))
     }
 
     /// Returns the profile of `STANDARD` and its disks in service, unless its profile cannot be changed now.

@@ -2,7 +2,7 @@
 
 use placement::Profile;
 
-use super::spread::{Place, disk_counts};
+use super::spread::disks_per_node;
 use super::{StorageClasses, command_for};
 
 impl StorageClasses<'_> {
@@ -10,7 +10,7 @@ impl StorageClasses<'_> {
     /// `STANDARD` is not one. [`StorageClasses::suggestion`] then returns the same profile.
     pub fn node_loss_remedy(&self) -> Option<Profile> {
         let (present, disks) = self.changeable_standard()?;
-        remedy(present, &disks)
+        remedy(present, &disks_per_node(&disks, self.store.cluster().topology().metadata_node_count()))
     }
 
     /// Describes [`StorageClasses::node_loss_remedy`] and its command, as a phrase.
@@ -23,26 +23,27 @@ impl StorageClasses<'_> {
     }
 }
 
-/// Returns a profile that tolerates the loss of any node with `disks`, unless `present` does. It has at least the
+/// Returns a profile that tolerates the loss of any node, unless `present` does. It has at least the
 /// parity of `present` if that is possible, so that the change needs no consent to a lower fault tolerance.
-pub(super) fn remedy(present: Profile, disks: &[Place]) -> Option<Profile> {
-    let disk_counts = disk_counts(disks.iter().map(|(node, _)| node));
-    let default = Profile::default_for_nodes(&disk_counts);
-    if present.tolerates_node_loss(&disk_counts) || !default.tolerates_node_loss(&disk_counts) {
+fn remedy(present: Profile, disk_counts: &[usize]) -> Option<Profile> {
+    let default = Profile::default_for_nodes(disk_counts);
+    if present.tolerates_node_loss(disk_counts) || !default.tolerates_node_loss(disk_counts) {
         return None;
     }
-    present.narrowed_for(&disk_counts).filter(|_| default.parity() < present.parity()).or(Some(default))
+    present.narrowed_for(disk_counts).filter(|_| default.parity() < present.parity()).or(Some(default))
 }
 
 #[cfg(test)]
 mod tests {
-    use placement::{NodeId, RackId};
-
     use super::*;
 
     #[test]
     fn a_remedy_keeps_the_parity_where_the_disks_allow_it() {
-        let cases: [(&str, &[usize], Option<&str>); 9] = [
+        let cases: [(&str, &[usize], Option<&str>); 13] = [
+            ("4+2", &[6, 6, 0], Some("2+2")),
+            ("2+2", &[4, 4, 0], None),
+            ("2+2", &[2, 2, 0], Some("1+2")),
+            ("1+1", &[1, 1, 0], None),
             ("4+2", &[2, 2, 2], Some("3+2")),
             ("4+2", &[6, 2, 2], Some("3+2")),
             ("8+4", &[4, 4, 4], Some("6+4")),
@@ -54,8 +55,7 @@ mod tests {
             ("4+2", &[3, 3], None),
         ];
         for (present, counts, expected) in cases {
-            let nodes = counts.iter().zip(1..).flat_map(|(count, node)| vec![(NodeId(node), RackId(0)); *count]);
-            let found = remedy(present.parse().unwrap(), &Vec::from_iter(nodes)).map(|profile| profile.to_string());
+            let found = remedy(present.parse().unwrap(), counts).map(|profile| profile.to_string());
             assert_eq!(found.as_deref(), expected, "{present} on {counts:?}");
         }
     }

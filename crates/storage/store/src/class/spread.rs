@@ -20,6 +20,11 @@ pub(super) fn disk_counts<Domain: Ord>(domains: impl Iterator<Item = Domain>) ->
     counts.into_values().collect()
 }
 
+/// Returns the number of `disks` of each node. It is 0 for each of the `metadata_count` nodes without shards.
+pub(super) fn disks_per_node(disks: &[Place], metadata_count: usize) -> Vec<usize> {
+    [disk_counts(disks.iter().map(|(node, _)| node)), vec![0; metadata_count]].concat()
+}
+
 /// Refuses a `profile` that needs more than the `disks`, or that cannot tolerate the loss of a rack although `settings`
 /// require it.
 pub(super) fn check(class: StorageClass, profile: Profile, settings: &DiskPool, disks: &[Place]) -> Result<()> {
@@ -55,9 +60,9 @@ pub(super) fn check(class: StorageClass, profile: Profile, settings: &DiskPool, 
 ///
 /// A better profile has at least as much parity, and survives the loss of a node or a rack if `present` does. It may
 /// use more space only while `present` has little parity, because a wide profile is the operator's choice.
-pub(super) fn better_profile(present: Profile, disks: &[Place]) -> Option<Profile> {
+pub(super) fn better_profile(present: Profile, disks: &[Place], metadata_count: usize) -> Option<Profile> {
     let (nodes, racks): (Vec<NodeId>, Vec<RackId>) = disks.iter().copied().unzip();
-    let best = Profile::default_for_nodes(&disk_counts(nodes.iter()));
+    let best = Profile::default_for_nodes(&disks_per_node(disks, metadata_count));
     let survived = |it: Profile| [it.safe_shards(&nodes), it.safe_shards(&racks)].map(|safe| safe == it.shards());
     let keeps_domains = survived(best).into_iter().zip(survived(present)).all(|(best, present)| best || !present);
     let (best_space, present_space) =
@@ -126,8 +131,10 @@ mod tests {
             ("1+2", &[4, 1, 1], None),
         ];
         for (present, counts, expected) in cases {
-            let suggested = better_profile(present.parse().unwrap(), &places(counts)).map(|best| best.to_string());
+            let suggested = better_profile(present.parse().unwrap(), &places(counts), 0).map(|best| best.to_string());
             assert_eq!(suggested.as_deref(), expected, "{present} on {counts:?}");
         }
+        let beside_metadata_node = better_profile("1+2".parse().unwrap(), &places(&[2, 2]), 1);
+        assert_eq!(beside_metadata_node, None, "with 2+2, one node would lack the write quorum");
     }
 }

@@ -76,7 +76,7 @@ impl Member {
         let address = free_address(&env).await;
         let rack = settings.nodes_per_rack.map_or_else(String::new, |nodes| format!("rack {}", number.div_ceil(nodes)));
         let mut config = ClusterConfig {
-            node: Some(NodeConfig { address: address.clone(), rack, entry, discovery: None }),
+            node: Some(NodeConfig { address: address.clone(), rack, role: cluster::Role::All, entry, discovery: None }),
             profile: Some(settings.profile.parse().unwrap()),
             extent_size_max: 4 << 20,
             probe_interval: Duration::from_millis(50),

@@ -144,7 +144,9 @@ pub(super) fn title(seen: &Overview, node: &Node) -> String {
         NodeState::Leaving => Tone::Fair,
         NodeState::Other(_) => Tone::Plain,
     };
-    let role = if node.votes { "voter" } else { "non-voter" };
+    let vote = if node.votes { "voter" } else { "non-voter" };
+    let role = node.role.as_ref().filter(|role| **role != admin_wire::cluster::NodeRole::All);
+    let role = role.map(|role| format!(", role {role}")).unwrap_or_default();
     let rack = match node.rack.as_str() {
         "" => String::new(),
         rack => format!(", rack {rack}"),
@@ -158,7 +160,7 @@ pub(super) fn title(seen: &Overview, node: &Node) -> String {
         .flat_map(|metadata| [(metadata.stalled, "STALLED"), (metadata.free_bytes == Some(0), "METADATA FULL")]);
     let faults: String =
         faults.filter(|(applies, _)| *applies).map(|(_, word)| format!(", {}", Tone::Bad.paint(word))).collect();
-    format!("node {}{address} {state}, {role}{rack}{clock}{faults}", node.id)
+    format!("node {}{address} {state}, {vote}{role}{rack}{clock}{faults}", node.id)
 }
 
 pub(super) fn disks(seen: &Overview, node: u64) -> String {

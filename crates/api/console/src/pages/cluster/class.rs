@@ -68,7 +68,8 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 
 /// Renders, for each number of parity shards, the most economical erasure code that fits on the disks of the class.
 fn choices(class: &str, cluster: &Overview, medium: &Medium) -> Markup {
-    let usable = cluster.disks.iter().filter(|disk| disk.state == DiskState::In);
+    let stores_shards = |id| cluster.nodes.iter().any(|node| node.id == id && node.stores_shards());
+    let usable = cluster.disks.iter().filter(|disk| disk.state == DiskState::In && stores_shards(disk.node));
     let disks = usable.filter(|disk| medium.disk_kind.is_none() || disk.kind == medium.disk_kind).count() as u64;
     let row = |parity: u64| {
         let data = (disks - parity).min(DATA_MAX);

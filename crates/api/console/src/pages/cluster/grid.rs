@@ -43,6 +43,7 @@ pub(super) fn row(cluster: &Overview, node: &Node) -> Markup {
                 a href=(nodes::link(node.id)) {
                     "Node " (node.id)
                 } " " (nodes::badge(cluster, node)) small { (short(&node.address, 80)) }
+                @if !node.stores_shards() { small { "Metadata only" } }
             }
             .disks {
                 @for own in &disks {

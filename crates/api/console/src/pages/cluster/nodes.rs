@@ -137,7 +137,11 @@ fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Markup {
     html! {
         dl {
             dt { "State" } dd { (badge(cluster, node)) }
-            dt { "Role" } dd { @if node.votes { "Voter" } @else { "Non-voter" } }
+            dt { "Role" }
+            dd {
+                @if node.votes { "Voter" } @else { "Non-voter" }
+                @if node.stores_shards() { ", stores metadata and shards" } @else { ", stores only metadata" }
+            }
             @if !node.address.is_empty() { dt { "Address" } dd { (name(&node.address)) } }
             @if !node.rack.is_empty() { dt { "Rack" } dd { (name(&node.rack)) } }
             @if let Some(offset) = node.clock_offset_seconds { dt { "Clock offset" } dd { (offset) " s" } }

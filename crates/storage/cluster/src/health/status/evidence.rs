@@ -188,7 +188,7 @@ impl Evidence {
             let drive = drives.get(&id).or(file_systems.get(&id)).copied().ok_or(id);
             let (node, next) = (cluster_disk.node, devices.len() as u64);
             let device = *devices.entry((node, drive)).or_insert(next);
-            let takes_shards = cluster_disk.state().takes_shards() && is_target(id);
+            let takes_shards = cluster_disk.state().takes_shards() && self.topology.stores_shards(id) && is_target(id);
             let disk = LiveDisk { node, rack: self.rack(node), device, node_mirrors: 0, takes_shards };
             nodes.entry(node).or_default().insert(id, disk);
         }
@@ -265,7 +265,7 @@ impl Evidence {
 
     /// Returns whether the cluster has fewer disks in total than the write quorum of the class STANDARD.
     pub(super) fn is_incomplete(&self) -> bool {
-        self.topology.disks().len() < self.topology.standard_table().profile().write_quorum()
+        self.topology.shard_disks().count() < self.topology.standard_table().profile().write_quorum()
     }
 }
 

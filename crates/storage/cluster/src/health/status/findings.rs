@@ -24,7 +24,7 @@ impl Evidence {
         missing.extend(self.missing_disks());
         let full = self.topology.disks().values().filter(|cluster_disk| cluster_disk.state().is_full()).count();
         missing.extend((0 < full).then(|| format!("{} full", are(full, "disk"))));
-        let (known, shards) = (self.topology.disks().len(), self.topology.standard_table().profile().shards());
+        let (known, shards) = (self.topology.shard_disks().count(), self.topology.standard_table().profile().shards());
         let vacant = self.topology.slots().filter(|slot| matches!(slot, Slot::Vacant)).count();
         let rebuilt = self.topology.slots().filter(|slot| matches!(slot, Slot::Rebuilding(_))).count();
         if known < shards {
