@@ -186,6 +186,8 @@ def test_a_run_stops_once_its_undo_has_begun(own, s3, bucket, command, operation
         # A repetition revives no stopped attempt, whether or not the undo has finished.
         ["one to=empty max-keys=1", "back to=one", "two to=empty max-keys=1", "!one to=empty after=logs/0000"],
         ["one to=empty max-keys=2", "back to=one max-keys=1", "two to=empty max-keys=1", "!one to=empty after=logs/0001", "two to=empty"],
+        # The same holds for an attempt that had changed nothing when a concurrent one began.
+        ["one to=empty max-keys=1", "two to=empty after=logs/0003", "one to=empty", "back to=one", "again to=empty", "!two to=empty"],
         # An undo of keys that the run has not reached yet changes nothing.
         ["one to=empty max-keys=1", "back to=one key=logs/0003", "!one to=empty after=logs/0000"],
         # A repetition with other keys stops an undo too.

@@ -20,6 +20,8 @@ const VERSION: u8 = 1;
 /// Maximum number of restores and merges that a journal records. A finished one is kept only while it has or
 /// restores an undo snapshot.
 const RUN_COUNT_MAX: usize = 100;
+/// The last attempts of a run that it remembers even if they have changed nothing, because they may still be running.
+const RECENT_ATTEMPTS: usize = 8;
 
 /// The journal of the restores and merges of one bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,7 +181,10 @@ impl Journal {
             // newer one took.
             run.pinned = run.pinned.filter(|_| run.attempts.contains(&attempt.undo));
             let mut seen = BTreeSet::new();
-            run.attempts.retain(|name| undo_snapshot(snapshots, name).is_some() && seen.insert(name.clone()));
+            run.attempts.retain(|name| seen.insert(name.clone()));
+            let recent = run.attempts.split_off(run.attempts.len().saturating_sub(RECENT_ATTEMPTS));
+            run.attempts.retain(|name| undo_snapshot(snapshots, name).is_some());
+            run.attempts.extend(recent);
             run.attempts.push(attempt.undo.clone());
         }
         run.has_skipped &= !attempt.is_first_page;
@@ -243,7 +248,7 @@ impl Journal {
     /// Returns whether an opposing run has made a request since the last one of `attempt`.
     pub(super) fn is_undone(&self, attempt: &Attempt, snapshots: &[Snapshot]) -> bool {
         let named = self.runs.iter().position(|run| run.is_for(attempt) && run.attempts.contains(&attempt.undo));
-        // A concurrent attempt removes the name of one that has changed nothing.
+        // Enough concurrent attempts remove the name of one that has changed nothing.
         let unnamed = || self.runs.iter().rposition(|run| run.is_for(attempt) && !attempt.is_first_page);
         named.or_else(unnamed).is_some_and(|index| self.is_opposed(index, snapshots))
     }
