@@ -468,6 +468,7 @@ fn store_config(bundles_alone: bool) -> StoreConfig {
         epoch_period: Duration::from_millis(500),
         orphan_period_max: Duration::from_secs(5),
         audit_period: Duration::from_secs(2),
+        scan_entries_max: 16,
         scrub_period: Duration::from_secs(6),
         lifecycle_day: LIFECYCLE_DAY,
         rewrite_pause_min: Duration::from_millis(300),

@@ -31,7 +31,7 @@ use crate::tables::TableKeeper;
 /// A voter that is unresponsive or stalled for this long is replaced.
 const VOTER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Interval between scans of all manifests for shards on the disks of a leaving node.
+/// Interval between searches for handoff shards on the disks of a leaving node.
 const SCAN_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Maximum replication lag, in entries, at which a learner can become a voter.

@@ -74,6 +74,8 @@ pub struct StoreConfig {
     pub epoch_period: Duration,
     /// Maximum interval between two searches of all shards for orphans.
     pub orphan_period_max: Duration,
+    /// Maximum number of entries of the write index that one step of a shard audit or of a rebuild reads.
+    pub scan_entries_max: usize,
     /// Interval between scrub passes over a disk, and the target duration of a pass.
     pub scrub_period: Duration,
     /// Interval between routine shard audits, which compare all manifests with the disk indexes.
@@ -139,6 +141,7 @@ impl Default for StoreConfig {
             sha256_threads: 1,
             epoch_period: Duration::from_secs(600),
             orphan_period_max: DAY,
+            scan_entries_max: 1 << 16,
             scrub_period: 14 * DAY,
             audit_period: DAY,
             lifecycle_day: DAY,

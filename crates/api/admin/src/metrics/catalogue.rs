@@ -137,6 +137,12 @@ const HEALTH: &[Metric] = &[
         &[],
         "Number of nodes in the cluster that respond. Cached for 15 seconds, or longer while it cannot be refreshed.",
     ),
+    (
+        Counter,
+        "stonecrop_shard_deletion_calls_total",
+        &[],
+        "Number of requests to delete shards that this node has sent to disks.",
+    ),
     (Gauge, "stonecrop_node_role", &["role"], "Always 1. The label has the role of this node: `all` or `metadata`."),
     (
         Gauge,

@@ -1,18 +1,19 @@
 //! Checks whether disks are still referenced before they are removed.
 //!
-//! A substitute (handoff) shard is stored on a disk other than the holder of its slot. Only manifests record such
-//! shards, so the placement table alone cannot show that a disk is unused.
+//! A substitute (handoff) shard is stored on a disk other than the holder of its slot. Only manifests and the
+//! handoff index record such shards, so the placement table alone cannot show that a disk is unused.
 
 use std::collections::BTreeSet;
 
 use env::Env;
+use meta::record::StripeException;
 use meta::{Consensus, View, query};
 use placement::DiskId;
 
 use crate::error::Result;
 use crate::tables::TableKeeper;
 
-/// The number of manifests that are read at a time when handoff shards are counted.
+/// The number of entries or manifests that are read at a time when handoff shards are counted.
 const PAGE_SIZE: usize = 1024;
 
 /// A remaining use of some disks, which prevents their removal.
@@ -60,22 +61,27 @@ async fn current_use(
     Ok((0 < shards).then_some(Use::Substitutes(shards)))
 }
 
-/// Counts the handoff shards that manifests reference on `disks`. Scans all manifests, so it can block for long.
+/// Counts the handoff shards on `disks`. Until the handoff index is complete, it scans all manifests, and can block for
+/// long.
 ///
 /// # Errors
 ///
 /// [`crate::Error::Meta`].
 fn substitutes_on(view: &dyn View, disks: &BTreeSet<DiskId>) -> Result<usize> {
+    let on_disks = |exception: &StripeException| exception.overrides.values().filter(|it| disks.contains(it)).count();
     let mut count = 0;
-    let mut after = None;
-    loop {
-        let page = query::segments(view, after, PAGE_SIZE)?;
-        let exceptions = page.iter().flat_map(|segment| segment.exceptions.values());
-        let overrides = exceptions.flat_map(|exception| exception.overrides.values());
-        count += overrides.filter(|disk| disks.contains(disk)).count();
-        match page.last() {
-            Some(last) if page.len() == PAGE_SIZE => after = Some(last.write_id),
-            _ => return Ok(count),
+    if query::are_handoffs_indexed(view)? {
+        let mut page = query::handoffs(view, None, PAGE_SIZE)?;
+        while !page.is_empty() {
+            count += page.iter().map(|entry| on_disks(&entry.exception)).sum::<usize>();
+            page = query::handoffs(view, page.last(), PAGE_SIZE)?;
+        }
+    } else {
+        let mut page = query::segments(view, None, PAGE_SIZE)?;
+        while let Some(last) = page.last() {
+            count += page.iter().flat_map(|segment| segment.exceptions.values()).map(on_disks).sum::<usize>();
+            page = query::segments(view, Some(last.write_id), PAGE_SIZE)?;
         }
     }
+    Ok(count)
 }

@@ -186,7 +186,7 @@ impl DiskReports {
         let interval = match self.fetch(node, None).await {
             Some(NodeReport::Unsupported) => POLL_INTERVAL_UNSUPPORTED,
             None if !was_down => POLL_INTERVAL_SILENT,
-            Some(NodeReport::Disks(_)) | None => POLL_INTERVAL,
+            Some(NodeReport::Disks(_)) | None => self.peers.spread(POLL_INTERVAL),
         };
         let has_changed = async { topologies.wait_for(|_| self.tracker.is_down(node) != was_down).await.is_ok() };
         tokio::select! {

@@ -162,7 +162,9 @@ impl MetadataWatcher {
             Err(_) => POLL_INTERVAL_MAX,
         };
         self.consensus.admission().set_report(node, report.ok());
-        self.env.clock.sleep(interval).await;
+        // Admission depends only on the reports of the voters.
+        let votes = self.consensus.metrics().borrow().membership_config.voter_ids().any(|voter| voter == node.0);
+        self.env.clock.sleep(if votes { interval } else { self.peers.spread(interval) }).await;
         node
     }
 }

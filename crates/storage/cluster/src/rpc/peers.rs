@@ -23,6 +23,9 @@ use super::recent_minimum::RecentMinimum;
 use super::tls::{Protocol, Tls, connect_as_stranger, is_of_another_cluster};
 use super::wire::{self, Pieces};
 
+/// The number of peers up to which routine polls keep their intervals.
+const POLLED_MAX: u32 = 5;
+
 /// How long idle connections are kept. This is shorter than the server's idle timeout.
 ///
 /// Only the limit on concurrent calls bounds their number. Closing some after each burst would force new TLS
@@ -157,6 +160,13 @@ impl Peers {
     /// Returns the known peers.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.dialer.addresses.load().keys().copied().collect()
+    }
+
+    /// Stretches the `interval` at which every peer is polled, so that a large cluster causes no more polls on this
+    /// node than one with [`POLLED_MAX`] peers.
+    pub(crate) fn spread(&self, interval: Duration) -> Duration {
+        let peers = u32::try_from(self.dialer.addresses.load().len()).unwrap_or(u32::MAX);
+        interval * peers.max(POLLED_MAX) / POLLED_MAX
     }
 
     /// Returns whether a call of any class to `node` has succeeded after the monotonic `time`.

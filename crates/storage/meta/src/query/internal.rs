@@ -6,7 +6,7 @@ use env::UnixMillis;
 use placement::{GroupId, PoolId};
 
 use super::manifests::Manifests;
-use super::scan;
+use super::{GroupSelection, ScanLimits, ScanPosition, scan};
 use crate::command::ResultCounts;
 use crate::error::{Error, Result};
 use crate::keys;
@@ -180,29 +180,19 @@ pub fn segment_of(view: &dyn View, write_id: WriteId) -> Result<Option<Segment>>
     Manifests::of(view).find(write_id).map(|segment| segment.cloned())
 }
 
-/// Returns up to `limit` manifests of writes after `after`, ordered by write id. The shard audit, `fsck` and the repair
-/// of a whole disk scan all manifests this way, resuming after the last write. Retired segments are omitted: their
+/// Returns up to `limit` manifests of writes after `after`, ordered by write id. Retired segments are omitted: their
 /// shards may be deleted at any time, so a missing one does not indicate damage. Layouts at tiers are omitted too.
 ///
 /// # Errors
 ///
 /// [`crate::Error`] when the state cannot be read.
 pub fn segments(view: &dyn View, after: Option<WriteId>, limit: usize) -> Result<Vec<Segment>> {
-    let prefix = keys::writes();
-    let start = after.map(|after| keys::just_above(keys::write(after)));
-    let mut cursor = view.cursor(TreeId::Internal)?;
-    cursor.seek(start.as_deref().unwrap_or(&prefix))?;
-    let mut found = Vec::new();
-    let mut manifests = Manifests::of(view);
-    while found.len() < limit
-        && let Some((key, value)) = cursor.next()?.filter(|(key, _)| key.starts_with(&prefix))
-    {
-        let write_id = keys::parse_write(&key).ok_or(Error::Inconsistent("malformed key in the write index"))?;
-        let owner: WriteRecord = decode(TreeId::Internal, &key, &value)?;
-        if !owner.is_maintained() || owner.manifest.as_ref().is_some_and(Segment::is_at_tier) {
-            continue;
-        }
-        found.push(manifests.find_by(owner, write_id)?.clone());
+    let (mut found, mut position) = (Vec::new(), after.map_or(ScanPosition::Start, ScanPosition::After));
+    while found.len() < limit && position != ScanPosition::End {
+        let limits = ScanLimits { entries: limit - found.len(), stripes: usize::MAX };
+        let page;
+        (page, position) = super::manifests(view, &GroupSelection::all(), position, limits)?;
+        found.extend(page);
     }
     Ok(found)
 }

@@ -44,6 +44,11 @@ impl<'a> Manifests<'a> {
         }
     }
 
+    /// As [`Manifests::find_by`], without a copy of a manifest that is in the write index.
+    pub(super) fn take_by(&mut self, mut owner: WriteRecord, write_id: WriteId) -> Result<Segment> {
+        owner.manifest.take().map_or_else(|| self.find_by(owner, write_id).cloned(), Ok)
+    }
+
     /// Returns the manifest of a write, given its entry in the write index.
     pub(crate) fn find_by(&mut self, owner: WriteRecord, write_id: WriteId) -> Result<&Segment> {
         if let Some(manifest) = owner.manifest {

@@ -15,6 +15,7 @@ mod lifecycle;
 mod list_objects;
 mod list_uploads;
 mod list_versions;
+mod maintenance;
 mod manifests;
 mod object;
 mod pair;
@@ -69,6 +70,7 @@ pub use lifecycle::{
 pub use list_objects::{ListObjects, ObjectEntry, ObjectPage, list_objects};
 pub use list_uploads::{ListUploads, UploadEntry, UploadPage, list_uploads};
 pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, list_versions};
+pub use maintenance::{GroupSelection, LayoutState, Layouts, ScanLimits, ScanPosition, layouts, manifests};
 pub use manifests::Manifests;
 pub(crate) use object::with_body_at;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};

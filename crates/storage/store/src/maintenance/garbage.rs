@@ -9,17 +9,22 @@
 //!
 //! The last two kinds wait for the end of a [`CollectionHold`].
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster::Topology;
 use env::CoveragePoint;
 use futures_util::future::join_all;
 use jobs::Pass;
 use meta::command::{DrainUploads, FreeRetired, UnpinWrite};
-use meta::record::{RetiredId, WriteId};
+use meta::record::{RetiredId, Segment, WriteId};
 use meta::{Command, Reply, query};
+use placement::DiskId;
 
 use crate::error::Result;
 use crate::maintenance::hold::CollectionHold;
 use crate::maintenance::intent_epochs::IntentEpochs;
 use crate::maintenance::orphans::{OrphanSearch, Searched};
+use crate::shards::Stripe;
 use crate::store::Store;
 
 /// Retired segments freed in one command, and deleted buckets drained in one run.
@@ -94,7 +99,7 @@ impl GarbageCollector {
         // authoritative.
         let referenced = self.store.metadata().query(move |view| query::is_referenced(view, write_id)).await?;
         if !referenced {
-            self.delete_writes(&[write_id]).await;
+            self.delete_everywhere(write_id).await;
             let pinned = self.store.metadata().query(move |view| query::pinned_write(view, write_id)).await?;
             if pinned.is_some() {
                 self.store.metadata().propose(Command::UnpinWrite(UnpinWrite { write_id })).await?;
@@ -121,8 +126,8 @@ impl GarbageCollector {
             if retired.is_empty() || self.hold.is_held().await? {
                 return Ok(freed);
             }
-            let ids: Vec<RetiredId> = retired.into_iter().map(|(id, _)| id).collect();
-            self.delete_writes(&ids.iter().map(|id| id.write_id).collect::<Vec<_>>()).await;
+            let (ids, layouts): (Vec<RetiredId>, Vec<Segment>) = retired.into_iter().unzip();
+            self.delete_layouts(layouts).await;
             CoveragePoint::RetiredFreed.note();
             freed += ids.len() as u64;
             metrics::counter!("stonecrop_retired_segments_freed_total").increment(ids.len() as u64);
@@ -138,17 +143,49 @@ impl GarbageCollector {
         Ok(())
     }
 
-    /// Deletes all shards of `writes` from all reachable disks of the cluster concurrently, with one sync per disk.
-    /// Shards that a disk fails to delete are collected later as orphans.
-    pub(crate) async fn delete_writes(&self, writes: &[WriteId]) {
-        let writes: Vec<u128> = writes.iter().map(|write_id| write_id.0).collect();
+    /// Deletes the shards of `layouts` from the disks that their manifests lead to. A copy on another disk is a stray,
+    /// which the orphan search finds.
+    pub(crate) async fn delete_layouts(&self, layouts: Vec<Segment>) {
         let topology = self.store.cluster().topology();
-        let disks = topology.disks().values().filter_map(|cluster_disk| cluster_disk.disk());
-        let deletions = disks.map(|disk| async {
-            if let Err(error) = disk.delete_writes(&writes).await {
-                tracing::debug!(%error, "cannot delete shards");
+        let find = move || {
+            let mut writes: BTreeMap<DiskId, Vec<u128>> = BTreeMap::new();
+            for layout in layouts {
+                holders(&topology, &layout)
+                    .into_iter()
+                    .for_each(|it| writes.entry(it).or_default().push(layout.write_id.0));
             }
-        });
-        join_all(deletions).await;
+            writes
+        };
+        self.delete(self.store.env().blocking(find).await).await;
     }
+
+    /// Deletes the shards of a write that has no manifest from all disks.
+    async fn delete_everywhere(&self, write_id: WriteId) {
+        let writes = self.store.cluster().topology().shard_disks().map(|(disk, _)| (*disk, vec![write_id.0])).collect();
+        self.delete(writes).await;
+    }
+
+    /// Deletes `writes` from their disks concurrently, with one sync per disk. Shards that a disk fails to delete are
+    /// collected later as orphans.
+    async fn delete(&self, writes: BTreeMap<DiskId, Vec<u128>>) {
+        let topology = self.store.cluster().topology();
+        let reachable = writes.iter().filter_map(|(disk, writes)| Some((topology.disk(*disk)?, writes)));
+        let deletions = Vec::from_iter(reachable.map(|(disk, writes)| disk.delete_writes(writes)));
+        metrics::counter!("stonecrop_shard_deletion_calls_total").increment(deletions.len() as u64);
+        for error in join_all(deletions).await.into_iter().filter_map(|deleted| deleted.err()) {
+            tracing::debug!(%error, "cannot delete shards");
+        }
+    }
+}
+
+/// Returns the slots, move sources and handoff disks of `layout`, or all disks if the table of its pool is unknown.
+fn holders(topology: &Topology, layout: &Segment) -> BTreeSet<DiskId> {
+    let mut disks = BTreeSet::new();
+    for stripe in (0..layout.stripe_count()).map(|number| Stripe::of(layout, number)) {
+        if topology.group(stripe.group(topology)).is_none() {
+            return topology.shard_disks().map(|(disk, _)| *disk).collect();
+        }
+        disks.extend(stripe.indices().flat_map(|index| stripe.locations(topology, index)));
+    }
+    disks
 }

@@ -42,6 +42,7 @@ mod expiration;
 mod garbage;
 pub(crate) mod hold;
 mod intent_epochs;
+mod manifest_scan;
 mod moved_shards;
 mod orphan_passes;
 mod orphans;
@@ -55,6 +56,7 @@ mod bundles;
 pub(crate) mod rewrite;
 
 mod fsck;
+mod inventories;
 mod loss;
 mod lost_versions;
 

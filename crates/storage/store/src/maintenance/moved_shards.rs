@@ -14,7 +14,8 @@ use jobs::JobHandle;
 use placement::{DiskId, GroupId, PoolId, Slot, Table};
 
 use crate::error::Result;
-use crate::maintenance::orphans::{OrphanSearch, PAGE_SIZE, Searched};
+use crate::maintenance::inventories::PAGE_SIZE;
+use crate::maintenance::orphans::{OrphanSearch, Searched};
 
 /// Ratio of the pause after a sweep to its duration, and the shortest pause.
 const PAUSE_FACTOR: u32 = 3;
@@ -101,7 +102,8 @@ impl MovedShards {
             selected.append(&mut page);
             if PAGE_SIZE <= selected.len() || (after.is_none() && !selected.is_empty()) {
                 // The full pass after the move reports an obstacle.
-                self.search.search_page(disk, std::mem::take(&mut selected), &mut Searched::default()).await?;
+                let pages = vec![(disk.clone(), std::mem::take(&mut selected))];
+                self.search.search_pages(pages, &mut Searched::default()).await?;
             }
             if after.is_none() {
                 return Ok(());
@@ -117,7 +119,7 @@ fn local(topology: &Topology, disk: DiskId) -> Option<Arc<Disk>> {
 }
 
 /// Returns each disk that is a source of a slot in `before` and no longer in `after`, with the slot's group and index.
-fn departures<'a>(before: &'a Table, after: &'a Table) -> impl Iterator<Item = (DiskId, GroupId, u8)> {
+pub(super) fn departures<'a>(before: &'a Table, after: &'a Table) -> impl Iterator<Item = (DiskId, GroupId, u8)> {
     // A split appends a copy of all rows.
     let earlier: Vec<&[Slot]> = before.groups().map(|(_, row)| &row.slots[..]).collect();
     after.groups().zip(earlier.into_iter().cycle()).flat_map(|((group, row), earlier)| {

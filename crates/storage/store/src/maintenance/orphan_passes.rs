@@ -1,10 +1,11 @@
 //! The schedule of the full passes of the [`OrphanSearch`].
 //!
 //! The shards of an old write become garbage when a disk misses their deletion, or when their slot has moved. A pass
-//! therefore follows each start, each return of a disk, and each change of a placement table. Routine passes find the
-//! rest. Passes are at least one intent epoch apart.
+//! therefore follows each start, the return of this node or of one of its disks, and the loss of a slot. Routine passes
+//! find the rest. Events on other nodes cause none, so the cost does not grow with the cluster. Passes are at least one
+//! intent epoch apart.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -13,9 +14,10 @@ use cluster::Topology;
 use disk::Disk;
 use env::Bug;
 use jobs::{Group, Pass, Schedule};
-use placement::{DiskId, Epoch, PoolId};
+use placement::{DiskId, PoolId, Table};
 
 use crate::error::Result;
+use crate::maintenance::moved_shards::departures;
 use crate::maintenance::orphans::OrphanSearch;
 
 /// Ratio of the interval between routine passes to the duration of a pass. They use 1% of the time, unless the interval
@@ -82,26 +84,33 @@ async fn watch_topology(search: &OrphanSearch, is_requested: &AtomicBool) {
 
 /// The parts of a topology whose changes can leave garbage among old shards.
 struct Conditions {
-    /// The responsive disks. A local disk has its handle, which changes when the disk is reopened.
-    ///
-    /// The disks of other nodes count too. This node misses deletions while it is cut off from them, and it keeps a
-    /// stray while the disk of its slot cannot confirm a copy.
+    /// The responsive local disks, each with its handle, which changes when the disk is reopened.
     disks: BTreeMap<DiskId, Weak<Disk>>,
-    /// The version of each placement table, which grows when a slot settles.
-    tables: BTreeMap<PoolId, Epoch>,
+    /// Whether at most half of the nodes respond. This node may then miss deletions.
+    is_cut_off: bool,
+    tables: BTreeMap<PoolId, Arc<Table>>,
 }
 
 impl Conditions {
     fn of(topology: &Topology) -> Self {
-        let responsive = topology.disks().iter().filter(|(_, disk)| disk.is_responsive());
+        let responsive = || topology.disks().iter().filter(|(_, disk)| disk.is_responsive());
+        let all = BTreeSet::from_iter(topology.disks().values().map(|disk| disk.node));
         Self {
-            disks: responsive.map(|(id, disk)| (*id, disk.local().map(Arc::downgrade).unwrap_or_default())).collect(),
-            tables: topology.tables().map(|table| (table.pool(), table.version())).collect(),
+            disks: responsive().filter_map(|(id, disk)| Some((*id, Arc::downgrade(disk.local()?)))).collect(),
+            is_cut_off: 2 * BTreeSet::from_iter(responsive().map(|(_, disk)| disk.node)).len() <= all.len(),
+            tables: topology.tables().map(|table| (table.pool(), table.clone())).collect(),
         }
     }
 
     fn call_for_pass(&self, before: &Self) -> bool {
         let has_returned = |(id, disk)| before.disks.get(id).is_none_or(|earlier: &Weak<Disk>| !earlier.ptr_eq(disk));
-        self.tables != before.tables || self.disks.iter().any(has_returned)
+        let has_lost_slot = |(pool, earlier): (&PoolId, &Arc<Table>)| match self.tables.get(pool) {
+            Some(table) if table.version() == earlier.version() => false,
+            Some(table) => departures(earlier, table).any(|(disk, ..)| self.disks.contains_key(&disk)),
+            None => earlier.disks().iter().any(|disk| self.disks.contains_key(disk)),
+        };
+        (before.is_cut_off && !self.is_cut_off)
+            || self.disks.iter().any(has_returned)
+            || before.tables.iter().any(has_lost_slot)
     }
 }

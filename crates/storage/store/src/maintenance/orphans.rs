@@ -4,6 +4,7 @@
 //! epoch is over, its write is not pinned, and nothing references it (I8). The clock only selects the shards that a
 //! search of recent writes examines, so a wrong clock leaves orphans to the next full pass.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -11,19 +12,16 @@ use cluster::Topology;
 use disk::{Disk, DiskState, InventoryEntry};
 use env::{Bug, CoveragePoint, UnixMillis};
 use erasure::ShardIdentity;
-use meta::View;
-use meta::query::{self, Manifests};
+use meta::query::{self, LayoutState, Layouts};
 use meta::record::{IntentEpoch, Segment, WriteId};
 use placement::DiskId;
 use tokio::sync::{Mutex, MutexGuard};
 
 use crate::error::Result;
 use crate::maintenance::hold::{CollectionHold, last_shard_before};
+use crate::maintenance::inventories::Inventories;
 use crate::shards::Stripe;
 use crate::store::Store;
-
-/// Inventory entries read in one step.
-pub(super) const PAGE_SIZE: usize = 1024;
 
 /// A write is recent for this many intent epochs, which is an hour by default. Its shards can be orphans after two.
 const RECENT_EPOCHS: u32 = 6;
@@ -62,7 +60,7 @@ struct Findings {
     /// Shards that their manifests place on other disks, each as its stripe and index.
     misplaced: Vec<(Stripe, u8)>,
     /// The last error for a manifest that cannot be decoded. The shards of such a write are kept.
-    undecodable: Option<meta::Error>,
+    undecodable: Option<String>,
 }
 
 /// The result of a search.
@@ -112,47 +110,55 @@ impl OrphanSearch {
         self.search(last_shard_before(UnixMillis(self.store.env().clock.now().0.saturating_sub(span)))).await
     }
 
-    /// Examines the shards above `start` on each local disk.
+    /// Examines the shards above `start` on all local disks together, so that it looks up each write once.
     async fn search(&self, start: Option<ShardIdentity>) -> Result<Searched> {
-        let mut searched = Searched::default();
-        for disk in self.store.local_disks() {
-            let mut after = start;
-            loop {
-                let page = disk.inventory(after, PAGE_SIZE).await.unwrap_or_else(|error| {
-                    searched.note_obstacle(&disk, "cannot read the shard inventory of a disk", &error);
-                    Vec::new()
-                });
-                let Some(last) = page.last() else { break };
-                after = Some(last.identity);
-                self.search_page(&disk, page, &mut searched).await?;
+        let (mut searched, mut inventories) =
+            (Searched::default(), Inventories::after(self.store.local_disks(), start));
+        loop {
+            let failed = |disk: &Disk, error: disk::Error| {
+                searched.note_obstacle(disk, "cannot read the shard inventory of a disk", &error);
+            };
+            let pages = inventories.next_pages(failed).await;
+            if pages.is_empty() {
+                return Ok(searched);
             }
+            self.search_pages(pages, &mut searched).await?;
         }
-        Ok(searched)
     }
 
-    /// Examines `page`, which lists shards of `disk`, and adds the result to `searched`.
-    pub(super) async fn search_page(
+    /// Examines `pages`, each of which lists shards of its disk, and adds the result to `searched`.
+    pub(super) async fn search_pages(
         &self,
-        disk: &Arc<Disk>,
-        page: Vec<InventoryEntry>,
+        pages: Vec<(Arc<Disk>, Vec<InventoryEntry>)>,
         searched: &mut Searched,
     ) -> Result<()> {
         // The search continues during a hold, so that one confirmation covers all shards from future intent epochs.
-        self.hold.examine(disk, &page).await?;
-        let (topology, id) = (self.store.cluster().topology(), DiskId(disk.identity().disk_id));
+        for (disk, page) in &pages {
+            self.hold.examine(disk, page).await?;
+        }
+        let topology = self.store.cluster().topology();
         let tables = topology.clone();
-        let findings = self.store.metadata().query(move |view| examine(view, &tables, id, &page)).await?;
-        if let Some(error) = findings.undecodable {
-            searched.note_obstacle(disk, "cannot search a disk for stray shards", &error);
+        let judge = move |view: &dyn meta::View| {
+            let shards = pages.iter().flat_map(|(_, page)| page);
+            let layouts = query::layouts(view, BTreeSet::from_iter(shards.map(|it| WriteId(it.identity.write_id))))?;
+            let findings = |(disk, page): (Arc<Disk>, Vec<InventoryEntry>)| {
+                (examine(&layouts, &tables, DiskId(disk.identity().disk_id), &page), disk)
+            };
+            Ok(Vec::from_iter(pages.into_iter().map(findings)))
+        };
+        for (findings, disk) in self.store.metadata().query(judge).await? {
+            if let Some(error) = findings.undecodable {
+                searched.note_obstacle(&disk, "cannot search a disk for stray shards", &error);
+            }
+            if (findings.orphans.is_empty() && findings.misplaced.is_empty()) || self.hold.is_held().await? {
+                continue;
+            }
+            if !findings.orphans.is_empty() {
+                CoveragePoint::OrphanDeleted.note();
+            }
+            self.delete_strays(&disk, &topology, &findings.misplaced, searched).await;
+            searched.delete(&disk, findings.orphans).await;
         }
-        if (findings.orphans.is_empty() && findings.misplaced.is_empty()) || self.hold.is_held().await? {
-            return Ok(());
-        }
-        if !findings.orphans.is_empty() {
-            CoveragePoint::OrphanDeleted.note();
-        }
-        self.delete_strays(disk, &topology, &findings.misplaced, searched).await;
-        searched.delete(disk, findings.orphans).await;
         Ok(())
     }
 
@@ -167,7 +173,7 @@ impl OrphanSearch {
         let there = self.store.shards().are_at_slots(topology, misplaced).await;
         // A slot may have moved back to this disk in the meantime, and the other disk may then delete its copy. So the
         // table is checked again under the lock, and rebuild and repair wait for the lock before they rely on a local
-        // shard. The change of the table causes another full pass, which finds the strays that are skipped.
+        // shard. A later search finds the strays that are skipped.
         let _deleting = self.stray_deletion.begin().await;
         let now = self.store.cluster().topology();
         let is_unchanged = |stripe: &Stripe| {
@@ -183,31 +189,32 @@ impl OrphanSearch {
     }
 }
 
-/// Examines one page of the inventory of `disk`, with one lookup in the write index for each write.
-fn examine(view: &dyn View, topology: &Topology, disk: DiskId, page: &[InventoryEntry]) -> meta::Result<Findings> {
-    let (_, epoch_min) = query::intent_epochs(view)?;
-    let (mut manifests, mut findings) = (Manifests::of(view), Findings::default());
+/// Examines one page of the inventory of `disk`. The `layouts` were looked up after the page was listed.
+fn examine(layouts: &Layouts, topology: &Topology, disk: DiskId, page: &[InventoryEntry]) -> Findings {
+    let mut findings = Findings::default();
     for shards in page.chunk_by(|left, right| left.identity.write_id == right.identity.write_id) {
         let last = &shards[shards.len() - 1];
-        let write_id = WriteId(last.identity.write_id);
-        match manifests.find(write_id) {
-            Ok(Some(segment)) => findings.misplaced.extend(misplaced(topology, disk, segment, shards)),
-            // The write index lacks the write, so nothing references it.
-            Ok(None) => {
-                let over = IntentEpoch(last.entry.intent_epoch) < epoch_min || Bug::ActiveWritesCollected.is_injected();
-                let pinned = query::pinned_write(view, write_id)?.is_some() && !Bug::PinsIgnored.is_injected();
-                if over && !pinned {
-                    findings.orphans.extend(shards.iter().map(|shard| shard.identity));
-                }
+        let is_over =
+            IntentEpoch(last.entry.intent_epoch) < layouts.epoch_min || Bug::ActiveWritesCollected.is_injected();
+        let is_orphaned = match layouts.states.get(&WriteId(last.identity.write_id)) {
+            Some(LayoutState::Live(segment) | LayoutState::Retired(segment)) => {
+                findings.misplaced.extend(misplaced(topology, disk, segment, shards));
+                false
             }
+            Some(LayoutState::Absent) => is_over,
+            Some(LayoutState::Pinned) => is_over && Bug::PinsIgnored.is_injected(),
             // A manifest that cannot be decoded must not keep the orphans of other writes.
-            Err(error @ (meta::Error::Record { .. } | meta::Error::Inconsistent(_))) => {
-                findings.undecodable = Some(error);
+            Some(LayoutState::Undecodable(error)) => {
+                findings.undecodable = Some(error.to_string());
+                false
             }
-            Err(error) => return Err(error),
+            None => false,
+        };
+        if is_orphaned {
+            findings.orphans.extend(shards.iter().map(|shard| shard.identity));
         }
     }
-    Ok(findings)
+    findings
 }
 
 /// Returns those `shards` of `disk` that their manifest `segment` places on other disks.

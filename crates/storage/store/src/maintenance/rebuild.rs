@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 use cluster::{SlotSeen, Topology};
 use env::CoveragePoint;
-use meta::record::WriteId;
+use meta::query::GroupSelection;
 use placement::{GroupId, Slot};
 
 use crate::error::{Error, Result};
 use crate::layout::Layout;
+use crate::maintenance::manifest_scan::ManifestScan;
 use crate::maintenance::repair::{RepairProgress, Repaired, Repairer};
 use crate::maintenance::scheduler::{Found, Rank, Schedule, Source, StripeTask, WriteBarrier};
-use crate::maintenance::shard_audit::SegmentScan;
 use crate::maintenance::shard_work::{Reason, Tally};
 use crate::maintenance::work_progress::{OpenSlot, RemainingWork};
 use crate::presence::Presence;
@@ -61,22 +61,24 @@ pub(super) struct SlotScan {
     incomplete: BTreeSet<(GroupId, u8)>,
     /// The missing shards that were left to other scans.
     left: BTreeMap<Reason, Tally>,
-    after: Option<WriteId>,
-    /// Whether the last page has been read. New writes keep following it, and the epoch fence covers them.
-    has_ended: bool,
+    /// The groups of the open slots. A later split voids their epochs, so that this scan cannot settle them.
+    groups: Arc<GroupSelection>,
+    /// New writes keep following the last page, and the epoch fence covers them.
+    manifests: ManifestScan,
     only_verifies: bool,
 }
 
 impl SlotScan {
     /// Returns a scan for work, or `None` if no local slot is open.
     pub(super) fn filling(store: &Store) -> Option<Self> {
-        let open = Some(open_slots(&store.cluster().topology())).filter(|open| !open.is_empty())?;
+        let topology = store.cluster().topology();
+        let open = Some(open_slots(&topology)).filter(|open| !open.is_empty())?;
         Some(Self {
+            groups: Arc::new(GroupSelection::new(topology.tables(), |group, _| open.contains_key(&group))),
             open,
             incomplete: BTreeSet::new(),
             left: BTreeMap::new(),
-            after: None,
-            has_ended: false,
+            manifests: ManifestScan::default(),
             only_verifies: false,
         })
     }
@@ -96,22 +98,18 @@ impl SlotScan {
     /// complete slots.
     pub(super) async fn next_page(&mut self, repairer: &Repairer, rank: Rank) -> Result<Found> {
         let store = &repairer.store;
-        if self.after.is_none() {
+        if self.manifests.is_at_start() {
             repairer.stray_deletion.outlast().await;
         }
-        let mut segments = SegmentScan::after(store, self.after);
-        let page = if self.has_ended { Vec::new() } else { segments.next_pages(PAGE_STRIPES_MIN).await? };
-        let Some(last) = page.last() else {
+        let Some(page) = self.manifests.next_page(store, &self.groups, PAGE_STRIPES_MIN).await? else {
             // The scan for the first rank counts the remaining work, because it runs after every change.
             if rank == Rank::URGENT && !self.only_verifies {
                 repairer.progress.set_left(RemainingWork { slots: names(&self.open), shards: self.left.clone() });
             }
             return self.settle(store).await.map(|()| Found::default());
         };
-        self.after = Some(last.write_id);
-        self.has_ended = segments.has_ended();
         // The remaining work is published only when the unreadable stripes have been reported.
-        let mut found = Found { has_more: true, awaits_tasks: segments.has_ended(), ..Found::default() };
+        let mut found = Found { has_more: true, awaits_tasks: self.manifests.has_ended(), ..Found::default() };
         for segment in page.into_iter().map(Arc::new) {
             let topology = store.cluster().topology();
             for number in 0..segment.stripe_count() {

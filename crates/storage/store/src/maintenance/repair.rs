@@ -16,7 +16,7 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use meta::command::{RepairDone, RepairedStripe, ReportMissing};
-use meta::query::{self, Manifests, RepairEntry};
+use meta::query::{self, LayoutState, Manifests, RepairEntry};
 use meta::record::{Segment, WriteId};
 use meta::{Command, Refusal, View};
 use placement::Slot;
@@ -115,7 +115,11 @@ type Segments = BTreeMap<WriteId, Arc<Segment>>;
 
 /// Returns the manifest of a layout, unless it is retired or unknown.
 fn live_manifest(view: &dyn View, layout: WriteId) -> meta::Result<Option<Segment>> {
-    if query::write_of_layout(view, layout)?.is_none() { Ok(None) } else { query::segment_of(view, layout) }
+    match query::layouts(view, [layout])?.states.remove(&layout) {
+        Some(LayoutState::Live(manifest)) => Ok(Some(manifest)),
+        Some(LayoutState::Undecodable(error)) => Err(error),
+        _ => Ok(None),
+    }
 }
 
 /// Returns the largest number of slots of one group that are vacant, being rebuilt, or on an unresponsive disk. The

@@ -3,16 +3,18 @@
 //! Each node audits the shards that belong on its disks. The sum over all nodes covers the whole cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use cluster::Topology;
 use futures_util::FutureExt;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
+use meta::query::{self, GroupSelection, LayoutState};
 use meta::record::{Segment, WriteId};
-use meta::{View, query};
+use placement::Slot;
 
 use crate::error::Result;
+use crate::maintenance::manifest_scan::ManifestScan;
 use crate::maintenance::repair::Repairer;
 use crate::maintenance::scheduler::{Rank, StripeTask};
 use crate::maintenance::work_progress::WorkProgress;
@@ -20,8 +22,8 @@ use crate::presence::Presence;
 use crate::shards::Stripe;
 use crate::store::Store;
 
-/// Manifests read at a time.
-const PAGE_SIZE: usize = 256;
+/// Stripes that are looked up at a time.
+const PAGE_STRIPES: usize = 256;
 
 /// Maximum number of concurrent proposals that report the missing shards found in one page of manifests.
 const REPORTS_AT_ONCE: usize = 64;
@@ -34,57 +36,23 @@ const MOVES_AT_ONCE: usize = 8;
 const RECOUNT_INTERVAL_MIN: Duration = Duration::from_secs(60);
 const RECOUNT_INTERVAL_FACTOR: u32 = 10;
 
-/// A paginated scan of the manifests of all live layouts on disks, in the order of their ids.
-pub(crate) struct SegmentScan<'a> {
-    store: &'a Store,
-    after: Option<WriteId>,
-    ended: bool,
+/// The placement groups with a slot that this node audits.
+#[derive(Default)]
+struct AuditedGroups {
+    /// The topology and the leadership for which `groups` was selected. It keeps no disk open.
+    basis: (Weak<Topology>, bool),
+    groups: Arc<GroupSelection>,
 }
 
-impl<'a> SegmentScan<'a> {
-    pub(crate) fn new(store: &'a Store) -> Self {
-        Self::after(store, None)
-    }
-
-    /// Continues a scan after the layout `after`.
-    pub(crate) fn after(store: &'a Store, after: Option<WriteId>) -> Self {
-        Self { store, after, ended: false }
-    }
-
-    /// Returns whether the last page has been returned.
-    pub(crate) fn has_ended(&self) -> bool {
-        self.ended
-    }
-
-    /// Returns the next page of manifests from a fresh view, or an empty page at the end.
-    pub(crate) async fn next_page(&mut self) -> Result<Vec<Segment>> {
-        self.next_pages(0).await
-    }
-
-    /// Works like [`SegmentScan::next_page`], but adds pages of the same view until they have `stripes_min` stripes.
-    pub(crate) async fn next_pages(&mut self, stripes_min: usize) -> Result<Vec<Segment>> {
-        if self.ended {
-            return Ok(Vec::new());
+impl AuditedGroups {
+    fn current(&mut self, store: &Store) -> &Arc<GroupSelection> {
+        let (topology, leads) = (store.cluster().topology(), store.cluster().is_leader());
+        if !self.basis.0.ptr_eq(&Arc::downgrade(&topology)) || self.basis.1 != leads {
+            let is_own = |slot: &Slot| store.shards().cares_for(&topology, slot.write_target());
+            self.groups = Arc::new(GroupSelection::new(topology.tables(), |_, row| row.slots.iter().any(is_own)));
+            self.basis = (Arc::downgrade(&topology), leads);
         }
-        let after = self.after;
-        let read = move |view: &dyn View| {
-            let mut pages: Vec<Segment> = Vec::new();
-            loop {
-                let page = query::segments(view, pages.last().map(|last| last.write_id).or(after), PAGE_SIZE)?;
-                let ended = page.len() < PAGE_SIZE;
-                pages.extend(page);
-                if ended || stripes_min <= pages.iter().map(|segment| segment.slots.len().max(1)).sum() {
-                    return Ok((pages, ended));
-                }
-            }
-        };
-        let (page, ended) = self.store.metadata().query(read).await?;
-        self.ended = ended;
-        self.after = page.last().map(|segment| segment.write_id).or(after);
-        if let Some(newest) = page.iter().filter_map(Segment::pool).max() {
-            self.store.shards().wait_for_pool(newest).await;
-        }
-        Ok(page)
+        &self.groups
     }
 }
 
@@ -156,15 +124,11 @@ impl ShardAuditor {
     pub async fn run(&self) -> Result<ShardAudit> {
         let mut audit = ShardAudit::default();
         let (basis, begun) = (self.basis(), self.store.env().clock.monotonic());
-        let mut scan = SegmentScan::new(&self.store);
-        loop {
-            let page = scan.next_page().await?;
-            if page.is_empty() {
-                let ended = self.store.env().clock.monotonic();
-                let took = ended.saturating_sub(begun);
-                self.progress.end_audit(self.store.env().clock.now(), LastAudit { audit, basis, ended, took });
-                return Ok(audit);
-            }
+        let (mut scan, mut audited) = (ManifestScan::default(), AuditedGroups::default());
+        while let groups = audited.current(&self.store)
+            && !groups.is_empty()
+            && let Some(page) = scan.next_page(&self.store, groups, PAGE_STRIPES).await?
+        {
             let counts = self.count_page(&page).await;
             let doubtful = page.iter().zip(&counts).filter(|(_, counted)| counted.is_doubtful());
             let live = self.live_among(doubtful.map(|(segment, _)| segment.write_id).collect()).await?;
@@ -185,6 +149,10 @@ impl ShardAuditor {
             stream::iter(reports).buffer_unordered(REPORTS_AT_ONCE).try_collect::<()>().await?;
             self.bring_home(astray).await;
         }
+        let ended = self.store.env().clock.monotonic();
+        let took = ended.saturating_sub(begun);
+        self.progress.end_audit(self.store.env().clock.now(), LastAudit { audit, basis, ended, took });
+        Ok(audit)
     }
 
     /// Moves shards from handoff disks to the disks of their slots, within the rate limit of repair. The handoff index
@@ -218,18 +186,13 @@ impl ShardAuditor {
         if writes.is_empty() {
             return Ok(BTreeSet::new());
         }
-        self.store
-            .metadata()
-            .query(move |view| {
-                let mut live = BTreeSet::new();
-                for write_id in writes {
-                    if query::write_record(view, write_id)?.is_some_and(|owner| owner.is_maintained()) {
-                        live.insert(write_id);
-                    }
-                }
-                Ok(live)
-            })
-            .await
+        let layouts = self.store.metadata().query(move |view| query::layouts(view, writes)).await?;
+        Ok(layouts
+            .states
+            .into_iter()
+            .filter(|(_, state)| matches!(state, LayoutState::Live(_)))
+            .map(|it| it.0)
+            .collect())
     }
 
     /// Returns whether the audit should be repeated: a disk has detected corruption since the last one (whether or not

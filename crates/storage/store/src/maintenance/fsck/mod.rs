@@ -25,7 +25,7 @@ use self::lost::lost_objects;
 use self::versions::check_versions;
 use crate::error::{Error, Result};
 use crate::layout::Layout;
-use crate::maintenance::shard_audit::SegmentScan;
+use crate::maintenance::manifest_scan::ManifestScan;
 use crate::maintenance::unreferenced::UnreferencedScan;
 use crate::shards::{ShardFault, Stripe};
 use crate::store::Store;
@@ -280,17 +280,14 @@ impl Fsck {
     /// Reads every shard of every manifest.
     async fn check_shards(&mut self) -> Result<()> {
         let store = self.store.clone();
-        let mut scan = SegmentScan::new(&store);
-        loop {
-            let page = scan.next_page().await?;
-            if page.is_empty() {
-                return Ok(());
-            }
+        let (mut scan, all) = (ManifestScan::default(), Arc::new(query::GroupSelection::all()));
+        while let Some(page) = scan.next_page(&store, &all, PAGE_SIZE).await? {
             for segment in page {
                 self.report.segments += 1;
                 self.check_segment(Arc::new(segment)).await?;
             }
         }
+        Ok(())
     }
 
     async fn check_segment(&mut self, segment: Arc<Segment>) -> Result<()> {

@@ -172,7 +172,7 @@ impl Rewriter {
         let switched = self.store().metadata().propose(Command::SwitchLayout(Box::new(switch))).await;
         match &switched {
             Err(ProposeError::Unknown(_)) if Bug::UnknownOutcomeDiscards.is_injected() => {
-                self.shared.garbage_collector.delete_writes(&[new.write_id]).await;
+                self.shared.garbage_collector.delete_layouts(vec![new]).await;
             }
             Ok(_) | Err(ProposeError::Unknown(_)) => {}
             Err(_) if new.is_at_tier() => self.discard_upload(&new).await,

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use env::Bug;
 use futures_util::future::join_all;
 use meta::command::FreeLayouts;
-use meta::record::{DeletionId, PoolState, Segment, WriteId};
+use meta::record::{DeletionId, PoolState, Segment};
 use meta::{Command, View, query};
 use placement::PoolId;
 
@@ -51,16 +51,12 @@ impl Rewriter {
     /// shards on unreachable disks are collected later as orphans.
     pub(super) async fn free_on_disks(&self, pool: PoolId, up_to: u64) -> Result<()> {
         loop {
-            let read = move |view: &dyn View| {
-                let page = query::deletions(view, pool, up_to, None, PAGE_SIZE)?;
-                Ok(page.into_iter().map(|(id, _)| id).collect::<Vec<DeletionId>>())
-            };
-            let ids = self.store().metadata().query(read).await?;
+            let read = move |view: &dyn View| query::deletions(view, pool, up_to, None, PAGE_SIZE);
+            let (ids, layouts): (Vec<DeletionId>, _) = self.store().metadata().query(read).await?.into_iter().unzip();
             if ids.is_empty() {
                 return Ok(());
             }
-            let layouts: Vec<WriteId> = ids.iter().map(|id| id.layout).collect();
-            self.shared.garbage_collector.delete_writes(&layouts).await;
+            self.shared.garbage_collector.delete_layouts(layouts).await;
             self.free(ids).await?;
         }
     }
