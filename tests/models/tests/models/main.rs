@@ -7,6 +7,7 @@
 //! master key and of the certificate authority, with seeded random histories.
 //! [`speculation`] covers a write that is authorized on the state of a lagging node.
 //! [`minio_volume`] covers the conversion, rollback and freeing of a MinIO volume, with seeded random histories.
+//! [`storage_nodes`] covers nodes without object metadata, during take-overs and with restored images.
 //!
 //! Each step names the function that it models. Each model has mutations that disable one rule. The checker must find a
 //! violation for each, which shows that the model can detect errors.
@@ -21,6 +22,7 @@ mod multipart;
 mod packs;
 mod slot_move;
 mod speculation;
+mod storage_nodes;
 mod table_catalog;
 mod table_merge;
 
