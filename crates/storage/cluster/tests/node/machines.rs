@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterConfig, Entry, NodeConfig};
+use cluster::{Cluster, ClusterConfig, Entry, NodeConfig, Role};
 use env::{Clock, Env, RealClock, UnixMillis};
 use meta::level::FeatureLevel;
 use placement::Profile;
@@ -54,6 +54,7 @@ pub(crate) struct Machines {
     root: TempDir,
     pub(crate) addresses: Vec<String>,
     pub(crate) clocks: Vec<Arc<SetClock>>,
+    pub(crate) roles: Vec<Role>,
 }
 
 impl Machines {
@@ -67,6 +68,7 @@ impl Machines {
             root: TempDir::new().unwrap(),
             addresses: (0..count).map(address).collect(),
             clocks: (1..).take(count).map(|machine| Arc::new(clock(machine))).collect(),
+            roles: vec![Role::All; count],
         }
     }
 
@@ -100,7 +102,7 @@ impl Machines {
         config.node = Some(NodeConfig {
             address: self.addresses[machine].clone(),
             rack: String::new(),
-            role: cluster::Role::All,
+            role: self.roles[machine],
             entry,
             discovery: None,
         });

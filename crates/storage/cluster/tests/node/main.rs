@@ -13,6 +13,7 @@ mod mirror_space;
 mod old_copy;
 mod pools;
 mod removal;
+mod roles;
 mod stalled;
 mod start;
 mod time;

@@ -17,6 +17,7 @@ mod class_changes;
 mod class_writes;
 mod compression;
 mod conditions;
+mod costs;
 mod degraded;
 mod doubts;
 mod encryption;
