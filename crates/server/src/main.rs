@@ -40,6 +40,7 @@ mod service_reports;
 mod signals;
 mod stack;
 mod startup;
+mod storage_node;
 mod supervisor;
 mod tasks;
 mod trace;

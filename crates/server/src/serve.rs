@@ -107,33 +107,34 @@ pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<Ex
 
 /// The resources that the server's components share.
 #[derive(Clone, Copy)]
-struct Resources {
+pub(crate) struct Resources {
     descriptors: Descriptors,
     memory: Memory,
 }
 
 impl Resources {
     /// Returns the limits of a client listener.
-    fn limits(self) -> Limits {
+    pub(crate) fn limits(self) -> Limits {
         self.memory.limit_clients(Limits { http: self.descriptors.limits(), ..Limits::default() })
     }
 }
 
 /// The reason that a server shut down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+pub(crate) enum End {
     /// A signal ended the server.
     Asked,
     /// A signal ended the server before startup was complete.
     Interrupted,
-    /// The server must restart to use disks that are available again, to wait for hung ones, or to convert afresh.
+    /// The server must restart to use disks that are available again, to wait for hung ones, to convert afresh, or to
+    /// follow a take-over.
     Again,
 }
 
 /// The components of a node that must be stopped, however far its startup has come.
-struct Started {
-    tasks: Tasks,
-    stack: Option<Stack>,
+pub(crate) struct Started {
+    pub(crate) tasks: Tasks,
+    pub(crate) stack: Option<Stack>,
 }
 
 /// Runs a node until it ends or fails, and then stops everything that has started.
@@ -149,7 +150,11 @@ async fn serve(
     let mut started = Started { tasks: Tasks::new(jobs), stack: None };
     let files = env.files.clone();
     let missed_deadlines = files.missed_deadlines();
-    let end = match run_node(env, &mut started, signals, config, metrics, resources).await {
+    let end = match config.cluster.role().stores_metadata() {
+        true => run_node(env, &mut started, signals, config, metrics, resources).await,
+        false => Box::pin(crate::storage_node::run(env, &mut started, signals, config, metrics, resources)).await,
+    };
+    let end = match end {
         Err(error) if error.is::<Discarded>() => {
             tracing::warn!("{error}");
             Ok(End::Again)
@@ -536,22 +541,23 @@ async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
 const METRICS_PERIOD: Duration = Duration::from_secs(5);
 
 /// Aggregates the metrics periodically, which bounds their memory even if they are never scraped.
-fn keep_metrics(group: &Group, metrics: Metrics) {
+pub(crate) fn keep_metrics(group: &Group, metrics: Metrics) {
     group.periodic("metrics", Schedule::every(METRICS_PERIOD), metrics, |metrics, _| {
         metrics.sum_up();
         Box::pin(std::future::ready(Ok::<(), Infallible>(())))
     });
 }
 
-async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
+pub(crate) async fn bind(address: SocketAddr, flag: &str) -> anyhow::Result<TcpListener> {
     let listening = TcpListener::bind(address).await;
     listening.with_context(|| format!("cannot listen on {address}, choose another address with {flag}"))
 }
 
-fn stack_config(config: &Config, resources: Resources) -> StackConfig {
+pub(crate) fn stack_config(config: &Config, resources: Resources) -> StackConfig {
     let mut cluster = config.cluster.clone();
     cluster.confirm_disks_without_parity = Some(confirm_at_start);
     cluster.waits_for_disks = true;
+    cluster.query_threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(4));
     cluster.provenance = config.store.provenance;
     cluster.disk_files_max = resources.descriptors.disk_files_max;
     resources.memory.limit_cluster(&mut cluster);

@@ -52,6 +52,10 @@ struct Arguments {
     #[arg(long, conflicts_with = "sick_disks")]
     #[arg(conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
     risk: bool,
+    /// Run a cluster with storage nodes, which then meets a take-over, restored images, a partition or a lost rack.
+    #[arg(long, conflicts_with_all = ["past", "shadow", "sites", "tables", "promise", "careless", "cuts"])]
+    #[arg(conflicts_with_all = ["sick_disks", "risk"])]
+    storage: bool,
     /// Print every event of the simulation run. Ignored with --cuts, or if --runs is above 1.
     #[arg(long)]
     trace: bool,
@@ -106,6 +110,7 @@ fn main() -> ExitCode {
                 tests_promises: promise,
                 has_sick_disks: arguments.sick_disks,
                 tests_risk_order: arguments.risk,
+                has_storage_nodes: arguments.storage,
                 is_verbose: trace,
             };
             print(&arguments, &simulation.run())

@@ -18,7 +18,7 @@ use crate::refused::Refused;
 
 const WAITING: &str = "the node is waiting for its disks: see its log";
 
-const PREFIXES: [&str; 2] = [PREFIX, MINIO_PREFIX];
+pub(crate) const PREFIXES: [&str; 2] = [PREFIX, MINIO_PREFIX];
 
 /// Returns the routes that report whether the process is alive and which requests it can serve. They need no signature,
 /// because they reveal no names.

@@ -24,6 +24,7 @@ mod permission;
 mod refused;
 mod report;
 mod start_command;
+mod storage_node;
 mod v1;
 
 pub use api::minio_volume::MinioVolumeAdmin;
@@ -32,7 +33,8 @@ pub use api::trace::{TraceReader, TraceWait};
 pub use api::{AdminState, api_routes};
 pub use health::{health_routes, refuse_while_waiting, starting_routes};
 pub use local::{Local, PeerAddress};
-pub use metrics::{History, Metrics, MetricsAccess, admin_routes, minio_routes};
-pub use peers::share_activity;
+pub use metrics::{History, Metrics, MetricsAccess, admin_routes, minio_routes, storage_metrics};
+pub use peers::{share_activity, share_jobs};
 pub use refused::refuse;
+pub use storage_node::storage_routes;
 pub use v1::command_routes;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use admin_wire::query::TraceQuery;
 use admin_wire::work::SilentNode;
-use cluster::Topic;
+use cluster::{Cluster, Topic};
 use futures_util::FutureExt;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,8 @@ impl PeerQuery {
     pub(crate) async fn send<T: DeserializeOwned>(&self, state: &AdminState) -> (BTreeMap<u64, T>, Vec<SilentNode>) {
         let query = serde_json::to_vec(self).expect("queries are plain values, which always encode");
         let (mut responses, mut silent) = (BTreeMap::new(), Vec::new());
-        for (node, response) in state.cluster.queries(Topic::Activity).query_reports(&query).await {
+        let topic = if matches!(self, Self::Jobs) { Topic::Jobs } else { Topic::Activity };
+        for (node, response) in state.cluster.queries(topic).query_reports(&query).await {
             match response.and_then(|bytes| serde_json::from_slice(&bytes).map_err(|error| error.to_string())) {
                 Ok(response) => responses.extend([(node.0, response)]),
                 Err(error) => silent.push(SilentNode { error, node: node.0 }),
@@ -62,5 +63,15 @@ pub fn share_activity(state: &AdminState) {
             }
         }
         .boxed()
+    }));
+}
+
+/// Makes a storage node respond to the queries of other nodes for its jobs.
+pub fn share_jobs(cluster: &Cluster) {
+    let (node, registry) = (cluster.node().0, cluster.jobs().clone());
+    cluster.queries(Topic::Jobs).respond(Arc::new(move |query| {
+        let is_for_jobs = matches!(serde_json::from_slice(&query), Ok(PeerQuery::Jobs));
+        let jobs = is_for_jobs.then(|| crate::api::jobs::of_node(node, &registry));
+        std::future::ready(jobs.and_then(|jobs| serde_json::to_vec(&jobs).ok())).boxed()
     }));
 }

@@ -187,6 +187,11 @@ impl Node {
     pub fn stores_shards(&self) -> bool {
         self.role != Some(NodeRole::Metadata)
     }
+
+    /// Returns whether the node has a copy of the metadata, and serves clients.
+    pub fn stores_metadata(&self) -> bool {
+        self.role != Some(NodeRole::Storage)
+    }
 }
 
 words! {
@@ -196,6 +201,8 @@ words! {
         All = "all",
         /// The node stores the metadata, and no shards.
         Metadata = "metadata",
+        /// The node stores shards, and no metadata.
+        Storage = "storage",
     }
 }
 

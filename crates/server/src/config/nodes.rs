@@ -71,11 +71,12 @@ pub(super) struct NodeSettings {
     #[arg(long, value_name = "NAME", env = "STONECROP_RACK")]
     rack: Option<String>,
 
-    /// Set what this node stores: `all` (metadata and shards) or `metadata` (no shards) [default: all].
+    /// Set what this node stores: `all`, `metadata` (no shards) or `storage` (only shards) [default: all].
     ///
     /// A small node with the role `metadata` lets two data nodes survive the loss of any one node. It stores all
-    /// metadata, keys and objects of up to 16 KiB, and serves requests like any other node. A role never changes, so
-    /// set it at every start. If all nodes lose the disks with their metadata, all objects are lost.
+    /// metadata, keys and objects of up to 16 KiB, and serves requests like any other node. A `storage` node adds
+    /// capacity, and serves no clients. If all other nodes lose the disks with their metadata, all objects are lost. A
+    /// role never changes, so set it at every start.
     #[arg(long, value_name = "ROLE", env = "STONECROP_ROLE")]
     role: Option<String>,
 }
@@ -106,7 +107,7 @@ impl NodeSettings {
         let rack = self.rack.unwrap_or_default();
         let role = match self.role.filter(|name| !name.is_empty()) {
             Some(name) => (Role::ALL.into_iter().find(|role| role.name() == name))
-                .ok_or_else(|| Error::value("--role takes all or metadata", name))?,
+                .ok_or_else(|| Error::value("--role takes all, metadata or storage", name))?,
             None => Role::All,
         };
         let token = secret(files, self.token, self.token_file)?;

@@ -1,11 +1,11 @@
 //! A simulated machine: its clocks, the node that it runs, and disks that survive a crash.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterConfig, Entry, LocalMetadata, NodeConfig};
+use cluster::{Cluster, ClusterConfig, Entry, LocalMetadata, NodeConfig, StoppedNode};
 use encryption::{EnvelopeConfig, Envelopes, MasterKey};
 use env::{Buffers, Env, Files, OpenMode, Pace, SeededEntropy, SimFiles, SimSpawn, Watchdog};
 use meta_engine::MetaConfig;
@@ -76,6 +76,10 @@ pub(super) struct Machine {
     pub(super) rack: OnceLock<String>,
     /// What the machine stores, in runs with roles.
     pub(super) node_role: OnceLock<cluster::Role>,
+    /// The entries that one call of a scan reads, in runs that set a number.
+    pub(super) scan_entries_max: OnceLock<usize>,
+    /// Whether the next start begins with a take-over.
+    takes_over: AtomicBool,
     /// The rate limit of repair, in runs that set one.
     pub(super) repair_rate: OnceLock<u64>,
     pub(super) clock: Arc<SimClock>,
@@ -126,6 +130,8 @@ impl Machine {
             rack: OnceLock::new(),
             node_role: OnceLock::new(),
             repair_rate: OnceLock::new(),
+            scan_entries_max: OnceLock::new(),
+            takes_over: AtomicBool::new(false),
             applied_max: AtomicU64::new(0),
             clock: Arc::new(SimClock::new(number as u64)),
             moves: AtomicU16::new(0),
@@ -145,6 +151,16 @@ impl Machine {
     /// Assigns the machine's role. The machine does not start its node until it has one.
     pub(super) fn take_role(&self, role: Role) {
         *self.role.lock() = Some(role);
+    }
+
+    /// Makes the machine the only voter at its next start.
+    pub(super) fn take_over_at_start(&self) {
+        self.takes_over.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether the machine is no storage node.
+    pub(super) fn stores_metadata(&self) -> bool {
+        self.node_role.get().is_none_or(|role| role.stores_metadata())
     }
 
     /// Installs a software release for the machine's next start.
@@ -275,7 +291,11 @@ impl Machine {
     /// Returns the newest log index that the machine has applied, in any of its processes. Each step of the simulation
     /// must call this, because a crash forgets the index.
     pub(super) fn applied_max(&self) -> u64 {
-        let applied = self.node().and_then(|node| node.cluster.engine().applied()).map_or(0, |id| id.index);
+        let applied = self
+            .node()
+            .filter(|_| self.stores_metadata())
+            .and_then(|node| node.cluster.engine().applied())
+            .map_or(0, |id| id.index);
         self.applied_max.fetch_max(applied, Ordering::Relaxed).max(applied)
     }
 
@@ -298,16 +318,20 @@ impl Machine {
     /// disk, whose log has no mirror to compare with and is never corrupted.
     pub(super) fn has_reread_since(&self, time: Duration) -> bool {
         let reread_at = self.node().and_then(|node| node.cluster.health().log_reread_at);
-        !self.has_other_disks() || reread_at.and_then(|at| self.clock.simulation_time(at)).is_some_and(|at| time < at)
+        !self.has_other_disks()
+            || !self.stores_metadata()
+            || reread_at.and_then(|at| self.clock.simulation_time(at)).is_some_and(|at| time < at)
     }
 
     /// Returns whether the node is running, has no damage, and has passed a shard audit since simulation time `time`.
     pub(super) fn is_whole_since(&self, time: Duration) -> bool {
+        self.has_shards_since(time) && self.status().is_some_and(|status| status.disks_out_of_service == 0)
+    }
+
+    /// As [`Machine::is_whole_since`], but disks without slots may be absent.
+    pub(super) fn has_shards_since(&self, time: Duration) -> bool {
         let Some(status) = self.status() else { return false };
-        let has_all = status.damaged_shards == 0
-            && status.waiting_stripes == 0
-            && status.open_slots == 0
-            && status.disks_out_of_service == 0;
+        let has_all = status.damaged_shards == 0 && status.waiting_stripes == 0 && status.open_slots == 0;
         let counted = status.audit.is_some_and(|(at, audit)| {
             self.clock.simulation_time(at).is_some_and(|at| time < at) && audit.lost == 0 && audit.unknown == 0
         });
@@ -339,12 +363,19 @@ impl Machine {
             }
             env.clock.sleep(ROLE_INTERVAL).await;
         };
+        if self.takes_over.swap(false, Ordering::Relaxed)
+            && let Err(error) = StoppedNode::take_over(&env, (0..self.disk_count).map(disk_path).collect(), None).await
+        {
+            return error.into();
+        }
         let cluster = match Cluster::open(&env, self.config(role)).await {
             Ok(cluster) => Arc::new(cluster),
             Err(error) => return error.into(),
         };
         let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
-        let config = StoreConfig { repair_rate: self.repair_rate.get().copied(), ..store_config(self.bundles_alone) };
+        let mut config =
+            StoreConfig { repair_rate: self.repair_rate.get().copied(), ..store_config(self.bundles_alone) };
+        config.scan_entries_max = self.scan_entries_max.get().copied().unwrap_or(config.scan_entries_max);
         let (store, maintenance, queues) = match Store::open(env.clone(), cluster.clone(), config).await {
             Ok(opened) => opened,
             Err(error) => return error.into(),

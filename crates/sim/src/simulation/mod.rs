@@ -41,6 +41,7 @@ mod shadow;
 mod sick_disks;
 mod sites;
 mod snapshots;
+mod storage_nodes;
 mod unknown_outcomes;
 mod usurper;
 mod warehouse;
@@ -108,6 +109,8 @@ pub struct Simulation {
     pub has_sick_disks: bool,
     /// Whether a test of the order of repair replaces the other workloads.
     pub tests_risk_order: bool,
+    /// Whether a cluster with storage nodes replaces the other workloads.
+    pub has_storage_nodes: bool,
     /// Whether to keep a line of text for each event.
     pub is_verbose: bool,
 }
@@ -149,6 +152,8 @@ impl Simulation {
                 sick_disks::run(self, &mut sim, &history)
             } else if self.tests_promises {
                 promise::run(self, &mut sim, &history)
+            } else if self.has_storage_nodes {
+                storage_nodes::run(self, &mut sim, &history)
             } else if self.tests_risk_order {
                 risk_order::run(self, &mut sim, &history)
             } else {
@@ -329,8 +334,11 @@ fn wait_for_recovery(
 ///
 /// Fails if they have applied the same entries with different effects.
 fn agree(machines: &[Arc<Machine>]) -> Result<bool, Violation> {
-    let states: Option<Vec<_>> =
-        machines.iter().map(|machine| Some(machine.node()?.cluster.engine().effects_hash())).collect();
+    let states: Option<Vec<_>> = machines
+        .iter()
+        .filter(|machine| machine.stores_metadata())
+        .map(|machine| Some(machine.node()?.cluster.engine().effects_hash()))
+        .collect();
     let Some(states) = states else { return Ok(false) };
     let (newest, hash) = states[0];
     let is_level = states.iter().all(|(applied, _)| *applied == newest);

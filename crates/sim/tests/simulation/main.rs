@@ -3,4 +3,5 @@
 mod power_cuts;
 mod promise;
 mod risk_order;
+mod storage_nodes;
 mod world;

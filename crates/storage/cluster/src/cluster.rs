@@ -26,17 +26,19 @@ use crate::health::stored_bytes::StoredBytesCounter;
 use crate::links::Links;
 use crate::membership::join::create_token;
 use crate::membership::nodes::Agreed;
+use crate::metadata_access::{LocalCopy, MetadataAccess};
 use crate::node_queries::NodeQueries;
 use crate::paused_work::PausedWork;
-use crate::raft::{QuorumWait, RaftConsensus};
+use crate::raft::QuorumWait;
 use crate::read_watermark::ReadWatermarks;
+use crate::remote_metadata::HistoryKeeper;
 use crate::shards::ServedShards;
 use crate::space::Compactions;
 use crate::start;
 use crate::tables::TableKeeper;
 use crate::timekeeping::MovedClock;
 use crate::topology::{Publisher, Topology};
-use crate::witness::{Gain, Witnesses};
+use crate::witness::Gain;
 
 /// The state of a slot when a shard audit observed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,8 +57,7 @@ pub struct SlotSeen {
 pub struct Cluster {
     pub(crate) cluster_id: u128,
     pub(crate) role: crate::Role,
-    pub(crate) consensus: Arc<RaftConsensus>,
-    pub(crate) witnesses: Witnesses,
+    pub(crate) consensus: Arc<MetadataAccess>,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) served_shards: Arc<ServedShards>,
     pub(crate) tables: Arc<TableKeeper>,
@@ -150,16 +151,20 @@ impl Cluster {
         *self.disk_hook.lock() = Some(hook);
     }
 
-    /// Returns the interface for reading and changing metadata.
+    /// Returns the interface for reading and changing metadata. The views of a storage node have only the cluster
+    /// state, and fail for any other record.
     pub fn consensus(&self) -> Arc<dyn Consensus> {
-        self.consensus.clone()
+        match self.consensus.local() {
+            Some(local) => local.raft.clone(),
+            None => self.consensus.clone(),
+        }
     }
 
     /// Returns whether this node expects that commands can be committed, and that this takes a call to another voter.
     pub fn commits_through_others(&self) -> bool {
         let node = self.node().0;
         let has_other_voters =
-            self.consensus.metrics().borrow().membership_config.voter_ids().any(|voter| voter != node);
+            self.consensus.raft().metrics().borrow().membership_config.voter_ids().any(|voter| voter != node);
         has_other_voters && self.consensus.can_commit()
     }
 
@@ -170,8 +175,12 @@ impl Cluster {
     }
 
     /// Returns this node's metadata engine.
+    ///
+    /// # Panics
+    ///
+    /// Panics on a storage node. So do the methods that serve clients and operators, such as the health status.
     pub fn engine(&self) -> &Arc<MetaEngine> {
-        self.consensus.engine()
+        self.consensus.raft().engine()
     }
 
     /// Returns the current pools and disks. The call is cheap. Call it once per operation.
@@ -196,13 +205,15 @@ impl Cluster {
     }
 
     /// Returns the confirmed time, which has certainly passed. Anything that is due by then may expire.
+    /// A storage node confirms no time.
     pub fn confirmed_time(&self) -> UnixMillis {
-        self.consensus.times().confirmed
+        self.consensus.local().map_or(UnixMillis(0), |local| local.raft.times().confirmed)
     }
 
     /// Returns the clock for client requests: the local clock, corrected if the majority of nodes disagrees with it.
     pub fn clock(&self) -> Arc<dyn Clock> {
-        Arc::new(MovedClock::new(self.env.clock.clone(), self.consensus.clone()))
+        let Some(local) = self.consensus.local() else { return self.env.clock.clone() };
+        Arc::new(MovedClock::new(self.env.clock.clone(), local.raft.clone()))
     }
 
     /// Subscribes to topology changes: disks that fail, return or are replaced, and slot moves that start or finish.
@@ -256,26 +267,42 @@ impl Cluster {
     /// The caller should then exit, so that the process restarts from the state on the disks. The other nodes continue.
     /// A sole voter serves reads for as long as it can, so for it this resolves only after a panic.
     pub async fn failed(&self) -> Error {
-        Error::Consensus { reason: self.consensus.failed().await }
+        match self.consensus.as_ref() {
+            MetadataAccess::Local(local) => Error::Consensus { reason: local.raft.failed().await },
+            MetadataAccess::Remote(remote) => match remote.state.ended().await {
+                Error::HistoryChanged => std::future::pending().await,
+                failure => failure,
+            },
+        }
     }
 
     /// Waits until a sole voter whose metadata became unwritable could write again after a restart, or could read
-    /// from more disks.
+    /// from more disks, or until a storage node has learned of a take-over.
     ///
     /// The caller should then close and reopen the node, which serves reads meanwhile. Never resolves on a healthy
     /// node.
     pub async fn writable_again(&self) {
-        self.consensus.writable_again().await;
-        if let Some(message) = self.witnesses.read_only() {
+        let LocalCopy { raft, witnesses, .. } = match self.consensus.as_ref() {
+            MetadataAccess::Local(local) => local.as_ref(),
+            MetadataAccess::Remote(remote) => {
+                let paths = || self.topology().local_disks().map(|disk| disk.path().to_owned()).collect();
+                return match HistoryKeeper::new(self.env.clone(), remote.clone()).ended(paths).await {
+                    error @ Error::HistoryChanged => tracing::warn!("{error}"),
+                    _ => std::future::pending().await,
+                };
+            }
+        };
+        raft.writable_again().await;
+        if let Some(message) = witnesses.read_only() {
             tracing::error!("{message}");
         }
-        let mut restart = self.witnesses.restart().await;
+        let mut restart = witnesses.restart().await;
         loop {
             match Box::pin(restart.gain()).await {
                 Gain::Writes => return,
                 // With other members, a start without a majority would wait instead of serving reads.
-                Gain::Shards if self.consensus.metrics().borrow().membership_config.nodes().count() == 1 => return,
-                Gain::Shards | Gain::Nothing => self.consensus.writable_again().await,
+                Gain::Shards if raft.metrics().borrow().membership_config.nodes().count() == 1 => return,
+                Gain::Shards | Gain::Nothing => raft.writable_again().await,
             }
         }
     }
@@ -299,12 +326,14 @@ impl Cluster {
 
     async fn stop_all(&self) -> Result<()> {
         self.stopping.send_replace(true);
-        self.consensus.decline_leadership();
-        let watched = self.tasks.stop().await;
-        self.consensus.hand_over().await;
-        self.witnesses.prepare_stop().await;
-        let decided = self.consensus.close().await;
-        self.witnesses.join().await;
+        self.consensus.local().inspect(|local| local.raft.decline_leadership());
+        let (watched, mut decided) = (self.tasks.stop().await, Ok(()));
+        if let Some(LocalCopy { raft, witnesses, .. }) = self.consensus.local() {
+            raft.hand_over().await;
+            witnesses.prepare_stop().await;
+            decided = raft.close().await;
+            witnesses.join().await;
+        }
         let parted = self.links.close().await;
         let disks: Vec<_> = self.publisher.current().local_disks().cloned().collect();
         close_disks(disks).await;

@@ -135,6 +135,8 @@ pub struct ClusterConfig {
     pub meta: MetaConfig,
     /// The size up to which the kernel's cache is expected to hold a metadata mirror, in bytes.
     pub cached_metadata_bytes_max: u64,
+    /// The number of queries of storage nodes that this node runs at a time.
+    pub query_threads: usize,
     /// Timeout for committing a metadata command.
     pub propose_deadline: Duration,
     /// Interval between disk checks.
@@ -146,6 +148,20 @@ pub struct ClusterConfig {
 }
 
 impl ClusterConfig {
+    /// Returns the settings of each disk of the cluster `cluster_id`.
+    pub(crate) fn disk_config(&self, cluster_id: u128) -> disk::DiskConfig {
+        disk::DiskConfig {
+            extent_size_max: self.extent_size_max,
+            open_files_max: self.disk_files_max,
+            write_queue_bytes: self.disk_queue_bytes,
+            read_queue_bytes: self.disk_queue_bytes,
+            index_bytes_max: self.disk_index_bytes,
+            allows_direct_io: self.allows_direct_io,
+            maintenance: self.maintenance,
+            ..disk::DiskConfig::new(cluster_id)
+        }
+    }
+
     /// Returns the default settings for `disks`.
     pub fn new(disks: Vec<PathBuf>) -> Self {
         Self {
@@ -171,6 +187,7 @@ impl ClusterConfig {
             idle_time: Duration::from_secs(30),
             meta: MetaConfig::default(),
             cached_metadata_bytes_max: u64::MAX,
+            query_threads: 1,
             propose_deadline: Duration::from_secs(10),
             probe_interval: Duration::from_secs(2),
             log_reread_period: Duration::from_secs(3600),

@@ -25,7 +25,7 @@ use crate::membership::nodes::{NODES, Nodes};
 use crate::membership::voters::{Candidate, choose_voters, has_space_for_vote};
 use crate::pools::{Pools, is_of_kind};
 use crate::raft::RaftConsensus;
-use crate::rebuild_priority::early_replacements;
+use crate::rebuild_priority::{RebuildRoom, early_replacements};
 use crate::tables::TableKeeper;
 
 /// A voter that is unresponsive or stalled for this long is replaced.
@@ -42,6 +42,7 @@ pub(crate) struct Controller {
     pub(crate) env: Env,
     pub(crate) consensus: Arc<RaftConsensus>,
     pub(crate) tables: Arc<TableKeeper>,
+    pub(crate) room: RebuildRoom,
     /// How long a disk may be absent before it is declared lost.
     pub(crate) absence_max: Duration,
     pub(crate) period: Duration,
@@ -148,7 +149,7 @@ impl Controller {
         let membership = self.consensus.metrics().borrow().membership_config.clone();
         for (&id, node) in &fleet.nodes.members {
             match membership.membership().get_node(&id) {
-                _ if node.leaving => {}
+                _ if node.leaving || !node.role.stores_metadata() => {}
                 None => {
                     tracing::info!(node = id, address = node.address, "adding node as a Raft learner");
                     self.consensus.add_learner(NodeId(id), &node.address).await?;
@@ -194,7 +195,8 @@ impl Controller {
             let rack = racks.get(&id).copied().unwrap_or(RackId(0));
             Candidate { id, rack, votes, fit, has_space, leaving: node.leaving }
         };
-        let candidates: Vec<Candidate> = fleet.nodes.members.iter().map(candidate).collect();
+        let candidates: Vec<Candidate> =
+            fleet.nodes.members.iter().filter(|(_, node)| node.role.stores_metadata()).map(candidate).collect();
         let voters = choose_voters(&candidates);
         assert!(
             voters.iter().all(|voter| fleet.nodes.get(*voter).is_some_and(|node| !node.leaving)),
@@ -247,7 +249,7 @@ impl Controller {
     async fn plan(&self, pool: PoolId, settings: &DiskPool, down: &BTreeSet<NodeId>) -> Result<()> {
         let now = self.env.clock.monotonic();
         let silent = self.silent_disks.iter().map(|(disk, since)| (*disk, now.saturating_sub(*since))).collect();
-        let absence_max = self.absence_max;
+        let (absence_max, room) = (self.absence_max, self.room.in_slots(pool, &silent, self.absence_max).await);
         let input: Arc<(_, _, BTreeMap<DiskId, Duration>)> = Arc::new((settings.clone(), down.clone(), silent));
         let planned = move |view: &dyn View, table: &Table| {
             let (settings, down, silent) = input.as_ref();
@@ -257,6 +259,7 @@ impl Controller {
             let is_there = |disk| specs.iter().any(|spec| spec.id == disk);
             let leaves = |disk| specs.iter().any(|spec| spec.id == disk && spec.state == DiskState::Draining);
             let wanted = early_replacements(table, silent, is_there, leaves, absence_max);
+            let wanted = if wanted.len() <= room { wanted } else { BTreeSet::new() };
             Ok(placement::plan_early_replacement(table, specs, &wanted))
         };
         let changed = self.tables.change(pool, planned).await?;
@@ -354,12 +357,17 @@ mod tests {
         let config = ClusterConfig { extent_size_max: 1 << 20, ..ClusterConfig::new(vec![PathBuf::from("/disk")]) };
         let cluster = Cluster::open(&env, config).await.unwrap();
         // The log is written only while the handle of the epochs exists.
-        std::mem::forget(cluster.witnesses.clone());
+        std::mem::forget(cluster.consensus.clone());
         cluster.stopping.send_replace(true);
         cluster.tasks.stop().await.unwrap();
         Controller {
             env,
-            consensus: cluster.consensus.clone(),
+            consensus: cluster.consensus.raft().clone(),
+            room: RebuildRoom {
+                node: cluster.node(),
+                publisher: cluster.publisher.clone(),
+                peers: cluster.links.peers.clone(),
+            },
             tables: cluster.tables.clone(),
             absence_max: Duration::MAX,
             period: Duration::MAX,

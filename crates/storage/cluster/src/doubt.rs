@@ -16,7 +16,7 @@ use crate::error::Result;
 use crate::membership::nodes::{decode, encode};
 
 /// Name of the document that holds the [`Doubts`].
-const DOUBTS: &str = "cluster/doubts";
+pub(crate) const DOUBTS: &str = "cluster/doubts";
 
 /// Identifies the event behind a [`Doubt`], so that a confirmed event raises no doubt again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -435,6 +435,52 @@ pub enum Error {
         /// The node.
         node: placement::NodeId,
     },
+    /// A storage node has found that the metadata has another history now. It must start again.
+    #[error("the metadata nodes have begun a new history, so this storage node must start again")]
+    HistoryChanged,
+    /// The metadata has lost changes that a storage node has seen, and no take-over has accepted the loss.
+    #[error(
+        "the metadata is older than the shards of storage node {}, which would be deleted as garbage: start the \
+         current metadata nodes, or accept the loss of all later writes with `stonecrop recover --take-over`",
+        node.0
+    )]
+    MetadataRestored {
+        /// The storage node.
+        node: placement::NodeId,
+    },
+    /// The metadata is from the time before a storage node has joined.
+    #[error(
+        "the metadata is older than the join of storage node {}: start the current metadata nodes, or empty the \
+         directories of this node and join again",
+        node.0
+    )]
+    Unlisted {
+        /// The storage node.
+        node: placement::NodeId,
+    },
+    /// The directories of a storage node were given to a command that needs the metadata.
+    #[error("node {} is a storage node, which has no metadata: run this command on a metadata node", node.0)]
+    NoMetadata {
+        /// The storage node.
+        node: placement::NodeId,
+    },
+    /// A storage node was asked to create a cluster.
+    #[error(
+        "a node with --role storage cannot create a cluster: join it to a node with the role all or metadata, and \
+         list such a node first in --join"
+    )]
+    StorageFirst,
+    /// The removal of a metadata node would leave too few for the storage nodes.
+    #[error(
+        "node {node} has the metadata of storage nodes, and only {others} other metadata nodes stay and have caught \
+         up: add metadata nodes until there are three others"
+    )]
+    TooFewMetadataNodes {
+        /// The node to remove.
+        node: u64,
+        /// The number of other metadata nodes that stay and can read the current metadata.
+        others: usize,
+    },
     /// `--init` was given, but the directories already belong to a cluster.
     #[error("{path:?} already belongs to a cluster: start without --init")]
     AlreadyStarted {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use env::Env;
 use jobs::JobHandle;
+use meta::Consensus;
 use placement::{DiskId, NodeId};
 use tokio::sync::watch;
 
@@ -14,8 +15,8 @@ use crate::documents;
 use crate::error::Result;
 use crate::health::availability::AvailabilityTracker;
 use crate::membership::fleet::Fleet;
+use crate::metadata_access::MetadataAccess;
 use crate::paused_work::{PAUSED_WORK, PausedWork};
-use crate::raft::RaftConsensus;
 use crate::rpc::{Peers, Server};
 use crate::shards::RemoteDisks;
 use crate::topology::Publisher;
@@ -24,7 +25,7 @@ use crate::topology::Publisher;
 pub(crate) struct Follower {
     pub(crate) env: Env,
     pub(crate) node: NodeId,
-    pub(crate) consensus: Arc<RaftConsensus>,
+    pub(crate) consensus: Arc<MetadataAccess>,
     pub(crate) publisher: Arc<Publisher>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) server: Option<Arc<Server>>,
@@ -62,10 +63,11 @@ impl Follower {
     ///
     /// [`crate::Error::Meta`] when the state cannot be read.
     pub(crate) fn refresh(&self, down: &BTreeSet<NodeId>) -> Result<()> {
-        let view = self.consensus.engine().view();
+        let view = self.consensus.newest().view;
         let fleet = Fleet::read(view.as_ref())?;
         let nodes = &fleet.nodes;
         let addresses = nodes.members.iter().map(|(&id, node)| (NodeId(id), node.address.clone()));
+        self.peers.set_storage_nodes(nodes.storage_ids().collect());
         self.peers.set_addresses(addresses.filter(|(id, _)| *id != self.node).collect());
         if let Some(server) = &self.server {
             server.ban(nodes.removed.iter().copied().map(NodeId).collect());

@@ -13,7 +13,7 @@ use crate::error::Result;
 use crate::membership::nodes::{decode, encode};
 
 /// Name of the document that holds [`Reported`].
-const REPORTED: &str = "cluster/future-shards";
+pub(crate) const REPORTED: &str = "cluster/future-shards";
 
 /// The doubts about future shards are numbered upwards from this ID. All other IDs are hashes.
 const ID_BASE: u64 = 0xf000_0000_0000_0000;

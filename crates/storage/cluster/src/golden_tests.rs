@@ -125,6 +125,7 @@ fn golden_plain_calls() {
         drives: [(DiskId(9), 300)].into(),
         released: [DiskId(8)].into(),
         has_redundant_volumes: true,
+        repairs: crate::RepairActivity { is_repairing: true, waiting_stripes: 300 },
     };
     samples.add_postcard(8, "metadata-disks-answer", &disks);
     let report = MetadataReport {

@@ -9,6 +9,7 @@
 //! * `witness/`: the epochs with which a node proves that its metadata is current.
 //! * `health/`: detection of failed, stalled and full nodes, the health status, capacity and speed tests.
 //! * `raft/`: the consensus runtime. `timekeeping/` supplies its timestamps.
+//! * `remote_metadata/`: the metadata of storage nodes. `metadata_access` hides the difference from `raft/`.
 //! * `rpc/`, `security/` and `shards/`: calls between nodes, their certificates, and access to remote disks.
 //! * `space/`: the live and reclaimable bytes of each disk, and compaction on all nodes.
 //! * `admin/`: operator queries and commands.
@@ -44,12 +45,14 @@ mod golden_tests;
 mod health;
 mod links;
 mod membership;
+mod metadata_access;
 mod node_queries;
 mod paused_work;
 mod pools;
 mod raft;
 mod read_watermark;
 mod rebuild_priority;
+mod remote_metadata;
 mod rpc;
 mod security;
 mod shards;
@@ -84,6 +87,7 @@ pub use doubt::{Doubt, DoubtId, Doubts};
 pub use error::{Error, Result};
 pub use future_shards::FutureShards;
 pub use health::capacity::{Capacity, DiskSpace};
+pub use health::disk_reports::RepairActivity;
 pub use health::metadata::MetadataReport;
 pub use health::speed::{DiskSpeed, LinkSpeed};
 pub use health::status::{HealthState, HealthStatus, UnreadableObjects, too_few};
@@ -96,6 +100,7 @@ pub use paused_work::{PausedWork, Work};
 pub use placement::{FaultTolerance, Losses};
 pub use raft::QuorumWait;
 pub use read_watermark::ReadWatermark;
+pub use remote_metadata::{RemoteQueries, scrub_bookmark_name};
 pub use security::{ClusterSecret, is_of_cluster};
 pub use shards::{RemoteDisk, ServedShards};
 pub use space::{CompactionRun, DiskUsage};

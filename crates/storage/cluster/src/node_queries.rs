@@ -28,7 +28,7 @@ pub(crate) fn report_deadline(topology: &Topology, node: NodeId) -> Duration {
 /// Handles a query from another node and returns the response, or `None` if the query is malformed.
 pub type QueryHandler = Arc<dyn Fn(Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>> + Send + Sync>;
 
-/// The subject of a query to other nodes. Each subject has its own RPC method.
+/// The subject of a query to other nodes. Only those about background work go to storage nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topic {
     /// Background work.
@@ -39,6 +39,8 @@ pub enum Topic {
     Layouts,
     /// The statistics and the trace of client requests.
     Activity,
+    /// The status of background jobs. It shares the method and the handler of [`Topic::Activity`].
+    Jobs,
     /// The division of rate limits between the nodes. The topic is used from feature level 7 on.
     Demands,
     /// The disks that a node finds persistently slow.
@@ -54,6 +56,7 @@ pub struct Queries<'a> {
     cluster: &'a Cluster,
     method: Method,
     responder: &'a Responder,
+    includes_storage: bool,
 }
 
 /// The handler of other nodes' queries for each topic.
@@ -103,13 +106,14 @@ impl Cluster {
             Topic::Work => (Method::Work, &self.node_queries.work),
             Topic::RootSecret => (Method::RootSecret, &self.node_queries.root_secret),
             Topic::Layouts => (Method::Layouts, &self.node_queries.layouts),
-            Topic::Activity => (Method::Activity, &self.node_queries.activity),
+            Topic::Activity | Topic::Jobs => (Method::Activity, &self.node_queries.activity),
             Topic::Demands => (Method::Demands, &self.node_queries.demands),
             Topic::SlowDisks => (Method::SlowDisks, &self.node_queries.slow_disks),
             Topic::Readability => (Method::Readability, &self.node_queries.readability),
             Topic::MasterKey => (Method::MasterKey, &self.node_queries.master_key),
         };
-        Queries { cluster: self, method, responder }
+        let includes_storage = matches!(topic, Topic::Work | Topic::SlowDisks | Topic::Jobs);
+        Queries { cluster: self, method, responder, includes_storage }
     }
 }
 
@@ -121,7 +125,13 @@ impl Queries<'_> {
 
     /// Returns the number of nodes other than this one.
     pub fn other_count(self) -> usize {
-        self.cluster.links.peers.nodes().into_iter().filter(|node| *node != self.cluster.node()).count()
+        self.others().count()
+    }
+
+    fn others(&self) -> impl Iterator<Item = NodeId> + use<> {
+        let (peers, own) = (&self.cluster.links.peers, self.cluster.node());
+        let nodes = if self.includes_storage { peers.nodes() } else { peers.metadata_nodes() };
+        nodes.into_iter().filter(move |node| *node != own)
     }
 
     /// Sends `request` to all other nodes, and returns each node's response or error.
@@ -141,9 +151,11 @@ impl Queries<'_> {
         let (own, reading) = (self.cluster.node(), self.cluster.consensus().read().await?);
         let members: Nodes = documents::read(reading.view.as_ref(), NODES)?;
         drop(reading);
+        let members =
+            Vec::from_iter(members.metadata_ids().chain(members.storage_ids().filter(|_| self.includes_storage)));
         let mut responses = self.query_others(request).await;
         let response = |node| (node, responses.remove(&node).unwrap_or_else(|| Err("it is still joining".to_owned())));
-        Ok(members.ids().filter(|node| *node != own).map(response).collect())
+        Ok(members.into_iter().filter(|node| *node != own).map(response).collect())
     }
 
     /// As [`Queries::query_others`], but with a short timeout for a node that is known to be down.
@@ -157,8 +169,7 @@ impl Queries<'_> {
         request: &[u8],
         deadline: impl Fn(NodeId) -> Duration,
     ) -> BTreeMap<NodeId, std::result::Result<Vec<u8>, String>> {
-        let Self { cluster, method, .. } = self;
-        let others = cluster.links.peers.nodes().into_iter().filter(|node| *node != cluster.node());
+        let (others, Self { cluster, method, .. }) = (self.others(), self);
         let deadline = &deadline;
         let pending = others.map(|node| async move {
             let response = cluster.links.peers.call(node, Call::new(method, &request, deadline(node))).await;

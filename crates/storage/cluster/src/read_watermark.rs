@@ -45,7 +45,7 @@ impl ReadWatermarks {
 
     /// See [`Cluster::read_watermark_elsewhere`].
     async fn oldest_elsewhere(&self) -> Option<u64> {
-        let nodes: Vec<NodeId> = self.peers.nodes().into_iter().filter(|node| *node != self.node).collect();
+        let nodes: Vec<NodeId> = self.peers.metadata_nodes().into_iter().filter(|node| *node != self.node).collect();
         self.heard.lock().retain(|node, _| nodes.contains(node));
         let responses = join_all(nodes.into_iter().map(|node| self.query(node))).await;
         responses.into_iter().try_fold(u64::MAX, |oldest, response| Some(oldest.min(response?)))

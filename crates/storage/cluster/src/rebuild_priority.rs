@@ -4,15 +4,60 @@
 //! 1/3. With the default of 15 minutes, that is 30 seconds and 5 minutes, so a process restart causes no rebuild. A
 //! group that has lost more shards than its parity cannot be rebuilt, and waits for its disks. A draining disk always
 //! gets the shortest delay, because its operator does not expect it to return.
+//!
+//! No group is rebuilt early if that would take more than half of the free space. The reboot of one of few nodes would
+//! otherwise fill the others, and stop all writes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use placement::{DiskId, Group, GroupId, Slot, Table};
+use placement::{DiskId, Group, GroupId, NodeId, PoolId, Slot, Table};
+
+use crate::health::capacity::DiskCapacities;
+use crate::rpc::Peers;
+use crate::topology::Publisher;
 
 /// The delay before a placement group is rebuilt early, as a divisor of the timeout for lost disks. The index is the
 /// group's number of spare shards.
 const SHARES: [u32; 2] = [30, 3];
+
+/// Measures the space that early rebuilds may take.
+pub(crate) struct RebuildRoom {
+    /// This node.
+    pub(crate) node: NodeId,
+    pub(crate) publisher: Arc<Publisher>,
+    pub(crate) peers: Arc<Peers>,
+}
+
+impl RebuildRoom {
+    /// Returns the number of slots of `pool` that may be rebuilt early. A slot on the `silent` disks is assumed to be as
+    /// large as the mean of the others. No node is queried before the shortest delay has passed.
+    pub(crate) async fn in_slots(
+        &self,
+        pool: PoolId,
+        silent: &BTreeMap<DiskId, Duration>,
+        absence_max: Duration,
+    ) -> usize {
+        let topology = self.publisher.current();
+        let is_due = |(disk, silence): (&DiskId, &Duration)| {
+            topology.has_slot_in(pool, *disk) && absence_max / SHARES[0] <= *silence
+        };
+        if !silent.iter().any(is_due) {
+            return usize::MAX;
+        }
+        let holders =
+            topology.disks().keys().filter(|disk| topology.has_slot_in(pool, **disk) && !silent.contains_key(disk));
+        let holders: BTreeSet<DiskId> = holders.copied().collect();
+        let slots = topology.table_of(pool).into_iter().flat_map(|table| table.slots());
+        let slot_count = slots.filter(|slot| slot.write_target().is_some_and(|disk| holders.contains(&disk))).count();
+        drop(topology);
+        let capacities = DiskCapacities::query(self.node, &self.publisher, &self.peers).await;
+        let (live, free) = capacities.live_and_free(&holders);
+        let room = (u128::from(free / 2) * slot_count as u128).checked_div(u128::from(live));
+        room.and_then(|room| usize::try_from(room).ok()).unwrap_or(usize::MAX)
+    }
+}
 
 /// Returns the slots, as group and write target, that should be reassigned before their disks are declared lost.
 ///

@@ -1,4 +1,4 @@
-//! The nodes that remain in the cluster. The deletion of replaced layouts waits for each of them.
+//! The metadata nodes that remain in the cluster. The deletion of replaced layouts waits for each of them.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::error::Result;
 use crate::membership::nodes::{NODES, Nodes};
 
 impl Cluster {
-    /// Returns this node, and the other members in `view` whose removal has not been requested.
+    /// Returns this node, and the other metadata nodes in `view` whose removal has not been requested.
     ///
     /// # Errors
     ///
@@ -19,7 +19,11 @@ impl Cluster {
     /// be read.
     pub fn staying_nodes(&self, view: &dyn View) -> Result<BTreeSet<NodeId>> {
         let nodes: Nodes = documents::read(view, NODES)?;
-        let staying = nodes.members.iter().filter(|(_, node)| !node.leaving).map(|(id, _)| NodeId(*id));
+        let staying = nodes
+            .members
+            .iter()
+            .filter(|(_, node)| !node.leaving && node.role.stores_metadata())
+            .map(|(id, _)| NodeId(*id));
         Ok(staying.chain([self.node()]).collect())
     }
 }

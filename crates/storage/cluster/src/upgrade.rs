@@ -110,7 +110,7 @@ impl Upgrader {
         Self {
             env: cluster.env.clone(),
             node: cluster.node(),
-            consensus: cluster.consensus.clone(),
+            consensus: cluster.consensus.raft().clone(),
             peers: cluster.links.peers.clone(),
         }
     }

@@ -21,6 +21,7 @@ pub mod command;
 mod consensus;
 pub mod deleted;
 mod error;
+pub mod excerpt;
 mod keys;
 pub mod level;
 pub mod lifecycle;

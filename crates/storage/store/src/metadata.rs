@@ -1,11 +1,13 @@
 //! [`Metadata`]: queries and proposals on the cluster's metadata, and the protection of shards that are in use.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::Cluster;
 use env::{Env, UnixMillis};
 use futures_util::FutureExt;
+use meta::query::{GroupSelection, LayoutState, LookUpLayouts, Question};
 use meta::record::WriteId;
 use meta::{Command, InMemory, Reading, Refusal, Reply, View, query};
 
@@ -15,6 +17,9 @@ use crate::speculation::Speculation;
 
 /// The random bits of a write id, which follow its timestamp.
 const RANDOM_BITS: u32 = 80;
+
+/// Maximum number of layouts in one query.
+const LAYOUTS_MAX: usize = 1024;
 
 /// The metadata of the cluster. All queries and proposals pass through this type, so that it can track the newest view
 /// that this process has read.
@@ -58,6 +63,32 @@ impl Metadata {
     ) -> Result<T> {
         let reading = self.read().await?;
         self.query_on(reading, query).await
+    }
+
+    /// Runs a linearizable query of background work. Only such queries and those of the cluster state succeed on a
+    /// storage node, whose topology is then at least as new as the answer.
+    ///
+    /// # Errors
+    ///
+    /// As [`Metadata::query`].
+    pub(crate) async fn ask<Q: Question>(&self, question: Q, groups: Arc<GroupSelection>) -> Result<Q::Answer> {
+        match self.cluster.remote_queries() {
+            Some(remote) => remote.ask(&question, &groups).await.map_err(Error::of_document),
+            None => self.query(move |view| question.answer(view, &groups)).await,
+        }
+    }
+
+    /// Looks up the layouts `ids`. An id that the result omits permits no action.
+    ///
+    /// # Errors
+    ///
+    /// As [`Metadata::query`].
+    pub(crate) async fn layouts(&self, ids: &[WriteId]) -> Result<BTreeMap<WriteId, LayoutState>> {
+        let mut states = BTreeMap::new();
+        for ids in ids.chunks(LAYOUTS_MAX) {
+            states.extend(self.ask(LookUpLayouts(ids.to_vec()), Arc::default()).await?);
+        }
+        Ok(states)
     }
 
     /// Runs a query on the given view of the metadata, off the async reactor.

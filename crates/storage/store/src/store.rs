@@ -141,7 +141,7 @@ impl Default for StoreConfig {
             sha256_threads: 1,
             epoch_period: Duration::from_secs(600),
             orphan_period_max: DAY,
-            scan_entries_max: 1 << 16,
+            scan_entries_max: meta::query::SCAN_ENTRIES_MAX,
             scrub_period: 14 * DAY,
             audit_period: DAY,
             lifecycle_day: DAY,
@@ -219,7 +219,9 @@ impl Store {
         let shared =
             Shared { cluster, config, metadata, bodies, keys, rewrite_hints, held, shadows, scans, transfers, events };
         let store = Self { shared: Arc::new(shared) };
-        remove_scratch_files(&store).await;
+        if store.cluster().role().stores_metadata() {
+            remove_scratch_files(&store).await;
+        }
         let maintenance = Maintenance::new(store.clone(), memory_size);
         maintenance.register_query_handler();
         Ok((store, maintenance, Queues { faults, discarded }))

@@ -143,7 +143,7 @@ const HEALTH: &[Metric] = &[
         &[],
         "Number of requests to delete shards that this node has sent to disks.",
     ),
-    (Gauge, "stonecrop_node_role", &["role"], "Always 1. The label has the role of this node: `all` or `metadata`."),
+    (Gauge, "stonecrop_node_role", &["role"], "Always 1. The label has the role: `all`, `metadata` or `storage`."),
     (
         Gauge,
         "stonecrop_nodes_out_of_service",

@@ -1,15 +1,16 @@
 //! The current state of the node and the cluster, as gauges with Stonecrop's metric names.
 
-use cluster::Losses;
+use cluster::{Losses, Role};
+use env::ProcessUsage;
+use store::Status;
 
 use super::classes;
-use super::observation::{Holdings, Observation};
+use super::observation::{DiskSpace, Holdings, Observation};
 
 /// Sets the gauges of the node and the cluster. They contain no bucket names.
 pub(super) fn set_all(seen: &Observation) {
     let Observation { status, health_status, .. } = seen;
-    metrics::gauge!("stonecrop_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
-    set("stonecrop_ready", u64::from(health_status.is_ready()));
+    set_node(seen.role, health_status.is_ready(), status);
     set("stonecrop_verdict", health_status.state as u64);
     set("stonecrop_warnings", health_status.warnings.len() as u64);
     set("stonecrop_writable", u64::from(health_status.tolerance.writes.is_some()));
@@ -22,12 +23,9 @@ pub(super) fn set_all(seen: &Observation) {
     let Losses { disks, nodes, .. } = health_status.tolerance.writes.unwrap_or_default();
     set("stonecrop_write_disks_may_fail", disks as u64);
     set("stonecrop_write_nodes_may_fail", nodes as u64);
-    metrics::gauge!("stonecrop_node_role", "role" => seen.role.name()).set(1.0);
     set("stonecrop_disks_in_service", status.disks_in_service as u64);
     set("stonecrop_disks_out_of_service", status.disks_out_of_service as u64);
     set("stonecrop_slots_waiting_for_shards", status.open_slots as u64);
-    set("stonecrop_shards_damaged", status.damaged_shards);
-    set("stonecrop_body_memory_used_bytes", status.memory_used as u64);
     if let Some(metadata) = seen.metadata {
         set("stonecrop_metadata_bytes", metadata.stored_bytes);
         set("stonecrop_metadata_free_bytes", metadata.spare_bytes.unwrap_or(0));
@@ -53,14 +51,23 @@ pub(super) fn set_all(seen: &Observation) {
         set("stonecrop_incomplete_upload_bytes", usage.uploads.bytes);
         holdings.rewrite.iter().for_each(classes::set_gauges);
     }
-    set_disks(seen);
-    set_process(seen);
-    set_jobs(seen);
+    set_disks(&seen.disks);
+    set_process(seen.process.as_ref());
+    set_jobs(&seen.jobs);
+}
+
+/// Sets the gauges that describe a node of any role.
+pub(super) fn set_node(role: Role, is_ready: bool, status: &Status) {
+    metrics::gauge!("stonecrop_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
+    metrics::gauge!("stonecrop_node_role", "role" => role.name()).set(1.0);
+    set("stonecrop_ready", u64::from(is_ready));
+    set("stonecrop_shards_damaged", status.damaged_shards);
+    set("stonecrop_body_memory_used_bytes", status.memory_used as u64);
 }
 
 /// Sets the gauges of this node's jobs. Their label is not `job`, because Prometheus reserves that name.
-fn set_jobs(seen: &Observation) {
-    for job in &seen.jobs {
+pub(super) fn set_jobs(jobs: &[jobs::JobStatus]) {
+    for job in jobs {
         metrics::gauge!("stonecrop_job_failing", "name" => job.name).set(u8::from(job.is_failing));
         if let Some(time) = job.last_success {
             metrics::gauge!("stonecrop_job_last_success_seconds", "name" => job.name).set(number(time.0 / 1000));
@@ -68,8 +75,8 @@ fn set_jobs(seen: &Observation) {
     }
 }
 
-fn set_disks(seen: &Observation) {
-    for disk in &seen.disks {
+pub(super) fn set_disks(disks: &[DiskSpace]) {
+    for disk in disks {
         let labels = [("disk", disk.id.clone()), ("path", disk.path.clone())];
         metrics::gauge!("stonecrop_disk_size_bytes", &labels).set(number(disk.total));
         metrics::gauge!("stonecrop_disk_free_bytes", &labels).set(number(disk.free));
@@ -80,8 +87,8 @@ fn set_disks(seen: &Observation) {
 }
 
 /// Sets the process metrics, under the names that the Prometheus client libraries use.
-fn set_process(seen: &Observation) {
-    let Some(process) = &seen.process else { return };
+pub(super) fn set_process(process: Option<&ProcessUsage>) {
+    let Some(process) = process else { return };
     metrics::gauge!("process_start_time_seconds").set(process.started);
     metrics::gauge!("process_cpu_seconds_total").set(process.cpu_seconds);
     set("process_resident_memory_bytes", process.resident);

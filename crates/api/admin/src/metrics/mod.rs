@@ -30,7 +30,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 pub use history::History;
 pub(crate) use reader::metrics_token;
 use recorder::Recorders;
-pub use routes::{MetricsAccess, admin_routes, minio_routes};
+pub use routes::{MetricsAccess, admin_routes, minio_routes, storage_metrics};
 
 /// The number of calls to [`Metrics::sum_up`] between removals of the metrics of idle buckets.
 const SUMS_BETWEEN_REMOVALS: u64 = 1000;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cluster::{Health, HealthStatus, MetadataReport, Overview, PrefetchCounts, UnreadableObjects};
+use cluster::{Cluster, Health, HealthStatus, MetadataReport, Overview, PrefetchCounts, UnreadableObjects};
 use env::{Env, ProcessUsage};
 use store::bucket::{Bucket, Usage};
 use store::{BundleReport, Freshness, RewriteReport, Status};
@@ -100,7 +100,7 @@ impl Observer {
     /// Samples the current state of the node and the cluster.
     pub(super) async fn look(&self) -> Observation {
         let AdminState { cluster, maintenance, .. } = &self.state;
-        let (holdings, disks) = tokio::join!(self.holdings(), self.disks());
+        let (holdings, disks) = tokio::join!(self.holdings(), DiskSpace::of_node(cluster));
         #[expect(clippy::cast_precision_loss, reason = "exact up to 2^53")]
         let now = self.env.clock.now().0 as f64 / 1000.0;
         let mut health_status = maintenance.health_status();
@@ -175,18 +175,21 @@ impl Observer {
         let rewrite = self.state.maintenance.rewriter().report(Freshness::LastPass).await.ok();
         Ok(Holdings { overview: overview?, buckets: buckets?, rewrite, unreadable, at })
     }
+}
 
-    async fn disks(&self) -> Vec<DiskSpace> {
+impl DiskSpace {
+    /// Measures the disks of this node that respond.
+    pub(super) async fn of_node(cluster: &Cluster) -> Vec<Self> {
         let mut disks = Vec::new();
-        for disk in self.state.cluster.topology().local_disks() {
+        for disk in cluster.topology().local_disks() {
             let Ok(usage) = disk.usage().await else { continue };
-            disks.push(DiskSpace {
+            disks.push(Self {
                 id: format!("{:032x}", disk.identity().disk_id),
                 path: disk.path().display().to_string(),
                 total: usage.total,
                 free: usage.available,
                 shards: usage.live,
-                usage: cluster::DiskUsage::of(self.state.cluster.engine(), disk, &usage),
+                usage: cluster::DiskUsage::of(cluster, disk, &usage),
             });
         }
         disks

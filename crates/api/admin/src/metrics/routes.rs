@@ -7,13 +7,15 @@ use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get};
-use env::Env;
+use cluster::Cluster;
+use env::{Env, ProcessUsage};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use iam::Guarded;
+use store::Maintenance;
 
-use super::observation::{Observation, Observer};
+use super::observation::{DiskSpace, Observation, Observer};
 use super::reader::Readers;
 use super::recorder::text_of;
 use super::{Metrics, catalogue, gauges, keys, minio};
@@ -68,6 +70,20 @@ pub fn minio_routes(env: Env, metrics: Metrics, state: AdminState, access: Metri
     minio_totals(access).merge(minio_buckets(access)).with_state(Endpoint::new(env, metrics, state, None))
 }
 
+/// Returns `/metrics` for the admin address of a storage node. It describes only that node.
+pub fn storage_metrics(env: Env, metrics: Metrics, cluster: Arc<Cluster>, maintenance: Maintenance) -> Router {
+    let render = async move || {
+        let (disks, process) = (DiskSpace::of_node(&cluster).await, env.blocking(ProcessUsage::read).await);
+        node_page(&metrics, || {
+            gauges::set_node(cluster.role(), cluster.health().can_commit, &maintenance.status());
+            gauges::set_disks(&disks);
+            gauges::set_process(process.as_ref());
+            gauges::set_jobs(&cluster.jobs().statuses());
+        })
+    };
+    Router::new().route("/metrics", get(render))
+}
+
 fn minio_totals(access: MetricsAccess) -> Router<Arc<Endpoint>> {
     let routes = Router::new().route("/minio/v2/metrics/cluster", guard(access, minio_cluster));
     routes.route("/minio/v2/metrics/node", guard(access, minio_node))
@@ -100,13 +116,18 @@ async fn node(pages: Arc<Pages>) -> Response {
     // The recorder of the process exports every counter, so these must not be set in the recorder of this page.
     metrics::counter!("stonecrop_metadata_slow_reads_total").absolute(seen.prefetch.slow_reads);
     metrics::counter!("stonecrop_metadata_prefetches_total").absolute(seen.prefetch.jobs);
-    let now = text_of(catalogue::describe, || {
+    node_page(&pages.metrics, || {
         gauges::set_all(&seen);
         keys::set_totals(&pages.gate.usage());
-    });
+    })
+}
+
+/// Returns the gauges that `set` sets, followed by the recorded `metrics`.
+fn node_page(metrics: &Metrics, set: impl FnOnce()) -> Response {
+    let now = text_of(catalogue::describe, set);
     // Counters in the recorder are integers, so this fractional counter is recorded as a gauge.
     let now = now.replace("# TYPE process_cpu_seconds_total gauge", "# TYPE process_cpu_seconds_total counter");
-    page(now + &pages.metrics.render())
+    page(now + &metrics.render())
 }
 
 async fn buckets(pages: Arc<Pages>) -> Response {

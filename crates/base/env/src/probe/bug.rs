@@ -63,6 +63,20 @@ pub enum Bug {
     ShortRunAccepted,
     /// Injected bug: the background search for orphaned shards covers only recent writes.
     NoFullOrphanPass,
+    /// Injected bug: a storage node takes a record outside its cluster state for absent.
+    OutsideIsAbsent,
+    /// Injected bug: a metadata node applies the groups of a storage node to a table that was split since.
+    SplitIgnored,
+    /// Injected bug: an empty page ends a scan of the manifests.
+    EmptyPageEndsScan,
+    /// Injected bug: a storage node uses the answer to a query without a refresh.
+    AnswerWithoutRefresh,
+    /// Injected bug: nodes accept the calls of another generation.
+    GenerationIgnored,
+    /// Injected bug: a storage node accepts metadata that is older than its history.
+    LowerCounterAccepted,
+    /// Injected bug: a storage node without refreshes stays in the gossip.
+    StaleNodeGossips,
     /// Injected bug: repair updates the manifest in the record that references a write, not in the index of writes.
     RepairInRecord,
     /// Injected bug: startup loses the forwarding addresses of metadata pages from emptied packs.
@@ -229,7 +243,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 109] = [
+    pub const ALL: [Self; 116] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -260,6 +274,13 @@ impl Bug {
         Self::NeverWalked,
         Self::ShortRunAccepted,
         Self::NoFullOrphanPass,
+        Self::OutsideIsAbsent,
+        Self::SplitIgnored,
+        Self::EmptyPageEndsScan,
+        Self::AnswerWithoutRefresh,
+        Self::GenerationIgnored,
+        Self::LowerCounterAccepted,
+        Self::StaleNodeGossips,
         Self::RepairInRecord,
         Self::EmptiedAddressLost,
         Self::IntentEpochIgnored,

@@ -1,5 +1,6 @@
 //! Operator commands for one node: drain, undrain and remove.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use meta::Consensus;
@@ -11,8 +12,10 @@ use crate::cluster::Cluster;
 use crate::disks::{Roster, roster_name};
 use crate::documents;
 use crate::error::{Error, Result};
+use crate::health::metadata::MetadataReport;
 use crate::membership::fleet::Fleet;
 use crate::membership::nodes::{NODES, Nodes};
+use crate::membership::role::Role;
 
 /// An operator command for a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +34,7 @@ impl Cluster {
     /// # Errors
     ///
     /// [`Error::NoSuchNode`]; [`Error::TooFewLeft`] or [`Error::NoRoom`] if the command would lose data;
-    /// [`Error::RackNeeded`]; [`Error::Meta`].
+    /// [`Error::RackNeeded`]; [`Error::TooFewMetadataNodes`]; [`Error::Meta`].
     pub async fn command_node(&self, node: u64, command: NodeCommand) -> Result<()> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         if !fleet.nodes.members.contains_key(&node) {
@@ -44,11 +47,32 @@ impl Cluster {
         match command {
             NodeCommand::Drain => documents.command_disks(DiskCommand::Drain).await,
             NodeCommand::Undrain => {
-                documents.set_leaving(false).await?;
+                documents.set_leaving(false, |_| Ok(())).await?;
                 documents.command_disks(DiskCommand::Undrain).await
             }
-            NodeCommand::Remove => documents.set_leaving(true).await,
+            NodeCommand::Remove => {
+                // A metadata node is gone at once, because no shard may depend on it.
+                let mut current = self.mirrors().reports();
+                current.retain(|_, report| !report.is_stalled);
+                let is_down = self.availability_tracker.is_down(NodeId(node));
+                documents
+                    .set_leaving(true, |nodes| if is_down { Ok(()) } else { check_others(nodes, node, &current) })
+                    .await
+            }
         }
+    }
+}
+
+/// Refuses the removal of the metadata node `node` from a cluster with storage nodes, unless enough of the `current`
+/// nodes stay.
+fn check_others(nodes: &Nodes, node: u64, current: &BTreeMap<NodeId, MetadataReport>) -> Result<()> {
+    let stays = |id: &NodeId| nodes.get(*id).is_some_and(|record| !record.leaving);
+    let others = nodes.metadata_ids().filter(|id| id.0 != node && stays(id) && current.contains_key(id)).count();
+    let is_needed = nodes.metadata_ids().any(|id| id.0 == node && stays(&id)) && nodes.storage_ids().next().is_some();
+    if is_needed && others < Role::METADATA_NODES_MIN {
+        Err(Error::TooFewMetadataNodes { node, others })
+    } else {
+        Ok(())
     }
 }
 
@@ -69,8 +93,9 @@ impl NodeDocuments {
         .await
     }
 
-    async fn set_leaving(&self, leaving: bool) -> Result<()> {
+    async fn set_leaving(&self, leaving: bool, check: impl Fn(&Nodes) -> Result<()> + Send + Sync) -> Result<()> {
         documents::change(&self.consensus, NODES, |nodes: &mut Nodes| {
+            check(nodes)?;
             // The node may be gone: the controller may have completed its removal since the caller's check.
             nodes.members.get_mut(&self.node).ok_or(Error::NoSuchNode { node: self.node })?.leaving = leaving;
             Ok(())

@@ -124,7 +124,7 @@ impl Cluster {
         let newest = if !is_removed && self.consensus.can_commit() { self.consensus.read().await.ok() } else { None };
         // Without a quorum, another node could not catch up with this one.
         let index = newest.as_ref().map_or(0, |reading| reading.index);
-        let view = newest.map_or_else(|| self.consensus.engine().view(), |reading| reading.view);
+        let view = newest.map_or_else(|| self.engine().view(), |reading| reading.view);
         let mut fleet = Fleet::read(view.as_ref())?;
         if is_removed {
             fleet.nodes.remove_if_leaving(self.node());
@@ -136,7 +136,7 @@ impl Cluster {
         let health_status = self.health_status();
         let topology = self.topology();
         let (leader, voters) = {
-            let metrics = self.consensus.metrics();
+            let metrics = self.consensus.raft().metrics();
             let metrics = metrics.borrow();
             let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
             (metrics.current_leader, voters)
@@ -171,8 +171,8 @@ impl Cluster {
                 history: histories.remove(&id),
             }
         };
-        let times = self.consensus.times();
-        let mut offsets = self.consensus.timekeeper().offsets(times);
+        let times = self.consensus.raft().times();
+        let mut offsets = self.consensus.raft().timekeeper().offsets(times);
         offsets.insert(self.node().0, times.offset(self.env.clock.now()));
         let reports = self.mirrors().reports();
         let nodes = fleet.nodes.members.iter().map(|(&id, node)| NodeOverview {
@@ -210,7 +210,7 @@ impl Cluster {
 
     /// Returns whether this node has left the cluster. It receives no entry that records this, so it asks its peers.
     async fn is_removed(&self) -> Result<bool> {
-        let nodes: Nodes = documents::read(self.consensus.engine().view().as_ref(), NODES)?;
+        let nodes: Nodes = documents::read(self.engine().view().as_ref(), NODES)?;
         let is_leaving = nodes.get(self.node()).is_some_and(|node| node.leaving);
         Ok(is_leaving && self.links.peers.report_removal().await)
     }

@@ -10,7 +10,7 @@ use crate::error::Result;
 use crate::membership::nodes::{decode, encode};
 
 /// Name of the document that holds the [`CopyMark`].
-pub(super) const COPY_MARK: &str = "cluster/copy";
+pub(crate) const COPY_MARK: &str = "cluster/copy";
 
 /// Whether the store is a copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -25,7 +25,8 @@ use crate::documents;
 use crate::error::Result;
 use crate::membership::nodes::{NODES, Nodes};
 use crate::topology::SeenDisks;
-use mark::{COPY_MARK, CopyMark};
+pub(crate) use mark::COPY_MARK;
+use mark::CopyMark;
 use stamp::Directory;
 
 /// Interval between attempts while the metadata cannot be changed.
@@ -167,7 +168,7 @@ pub(crate) async fn mark_as_copied(consensus: Arc<dyn Consensus>, node: NodeId) 
 
 async fn note_finding(consensus: Arc<dyn Consensus>, node: NodeId, found: Directory) -> Result<()> {
     let nodes: Nodes = documents::read(consensus.newest().view.as_ref(), NODES)?;
-    let members: BTreeSet<u64> = nodes.members.into_keys().collect();
+    let members: BTreeSet<u64> = nodes.metadata_ids().map(|node| node.0).collect();
     documents::change(&consensus, COPY_MARK, |mark: &mut CopyMark| {
         mark.note_start(node.0, found, &members);
         Ok(())

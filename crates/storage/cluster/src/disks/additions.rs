@@ -17,7 +17,7 @@ use crate::disks::relief::{Relief, is_outgrown};
 use crate::disks::{Found, Site, check_disk_kind, look, resolve};
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
-use crate::raft::RaftConsensus;
+use crate::metadata_access::{LocalCopy, MetadataAccess};
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
 use crate::witness::Place;
 
@@ -119,12 +119,14 @@ impl Monitor {
     /// a round of the monitor, as soon as the node can change its roster.
     async fn add_while_stalled(&mut self, path: &Path, kind: Option<String>) -> Result<DiskId> {
         let site = self.inspect(path).await?;
-        let formatted = self.refuse(&Fleet::read(self.consensus.engine().view().as_ref())?, &site)?;
+        let formatted = self.refuse(&Fleet::read(self.consensus.newest().view.as_ref())?, &site)?;
         if formatted.is_some_and(|disk| self.disks.roster().disks.contains_key(&disk)) {
             let reason = "the disk was used before, and a stalled node needs an empty directory".to_owned();
             return Err(disk::Error::Failed { path: site.path, reason }.into());
         }
-        let relief = Relief { env: &self.env, consensus: &self.consensus, witnesses: &self.witnesses };
+        let access = self.consensus.clone();
+        let LocalCopy { raft: consensus, witnesses, .. } = access.local().expect("only a mirror can be outgrown");
+        let relief = Relief { env: &self.env, consensus, witnesses };
         relief.check_space(&site.path).await?;
         let disk = self.disks.admit(site.path.clone(), formatted).await?;
         let (id, hook, topology) =
@@ -143,14 +145,13 @@ impl Monitor {
         let mirrored = mirrored.await;
         close_disks([disk]).await;
         // Even after a failure, a witness belongs to the node.
-        if mirrored.is_ok() || self.witnesses.is_witness(id) {
+        if mirrored.is_ok() || witnesses.is_witness(id) {
             self.disks.expect_added(id, kind);
             if !self.directories.contains(&site.path) {
                 self.directories.push(site.path.clone());
             }
         }
         mirrored?;
-        let consensus = &self.consensus;
         let catching_up = async {
             loop {
                 // This call repeats a flush that has failed for lack of space.
@@ -169,7 +170,7 @@ impl Monitor {
     }
 
     async fn inspect(&mut self, path: &Path) -> Result<Site> {
-        let (env, named, start) = (self.env.clone(), path.to_path_buf(), self.witnesses.start());
+        let (env, named, start) = (self.env.clone(), path.to_path_buf(), self.consensus.start_number());
         let subdirectory = self.config.subdirectory;
         let looked = self.env.blocking(move || {
             let directory = locate(env.files.as_ref(), named, subdirectory);
@@ -219,7 +220,7 @@ impl Monitor {
 }
 
 /// Returns the current metadata, or `None` if `node`, which is this node, cannot read it for lack of space.
-async fn view_unless_outgrown(consensus: &RaftConsensus, node: NodeId) -> Result<Option<Arc<dyn View>>> {
+async fn view_unless_outgrown(consensus: &MetadataAccess, node: NodeId) -> Result<Option<Arc<dyn View>>> {
     if is_outgrown(consensus, node) {
         return Ok(None);
     }
@@ -247,7 +248,7 @@ impl Cluster {
     /// [`Error::NoSuchNode`]; [`Error::InvalidDiskKind`]; [`Error::NotAdded`] with the node's reason; [`Error::Meta`].
     pub async fn add_disk(&self, node: u64, path: &Path, kind: Option<&str>) -> Result<String> {
         let view = view_unless_outgrown(&self.consensus, self.node()).await?;
-        let view = view.unwrap_or_else(|| self.consensus.engine().view());
+        let view = view.unwrap_or_else(|| self.consensus.newest().view);
         if let Some(kind) = kind {
             level::require(view.as_ref(), level::CLASSES)?;
             check_disk_kind(kind)?;

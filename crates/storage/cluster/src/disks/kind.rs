@@ -125,7 +125,7 @@ impl Monitor {
     ///
     /// The metadata's errors.
     pub(super) async fn note_kinds(&mut self) -> Result<()> {
-        if self.consensus.engine().view().level() < level::CLASSES {
+        if meta::Consensus::newest(self.consensus.as_ref()).view.level() < level::CLASSES {
             return Ok(());
         }
         let detected = self.devices.iter().filter_map(|(id, device)| Some((*id, device.kind?)));

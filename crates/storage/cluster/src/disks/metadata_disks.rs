@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use env::Files;
-use meta_engine::MetaEngine;
 use placement::DiskId;
 
 use super::meta_directory;
 use crate::cluster::Cluster;
+use crate::metadata_access::MetadataAccess;
 use crate::topology::Topology;
 use crate::witness::{Proof, Witnesses};
 
@@ -34,17 +34,21 @@ impl<'a> LocalMetadata<'a> {
 
     /// Returns the disks on which the metadata depends. Performs no I/O.
     pub fn disks(&self) -> MetadataDisks {
-        metadata_disks(self.0.engine(), &self.0.topology(), &self.0.witnesses)
+        metadata_disks(&self.0.consensus, &self.0.topology())
     }
 
     /// Returns what the disks that were found at the start prove about the metadata.
+    ///
+    /// # Panics
+    ///
+    /// Panics on a storage node.
     pub fn proof(&self) -> &'a Proof {
-        self.0.witnesses.proof()
+        self.0.consensus.witnesses().expect("a storage node cannot be inspected").proof()
     }
 
     /// Returns whether the node serves only reads because it lacks half of its disks, or is being inspected.
     pub fn is_read_only(&self) -> bool {
-        self.0.witnesses.is_read_only()
+        self.0.consensus.witnesses().is_some_and(Witnesses::is_read_only)
     }
 
     /// Returns the file system through which all access to the node's disks must go. It keeps changes in memory if the
@@ -54,9 +58,10 @@ impl<'a> LocalMetadata<'a> {
     }
 }
 
-/// Returns the metadata disks of the node that runs `engine`. Performs no I/O.
-pub(crate) fn metadata_disks(engine: &MetaEngine, topology: &Topology, witnesses: &Witnesses) -> MetadataDisks {
-    let mut working = engine.mirrors();
+/// Returns the metadata disks of this node. Performs no I/O.
+pub(crate) fn metadata_disks(access: &MetadataAccess, topology: &Topology) -> MetadataDisks {
+    let Some(witnesses) = access.witnesses() else { return MetadataDisks::default() };
+    let mut working = access.mirrors();
     working.retain(|mirror| mirror.in_service && mirror.complete);
     let mut mirrors = witnesses.mirrors();
     mirrors.retain(|id| {

@@ -77,7 +77,7 @@ impl Monitor {
     /// Scrubs the next metadata pack if it is due. The scrubs are spread over the scrub period.
     pub(super) async fn scrub_pack(&mut self) {
         let now = self.env.clock.monotonic();
-        let engine = self.consensus.engine().clone();
+        let engine = self.consensus.raft().engine().clone();
         self.scrub.note_damage_count(now, engine.damage_count());
         if now < self.scrub.pack_at {
             return;
@@ -98,11 +98,11 @@ impl Monitor {
                 self.scrub.note_pack_error(now, format!("metadata scrub failed: {error}"));
             }
         }
-        self.scrub.note_damage_count(now, self.consensus.engine().damage_count());
+        self.scrub.note_damage_count(now, self.consensus.raft().engine().damage_count());
         // A member of a cluster keeps the record, so that its next start restores the state from a peer.
         if 0 < self.scrub.damage_count && self.scrub.pack_error.is_none() && self.config.node.is_none() {
             self.scrub.damage_count = 0;
-            let engine = self.consensus.engine().clone();
+            let engine = self.consensus.raft().engine().clone();
             if let Some(Err(error)) = self.probes.run(Path::new("metadata"), move || engine.forget_damage()).await {
                 tracing::warn!(%error, "cannot record that the metadata is intact again");
             }
@@ -116,8 +116,10 @@ impl Monitor {
             return;
         }
         self.scrub.log_at = now + self.config.log_reread_period;
-        self.witnesses.renew().await;
-        match with_timeout(&self.env, self.consensus.engine().reread_log()).await {
+        if let Some(witnesses) = self.consensus.witnesses() {
+            witnesses.renew().await;
+        }
+        match with_timeout(&self.env, self.consensus.raft().engine().reread_log()).await {
             Some(Ok(damaged)) => {
                 self.scrub.log_error = None;
                 if 0 < damaged {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use env::Bug;
-use meta_engine::{MetaEngine, MirrorHealth};
+use meta_engine::MirrorHealth;
 use placement::{DiskId, NodeId, Profile};
 
 use super::cluster_disk::ClusterDisk;
@@ -19,6 +19,7 @@ use crate::admin::FileSystemSpace;
 use crate::cluster::Cluster;
 use crate::health::metadata::MetadataReport;
 use crate::membership::fleet::Fleet;
+use crate::metadata_access::MetadataAccess;
 use crate::raft::RaftConsensus;
 use crate::topology::Topology;
 
@@ -53,20 +54,23 @@ fn mirrors_of_profile(profile: Profile, topology: &Topology, consensus: &RaftCon
 }
 
 /// Returns the target number of mirrors: `configured`, or more if the parity of a pool requires it.
-pub(crate) fn mirrors_wanted(configured: usize, topology: &Topology, consensus: &RaftConsensus) -> usize {
-    topology.tables().map(|table| mirrors_of_profile(table.profile(), topology, consensus)).fold(configured, usize::max)
+pub(crate) fn mirrors_wanted(configured: usize, topology: &Topology, access: &MetadataAccess) -> usize {
+    let Some(local) = access.local() else { return 0 };
+    topology
+        .tables()
+        .map(|table| mirrors_of_profile(table.profile(), topology, &local.raft))
+        .fold(configured, usize::max)
 }
 
 /// Returns the draining disks of this `node` on which it needs no mirror. Such a disk holds none, or the disks that
 /// stay have all their mirrors: `target`, or one each.
 pub(crate) fn released_disks(
     node: NodeId,
-    engine: &MetaEngine,
+    mirrors: &[MirrorHealth],
     topology: &Topology,
     fleet: &Fleet,
     target: usize,
 ) -> BTreeSet<DiskId> {
-    let mirrors = engine.mirrors();
     let mirror_on = |id: &DiskId| {
         let directory = meta_directory(topology.disks().get(id)?.local()?.path());
         mirrors.iter().find(|mirror| mirror.in_service && mirror.directory == directory)
@@ -93,8 +97,11 @@ impl Monitor {
         // The next start must find a mirror on an added disk.
         self.list_added_disks(&topology).await;
         self.measure_new_disks(&topology).await;
+        if self.consensus.local().is_none() {
+            return self.keep_space_free(&topology);
+        }
         let count = mirrors_wanted(self.config.meta.mirror_count, &topology, &self.consensus);
-        let stored_bytes = self.consensus.engine().space().stored_bytes;
+        let stored_bytes = self.consensus.raft().engine().space().stored_bytes;
         let (chosen, mut others) = choose(self.candidates(&topology, stored_bytes), count, stored_bytes);
         if Bug::MirrorReleasedEarly.is_injected() {
             self.release_mirrors(&[], &others).await;
@@ -105,7 +112,7 @@ impl Monitor {
                 self.back_off(directory);
                 continue;
             }
-            match self.consensus.engine().replace_mirror(directory).await {
+            match self.consensus.raft().engine().replace_mirror(directory).await {
                 Ok(()) => tracing::info!(directory = %directory.display(), "metadata mirror added"),
                 Err(error) => {
                     self.note_mirror_error(directory, "cannot create a metadata mirror", Some(error));
@@ -120,7 +127,7 @@ impl Monitor {
         others.retain(|other| listing.contains(&other.directory));
         self.release_mirrors(&chosen, &others).await;
         self.keep_space_free(&topology);
-        self.consensus.admission().set_seek_bound(self.is_seek_bound(&topology));
+        self.consensus.raft().admission().set_seek_bound(self.is_seek_bound(&topology));
     }
 
     /// Logs a `failure`, and keeps it for the status of the job. `error` is `None` after a timeout.
@@ -132,7 +139,7 @@ impl Monitor {
 
     /// Returns whether the metadata has outgrown memory, and a mirror in service is on a hard disk.
     fn is_seek_bound(&self, topology: &Topology) -> bool {
-        let engine = self.consensus.engine();
+        let engine = self.consensus.raft().engine();
         let mirrors = engine.mirrors();
         let hard_disks = topology.disks().iter().filter(|(id, _)| self.disks.kind(**id) == Some(HDD));
         let mut directories = hard_disks.filter_map(|(_, disk)| Some(meta_directory(disk.local()?.path())));
@@ -161,8 +168,9 @@ impl Monitor {
     /// Also starts the compaction of disks that are idle or short of space, and that of idle metadata. All disks
     /// count as short while the store refuses writes for space.
     fn keep_space_free(&mut self, topology: &Topology) {
-        let engine = self.consensus.engine();
-        let (mirrors, stored_bytes) = (engine.mirrors(), engine.space().stored_bytes);
+        let raft = self.consensus.local().map(|local| &local.raft);
+        let engine = raft.map(|raft| raft.engine());
+        let (mirrors, stored_bytes) = (self.consensus.mirrors(), engine.map_or(0, |it| it.space().stored_bytes));
         let disks = || topology.disks().iter().filter_map(|(id, disk)| Some((id, disk.local()?)));
         let file_system = |id: &DiskId| self.devices.get(id).map(|device| device.number).ok_or(*id);
         let mirrored = disks().filter(|(_, disk)| {
@@ -170,23 +178,30 @@ impl Monitor {
             mirrors.iter().any(|mirror| mirror.in_service && mirror.directory == directory)
         });
         let mirrored: Vec<_> = mirrored.map(|(id, _)| file_system(id)).collect();
-        let refuses_writes = !self.consensus.admission().full_voters().is_empty() || topology.is_out_of_space();
+        let refuses_writes =
+            raft.is_some_and(|it| !it.admission().full_voters().is_empty()) || topology.is_out_of_space();
         let mut is_space_wanted = false;
         let now = self.env.clock.monotonic();
         for (id, disk) in disks() {
             let count = mirrored.iter().filter(|other| **other == file_system(id)).count() as u64;
-            let log_bytes = match self.usages.get(id) {
-                Some(usage) if 0 < count && self.config.node.is_some() => engine.space_floor(usage.total),
+            let log_bytes = match self.usages.get(id).zip(engine) {
+                Some((usage, engine)) if 0 < count && self.config.node.is_some() => engine.space_floor(usage.total),
                 _ => 0,
             };
             disk.keep_free(log_bytes, count * collection_space(stored_bytes));
             is_space_wanted |= 0 < count && self.usages.get(id).is_some_and(|usage| usage.full);
-            let floor = self.usages.get(id).filter(|_| 0 < count).map_or(0, |usage| engine.refusal_floor(usage.total));
+            let floor = self
+                .usages
+                .get(id)
+                .filter(|_| 0 < count)
+                .zip(engine)
+                .map_or(0, |(usage, engine)| engine.refusal_floor(usage.total));
             let floor = if refuses_writes { u64::MAX } else { floor };
             let turn = file_system(id).map(|number| self.turns.entry(number).or_default().clone());
             disk.share_file_system(floor, turn.unwrap_or_default());
             disk.compact_if_due(now, self.config.idle_time);
         }
+        let Some(engine) = engine else { return };
         engine.compact_if_idle(self.config.idle_time);
         if is_space_wanted && self.reclaim_at <= now {
             engine.reclaim_space();
@@ -197,7 +212,7 @@ impl Monitor {
 
     /// Releases the mirrors on the disks `others`, provided that all disks in `chosen` hold complete mirrors.
     async fn release_mirrors(&mut self, chosen: &[Candidate], others: &[Candidate]) {
-        let engine = self.consensus.engine().clone();
+        let engine = self.consensus.raft().engine().clone();
         for Candidate { directory, .. } in others {
             let mirrors = engine.mirrors();
             let find = |directory: &PathBuf| mirrors.iter().find(|mirror| mirror.directory == *directory);
@@ -227,7 +242,7 @@ impl Monitor {
 
     /// Returns the open disks of this node, except those on which a mirror has recently failed.
     fn candidates(&self, topology: &Topology, stored_bytes: u64) -> Vec<Candidate> {
-        let engine = self.consensus.engine();
+        let engine = self.consensus.raft().engine();
         let (mirrors, drives) = (engine.mirrors(), drive_numbers(&self.devices));
         let candidate = |(id, disk): (&DiskId, &ClusterDisk)| {
             let directory = meta_directory(disk.local()?.path());
@@ -236,7 +251,7 @@ impl Monitor {
             let accepts_data = disk.state().takes_shards() && !is_draining;
             let is_preferred = self.disks.kind(*id) == Some(SSD) && (is_mirror || accepts_data);
             let (device, drive) = (self.devices.get(id).map(|device| device.number), drives.get(id).copied());
-            let is_usable = is_mirror || (self.witnesses.is_witness(*id) && !self.is_backing_off(&directory));
+            let is_usable = is_mirror || (self.consensus.is_witness(*id) && !self.is_backing_off(&directory));
             // The files of a retired mirror are deleted before its directory is filled again.
             let has_copy = mirrors.iter().any(|mirror| mirror.directory == directory);
             let space = self.usages.get(id).map(|usage| CandidateSpace {
@@ -262,12 +277,12 @@ impl Cluster {
 impl MetadataMirrors<'_> {
     /// Returns the condition of the metadata on this node and on each node that has reported it. Performs no I/O.
     pub fn reports(&self) -> BTreeMap<NodeId, MetadataReport> {
-        self.cluster.consensus.admission().reports()
+        self.cluster.consensus.raft().admission().reports()
     }
 
     /// Returns the nodes whose full mirrors make the cluster refuse new data. Performs no I/O.
     pub fn full_voters(&self) -> BTreeSet<NodeId> {
-        self.cluster.consensus.admission().full_voters()
+        self.cluster.consensus.raft().admission().full_voters()
     }
 
     /// Returns whether this node's metadata has the target number of complete mirrors, or one on each open disk.
@@ -277,12 +292,12 @@ impl MetadataMirrors<'_> {
 
     /// Returns the draining disks of this node on which it needs no mirror.
     pub(crate) fn released(&self, fleet: &Fleet) -> BTreeSet<DiskId> {
-        released_disks(self.cluster.node(), self.cluster.engine(), &self.topology, fleet, self.target)
+        released_disks(self.cluster.node(), &self.cluster.consensus.mirrors(), &self.topology, fleet, self.target)
     }
 
     /// Returns the target number of mirrors once a further pool with `profile` exists.
     pub(crate) fn target_with(&self, profile: Profile) -> usize {
-        self.target.max(mirrors_of_profile(profile, &self.topology, &self.cluster.consensus))
+        self.target.max(mirrors_of_profile(profile, &self.topology, self.cluster.consensus.raft()))
     }
 
     /// Returns the bytes of `space` that further mirrors can take once a pool with `profile` exists. Each new mirror

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use disk::{Disk, DiskIdentity, Usage};
 use env::{Backoff, CoveragePoint, Env};
+use meta::Consensus;
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
 use tokio::sync::{mpsc, watch};
@@ -25,7 +26,7 @@ use crate::documents;
 use crate::error::{Error, Result};
 use crate::membership::bootstrap::copy_node_file;
 use crate::membership::nodes::{NODES, Nodes};
-use crate::raft::RaftConsensus;
+use crate::metadata_access::MetadataAccess;
 use crate::topology::Publisher;
 use crate::witness::{AsideCopy, Witnesses};
 
@@ -57,8 +58,7 @@ pub(crate) struct Monitor {
     pub(crate) node_file_turn: Arc<tokio::sync::Mutex<()>>,
     pub(crate) disks: DiskSet,
     pub(crate) publisher: Arc<Publisher>,
-    pub(crate) consensus: Arc<RaftConsensus>,
-    pub(crate) witnesses: Witnesses,
+    pub(crate) consensus: Arc<MetadataAccess>,
     /// The mirrors that are set aside on each open disk.
     pub(crate) asides: BTreeMap<DiskId, Vec<AsideCopy>>,
     /// The mirrors that disks had when they entered service. Those that the engine does not use are outdated.
@@ -114,12 +114,14 @@ impl Monitor {
 
     /// Runs one round of monitoring this node's disks.
     pub(crate) async fn look(&mut self) -> Result<()> {
-        // This call makes a full metadata engine reclaim the space of deleted records. No command may arrive on this
-        // node to trigger that.
-        self.consensus.engine().has_space();
-        self.consensus.admission().note_space();
+        if let Some(local) = self.consensus.local() {
+            // This call makes a full metadata engine reclaim the space of deleted records. No command may arrive on
+            // this node to trigger that.
+            local.raft.engine().has_space();
+            local.raft.admission().note_space();
+        }
         let earlier_usages = std::mem::take(&mut self.usages);
-        let view = self.consensus.engine().view();
+        let view = self.consensus.newest().view;
         self.disks.refresh(view.as_ref())?;
         for (id, cluster_disk) in self.publisher.current().disks().clone() {
             let Some(disk) = cluster_disk.local() else { continue };
@@ -127,7 +129,7 @@ impl Monitor {
                 // The disk gets the epoch that excludes it, so that the others need not be a majority.
                 self.tell_witnesses().await;
             }
-            match self.disks.reason_to_leave(id).filter(|_| !self.witnesses.is_witness(id)) {
+            match self.disks.reason_to_leave(id).filter(|_| !self.consensus.is_witness(id)) {
                 Some(reason) => self.take_out(id, &cluster_disk, disk, reason.to_owned()).await,
                 None => self.check(id, &cluster_disk, disk).await,
             }
@@ -138,7 +140,7 @@ impl Monitor {
         }
         // Disks that fail together leave the epoch together.
         self.tell_witnesses().await;
-        if self.witnesses.is_read_only() {
+        if self.consensus.witnesses().is_some_and(Witnesses::is_read_only) {
             return Ok(());
         }
         self.forget_removed().await;
@@ -154,8 +156,10 @@ impl Monitor {
         self.mirror().await;
         self.note_kinds().await?;
         self.delete_confirmed_copies().await?;
-        self.scrub_pack().await;
-        self.scrub_log().await;
+        if self.consensus.local().is_some() {
+            self.scrub_pack().await;
+            self.scrub_log().await;
+        }
         Ok(())
     }
 
@@ -203,7 +207,9 @@ impl Monitor {
                 cluster_disk.take_out(reason);
             }
         });
-        self.consensus.engine().retire_mirror(&meta_directory(&cluster_disk.path));
+        if let Some(local) = self.consensus.local() {
+            local.raft.engine().retire_mirror(&meta_directory(&cluster_disk.path));
+        }
         if let Err(error) = disk.close().await {
             tracing::debug!(disk = %id, %error, "failed disk did not close cleanly");
         }
@@ -235,7 +241,11 @@ impl Monitor {
         let removed = own.filter(|(id, _)| self.disks.desired_state(**id) == DesiredState::Removed);
         let removed: Vec<_> = removed.map(|(id, disk)| (*id, meta_directory(&disk.path))).collect();
         for (id, mirror) in removed {
-            match self.consensus.engine().close_mirror(&mirror).await {
+            let closed = match self.consensus.local() {
+                Some(local) => local.raft.engine().close_mirror(&mirror).await,
+                None => Ok(()),
+            };
+            match closed {
                 Ok(()) => self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|other, _| *other != id)),
                 Err(error) => tracing::warn!(disk = %id, %error, "cannot close the mirror of a removed disk"),
             }
@@ -312,7 +322,7 @@ impl Monitor {
             let identity = DiskIdentity { cluster_id: self.cluster_id, disk_id: id.0 };
             return Site { path, found: Found::Disk(identity), is_mount_point: false };
         }
-        let (env, at, start) = (self.env.clone(), path.clone(), self.witnesses.start());
+        let (env, at, start) = (self.env.clone(), path.clone(), self.consensus.start_number());
         let looked = match self.is_backing_off(&path) {
             true => None,
             false => {

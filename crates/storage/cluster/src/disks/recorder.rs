@@ -43,7 +43,7 @@ impl DiskRecorder {
     }
 
     async fn record(&mut self, cluster: &Cluster) -> Result<()> {
-        if cluster.engine().view().level() < LEVEL {
+        if cluster.consensus.newest().view.level() < LEVEL {
             return Ok(());
         }
         let name = Histories::name(cluster.node());
@@ -53,7 +53,8 @@ impl DiskRecorder {
         let observations = self.observe(cluster)?;
         let histories = self.histories.get_or_insert_default();
         histories.observe(cluster.clock().now(), observations);
-        let (version, committed) = documents::read_versioned::<Histories>(cluster.engine().view().as_ref(), &name)?;
+        let (version, committed) =
+            documents::read_versioned::<Histories>(cluster.consensus.newest().view.as_ref(), &name)?;
         if committed != *histories && cluster.consensus.can_commit() {
             // If this node's view is outdated, the version differs, and the next round tries again.
             documents::replace(&cluster.consensus(), &name, version, histories).await?;
@@ -62,7 +63,7 @@ impl DiskRecorder {
     }
 
     fn observe(&mut self, cluster: &Cluster) -> Result<BTreeMap<DiskId, Observation>> {
-        let (topology, fleet) = (cluster.topology(), Fleet::read(cluster.engine().view().as_ref())?);
+        let (topology, fleet) = (cluster.topology(), Fleet::read(cluster.consensus.newest().view.as_ref())?);
         let rebuilding = topology.slots().filter(|slot| matches!(slot, Slot::Rebuilding(_)));
         let rebuilding: BTreeSet<DiskId> = rebuilding.filter_map(|slot| slot.write_target()).collect();
         self.counted.retain(|id, _| topology.disks().contains_key(id));

@@ -14,6 +14,7 @@ use super::mirror_choice::collection_space;
 use super::monitor::with_timeout;
 use crate::error::{Error, Result};
 use crate::membership::bootstrap::copy_node_file;
+use crate::metadata_access::MetadataAccess;
 use crate::raft::RaftConsensus;
 use crate::witness::{Place, Witnesses};
 
@@ -25,8 +26,8 @@ pub(crate) fn is_left_behind(consensus: &RaftConsensus, node: NodeId) -> bool {
 }
 
 /// Returns whether `node`, which is this node, is stalled because its metadata has outgrown its disks.
-pub(crate) fn is_outgrown(consensus: &RaftConsensus, node: NodeId) -> bool {
-    consensus.admission().own_report().is_stalled && is_left_behind(consensus, node)
+pub(crate) fn is_outgrown(consensus: &MetadataAccess, node: NodeId) -> bool {
+    consensus.local().is_some_and(|it| it.raft.admission().own_report().is_stalled && is_left_behind(&it.raft, node))
 }
 
 /// The steps that put a mirror on a disk without consensus.

@@ -11,14 +11,15 @@ use super::meta_directory;
 use super::monitor::Monitor;
 use crate::doubt::{self, Doubt, DoubtId, Doubts};
 use crate::error::Result;
-use crate::witness::{Place, delete_aside};
+use crate::witness::{Place, Witnesses, delete_aside};
 
 impl Monitor {
     /// Tells the keeper which disks are open, and waits until it has made an epoch for them.
     pub(crate) async fn tell_witnesses(&mut self) {
+        let Some(witnesses) = self.consensus.witnesses() else { return };
         let disks = self.places();
         let leaving = disks.keys().copied().filter(|id| self.disks.reason_to_leave(*id).is_some()).collect();
-        self.witnesses.update(disks, leaving).await;
+        witnesses.update(disks, leaving).await;
     }
 
     /// Returns the directories of the open disks.
@@ -40,11 +41,12 @@ impl Monitor {
     ///
     /// The disk's or the metadata's errors. The disk must then stay out of service.
     pub(crate) async fn receive(&mut self, id: DiskId, path: &Path) -> Result<()> {
+        let Some(witnesses) = self.consensus.witnesses() else { return Ok(()) };
         let silent = || disk::Error::Failed { path: path.into(), reason: "the disk is not responding".to_owned() };
-        let arrival = self.probes.run(path, self.witnesses.receive(id, path)).await.ok_or_else(silent)??;
+        let arrival = self.probes.run(path, witnesses.receive(id, path)).await.ok_or_else(silent)??;
         // With other voters, the cluster's log decides, and a node's own mirrors prove nothing against it.
         let has_doubts = !arrival.asides.is_empty() || arrival.alien.is_some();
-        let is_sole = has_doubts && !self.consensus.has_other_voters(self.disks.node()).await?;
+        let is_sole = has_doubts && !self.consensus.raft().has_other_voters(self.disks.node()).await?;
         for copy in &arrival.asides {
             let mut reason = format!("{:?} may hold changes that the metadata in use lacks", copy.directory);
             if is_sole {
@@ -66,7 +68,7 @@ impl Monitor {
     ///
     /// The metadata's errors.
     pub(crate) async fn note_acceptance(&mut self) -> Result<()> {
-        match self.witnesses.doubt().filter(|_| !self.witnesses.is_transient()) {
+        match self.consensus.witnesses().filter(|it| !it.is_transient()).and_then(Witnesses::doubt) {
             Some(doubt) => self.raise(doubt, "the metadata was accepted without proof that it is current", true).await,
             None => Ok(()),
         }
@@ -86,7 +88,7 @@ impl Monitor {
         if self.asides.is_empty() {
             return Ok(());
         }
-        let confirmed = Doubts::read(self.consensus.engine().view().as_ref())?.confirmed;
+        let confirmed = Doubts::read(self.consensus.newest().view.as_ref())?.confirmed;
         for (id, copies) in std::mem::take(&mut self.asides) {
             for copy in copies {
                 let (env, target) = (self.env.clone(), copy.clone());

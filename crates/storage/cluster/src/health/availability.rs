@@ -9,7 +9,7 @@ use placement::{DiskId, NodeId, RackId};
 
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::health::capacity::DiskCapacities;
-use crate::health::disk_reports::NodeReport;
+use crate::health::disk_reports::{NodeReport, RepairActivity};
 use crate::health::stripes::StripeSummary;
 use crate::topology::Topology;
 
@@ -34,6 +34,8 @@ pub(crate) struct Availability {
     pub(crate) reports: BTreeMap<NodeId, NodeReport>,
     /// The stripes with missing shards or handoff shards.
     pub(crate) stripes: Arc<StripeSummary>,
+    /// The repairs of this node, if it is a storage node.
+    pub(crate) own_repairs: RepairActivity,
 }
 
 impl AvailabilityTracker {
@@ -84,6 +86,24 @@ impl AvailabilityTracker {
             Some(report) => availability.reports.insert(node, report),
             None => availability.reports.remove(&node),
         };
+    }
+
+    pub(crate) fn see_own_repairs(&self, repairs: RepairActivity) {
+        self.0.lock().own_repairs = repairs;
+    }
+
+    pub(crate) fn own_repairs(&self) -> RepairActivity {
+        self.0.lock().own_repairs
+    }
+
+    /// Returns the sum of the repairs in the reports of the other nodes.
+    pub(crate) fn reported_repairs(&self) -> RepairActivity {
+        let mut sum = RepairActivity::default();
+        for report in self.0.lock().reports.values().filter_map(NodeReport::disks) {
+            sum.is_repairing |= report.repairs.is_repairing;
+            sum.waiting_stripes = sum.waiting_stripes.saturating_add(report.repairs.waiting_stripes);
+        }
+        sum
     }
 
     /// Returns the nodes that the failure detector considers down.

@@ -77,6 +77,14 @@ impl DiskCapacities {
         Self(own.into_iter().map(|(disk, capacity)| (disk, (node, capacity))).collect())
     }
 
+    /// Returns the bytes of the live shards on `disks`, and the free bytes of their file systems.
+    pub(crate) fn live_and_free(&self, disks: &BTreeSet<DiskId>) -> (u64, u64) {
+        let reported = || disks.iter().filter_map(|disk| self.0.get(disk));
+        let free =
+            BTreeMap::from_iter(reported().map(|(node, capacity)| ((*node, capacity.file_system), capacity.free)));
+        (reported().map(|(_, capacity)| capacity.live).sum(), free.into_values().fold(0, u64::saturating_add))
+    }
+
     /// Returns the used and free space of each disk.
     pub(crate) fn spaces(&self, cluster: &Cluster) -> BTreeMap<DiskId, DiskSpace> {
         let (topology, mut spares) = (cluster.topology(), BTreeMap::new());
@@ -135,7 +143,7 @@ impl DiskCapacities {
     /// `used` that incomplete uploads take.
     pub(crate) async fn of_objects(&self, cluster: &Cluster) -> (Capacity, IncompleteUploads) {
         let shards = self.of_shards(cluster).await;
-        let stored = cluster.stored_bytes.count(&cluster.env, || cluster.consensus.engine().view()).await;
+        let stored = cluster.stored_bytes.count(&cluster.env, || cluster.engine().view()).await;
         let used = if stored.is_complete { stored.bytes } else { stored.bytes.max(shards.used) };
         (Capacity { used, ..shards }, stored.uploads)
     }

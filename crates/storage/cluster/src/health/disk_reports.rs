@@ -21,11 +21,10 @@ use crate::disks::mirrors::{mirrors_wanted, released_disks};
 use crate::error::Result;
 use crate::health::availability::AvailabilityTracker;
 use crate::membership::fleet::Fleet;
+use crate::metadata_access::MetadataAccess;
 use crate::node_queries::report_deadline;
-use crate::raft::RaftConsensus;
 use crate::rpc::{Call, CallError, Handler, HandlerFuture, Method, Peers, Response};
 use crate::topology::Publisher;
-use crate::witness::Witnesses;
 
 /// The interval between two polls of a node that responds.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -49,6 +48,29 @@ pub(crate) struct DiskReport {
     pub(crate) released: BTreeSet<DiskId>,
     /// Whether the operator has declared the volumes of the node redundant.
     pub(crate) has_redundant_volumes: bool,
+    /// The repairs of a storage node. A metadata node reports none.
+    pub(crate) repairs: RepairActivity,
+}
+
+/// The repairs of storage nodes, which have no health status and no rewriter of their own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RepairActivity {
+    /// Whether repair or a rebuild has placed a shard recently.
+    pub is_repairing: bool,
+    /// The stripes that the last pass over the repair index could not repair.
+    pub waiting_stripes: u64,
+}
+
+impl Cluster {
+    /// Sets the repairs that this storage node reports.
+    pub fn report_repairs(&self, repairs: RepairActivity) {
+        self.availability_tracker.see_own_repairs(repairs);
+    }
+
+    /// Returns the sum of the repairs that the storage nodes have last reported. Performs no I/O.
+    pub fn storage_repairs(&self) -> RepairActivity {
+        self.availability_tracker.reported_repairs()
+    }
 }
 
 /// The known state of a node that responds.
@@ -75,9 +97,8 @@ impl NodeReport {
 pub(crate) struct DiskReports {
     env: Env,
     node: NodeId,
-    consensus: Arc<RaftConsensus>,
+    consensus: Arc<MetadataAccess>,
     publisher: Arc<Publisher>,
-    witnesses: Witnesses,
     peers: Arc<Peers>,
     tracker: AvailabilityTracker,
     /// The configured number of mirrors.
@@ -92,7 +113,6 @@ impl DiskReports {
             node: cluster.node(),
             consensus: cluster.consensus.clone(),
             publisher: cluster.publisher.clone(),
-            witnesses: cluster.witnesses.clone(),
             peers: cluster.links.peers.clone(),
             tracker: cluster.availability_tracker.clone(),
             mirror_count: cluster.mirror_count,
@@ -103,8 +123,7 @@ impl DiskReports {
     /// Returns this node's report, without its released disks. Performs no I/O.
     pub(crate) fn own(&self) -> DiskReport {
         let topology = self.publisher.current();
-        let MetadataDisks { witnesses, mirrors, read_only } =
-            metadata_disks(self.consensus.engine(), &topology, &self.witnesses);
+        let MetadataDisks { witnesses, mirrors, read_only } = metadata_disks(&self.consensus, &topology);
         DiskReport {
             witnesses,
             mirrors,
@@ -112,6 +131,7 @@ impl DiskReports {
             drives: self.tracker.own_drives(&topology),
             released: [].into(),
             has_redundant_volumes: self.has_redundant_volumes,
+            repairs: self.tracker.own_repairs(),
         }
     }
 
@@ -119,12 +139,12 @@ impl DiskReports {
     async fn own_at(&self, index: Option<u64>) -> Result<DiskReport> {
         let Some(index) = index else { return Ok(self.own()) };
         if self.consensus.newest().index < index {
-            self.consensus.catch_up().await?;
+            self.consensus.read().await?;
         }
-        let (engine, topology) = (self.consensus.engine(), self.publisher.current());
+        let (mirrors, topology) = (self.consensus.mirrors(), self.publisher.current());
         let target = mirrors_wanted(self.mirror_count, &topology, &self.consensus);
-        let fleet = Fleet::read(engine.view().as_ref())?;
-        let mut released = released_disks(self.node, engine, &topology, &fleet, target);
+        let fleet = Fleet::read(self.consensus.newest().view.as_ref())?;
+        let mut released = released_disks(self.node, &mirrors, &topology, &fleet, target);
         let removed = fleet.all_disks().filter(|(node, _, entry)| *node == self.node && entry.state.is_removed());
         released.extend(removed.map(|(_, id, _)| id).filter(|id| !topology.disks().contains_key(id)));
         Ok(DiskReport { released, ..self.own() })

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::Env;
+use env::{Bug, Env};
 use foca::{Codec, Foca, Header, Identity, NoCustomBroadcast, Notification, PostcardCodec, Runtime, Timer};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -20,6 +20,7 @@ use rand_chacha::rand_core::SeedableRng;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, watch};
 
+use crate::remote_metadata::ClusterState;
 use crate::rpc::{Call, Handler, HandlerFuture, Method, Peers, Response};
 
 /// Maximum number of queued incoming gossip messages. Further messages are dropped, which the SWIM protocol tolerates.
@@ -123,6 +124,8 @@ pub(crate) struct Liveness {
     /// The nodes that the SWIM library foca has reported as down since they were last up.
     gone: BTreeSet<NodeId>,
     begun: Duration,
+    /// The cluster state of a storage node.
+    state: Option<Arc<ClusterState>>,
 }
 
 impl Liveness {
@@ -144,9 +147,32 @@ impl Liveness {
         let begun = env.clock.monotonic();
         let (timers, up, gone) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
         let env = env.clone();
-        let liveness =
-            Self { env, node, peers, members, down, received, foca, timers, timer_count: 0, up, gone, begun };
+        let liveness = Self {
+            env,
+            node,
+            peers,
+            members,
+            down,
+            received,
+            foca,
+            timers,
+            timer_count: 0,
+            up,
+            gone,
+            begun,
+            state: None,
+        };
         (liveness, GossipHandler(sender), watched)
+    }
+
+    /// Makes a storage node silent while its `state` is not recent. Other storage nodes would otherwise vouch for a
+    /// node that no metadata node reaches, and its slots would be neither filled nor replaced.
+    pub(crate) fn depend_on(&mut self, state: Arc<ClusterState>) {
+        self.state = Some(state);
+    }
+
+    fn is_silent(&self) -> bool {
+        self.state.as_ref().is_some_and(|state| !state.is_recent()) && !Bug::StaleNodeGossips.is_injected()
     }
 
     /// Runs the failure detector until `stopping` is set. When `leaving` is set, it notifies the other nodes and
@@ -165,7 +191,7 @@ impl Liveness {
             self.carry_out(now, &mut effects);
             self.publish(now);
             for (node, data) in effects.messages {
-                if sending.len() < SENDING_MAX {
+                if sending.len() < SENDING_MAX && !self.is_silent() {
                     let peers = self.peers.clone();
                     let call = Call { head: data, ..Call::new(Method::Gossip, &(), SEND_DEADLINE) };
                     sending.push(async move { peers.call(node, call).await });
@@ -202,6 +228,9 @@ impl Liveness {
     }
 
     async fn receive(&mut self, data: &[u8]) {
+        if self.is_silent() {
+            return;
+        }
         let mut effects = Effects::default();
         let handled =
             outlive(&mut self.foca, data, &mut effects).and_then(|()| self.foca.handle_data(data, &mut effects));

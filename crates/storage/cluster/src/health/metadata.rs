@@ -1,6 +1,6 @@
 //! Detects nodes whose metadata is full or stalled (decision 0045).
 //!
-//! Each node tests its own ability to serve with linearizable reads, and polls every other node for a
+//! Each node tests its own ability to serve with linearizable reads, and polls every other metadata node for a
 //! [`MetadataReport`]. The health status, the admission of commands and the choice of voters use the reports.
 
 use std::collections::BTreeSet;
@@ -140,7 +140,7 @@ impl MetadataWatcher {
     async fn poll_others(&self) {
         let (mut polled, mut polls) = (BTreeSet::new(), FuturesUnordered::new());
         loop {
-            let others = self.peers.nodes().into_iter().filter(|node| *node != self.node);
+            let others = self.peers.metadata_nodes().into_iter().filter(|node| *node != self.node);
             let others: BTreeSet<NodeId> = others.collect();
             self.consensus.admission().retain_reports(&others);
             polls.extend(others.into_iter().filter(|node| polled.insert(*node)).map(|node| self.poll(node)));

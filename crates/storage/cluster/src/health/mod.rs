@@ -21,7 +21,7 @@ use placement::{DiskId, NodeId, Profile};
 
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::state::DiskState;
-use crate::raft::RaftConsensus;
+use crate::metadata_access::MetadataAccess;
 use crate::topology::Topology;
 
 /// The condition of one disk.
@@ -60,7 +60,7 @@ pub struct Health {
 
 impl Health {
     /// Returns the health of `node`. It should have `mirror_count` metadata mirrors, or one per disk if that is fewer.
-    pub(crate) fn of(node: NodeId, topology: &Topology, consensus: &RaftConsensus, mirror_count: usize) -> Self {
+    pub(crate) fn of(node: NodeId, topology: &Topology, consensus: &MetadataAccess, mirror_count: usize) -> Self {
         let own_disks = topology.disks().values().filter(|cluster_disk| cluster_disk.node == node).count();
         let mirrors_wanted = mirror_count.min(own_disks);
         let disk = |(&id, cluster_disk): (&DiskId, &ClusterDisk)| DiskHealth {
@@ -75,9 +75,9 @@ impl Health {
             profile: topology.standard_table().profile(),
             vacant_slots: topology.slots().filter(|slot| slot.write_target().is_none()).count(),
             slots_in_flight: topology.slots().filter(|slot| slot.settled().is_some()).count(),
-            mirrors: consensus.engine().mirrors(),
+            mirrors: consensus.mirrors(),
             mirrors_wanted,
-            log_reread_at: consensus.engine().log_reread_at(),
+            log_reread_at: consensus.local().and_then(|local| local.raft.engine().log_reread_at()),
             can_commit: consensus.can_commit(),
         }
     }

@@ -134,7 +134,7 @@ impl StripeCounter {
     pub(crate) fn of(cluster: &Cluster) -> Self {
         Self {
             env: cluster.env.clone(),
-            consensus: cluster.consensus.clone(),
+            consensus: cluster.consensus.raft().clone(),
             publisher: cluster.publisher.clone(),
             tracker: cluster.availability_tracker.clone(),
         }

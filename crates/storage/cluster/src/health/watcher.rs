@@ -31,7 +31,8 @@ pub(crate) struct Watcher {
     peers: Arc<Peers>,
     tracker: AvailabilityTracker,
     reports: DiskReports,
-    stripes: StripeCounter,
+    /// `None` on a storage node, which has no health status and so polls no other node.
+    stripes: Option<StripeCounter>,
     probes: DiskProbes,
     devices: BTreeMap<DiskId, Device>,
 }
@@ -53,8 +54,10 @@ impl Watcher {
         let (probes, mut devices) = (DiskProbes::new(env.clone()), BTreeMap::new());
         inspect_devices(env, &probes, &publisher.current(), &mut devices).await;
         tracker.see_drives(&drive_numbers(&devices));
-        let stripes = StripeCounter::of(cluster);
-        stripes.refresh_if_short().await;
+        let stripes = cluster.role.stores_metadata().then(|| StripeCounter::of(cluster));
+        if let Some(stripes) = &stripes {
+            stripes.refresh_if_short().await;
+        }
         Self {
             env: env.clone(),
             node: cluster.node(),
@@ -76,9 +79,17 @@ impl Watcher {
             _ = stopping.wait_for(|stopping| *stopping) => {}
             () = self.date_silence() => {}
             () = self.learn_drives(devices) => {}
+            () = self.observe_cluster() => {}
+        }
+    }
+
+    async fn observe_cluster(&self) {
+        let Some(stripes) = &self.stripes else { return std::future::pending().await };
+        tokio::select! {
+            biased;
             () = self.learn_file_systems() => {}
             () = self.reports.poll_periodically() => {}
-            () = self.stripes.refresh_periodically() => {}
+            () = stripes.refresh_periodically() => {}
         }
     }
 

@@ -168,7 +168,8 @@ pub(crate) async fn announce(
         let started = directory.env.clock.monotonic();
         // An address that has already been sent the same announcements is skipped until the long interval has passed,
         // to save the TLS handshake.
-        announced_at.retain(|_, (known, at)| *known == announcements && started < *at + INTERVALS[1]);
+        let rest = directory.peers.spread(INTERVALS[1]);
+        announced_at.retain(|_, (known, at)| *known == announcements && started < *at + rest);
         let tell = |address: String| {
             let (directory, tls, call) = (&directory, &tls, Call::new(Method::Addresses, &announcements, DEADLINE));
             async move { (tls.call_member(&directory.env, directory.peers.levels(), &address, call).await, address) }

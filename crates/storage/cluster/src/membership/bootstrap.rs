@@ -9,8 +9,10 @@ use crate::disks::opening::survey_all;
 use crate::disks::{Found, Site, format};
 use crate::error::{Error, Result};
 use crate::links::Links;
+use crate::membership::discovery::find_entry;
 use crate::membership::join::JoinClient;
-use crate::security::{JoinToken, NodeFile, NodeKey, read_node_file, write_node_file};
+use crate::membership::role::Role;
+use crate::security::{JoinToken, NodeFile, NodeKey, PublicKey, read_node_file, write_node_file};
 use crate::witness::refuse_lost_directory;
 
 /// The ID of the node that creates a cluster.
@@ -26,6 +28,11 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
+    /// Returns the key with which this node has joined, if it is a storage node.
+    pub(crate) fn storage_key(&self) -> Option<PublicKey> {
+        self.file.as_ref()?.storage_key
+    }
+
     /// Adopts the newest node file on the disks of `sites`. A disk that has missed a rotation of the CA has credentials
     /// that the other nodes refuse.
     ///
@@ -46,18 +53,33 @@ impl Identity {
     }
 }
 
+/// Inspects the storage directories, and determines this node's identity. Runs discovery if they are blank.
+///
+/// # Errors
+///
+/// An [`Error`] that tells the operator what to do.
+pub(crate) async fn enter(env: &Env, config: &mut ClusterConfig, links: &Links) -> Result<(Vec<Site>, Identity)> {
+    if config.disks.is_empty() {
+        return Err(Error::NoDisks);
+    }
+    let mut sites = survey_all(env, config).await?;
+    find_entry(env, config, links, &sites).await?;
+    let identity = identify(env, config, links, &mut sites).await?;
+    let (node, wanted) = (identity.node, config.role());
+    match identity.storage_key() {
+        Some(_) if config.purpose != Purpose::Serve => Err(Error::NoMetadata { node }),
+        Some(_) if wanted != Role::Storage => Err(Error::RoleChanged { node, existing: Role::Storage, wanted }),
+        _ => Ok((sites, identity)),
+    }
+}
+
 /// Determines this node's identity. Formats blank directories when the node creates or joins a cluster. After an
 /// interruption, the next start resumes from the state on the disks.
 ///
 /// # Errors
 ///
 /// An [`Error`] that tells the operator what to do.
-pub(crate) async fn identify(
-    env: &Env,
-    config: &ClusterConfig,
-    links: &Links,
-    sites: &mut Vec<Site>,
-) -> Result<Identity> {
+async fn identify(env: &Env, config: &ClusterConfig, links: &Links, sites: &mut Vec<Site>) -> Result<Identity> {
     let known = sites.iter().find_map(|site| match &site.found {
         Found::Disk(identity) => Some((identity.cluster_id, site.path.clone())),
         _ => None,
@@ -93,6 +115,7 @@ pub(crate) async fn identify(
                 format_all(env, config, sites, token.cluster_id, Some(file.clone())).await?;
                 Ok(Identity { cluster_id: token.cluster_id, node: file.credentials.node, file: Some(file) })
             }
+            _ if config.role() == Role::Storage => Err(Error::StorageFirst),
             _ => {
                 refuse_unreadable(sites)?;
                 let (look_env, blank) = (env.clone(), sites.clone());

@@ -20,10 +20,11 @@ use crate::links::Links;
 use crate::membership::bootstrap::{ensure_node_file, keep_node_file};
 use crate::membership::join::authority;
 use crate::membership::nodes::{NODES, Nodes};
-use crate::raft::RaftConsensus;
-use crate::security::{AUTHORITY, Authorities, CA_ROTATION, LIFETIME, NodeCredentials, NodeFile, NodeKey, Stage, Step};
+use crate::metadata_access::MetadataAccess;
+use crate::security::{
+    AUTHORITY, Authorities, CA_ROTATION, LIFETIME, NodeCredentials, NodeFile, NodeKey, PublicKey, Stage, Step,
+};
 use crate::topology::Publisher;
-use crate::witness::Witnesses;
 
 /// Backoff after a failed certificate renewal.
 const RETRY_BACKOFF: Duration = Duration::from_secs(3600);
@@ -40,9 +41,11 @@ pub(crate) struct Issuer {
     pub(crate) cluster_id: u128,
     pub(crate) node: NodeId,
     pub(crate) address: String,
-    pub(crate) consensus: Arc<RaftConsensus>,
+    pub(crate) consensus: Arc<MetadataAccess>,
     pub(crate) links: Arc<Links>,
-    pub(crate) witnesses: Witnesses,
+    pub(crate) lineage_id: u128,
+    /// See [`NodeFile::storage_key`].
+    pub(crate) storage_key: Option<PublicKey>,
 }
 
 /// The job that keeps the credentials of a cluster node current.
@@ -63,17 +66,17 @@ impl Issuer {
             Some(before) => stage.renew(&self.env, before)?,
             None => stage.issue(&self.env, self.cluster_id, self.node, NodeKey::generate(&self.env))?,
         };
-        let nodes: Nodes = documents::read(self.consensus.engine().view().as_ref(), NODES)?;
-        let others = nodes.members.iter().filter(|(other, _)| **other != self.node.0);
+        let nodes: Nodes = documents::read(self.consensus.newest().view.as_ref(), NODES)?;
+        let others = nodes.members.iter().filter(|(other, _)| **other != self.node.0 || self.storage_key.is_some());
         let peers = others.map(|(other, node)| (NodeId(*other), node.address.clone())).collect();
         match self.links.server() {
             Some(_) => self.links.renew(&credentials)?,
             None => {
                 let server = self.links.open(&credentials, &self.address).await?;
-                self.consensus.serve(&server);
+                self.consensus.raft().serve(&server);
             }
         }
-        Ok(NodeFile { credentials, lineage_id: self.consensus.engine().lineage_id(), peers })
+        Ok(NodeFile { credentials, lineage_id: self.lineage_id, peers, storage_key: self.storage_key })
     }
 }
 
@@ -128,7 +131,7 @@ impl Renewal {
     /// Adopts and confirms the current step of a rotation. Returns a delay if the next attempt must not wait for a
     /// change of the documents or the disks.
     async fn follow(&mut self, disks: &Publisher) -> Result<Option<Duration>> {
-        let local: Authorities = documents::read(self.issuer.consensus.engine().view().as_ref(), AUTHORITY)?;
+        let local: Authorities = documents::read(self.issuer.consensus.newest().view.as_ref(), AUTHORITY)?;
         if local.stage == self.stage && self.stage.step() == Step::Idle && !self.stage.is_behind(&self.file.credentials)
         {
             return self.store(disks).await.map(|()| None);
@@ -190,7 +193,7 @@ impl Renewal {
         let topology = disks.current();
         let is_ready = |(id, entry): (&DiskId, &Entry)| match topology.disks().get(id).and_then(ClusterDisk::local) {
             Some(disk) => !entry.state.is_removed() && self.stored.contains(disk.path()),
-            None => !self.issuer.witnesses.is_witness(*id),
+            None => !self.issuer.consensus.is_witness(*id),
         };
         Ok(!self.stored.is_empty() && roster.disks.iter().all(is_ready))
     }

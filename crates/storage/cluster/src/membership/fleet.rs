@@ -59,7 +59,12 @@ impl Fleet {
     pub(crate) fn labels(&self) -> Labels {
         let disk_kinds = self.all_disks().filter_map(|(_, id, entry)| Some((id, entry.kind.clone()?))).collect();
         let without_shards = self.nodes.ids().filter(|node| !self.nodes.stores_shards(*node)).collect();
-        Labels { disk_kinds, racks: self.nodes.racks(), without_shards }
+        Labels {
+            disk_kinds,
+            racks: self.nodes.racks(),
+            without_shards,
+            without_metadata: self.nodes.storage_ids().collect(),
+        }
     }
 
     /// Returns the disks as the planner's input for a pool with `settings`.

@@ -99,8 +99,12 @@ impl JoinClient<'_> {
             }
             for seed in &seeds {
                 let reason = match self.request(env, levels, seed, public_key).await {
-                    Ok(Reply::Admitted(admission)) => return Ok(self.admitted(admission, Trust::default())),
-                    Ok(Reply::AdmittedWithTrust(admission, trust)) => return Ok(self.admitted(admission, trust)),
+                    Ok(Reply::Admitted(admission)) => {
+                        return Ok(self.admitted(admission, Trust::default(), public_key));
+                    }
+                    Ok(Reply::AdmittedWithTrust(admission, trust)) => {
+                        return Ok(self.admitted(admission, trust, public_key));
+                    }
                     Ok(Reply::Refused(reason)) => return Err(Error::NotAdmitted { reason }),
                     Ok(Reply::Later(reason)) | Err(DoorFault::Failed(reason)) => reason,
                     Err(DoorFault::NotUnderstood) if self.node.role != Role::All => {
@@ -142,11 +146,16 @@ impl JoinClient<'_> {
         response.parse(NodeId(0)).map_err(|error| DoorFault::Failed(error.to_string()))
     }
 
-    fn admitted(&self, admission: Admission, trust: Trust) -> NodeFile {
+    fn admitted(&self, admission: Admission, trust: Trust, public_key: PublicKey) -> NodeFile {
         let Admission { node, certificate, authority, lineage_id, peers } = admission;
         let cluster_id = self.token.cluster_id;
         let credentials = NodeCredentials { cluster_id, node, key: self.key.clone(), certificate, authority, trust };
-        NodeFile { credentials, lineage_id, peers }
+        NodeFile {
+            credentials,
+            lineage_id,
+            peers,
+            storage_key: (!self.node.role.stores_metadata()).then_some(public_key),
+        }
     }
 }
 
@@ -266,6 +275,13 @@ fn enter(nodes: &mut Nodes, request: &Request, gone: Option<NodeId>) -> std::res
     match nodes.twin(request) {
         Some(twin) if Some(twin) == gone => {
             if let Some(former) = nodes.members.get_mut(&twin.0) {
+                if former.role != request.role && !former.leaving {
+                    return Err(format!(
+                        "node {0} at this address has the role {1}: start with --role {1}, or first run `stonecrop \
+                         admin node delete {0}`",
+                        twin.0, former.role
+                    ));
+                }
                 tracing::warn!(
                     node = twin.0,
                     address = former.address,

@@ -75,6 +75,16 @@ impl Nodes {
         self.get(node).is_none_or(|node| node.role.stores_shards())
     }
 
+    /// Returns the IDs of the nodes that store the metadata.
+    pub(crate) fn metadata_ids(&self) -> impl Iterator<Item = NodeId> {
+        self.members.iter().filter(|(_, node)| node.role.stores_metadata()).map(|(id, _)| NodeId(*id))
+    }
+
+    /// Returns the IDs of the storage nodes.
+    pub(crate) fn storage_ids(&self) -> impl Iterator<Item = NodeId> {
+        self.members.iter().filter(|(_, node)| !node.role.stores_metadata()).map(|(id, _)| NodeId(*id))
+    }
+
     /// Refuses a start of `node` with the role `wanted` if it has joined with another one.
     ///
     /// # Errors

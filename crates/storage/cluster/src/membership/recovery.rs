@@ -20,14 +20,16 @@ use placement::NodeId;
 
 use crate::config::{ClusterConfig, Purpose};
 use crate::disks::opening::close_disks;
+use crate::documents;
 use crate::error::{Error, Result};
 use crate::links::Links;
+use crate::membership::nodes::{NODES, Nodes};
 use crate::raft::Vote;
-use crate::raft::offline::{append_membership, effective_membership, keep_vote, kept_vote, refuse_unreached};
+use crate::raft::offline::{append_membership, effective_membership, keep_vote, kept_vote, refuse_unreached, replay};
 use crate::witness::{Local, Proof, Witnesses};
 
-/// The increase of the Raft term during recovery from a lost quorum.
-const TERMS: u64 = 1 << 32;
+/// The increase of the Raft term during recovery from a lost quorum. It begins a new generation.
+pub(crate) const TERMS: u64 = 1 << 32;
 
 /// The state of a stopped node's Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,7 +110,8 @@ impl StoppedNode {
     ///
     /// # Errors
     ///
-    /// [`Error::NotNeeded`] when it is already the only voter, [`Error::NoMember`] when it is no longer a member,
+    /// [`Error::NotNeeded`] when it is the only voter and there is no storage node,
+    /// [`Error::NoMember`] when it is no longer a member,
     /// [`Error::MetadataUnproven`]; otherwise as [`StoppedNode::open`]. The membership is then unchanged.
     pub fn take_over(
         env: &Env,
@@ -116,18 +119,31 @@ impl StoppedNode {
         accept_metadata: Option<String>,
     ) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
+            let has_storage_nodes = Self::has_storage_nodes(env, directories.clone()).await?;
             let config =
                 ClusterConfig { purpose: Purpose::TakeOver, accept_metadata, ..ClusterConfig::new(directories) };
             let node = Self::open_all(env, config).await?;
-            let outcome = node.vote_alone().await;
+            let outcome = node.vote_alone(has_storage_nodes).await;
             node.close().await;
             outcome
         })
     }
 
-    async fn vote_alone(&self) -> Result<()> {
+    /// Returns whether the node in `directories` lists a storage node, once it has applied its whole log in memory.
+    async fn has_storage_nodes(env: &Env, directories: Vec<PathBuf>) -> Result<bool> {
+        let node = Self::open(env, directories).await?;
+        let opened = node.opened.clone();
+        let read = move || documents::read::<Nodes>(replay(&opened).map(|()| opened.engine.view())?.as_ref(), NODES);
+        let nodes = env.blocking(read).await;
+        node.close().await;
+        // A log that cannot be applied must not prevent a take-over.
+        Ok(nodes.is_ok_and(|nodes| nodes.storage_ids().next().is_some()))
+    }
+
+    async fn vote_alone(&self, has_storage_nodes: bool) -> Result<()> {
         let LogState { node, voters, members, newest: (newest_term, _), .. } = self.log_state()?;
-        if voters == BTreeSet::from([node.0]) {
+        // Storage nodes accept restored metadata only in a new generation.
+        if voters == BTreeSet::from([node.0]) && !has_storage_nodes {
             return Err(Error::NotNeeded { node });
         }
         if !members.contains_key(&node.0) {

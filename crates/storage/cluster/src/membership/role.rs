@@ -1,4 +1,4 @@
-//! [`Role`]: what a node stores (decision 0121).
+//! [`Role`]: what a node stores (decisions 0121 and 0123).
 
 use std::fmt;
 
@@ -12,23 +12,34 @@ pub enum Role {
     All,
     /// The node stores the metadata. Its disks get no slots, and count neither as capacity nor as replacements.
     Metadata,
+    /// The node stores shards and no metadata. It is no member of the Raft group, and serves no clients.
+    Storage,
 }
 
 impl Role {
     /// All roles.
-    pub const ALL: [Self; 2] = [Self::All, Self::Metadata];
+    pub const ALL: [Self; 3] = [Self::All, Self::Metadata, Self::Storage];
+
+    /// The number of metadata nodes that a cluster with storage nodes should have.
+    pub(crate) const METADATA_NODES_MIN: usize = 3;
 
     /// Returns the value of `--role`.
     pub fn name(self) -> &'static str {
         match self {
             Self::All => "all",
             Self::Metadata => "metadata",
+            Self::Storage => "storage",
         }
     }
 
     /// Returns whether the disks of the node hold shards.
     pub fn stores_shards(self) -> bool {
         self != Self::Metadata
+    }
+
+    /// Returns whether the node is a metadata node: it has a copy of the metadata, can vote, and serves clients.
+    pub fn stores_metadata(self) -> bool {
+        self != Self::Storage
     }
 }
 

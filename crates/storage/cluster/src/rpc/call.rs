@@ -110,11 +110,17 @@ pub(crate) enum Method {
     MasterKey,
     /// Reports the live and the reclaimable bytes of the node's disks, or compacts them.
     Space,
+    /// Refreshes the cluster state of a storage node. Like the next two, it is used from feature level 8 on.
+    ClusterState,
+    /// Runs a query of a storage node's background work.
+    Query,
+    /// Proposes a command of a storage node.
+    Relay,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 42] = [
+    pub(crate) const ALL: [Self; 45] = [
         Self::Join,
         Self::JoinWithRole,
         Self::Introduce,
@@ -157,6 +163,9 @@ impl Method {
         Self::Readability,
         Self::MasterKey,
         Self::Space,
+        Self::ClusterState,
+        Self::Query,
+        Self::Relay,
     ];
 
     /// Returns the method's name in the request path.
@@ -204,6 +213,9 @@ impl Method {
             Self::Readability => "node/readability",
             Self::MasterKey => "node/master-key",
             Self::Space => "node/space",
+            Self::ClusterState => "meta/cluster-state",
+            Self::Query => "meta/query",
+            Self::Relay => "meta/relay",
         }
     }
 
@@ -239,7 +251,8 @@ impl Method {
                 Class::Control
             }
             Self::RaftElection | Self::JoinWithRole => Class::Control,
-            Self::Readability => Class::Metadata,
+            Self::Readability | Self::ClusterState | Self::Relay => Class::Metadata,
+            Self::Query => Class::Bulk,
             Self::RaftAppendNext | Self::RaftConfirm | Self::ReadPosition => Class::Metadata,
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,
             Self::AddDisk | Self::AddDiskOfKind | Self::DiskRooms | Self::SlowDisks | Self::Space => Class::Metadata,

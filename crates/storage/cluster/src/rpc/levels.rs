@@ -1,4 +1,4 @@
-//! The feature levels that nodes exchange with every request and response.
+//! The feature levels that nodes exchange with every request and response, and the generation that some calls name.
 
 use std::sync::{Arc, OnceLock};
 
@@ -6,26 +6,65 @@ use http::{HeaderMap, HeaderName};
 use meta::level::{self, FeatureLevel};
 use meta_engine::MetaEngine;
 
+use crate::membership::recovery::TERMS;
+
 /// The header with the sender's highest supported feature level. All requests and responses have it, including
 /// refusals, except those of release 0.1.
 pub(super) const HIGHEST: HeaderName = HeaderName::from_static("x-highest-level");
 
+/// The newest state of the metadata that a node knows.
+pub(crate) trait AppliedState: Send + Sync {
+    /// Returns the feature level of the state.
+    fn level(&self) -> FeatureLevel;
+
+    /// Returns the number of take-overs in the history of the state.
+    fn generation(&self) -> u64;
+
+    /// Returns whether the node serves a caller of `generation`.
+    fn accepts(&self, generation: u64) -> bool;
+}
+
+impl AppliedState for MetaEngine {
+    fn level(&self) -> FeatureLevel {
+        self.view().level()
+    }
+
+    fn generation(&self) -> u64 {
+        self.applied().map_or(0, |id| id.term / TERMS)
+    }
+
+    fn accepts(&self, generation: u64) -> bool {
+        // Earlier releases name no generation.
+        generation == self.generation() || self.level() < level::ROLES
+    }
+}
+
 /// The current and the highest supported feature level of this node.
 pub(crate) struct FeatureLevels {
     highest: FeatureLevel,
-    /// The metadata engine, which has the current feature level. Unset until the metadata is open.
-    engine: OnceLock<Arc<MetaEngine>>,
+    /// Unset until the metadata is open.
+    state: OnceLock<Arc<dyn AppliedState>>,
 }
 
 impl FeatureLevels {
     /// Creates the feature levels of a node whose release supports feature level `highest`.
     pub(crate) fn new(highest: FeatureLevel) -> Self {
-        Self { highest, engine: OnceLock::new() }
+        Self { highest, state: OnceLock::new() }
     }
 
-    /// Takes the current feature level from the state in `engine` from now on.
-    pub(crate) fn follow(&self, engine: Arc<MetaEngine>) {
-        self.engine.get_or_init(|| engine);
+    /// Takes the current feature level and the generation from `state` from now on.
+    pub(crate) fn follow(&self, state: Arc<dyn AppliedState>) {
+        self.state.get_or_init(|| state);
+    }
+
+    /// Returns the generation of the state that this node has applied.
+    pub(crate) fn generation(&self) -> u64 {
+        self.state.get().map_or(0, |state| state.generation())
+    }
+
+    /// Returns whether this node serves a caller of `generation`.
+    pub(crate) fn accepts(&self, generation: u64) -> bool {
+        self.state.get().is_none_or(|state| state.accepts(generation))
     }
 
     /// Returns the highest feature level that this release supports.
@@ -35,7 +74,7 @@ impl FeatureLevels {
 
     /// Returns the feature level of the state that this node has applied.
     pub(crate) fn own(&self) -> FeatureLevel {
-        self.engine.get().map_or(level::FIRST, |engine| engine.view().level())
+        self.state.get().map_or(level::FIRST, |state| state.level())
     }
 }
 

@@ -29,7 +29,7 @@ mod tls;
 mod wire;
 
 pub(crate) use call::{Call, CallError, Handler, HandlerFuture, Method, Response, Transfer};
-pub(crate) use levels::FeatureLevels;
+pub(crate) use levels::{AppliedState, FeatureLevels};
 pub(crate) use peers::{DoorFault, Peers, call_stranger};
 pub(crate) use recent_minimum::RecentMinimum;
 pub(crate) use server::Server;

@@ -1,6 +1,6 @@
 //! [`Peers`]: the RPC client.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -47,6 +47,7 @@ pub(crate) struct Peers {
     /// See [`Peers::see_out`].
     stragglers: Arc<Semaphore>,
     round_trips: Mutex<BTreeMap<NodeId, RecentMinimum>>,
+    storage_nodes: Mutex<BTreeSet<NodeId>>,
 }
 
 /// The connections to one node for one class of calls.
@@ -97,6 +98,7 @@ impl Peers {
             pools: Mutex::default(),
             replaced: Mutex::default(),
             round_trips: Mutex::default(),
+            storage_nodes: Mutex::default(),
             stragglers: Arc::new(Semaphore::new(STRAGGLERS_MAX)),
         }
     }
@@ -160,6 +162,22 @@ impl Peers {
     /// Returns the known peers.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.dialer.addresses.load().keys().copied().collect()
+    }
+
+    /// Returns the known peers, and the nodes that have announced an address.
+    pub(crate) fn listed_and_announced(&self) -> BTreeSet<NodeId> {
+        self.nodes().into_iter().chain(self.dialer.announced.load().keys().copied()).collect()
+    }
+
+    /// Records which nodes have no metadata. Call it before their addresses are set.
+    pub(crate) fn set_storage_nodes(&self, nodes: BTreeSet<NodeId>) {
+        *self.storage_nodes.lock() = nodes;
+    }
+
+    /// Returns the known peers that store the metadata.
+    pub(crate) fn metadata_nodes(&self) -> Vec<NodeId> {
+        let (nodes, storage_nodes) = (self.nodes(), self.storage_nodes.lock());
+        nodes.into_iter().filter(|node| !storage_nodes.contains(node)).collect()
     }
 
     /// Stretches the `interval` at which every peer is polled, so that a large cluster causes no more polls on this

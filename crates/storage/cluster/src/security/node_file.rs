@@ -6,6 +6,7 @@ use env::{Env, Files};
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::certificate_authority::PublicKey;
 use super::identity::{NodeCredentials, NodeKey, Trust};
 use crate::disks::small_file;
 use crate::error::{Error, Result};
@@ -15,6 +16,8 @@ const MAGIC: [u8; 8] = *b"SCNODE\r\n";
 /// The format until the first rotation of the CA. [`VERSION`] appends the [`Trust`].
 const FIRST_VERSION: u8 = 1;
 const VERSION: u8 = 2;
+/// The format of a storage node, which appends the key of its join to [`VERSION`].
+const STORAGE_VERSION: u8 = 3;
 const CONTEXT: &str = "stonecrop 2026 node file v1";
 const HASH_SIZE: usize = 32;
 
@@ -30,8 +33,10 @@ pub(crate) struct NodeFile {
     pub(crate) credentials: NodeCredentials,
     /// Lineage id of the metadata, which all nodes share.
     pub(crate) lineage_id: u128,
-    /// Addresses of other nodes, `HOST:PORT`, as known when the file was written.
+    /// Addresses of other nodes, `HOST:PORT`, as known when the file was written. A storage node also has its own.
     pub(crate) peers: Vec<(NodeId, String)>,
+    /// The key with which a storage node has joined. `None` for a metadata node.
+    pub(crate) storage_key: Option<PublicKey>,
 }
 
 /// The stored content of the node file. The order of the fields is part of the format.
@@ -79,9 +84,10 @@ fn encode(content: &NodeFile) -> Vec<u8> {
         peers: content.peers.iter().map(|(node, address)| (node.0, address.clone())).collect(),
     };
     let mut bytes = MAGIC.to_vec();
-    let encoded = match trust.has_rotated() {
-        true => postcard::to_stdvec(&(VERSION, body, trust)),
-        false => postcard::to_stdvec(&(FIRST_VERSION, body)),
+    let encoded = match content.storage_key {
+        Some(key) => postcard::to_stdvec(&(STORAGE_VERSION, body, trust, key)),
+        None if trust.has_rotated() => postcard::to_stdvec(&(VERSION, body, trust)),
+        None => postcard::to_stdvec(&(FIRST_VERSION, body)),
     };
     bytes.extend(encoded.expect("plain values always encode"));
     let hash = blake3::derive_key(CONTEXT, &bytes);
@@ -96,12 +102,13 @@ fn decode(bytes: &[u8]) -> Result<Option<NodeFile>> {
     }
     const WHAT: &str = "node file";
     let decoded = match content.strip_prefix(&MAGIC).and_then(<[u8]>::split_first) {
-        Some((&FIRST_VERSION, body)) => postcard::from_bytes(body).map(|body| (body, Trust::default())),
-        Some((&VERSION, body)) => postcard::from_bytes(body),
-        Some((&found, _)) => return Err(Error::UnknownFormat { what: WHAT, found, known: VERSION }),
+        Some((&FIRST_VERSION, body)) => postcard::from_bytes(body).map(|body| (body, Trust::default(), None)),
+        Some((&VERSION, body)) => postcard::from_bytes(body).map(|(body, trust)| (body, trust, None)),
+        Some((&STORAGE_VERSION, body)) => postcard::from_bytes(body).map(|(body, trust, key)| (body, trust, Some(key))),
+        Some((&found, _)) => return Err(Error::UnknownFormat { what: WHAT, found, known: STORAGE_VERSION }),
         None => return Err(Error::Damaged { what: WHAT, reason: "invalid file header" }),
     };
-    let (body, trust): (Body, Trust) =
+    let (body, trust, storage_key): (Body, Trust, _) =
         decoded.map_err(|_| Error::Damaged { what: WHAT, reason: "invalid encoding" })?;
     let credentials = NodeCredentials {
         cluster_id: body.cluster_id,
@@ -112,7 +119,7 @@ fn decode(bytes: &[u8]) -> Result<Option<NodeFile>> {
         trust,
     };
     let peers = body.peers.into_iter().map(|(node, address)| (NodeId(node), address)).collect();
-    Ok(Some(NodeFile { credentials, lineage_id: body.lineage_id, peers }))
+    Ok(Some(NodeFile { credentials, lineage_id: body.lineage_id, peers, storage_key }))
 }
 
 #[cfg(test)]
@@ -128,7 +135,7 @@ mod tests {
             authority: vec![3; 300],
             trust: Trust::default(),
         };
-        NodeFile { credentials, lineage_id: 4, peers: vec![(NodeId(1), "10.0.0.1:9002".to_owned())] }
+        NodeFile { credentials, lineage_id: 4, peers: vec![(NodeId(1), "10.0.0.1:9002".to_owned())], storage_key: None }
     }
 
     #[test]
@@ -152,6 +159,9 @@ mod tests {
         rotated.credentials.trust = Trust { serial: 300, others: [vec![4; 9]].into() };
         assert_eq!(decode(&encode(&rotated)).unwrap().unwrap().credentials.trust, rotated.credentials.trust);
         samples.add(8, "rotated", encode(&rotated));
+        let storage = NodeFile { storage_key: Some(PublicKey([5; 32])), ..sample() };
+        assert_eq!(decode(&encode(&storage)).unwrap().unwrap().storage_key, storage.storage_key);
+        samples.add(8, "storage", encode(&storage));
         samples.check();
     }
 }

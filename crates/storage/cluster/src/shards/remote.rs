@@ -11,6 +11,7 @@ use env::Env;
 use erasure::{BlockHash, ShardIdentity};
 use parking_lot::Mutex;
 use placement::{DiskId, Epoch, GroupId, NodeId};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::breaker::Breaker;
@@ -114,7 +115,7 @@ impl RemoteDisk {
             BlockHash::Blake3 => Method::ShardAppend,
             BlockHash::Xxh3 => Method::ShardAppendXxh3,
         };
-        let mut call = Call::new(method, &head, DEADLINE);
+        let mut call = self.link.in_generation(method, &head);
         call.transfer = Some(Transfer { method, size: framed.payload().len() });
         call.body = vec![encode_checksums(framed.checksums()).into(), framed.payload().clone()];
         let response = self.link.call(call, self.admission).await?;
@@ -153,7 +154,7 @@ impl RemoteDisk {
         for shards in shards.chunks(LOOKUP_MAX) {
             let names = shards.iter().map(|shard| (*shard).into()).collect();
             let head = Lookup { disk: self.disk, shards: names };
-            let response = self.link.call_again(Call::new(method, &head, DEADLINE), self.admission).await?;
+            let response = self.link.call_again(self.link.in_generation(method, &head), self.admission).await?;
             let found: Vec<T> = self.link.outcome(&response)?;
             if found.len() != shards.len() {
                 return Err(self.link.unavailable("the response does not match the request"));
@@ -168,7 +169,7 @@ impl RemoteDisk {
         let mut count = 0;
         for writes in writes.chunks(DELETE_MAX) {
             let head = Delete { disk: self.disk, writes: writes.to_vec() };
-            let response = self.link.call(Call::new(Method::ShardDelete, &head, DEADLINE), self.admission).await?;
+            let response = self.link.call(self.link.in_generation(Method::ShardDelete, &head), self.admission).await?;
             count += self.link.outcome::<u64>(&response)?;
         }
         Ok(count)
@@ -188,6 +189,14 @@ impl Drop for Counted<'_> {
 }
 
 impl Link {
+    /// Creates a call whose head is followed by this node's generation, unless that is 0.
+    fn in_generation(&self, method: Method, head: &impl Serialize) -> Call {
+        match self.peers.levels().generation() {
+            0 => Call::new(method, head, DEADLINE),
+            generation => Call::new(method, &(head, generation), DEADLINE),
+        }
+    }
+
     /// Calls the node, unless its circuit breaker rejects the call.
     async fn call(&self, call: Call, admission: Admission) -> Result<Response, ShardError> {
         self.attempt(call, admission).await.map_err(|error| self.unavailable(error))

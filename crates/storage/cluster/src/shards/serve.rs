@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use disk::{Disk, Shard};
-use env::Env;
+use env::{Bug, Env};
 use erasure::{BlockHash, FramedShard, ShardIdentity};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId, StripeId};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::message::{
@@ -21,7 +22,7 @@ use super::message::{
 };
 use super::served::ServedShards;
 use crate::disks::handle::{self, Destination, ShardError};
-use crate::rpc::{Call, Handler, HandlerFuture, Method, Response};
+use crate::rpc::{Call, FeatureLevels, Handler, HandlerFuture, Method, Response};
 use crate::topology::{Publisher, Topology};
 
 /// Maximum concurrent calls to one disk, which limits the work that a hung disk can hold.
@@ -40,6 +41,7 @@ const READ_SIZE_MAX: u64 = 64 << 20;
 /// Handles shard calls from other nodes.
 pub(crate) struct ShardService {
     env: Env,
+    levels: Arc<FeatureLevels>,
     publisher: Arc<Publisher>,
     served: Arc<ServedShards>,
     gates: Mutex<BTreeMap<DiskId, Arc<Semaphore>>>,
@@ -61,8 +63,13 @@ impl ShardService {
     ];
 
     /// Creates the shard service for the local disks in the topology of `publisher`.
-    pub(crate) fn new(env: Env, publisher: Arc<Publisher>, served: Arc<ServedShards>) -> Self {
-        Self { env, publisher, served, gates: Mutex::default() }
+    pub(crate) fn new(
+        env: Env,
+        levels: Arc<FeatureLevels>,
+        publisher: Arc<Publisher>,
+        served: Arc<ServedShards>,
+    ) -> Self {
+        Self { env, levels, publisher, served, gates: Mutex::default() }
     }
 
     async fn append(&self, hash: BlockHash, head: Append, mut body: Bytes) -> Handled {
@@ -167,16 +174,31 @@ impl ShardService {
         }
     }
 
+    /// Runs `work` on the head of `call`, unless the caller is of another generation. Its manifests and tables may then
+    /// be from a history that a take-over has ended.
+    async fn in_generation<T: DeserializeOwned, F: Future<Output = Handled>>(
+        &self,
+        call: &Call,
+        work: impl FnOnce(T) -> F,
+    ) -> Handled {
+        let (head, rest) = postcard::take_from_bytes(&call.head).ok()?;
+        let generation = if rest.is_empty() { 0 } else { postcard::from_bytes(rest).ok()? };
+        if Bug::GenerationIgnored.is_injected() || self.levels.accepts(generation) {
+            return work(head).await;
+        }
+        Some(reply_with(Err::<(), _>(unavailable("the node follows another history of the metadata"))))
+    }
+
     async fn respond(&self, call: Call) -> Handled {
         let body = call.body.first().cloned().unwrap_or_default();
         match call.method {
-            Method::ShardAppend => self.append(BlockHash::Blake3, call.parse()?, body).await,
-            Method::ShardAppendXxh3 => self.append(BlockHash::Xxh3, call.parse()?, body).await,
+            Method::ShardAppend => self.in_generation(&call, |head| self.append(BlockHash::Blake3, head, body)).await,
+            Method::ShardAppendXxh3 => self.in_generation(&call, |head| self.append(BlockHash::Xxh3, head, body)).await,
             Method::ShardRead => self.read(ReadChecksum::Crc, call.parse()?).await,
             Method::ShardReadXxh3 => self.read(ReadChecksum::Xxh3, call.parse()?).await,
-            Method::ShardLookup => self.lookup(call.parse()?).await,
-            Method::ShardPositions => self.positions(call.parse()?).await,
-            Method::ShardDelete => self.delete(call.parse()?).await,
+            Method::ShardLookup => self.in_generation(&call, |head| self.lookup(head)).await,
+            Method::ShardPositions => self.in_generation(&call, |head| self.positions(head)).await,
+            Method::ShardDelete => self.in_generation(&call, |head| self.delete(head)).await,
             _ => None,
         }
     }

@@ -57,7 +57,12 @@ impl Pair {
         let listening = Listening::start(&door, OWNER).await;
         listening.server.register(
             &ShardService::METHODS,
-            Arc::new(ShardService::new(env.clone(), publisher.clone(), Arc::default())),
+            Arc::new(ShardService::new(
+                env.clone(),
+                Arc::new(crate::rpc::FeatureLevels::new(meta::level::HIGHEST)),
+                publisher.clone(),
+                Arc::default(),
+            )),
         );
         let peers = door.peers(NodeId(1), &[(OWNER, &listening.address)]);
         let handle = RemoteDisks::new(env, peers.clone()).handle(OWNER, DISK);

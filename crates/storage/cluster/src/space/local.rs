@@ -15,7 +15,7 @@ use placement::{DiskId, NodeId};
 
 use super::{DiskUsage, SpaceCall, SpaceReport, Sweeps};
 use crate::cluster::Cluster;
-use crate::raft::RaftConsensus;
+use crate::metadata_access::MetadataAccess;
 use crate::rpc::{Call, Handler, HandlerFuture, Response};
 use crate::topology::Publisher;
 
@@ -43,7 +43,7 @@ pub(crate) struct LocalSpace {
     env: Env,
     node: NodeId,
     publisher: Arc<Publisher>,
-    consensus: Arc<RaftConsensus>,
+    consensus: Arc<MetadataAccess>,
     compactions: Compactions,
 }
 
@@ -60,7 +60,9 @@ impl LocalSpace {
 
     /// Makes the workers that compact the metadata and each disk parts of `job`.
     pub(crate) async fn connect_workers(self, job: JobHandle) {
-        self.consensus.engine().report_to(&job);
+        if let Some(local) = self.consensus.local() {
+            local.raft.engine().report_to(&job);
+        }
         let mut topologies = self.publisher.subscribe();
         loop {
             self.publisher.current().local_disks().for_each(|disk| disk.report_to(&job));
@@ -93,7 +95,7 @@ impl LocalSpace {
         let disks: Vec<Arc<Disk>> = self.publisher.current().local_disks().cloned().collect();
         let measure = |disk: Arc<Disk>| async move {
             let usage = env::timeout(self.env.clock.as_ref(), USAGE_TIMEOUT, disk.usage()).await?.ok()?;
-            Some((DiskId(disk.identity().disk_id), DiskUsage::of(self.consensus.engine(), &disk, &usage)))
+            Some((DiskId(disk.identity().disk_id), DiskUsage::with_mirror(&self.consensus, &disk, &usage)))
         };
         join_all(disks.into_iter().map(measure)).await.into_iter().flatten().collect()
     }
@@ -155,7 +157,9 @@ impl LocalSpace {
     }
 
     async fn compact_metadata(&self) -> SpaceReport {
-        let consensus = self.consensus.clone();
+        let Some(consensus) = self.consensus.local().map(|local| local.raft.clone()) else {
+            return SpaceReport::default();
+        };
         let compact = async move {
             // The read waits until this node has applied the deletions.
             consensus.read().await.map(drop).map_err(|error| error.to_string())?;

@@ -10,12 +10,13 @@ use std::time::Duration;
 
 use disk::{Disk, Usage};
 use futures_util::future::join_all;
-use meta_engine::{MetaEngine, MirrorUsage};
+use meta_engine::MirrorUsage;
 use placement::{DiskId, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
 use crate::disks::meta_directory;
+use crate::metadata_access::MetadataAccess;
 use crate::node_queries::report_deadline;
 use crate::rpc::{Call, Method};
 pub(crate) use local::{Compactions, LocalSpace};
@@ -55,11 +56,15 @@ struct SpaceReport {
 }
 
 impl DiskUsage {
-    /// Combines the `usage` of a local `disk` with that of the mirror that `engine` has on it. Performs no I/O.
-    pub fn of(engine: &MetaEngine, disk: &Disk, usage: &Usage) -> Self {
+    /// Combines the `usage` of a local `disk` of `cluster` with that of the mirror on it. Performs no I/O.
+    pub fn of(cluster: &Cluster, disk: &Disk, usage: &Usage) -> Self {
+        Self::with_mirror(&cluster.consensus, disk, usage)
+    }
+
+    fn with_mirror(access: &MetadataAccess, disk: &Disk, usage: &Usage) -> Self {
         let directory = meta_directory(disk.path());
-        let has_mirror = engine.mirrors().iter().any(|it| it.in_service && it.complete && it.directory == directory);
-        let mirror = if has_mirror { engine.mirror_usage() } else { MirrorUsage::default() };
+        let has_mirror = access.mirrors().iter().any(|it| it.in_service && it.complete && it.directory == directory);
+        let mirror = if has_mirror { access.raft().engine().mirror_usage() } else { MirrorUsage::default() };
         Self {
             live: usage.live + mirror.live,
             reclaimable: usage.extents.saturating_sub(usage.live) + mirror.reclaimable,

@@ -1,6 +1,7 @@
 //! The startup sequence: determines the node's identity, opens its disks and the metadata, and reconciles the two.
 
 mod relief;
+mod storage;
 mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,10 +35,11 @@ use crate::error::{Error, Result};
 use crate::health::availability::AvailabilityTracker;
 use crate::health::speed::SpeedMeter;
 use crate::links::Links;
-use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, initial_profile};
+use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, enter, initial_profile};
 use crate::membership::certificate_renewal::{Issuer, Renewal};
 use crate::membership::nodes::{NODES, NodeRecord, Nodes};
 use crate::membership::role::Role;
+use crate::metadata_access::{LocalCopy, MetadataAccess};
 use crate::paused_work::PausedWork;
 use crate::pools::Pools;
 use crate::raft::RaftConsensus;
@@ -70,6 +72,10 @@ pub(crate) async fn start(env: &Env, config: ClusterConfig) -> Result<Cluster> {
                 }
                 env.clock.sleep(HUNG_BACKOFF).await;
             }
+            Err(error @ Error::HistoryChanged) => {
+                tracing::info!("{error}");
+                env.clock.sleep(WAIT_BACKOFF).await;
+            }
             started => return started,
         }
     }
@@ -81,13 +87,18 @@ async fn start_once(env: &Env, mut config: ClusterConfig) -> Result<Cluster> {
     let jobs = config.jobs.take().unwrap_or_else(|| jobs::Jobs::new(env));
     let links = Arc::new(Links::new(env, jobs, config.meta.highest_level, seeds, secret));
     let started = async {
+        let entered = enter(env, &mut config, &links).await?;
+        if entered.1.storage_key().is_some() {
+            return Box::pin(storage::start(env, config, &links, entered)).await;
+        }
         let Local { env, sites, identity, disk_config, mut open, opened, witnesses } =
-            Local::open(env, &mut config, &links).await?;
+            Local::open_as(env, &mut config, &links, entered).await?;
         let mut disks: Vec<Arc<Disk>> = open.values().cloned().collect();
         let started = async {
-            let consensus = start_consensus(&env, &config, &identity, &links, &opened, &witnesses).await?;
-            let (links, witnesses, opened) = (links.clone(), witnesses.clone(), opened.clone());
-            let parts = Parts { env: env.clone(), config, identity, disk_config, links, consensus, witnesses, opened };
+            let raft = start_consensus(&env, &config, &identity, &links, &opened, &witnesses).await?;
+            let local = LocalCopy { raft, witnesses: witnesses.clone(), opened: opened.clone() };
+            let consensus = Arc::new(MetadataAccess::Local(Box::new(local)));
+            let parts = Parts { env: env.clone(), config, identity, disk_config, links: links.clone(), consensus };
             parts.finish(sites, &mut open, &mut disks).await
         };
         let started = started.await;
@@ -174,15 +185,13 @@ struct Parts {
     identity: Identity,
     disk_config: DiskConfig,
     links: Arc<Links>,
-    consensus: Arc<RaftConsensus>,
-    witnesses: Witnesses,
-    opened: Opened,
+    consensus: Arc<MetadataAccess>,
 }
 
 impl Parts {
     /// Completes the start. `all` receives the further disks that are opened, so that a failed start can close them.
     async fn finish(self, sites: Vec<Site>, open: &mut OpenDisks, all: &mut Vec<Arc<Disk>>) -> Result<Cluster> {
-        let consensus = self.consensus.clone();
+        let consensus = self.consensus.raft().clone();
         match self.bring_together(sites, open, all).await {
             Ok(cluster) => Ok(cluster),
             Err(error) => {
@@ -202,18 +211,24 @@ impl Parts {
         self.config.node.as_ref().map_or("", |node| node.address.as_str())
     }
 
+    fn lineage_id(&self) -> u128 {
+        let stored = self.identity.file.as_ref().map_or(self.identity.cluster_id, |file| file.lineage_id);
+        self.consensus.local().map_or(stored, |local| local.raft.engine().lineage_id())
+    }
+
     fn inspects(&self) -> bool {
         self.config.purpose == Purpose::Inspect
     }
 
-    /// Reconciles the disks with the roster, admits new disks, and starts the background tasks.
-    async fn bring_together(
-        self,
-        mut sites: Vec<Site>,
+    /// Waits until this node can read its copy of the metadata. Returns whether the node has created the cluster, and
+    /// the keeper of its confirmed time.
+    async fn join_raft(
+        &self,
+        local: &LocalCopy,
+        sites: &mut [Site],
         open: &mut OpenDisks,
-        all: &mut Vec<Arc<Disk>>,
-    ) -> Result<Cluster> {
-        if self.inspects() && self.consensus.has_other_voters(self.node()).await? {
+    ) -> Result<(bool, Option<Keeper>)> {
+        if self.inspects() && local.raft.has_other_voters(self.node()).await? {
             return Err(Error::NotAlone { node: self.node() });
         }
         if !self.inspects() {
@@ -223,12 +238,25 @@ impl Parts {
         }
         let is_new = self.node() == BOOTSTRAP_NODE && query::is_blank(self.consensus.newest().view.as_ref())?;
         if self.node() == BOOTSTRAP_NODE {
-            self.consensus.begin(self.address()).await?;
+            local.raft.begin(self.address()).await?;
         }
+        self.wait_for_majority(local, sites, open).await?;
+        Ok((is_new, if self.inspects() { None } else { Some(self.read_clock(&local.raft, open, is_new).await?) }))
+    }
+
+    /// Reconciles the disks with the roster, admits new disks, and starts the background tasks.
+    async fn bring_together(
+        self,
+        mut sites: Vec<Site>,
+        open: &mut OpenDisks,
+        all: &mut Vec<Arc<Disk>>,
+    ) -> Result<Cluster> {
+        let (is_new, clock) = match self.consensus.local() {
+            Some(local) => self.join_raft(local, &mut sites, open).await?,
+            None => (false, None),
+        };
         let consensus: Arc<dyn Consensus> = self.consensus.clone();
-        self.wait_for_majority(&mut sites, open).await?;
         let _quorum_wait = self.links.server().map(|_| self.consensus.suspend_timeouts());
-        let clock = if self.inspects() { None } else { Some(self.read_clock(open, is_new).await?) };
         let mut keeper = RosterKeeper::load(consensus.clone(), self.node()).await?;
         self.find_added(&mut keeper, &mut sites).await?;
         let unwanted = sites.iter().filter(|site| is_left_alone(keeper.roster(), site));
@@ -240,11 +268,16 @@ impl Parts {
             if self.inspects() { None } else { self.become_member(&consensus, keeper.roster(), &sites).await? };
         refuse(keeper.roster(), &sites)?;
         let mut disks = DiskSet::new(self.env.clone(), self.disk_config.clone(), self.node(), keeper);
-        self.witnesses.added().into_keys().for_each(|disk| disks.expect_added(disk, None));
+        self.consensus
+            .witnesses()
+            .into_iter()
+            .flat_map(|it| it.added().into_keys())
+            .for_each(|disk| disks.expect_added(disk, None));
 
         let mut members: BTreeMap<DiskId, ClusterDisk> = BTreeMap::new();
         let steps = reconcile(disks.roster(), &sites);
-        let steps = if self.witnesses.is_transient() { without_admissions(steps, self.config.purpose)? } else { steps };
+        let is_transient = self.consensus.witnesses().is_some_and(Witnesses::is_transient);
+        let steps = if is_transient { without_admissions(steps, self.config.purpose)? } else { steps };
         let existing = Pools::read(consensus.read().await?.view.as_ref())?;
         if let Some(pools) = existing.filter(|_| self.config.role().stores_shards()) {
             confirm_new_disks(&self.env, &self.config, pools.standard().table.profile(), &steps).await?;
@@ -284,7 +317,6 @@ impl Parts {
             role: self.config.role(),
             cluster_id: self.identity.cluster_id,
             consensus: self.consensus.clone(),
-            witnesses: self.witnesses.clone(),
             publisher: publisher.clone(),
             tables: tables.clone(),
             read_watermarks: Arc::new(ReadWatermarks::new(self.env.clone(), self.node(), peers)),
@@ -321,7 +353,6 @@ impl Parts {
             disks,
             publisher,
             consensus: self.consensus.clone(),
-            witnesses: self.witnesses.clone(),
             asides: BTreeMap::new(),
             leftovers: BTreeSet::new(),
             scrub: MetadataScrub::new(self.env.clock.monotonic(), self.config.log_reread_period),
@@ -395,27 +426,27 @@ impl Parts {
             tracing::warn!(path = %disk.path().display(), "ignoring a disk that was removed or is offline");
             disks.insert(*id, Place { path: disk.path().into(), ..Place::default() });
         }
-        if !removed.is_empty() {
-            self.witnesses.update(disks, removed.keys().copied().collect()).await;
+        if let Some(local) = self.consensus.local().filter(|_| !removed.is_empty()) {
+            local.witnesses.update(disks, removed.keys().copied().collect()).await;
+            removed.values().for_each(|disk| local.raft.engine().retire_mirror(&meta_directory(disk.path())));
         }
-        removed.values().for_each(|disk| self.consensus.engine().retire_mirror(&meta_directory(disk.path())));
         close_disks(removed.into_values()).await;
     }
 
     /// Initializes the confirmed time. A new store ignores the log's clock, because its first entries confirm nothing
     /// and would make the confirmed time lag by the duration of the startup.
-    async fn read_clock(&self, open: &OpenDisks, is_new: bool) -> Result<Keeper> {
+    async fn read_clock(&self, raft: &RaftConsensus, open: &OpenDisks, is_new: bool) -> Result<Keeper> {
         let disks = open.values().map(|disk| disk.path().to_path_buf()).collect();
         let log = if is_new { None } else { query::last_change(self.consensus.newest().view.as_ref())? };
-        let keeper = Keeper::begin(&self.env, self.consensus.timekeeper().clone(), disks, log).await;
-        if self.consensus.has_other_voters(self.node()).await? {
-            self.consensus.timekeeper().forget_predecessor();
+        let keeper = Keeper::begin(&self.env, raft.timekeeper().clone(), disks, log).await;
+        if raft.has_other_voters(self.node()).await? {
+            raft.timekeeper().forget_predecessor();
         }
         Ok(keeper)
     }
 
     /// Waits until a quorum is available and the metadata can be read. Returns immediately on a standalone node.
-    async fn wait_for_majority(&self, sites: &mut [Site], open: &mut OpenDisks) -> Result<()> {
+    async fn wait_for_majority(&self, local: &LocalCopy, sites: &mut [Site], open: &mut OpenDisks) -> Result<()> {
         let mut attempts = 0_u32;
         loop {
             match self.consensus.read().await {
@@ -427,7 +458,7 @@ impl Parts {
                         }
                         tracing::warn!(%error, "waiting for a quorum of voters");
                     }
-                    self.relieve_full_mirrors(sites, open).await?;
+                    self.relieve_full_mirrors(local, sites, open).await?;
                     attempts += 1;
                     self.env.clock.sleep(WAIT_BACKOFF).await;
                 }
@@ -453,7 +484,7 @@ impl Parts {
                 return Err(Error::Removed { node: NodeId(id) });
             }
             // Disks that a node had before its record may hold shards.
-            let first_role = if roster.disks.is_empty() { role } else { Role::All };
+            let first_role = if roster.disks.is_empty() && role.stores_metadata() { role } else { Role::All };
             let record = nodes.members.entry(id).or_insert(NodeRecord { role: first_role, ..NodeRecord::default() });
             (record.address, record.rack) = (address.to_owned(), rack.to_owned());
             nodes.check_role(NodeId(id), role)?;
@@ -471,7 +502,8 @@ impl Parts {
             address: address.to_owned(),
             consensus: self.consensus.clone(),
             links: self.links.clone(),
-            witnesses: self.witnesses.clone(),
+            lineage_id: self.lineage_id(),
+            storage_key: self.identity.storage_key(),
         };
         let directories =
             sites.iter().filter(|site| !is_left_alone(roster, site)).map(|site| site.path.clone()).collect();

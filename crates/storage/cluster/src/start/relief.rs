@@ -10,6 +10,7 @@ use crate::disks::state::DesiredState;
 use crate::disks::{Found, Roster, Site, Step, admit, confirm_new_disks, reconcile, roster_name};
 use crate::documents;
 use crate::error::Result;
+use crate::metadata_access::LocalCopy;
 use crate::pools::Pools;
 use crate::witness::Place;
 
@@ -20,21 +21,27 @@ impl Parts {
     /// # Errors
     ///
     /// The metadata's errors, and as [`confirm_new_disks`].
-    pub(super) async fn relieve_full_mirrors(&self, sites: &mut [Site], open: &mut OpenDisks) -> Result<()> {
+    pub(super) async fn relieve_full_mirrors(
+        &self,
+        local: &LocalCopy,
+        sites: &mut [Site],
+        open: &mut OpenDisks,
+    ) -> Result<()> {
+        let LocalCopy { raft: consensus, witnesses, .. } = local;
         // The first call also repeats a flush that has failed for lack of space.
-        let is_full = !self.consensus.engine().has_space();
-        if !is_full || self.witnesses.is_transient() || !is_left_behind(&self.consensus, self.node()) {
+        let is_full = !consensus.engine().has_space();
+        if !is_full || witnesses.is_transient() || !is_left_behind(consensus, self.node()) {
             return Ok(());
         }
         // The roster may lack an operator's latest commands, but only this node adds disks to it.
-        let view = self.consensus.newest().view;
+        let view = consensus.newest().view;
         let roster: Roster = documents::read(view.as_ref(), &roster_name(self.node()))?;
         let steps = reconcile(&roster, sites);
-        let relief = Relief { env: &self.env, consensus: &self.consensus, witnesses: &self.witnesses };
+        let relief = Relief { env: &self.env, consensus, witnesses };
         let stays = |disk| roster.disks.get(disk).is_some_and(|it| it.state.desired() == DesiredState::InService);
         for step in &steps {
             let path = match step {
-                Step::Keep { disk, path } if stays(disk) && self.witnesses.is_witness(*disk) => path,
+                Step::Keep { disk, path } if stays(disk) && witnesses.is_witness(*disk) => path,
                 Step::Admit { path, formatted, .. } if formatted.is_none_or(|it| !roster.disks.contains_key(&it)) => {
                     path
                 }

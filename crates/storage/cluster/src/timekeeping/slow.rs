@@ -159,7 +159,7 @@ impl Cluster {
     ///
     /// [`Error::Meta`](crate::Error::Meta).
     pub async fn record_slow_clock(&self) -> Result<()> {
-        let timekeeper = self.consensus.timekeeper();
+        let Some(timekeeper) = self.consensus.local().map(|local| local.raft.timekeeper()) else { return Ok(()) };
         if let Some((id, doubt)) = timekeeper.slow_clock().map(SlowClock::doubt) {
             Doubts::raise(self, id, doubt).await?;
             timekeeper.synchronization.lock().slow = None;

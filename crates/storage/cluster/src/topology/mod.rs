@@ -38,6 +38,8 @@ pub(crate) struct Labels {
     pub(crate) racks: BTreeMap<NodeId, RackId>,
     /// The nodes whose role stores no shards.
     pub(crate) without_shards: BTreeSet<NodeId>,
+    /// The storage nodes.
+    pub(crate) without_metadata: BTreeSet<NodeId>,
 }
 
 /// The placement groups of one pool that accept new stripes, and the disks that the pool uses.
@@ -193,6 +195,11 @@ impl Topology {
     /// Returns the disks that may hold shards, including absent ones.
     pub fn shard_disks(&self) -> impl Iterator<Item = (&DiskId, &ClusterDisk)> {
         self.cluster_disks.iter().filter(|(_, disk)| !self.labels.without_shards.contains(&disk.node))
+    }
+
+    /// Returns the storage nodes.
+    pub(crate) fn storage_nodes(&self) -> &BTreeSet<NodeId> {
+        &self.labels.without_metadata
     }
 
     /// Returns the number of nodes whose role stores no shards.

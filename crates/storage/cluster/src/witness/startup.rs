@@ -25,8 +25,7 @@ use crate::disks::opening::{OpenDisks, by_free_space, close_disks, open_disks, s
 use crate::disks::{Site, meta_directory};
 use crate::error::{Error, Result};
 use crate::links::Links;
-use crate::membership::bootstrap::{Identity, identify};
-use crate::membership::discovery::find_entry;
+use crate::membership::bootstrap::{Identity, enter};
 use crate::rpc::Method;
 
 /// The interval between two looks for missing disks.
@@ -85,12 +84,17 @@ impl Local {
     /// Determines this node's identity, creating or joining a cluster as `config` specifies, and opens its disks and
     /// its metadata.
     pub(crate) async fn open(env: &Env, config: &mut ClusterConfig, links: &Links) -> Result<Self> {
-        if config.disks.is_empty() {
-            return Err(Error::NoDisks);
-        }
-        let mut sites = survey_all(env, config).await?;
-        find_entry(env, config, links, &sites).await?;
-        let identity = identify(env, config, links, &mut sites).await?;
+        let entered = enter(env, config, links).await?;
+        Self::open_as(env, config, links, entered).await
+    }
+
+    /// Opens the disks and the metadata of the node that [`enter`] has found.
+    pub(crate) async fn open_as(
+        env: &Env,
+        config: &mut ClusterConfig,
+        links: &Links,
+        (mut sites, identity): (Vec<Site>, Identity),
+    ) -> Result<Self> {
         config.meta.lineage_id = Some(identity.file.as_ref().map_or(identity.cluster_id, |file| file.lineage_id));
         let meta = MetaConfig {
             is_proven_current: true,
@@ -436,15 +440,6 @@ impl Startup<'_> {
     }
 
     fn disk_config(&self) -> DiskConfig {
-        DiskConfig {
-            extent_size_max: self.config.extent_size_max,
-            open_files_max: self.config.disk_files_max,
-            write_queue_bytes: self.config.disk_queue_bytes,
-            read_queue_bytes: self.config.disk_queue_bytes,
-            index_bytes_max: self.config.disk_index_bytes,
-            allows_direct_io: self.config.allows_direct_io,
-            maintenance: self.config.maintenance,
-            ..DiskConfig::new(self.context.cluster_id)
-        }
+        self.config.disk_config(self.context.cluster_id)
     }
 }

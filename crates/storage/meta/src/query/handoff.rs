@@ -8,7 +8,7 @@ use crate::record::{HandoffRecord, Segment, StateRecord, StripeException, Stripe
 use crate::view::{TreeId, View, decode, read};
 
 /// A stripe that has shards on handoff disks.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct HandoffEntry {
     /// The placement group and its epoch, as the manifest records them.
     pub slot: StripeSlot,

@@ -6,7 +6,7 @@ use env::UnixMillis;
 use placement::{GroupId, PoolId};
 
 use super::manifests::Manifests;
-use super::{GroupSelection, ScanLimits, ScanPosition, scan};
+use super::{GroupSelection, Question, ScanManifests, ScanPosition, scan};
 use crate::command::ResultCounts;
 use crate::error::{Error, Result};
 use crate::keys;
@@ -17,7 +17,7 @@ use crate::record::{
 use crate::view::{BucketId, TreeId, View, decode, read};
 
 /// A stripe that waits for repair.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct RepairEntry {
     /// The number of further shards that the stripe can lose; 0 is urgent, and negative means unreadable.
     pub spare_shards: i16,
@@ -189,9 +189,9 @@ pub fn segment_of(view: &dyn View, write_id: WriteId) -> Result<Option<Segment>>
 pub fn segments(view: &dyn View, after: Option<WriteId>, limit: usize) -> Result<Vec<Segment>> {
     let (mut found, mut position) = (Vec::new(), after.map_or(ScanPosition::Start, ScanPosition::After));
     while found.len() < limit && position != ScanPosition::End {
-        let limits = ScanLimits { entries: limit - found.len(), stripes: usize::MAX };
+        let scan = ScanManifests { position, entries: limit - found.len(), stripes: usize::MAX };
         let page;
-        (page, position) = super::manifests(view, &GroupSelection::all(), position, limits)?;
+        (page, position) = scan.answer(view, &GroupSelection::all())?;
         found.extend(page);
     }
     Ok(found)

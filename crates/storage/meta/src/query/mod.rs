@@ -7,6 +7,7 @@ mod changes;
 mod class;
 mod class_scan;
 mod events;
+mod groups;
 mod handoff;
 mod imported_id;
 mod internal;
@@ -54,6 +55,7 @@ pub(crate) use events::{entries, horizon};
 pub use events::{
     event_count, events, feeds, listened_kinds, present, queue_head, target_queues, unexpanded_restores, wanted_reads,
 };
+pub use groups::{GroupMarks, GroupSelection};
 pub use handoff::{HandoffEntry, are_handoffs_indexed, handoffs, has_handoff};
 pub use imported_id::{has_imported_ids, imported_id, imported_version, public_id};
 pub use internal::{
@@ -70,7 +72,10 @@ pub use lifecycle::{
 pub use list_objects::{ListObjects, ObjectEntry, ObjectPage, list_objects};
 pub use list_uploads::{ListUploads, UploadEntry, UploadPage, list_uploads};
 pub use list_versions::{ListVersions, ListedVersion, VersionEntry, VersionPage, list_versions};
-pub use maintenance::{GroupSelection, LayoutState, Layouts, ScanLimits, ScanPosition, layouts, manifests};
+pub use maintenance::{
+    LayoutState, LookUpLayouts, Question, QuestionKind, RepairPage, SCAN_ENTRIES_MAX, ScanHandoffs, ScanManifests,
+    ScanPosition, ScanRepairs,
+};
 pub use manifests::Manifests;
 pub(crate) use object::with_body_at;
 pub use object::{bucket_usage, object, object_without_body, prefix_usage};

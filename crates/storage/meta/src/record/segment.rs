@@ -17,7 +17,7 @@ use crate::error::CodecError;
 pub struct WriteId(pub u128);
 
 /// Where one stripe was written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StripeSlot {
     /// The placement group chosen at write time.
     pub group: GroupId,
@@ -26,7 +26,7 @@ pub struct StripeSlot {
 }
 
 /// The shards of one stripe that are missing or are not on their slot's disk.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StripeException {
     /// Indices of the shards that are known to be missing. Non-empty if and only if the repair index has an entry.
     pub missing: BTreeSet<u8>,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::RepairActivity;
 use disk::Disk;
 use env::Env;
 use futures_util::stream::FuturesUnordered;
@@ -30,6 +31,9 @@ const FREE_PERIOD: Duration = Duration::from_secs(2);
 /// The time for which the buffer pool keeps unused memory. Bursts that are closer together cause no page faults.
 const SHRINK_PERIOD: Duration = Duration::from_secs(30);
 
+/// How often a storage node updates the report on its repairs.
+const REPORT_PERIOD: Duration = Duration::from_secs(2);
+
 /// The running maintenance jobs. Dropping this value does not stop them; call [`Background::stop`].
 pub struct Background {
     group: Group,
@@ -43,18 +47,24 @@ impl Background {
         background
     }
 
-    /// Starts the jobs that change nothing that a client can see.
+    /// Starts the jobs that change nothing that a client can see. A storage node runs only those for its own shards.
     pub fn start_without_rules(maintenance: &Maintenance, queues: Queues) -> Self {
         // A job can be cancelled at any await point, so each step must be safe to repeat.
         let group = maintenance.shared.store.cluster().jobs().group();
         let Queues { faults, discarded } = queues;
         scheduler::start(&group, maintenance, faults);
-        maintenance.handoffs().start_indexing(&group);
         group.service("scrub", |job| scrub(maintenance.clone(), job));
         group.service("slow-disks", |job| maintenance.clone().watch_latencies(job));
-        group.service("discard", |job| discard(maintenance.clone(), job, discarded));
         group.service("shrink-buffers", |_| shrink_buffers(maintenance.shared.store.env().clone()));
-        start_collection(&group, maintenance);
+        group.service("compaction-control", |_| maintenance.rewriter().clone().run_compaction_control());
+        let caught_up = start_shard_collection(&group, maintenance);
+        if !maintenance.shared.store.cluster().role().stores_metadata() {
+            group.service("repair-report", |_| report_repairs(maintenance.clone()));
+            return Self { group };
+        }
+        maintenance.handoffs().start_indexing(&group);
+        group.service("discard", |job| discard(maintenance.clone(), job, discarded));
+        start_record_collection(&group, maintenance, caught_up);
         maintenance.rewriter().start(&group);
         maintenance.packer().start(&group);
         Self { group }
@@ -176,15 +186,33 @@ async fn shrink_buffers(env: Env) {
     }
 }
 
-/// Starts the jobs of garbage collection, and those that maintain its conditions.
-fn start_collection(group: &Group, maintenance: &Maintenance) {
-    let (store, collector) = (&maintenance.shared.store, maintenance.garbage_collector());
-    let epoch_period = store.config().epoch_period;
+/// Tells the metadata nodes about the repairs of this storage node.
+async fn report_repairs(maintenance: Maintenance) {
+    let (store, progress) = (&maintenance.shared.store, &maintenance.shared.progress);
+    loop {
+        let now = store.env().clock.monotonic();
+        let is_repairing = progress.last_repair().is_some_and(|time| now < time + 2 * REPORT_PERIOD);
+        store.cluster().report_repairs(RepairActivity { is_repairing, waiting_stripes: progress.waiting_stripes() });
+        store.env().clock.sleep(REPORT_PERIOD).await;
+    }
+}
+
+/// Starts the jobs that delete what the metadata lists as garbage, and the job that advances the intent epoch.
+fn start_record_collection(group: &Group, maintenance: &Maintenance, caught_up: watch::Sender<()>) {
+    let (store, collector) = (maintenance.shared.store.clone(), maintenance.garbage_collector());
     let schedule = Schedule::every(FREE_PERIOD).starting_now().on_leader();
     group.periodic("free-retired", schedule, collector.clone(), |collector, _| Box::pin(collector.free_retired()));
     maintenance.reclaimer().clone().start(group);
     group.service("reclaim-requests", |job| maintenance.clone().serve_reclaim_requests(job));
+    group.service("copy-check", |job| async move { store.bodies().tiers.copy_check.run(job).await });
+    EpochSchedule::new(maintenance.clone(), caught_up).start(group);
+}
 
+/// Starts the jobs that search the local disks for garbage, and those that maintain their conditions. Returns the
+/// sender that starts a search of recent writes.
+fn start_shard_collection(group: &Group, maintenance: &Maintenance) -> watch::Sender<()> {
+    let (store, collector) = (&maintenance.shared.store, maintenance.garbage_collector());
+    let epoch_period = store.config().epoch_period;
     let caught_up = watch::Sender::new(());
     let schedule = Schedule::every(epoch_period).starting_now().woken_by_changes(caught_up.subscribe());
     let recent = (store.clone(), collector.clone(), true);
@@ -199,10 +227,8 @@ fn start_collection(group: &Group, maintenance: &Maintenance) {
     orphan_passes::start(group, collector.orphans.clone());
     group.service("moved-shards", |job| moved_shards::run(collector.orphans.clone(), job));
     group.service("newest-shards", |job| collector.hold.clone().run(job));
-    let checked = store.clone();
-    group.service("copy-check", |job| async move { checked.bodies().tiers.copy_check.run(job).await });
-    EpochSchedule::new(maintenance.clone(), caught_up).start(group);
     let schedule = Schedule::every(epoch_period / LOOKS_PER_EPOCH);
     group
         .periodic("follow-epoch", schedule, maintenance.intent_epochs().clone(), |epochs, _| Box::pin(epochs.follow()));
+    caught_up
 }

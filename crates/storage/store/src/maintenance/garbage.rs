@@ -85,7 +85,9 @@ impl GarbageCollector {
 
     /// Deletes the garbage that the metadata lists, and returns the number of retired segments that were freed.
     pub(crate) async fn collect_records(&self) -> Result<u64> {
-        self.intent_epochs.drop_void_pins().await?;
+        if self.store.cluster().role().stores_metadata() {
+            self.intent_epochs.drop_void_pins().await?;
+        }
         if !self.store.cluster().is_leader() {
             return Ok(0);
         }

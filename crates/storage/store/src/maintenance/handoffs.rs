@@ -11,8 +11,7 @@ use std::time::Duration;
 use cluster::Topology;
 use jobs::{Group, Pace, Pass};
 use meta::command::IndexHandoffs;
-use meta::query::{self, HandoffEntry};
-use meta::record::{Segment, WriteId};
+use meta::query::{self, HandoffEntry, LayoutState, ScanHandoffs};
 use meta::{Command, Reply, View, level};
 use placement::StripeId;
 
@@ -87,35 +86,22 @@ impl Handoffs {
 }
 
 /// Searches the page of the handoff index after `after` for the shards that this node can take, and advances `after`.
+/// Only their manifests are read.
 pub(super) async fn search(store: &Store, after: &mut Option<HandoffEntry>) -> Result<Found> {
-    let (topology, from) = (store.cluster().topology(), after.clone());
-    let (last, tasks) = store.metadata().query(move |view| returnable(view, &topology, from.as_ref())).await?;
-    *after = last;
-    Ok(Found { tasks, has_more: after.is_some(), ..Found::default() })
-}
-
-/// Reads the page of the handoff index that follows `after`. Returns its last entry if there may be more, and the
-/// shards that this node can take. Only their manifests are read.
-fn returnable(
-    view: &dyn View,
-    topology: &Topology,
-    after: Option<&HandoffEntry>,
-) -> meta::Result<(Option<HandoffEntry>, Vec<StripeTask>)> {
-    let mut page = query::handoffs(view, after, PAGE_SIZE)?;
-    let (mut segments, mut stripes) = (BTreeMap::<WriteId, Arc<Segment>>::new(), Vec::new());
-    for entry in &page {
-        let indices = own_shards(topology, entry);
-        if indices.is_empty() {
-            continue;
-        }
-        if !segments.contains_key(&entry.write_id) {
-            segments.extend(query::segment_of(view, entry.write_id)?.map(|it| (entry.write_id, Arc::new(it))));
-        }
-        if let Some(segment) = segments.get(&entry.write_id).filter(|segment| entry.stripe < segment.stripe_count()) {
-            stripes.push(StripeTask::repair(segment.clone(), entry.stripe, indices, Rank::Handoff));
-        }
-    }
-    Ok((if page.len() == PAGE_SIZE { page.pop() } else { None }, stripes))
+    let (entries, next) = store.metadata().ask(ScanHandoffs(after.clone()), store.shards().own_groups()).await?;
+    let topology = store.cluster().topology();
+    let own = entries.into_iter().map(|entry| (own_shards(&topology, &entry), entry));
+    let own = Vec::from_iter(own.filter(|(indices, _)| !indices.is_empty()));
+    drop(topology);
+    let ids = Vec::from_iter(BTreeSet::from_iter(own.iter().map(|(_, entry)| entry.write_id)));
+    let live = |(id, state)| if let LayoutState::Live(segment) = state { Some((id, Arc::new(segment))) } else { None };
+    let segments = BTreeMap::from_iter(store.metadata().layouts(&ids).await?.into_iter().filter_map(live));
+    let task = |(indices, entry): (_, HandoffEntry)| {
+        let segment = segments.get(&entry.write_id).filter(|segment| entry.stripe < segment.stripe_count())?;
+        Some(StripeTask::repair(segment.clone(), entry.stripe, indices, Rank::Handoff))
+    };
+    *after = next;
+    Ok(Found { tasks: own.into_iter().filter_map(task).collect(), has_more: after.is_some(), ..Found::default() })
 }
 
 /// Returns the handoff shards of a stripe whose slots are on writable disks of this node.

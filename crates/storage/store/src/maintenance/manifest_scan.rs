@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use meta::query::{self, GroupSelection, ScanLimits, ScanPosition};
+use env::Bug;
+use meta::query::{GroupSelection, ScanManifests, ScanPosition};
 use meta::record::Segment;
 
 use crate::error::Result;
@@ -34,14 +35,12 @@ impl ManifestScan {
         if self.has_ended() {
             return Ok(None);
         }
-        let (groups, position) = (groups.clone(), self.0);
-        let limits = ScanLimits { entries: store.config().scan_entries_max, stripes };
-        let (page, next) =
-            store.metadata().query(move |view| query::manifests(view, &groups, position, limits)).await?;
+        let scan = ScanManifests { position: self.0, entries: store.config().scan_entries_max, stripes };
+        let (page, next) = store.metadata().ask(scan, groups.clone()).await?;
         if let Some(newest) = page.iter().filter_map(Segment::pool).max() {
             store.shards().wait_for_pool(newest).await;
         }
-        self.0 = next;
+        self.0 = if page.is_empty() && Bug::EmptyPageEndsScan.is_injected() { ScanPosition::End } else { next };
         Ok(Some(page))
     }
 }

@@ -4,7 +4,7 @@
 //! epoch is over, its write is not pinned, and nothing references it (I8). The clock only selects the shards that a
 //! search of recent writes examines, so a wrong clock leaves orphans to the next full pass.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use cluster::Topology;
 use disk::{Disk, DiskState, InventoryEntry};
 use env::{Bug, CoveragePoint, UnixMillis};
 use erasure::ShardIdentity;
-use meta::query::{self, LayoutState, Layouts};
+use meta::query::LayoutState;
 use meta::record::{IntentEpoch, Segment, WriteId};
 use placement::DiskId;
 use tokio::sync::{Mutex, MutexGuard};
@@ -137,16 +137,13 @@ impl OrphanSearch {
             self.hold.examine(disk, page).await?;
         }
         let topology = self.store.cluster().topology();
-        let tables = topology.clone();
-        let judge = move |view: &dyn meta::View| {
-            let shards = pages.iter().flat_map(|(_, page)| page);
-            let layouts = query::layouts(view, BTreeSet::from_iter(shards.map(|it| WriteId(it.identity.write_id))))?;
-            let findings = |(disk, page): (Arc<Disk>, Vec<InventoryEntry>)| {
-                (examine(&layouts, &tables, DiskId(disk.identity().disk_id), &page), disk)
-            };
-            Ok(Vec::from_iter(pages.into_iter().map(findings)))
+        let ids = BTreeSet::from_iter(pages.iter().flat_map(|(_, page)| page).map(|it| WriteId(it.identity.write_id)));
+        let (layouts, tables) = (self.store.metadata().layouts(&Vec::from_iter(ids)).await?, topology.clone());
+        let findings = move |(disk, page): (Arc<Disk>, Vec<InventoryEntry>)| {
+            (examine(&layouts, &tables, DiskId(disk.identity().disk_id), &page), disk)
         };
-        for (findings, disk) in self.store.metadata().query(judge).await? {
+        for (findings, disk) in self.store.env().blocking(move || Vec::from_iter(pages.into_iter().map(findings))).await
+        {
             if let Some(error) = findings.undecodable {
                 searched.note_obstacle(&disk, "cannot search a disk for stray shards", &error);
             }
@@ -190,25 +187,29 @@ impl OrphanSearch {
 }
 
 /// Examines one page of the inventory of `disk`. The `layouts` were looked up after the page was listed.
-fn examine(layouts: &Layouts, topology: &Topology, disk: DiskId, page: &[InventoryEntry]) -> Findings {
+fn examine(
+    layouts: &BTreeMap<WriteId, LayoutState>,
+    topology: &Topology,
+    disk: DiskId,
+    page: &[InventoryEntry],
+) -> Findings {
     let mut findings = Findings::default();
     for shards in page.chunk_by(|left, right| left.identity.write_id == right.identity.write_id) {
         let last = &shards[shards.len() - 1];
-        let is_over =
-            IntentEpoch(last.entry.intent_epoch) < layouts.epoch_min || Bug::ActiveWritesCollected.is_injected();
-        let is_orphaned = match layouts.states.get(&WriteId(last.identity.write_id)) {
+        let is_orphaned = match layouts.get(&WriteId(last.identity.write_id)) {
             Some(LayoutState::Live(segment) | LayoutState::Retired(segment)) => {
                 findings.misplaced.extend(misplaced(topology, disk, segment, shards));
                 false
             }
-            Some(LayoutState::Absent) => is_over,
-            Some(LayoutState::Pinned) => is_over && Bug::PinsIgnored.is_injected(),
+            Some(LayoutState::Absent { epoch_min }) => {
+                IntentEpoch(last.entry.intent_epoch) < *epoch_min || Bug::ActiveWritesCollected.is_injected()
+            }
             // A manifest that cannot be decoded must not keep the orphans of other writes.
             Some(LayoutState::Undecodable(error)) => {
-                findings.undecodable = Some(error.to_string());
+                findings.undecodable = Some(error.clone());
                 false
             }
-            None => false,
+            Some(LayoutState::Pinned) | None => false,
         };
         if is_orphaned {
             findings.orphans.extend(shards.iter().map(|shard| shard.identity));

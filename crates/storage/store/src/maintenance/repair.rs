@@ -4,7 +4,6 @@
 //! [`meta::command::RepairDone`] removes a repaired stripe from it. Each node repairs the shards that belong on its own
 //! disks. The scheduler decides when each stripe is repaired. A separate budget bounds the memory of repairs.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -16,9 +15,9 @@ use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use meta::command::{RepairDone, RepairedStripe, ReportMissing};
-use meta::query::{self, LayoutState, Manifests, RepairEntry};
+use meta::query::{LayoutState, RepairEntry, ScanRepairs};
 use meta::record::{Segment, WriteId};
-use meta::{Command, Refusal, View};
+use meta::{Command, Refusal};
 use placement::Slot;
 use tokio::sync::Semaphore;
 
@@ -32,9 +31,6 @@ use crate::maintenance::work_progress::WorkProgress;
 use crate::read::stripe_reader::reconstruct;
 use crate::shards::{Effort, FaultyStripe, ShardFault, ShardIo, Stripe};
 use crate::store::Store;
-
-/// Entries of the repair index read at a time.
-const PAGE_SIZE: usize = 256;
 
 /// Up to this total size, the shards of a stripe are reconstructed and framed on the reactor, in less than 30 µs.
 const INLINE_SIZE_MAX: usize = 64 << 10;
@@ -89,36 +85,6 @@ impl Sources {
             payloads.extend(reconstruct(codec, buffers, &present, &missing, size)?);
         }
         Ok(payloads)
-    }
-}
-
-/// Returns a page of the repair index after `after`, and the manifests of its entries with up to `spare_max` spare
-/// shards, if they still exist.
-fn repair_page(
-    view: &dyn View,
-    after: Option<&RepairEntry>,
-    spare_max: i16,
-) -> meta::Result<(Vec<RepairEntry>, Segments)> {
-    let page = query::repair_queue(view, after, PAGE_SIZE)?;
-    let (mut segments, mut manifests) = (Segments::new(), Manifests::of(view));
-    for entry in page.iter().take_while(|entry| entry.spare_shards <= spare_max) {
-        if let Entry::Vacant(vacant) = segments.entry(entry.write_id)
-            && let Some(segment) = manifests.find(entry.write_id)?
-        {
-            vacant.insert(Arc::new(segment.clone()));
-        }
-    }
-    Ok((page, segments))
-}
-
-type Segments = BTreeMap<WriteId, Arc<Segment>>;
-
-/// Returns the manifest of a layout, unless it is retired or unknown.
-fn live_manifest(view: &dyn View, layout: WriteId) -> meta::Result<Option<Segment>> {
-    match query::layouts(view, [layout])?.states.remove(&layout) {
-        Some(LayoutState::Live(manifest)) => Ok(Some(manifest)),
-        Some(LayoutState::Undecodable(error)) => Err(error),
-        _ => Ok(None),
     }
 }
 
@@ -185,9 +151,12 @@ impl Repairer {
     /// Adds a stripe that a read found damaged to the repair index, and returns this node's part of its repair.
     pub(crate) async fn record_faulty(&self, faulty: &FaultyStripe) -> Result<Option<StripeTask>> {
         let FaultyStripe { write_id, number, .. } = *faulty;
-        let segment = self.store.metadata().query(move |view| live_manifest(view, write_id)).await?;
-        // A layout that was deleted or replaced in the meantime needs no repair, and its missing shards are no fault.
-        let Some(segment) = segment else { return Ok(None) };
+        let segment = match self.store.metadata().layouts(&[write_id]).await?.remove(&write_id) {
+            Some(LayoutState::Live(segment)) => segment,
+            Some(LayoutState::Undecodable(reason)) => return Err(Error::Unavailable { reason }),
+            // A layout that was deleted or replaced in the meantime needs no repair, and its missing shards are no fault.
+            _ => return Ok(None),
+        };
         metrics::counter!("stonecrop_faulty_shards_read_total").increment(faulty.indices.len() as u64);
         let indices = self.still_faulty(&segment, faulty).await;
         if indices.is_empty() {
@@ -228,27 +197,23 @@ impl Repairer {
     pub(crate) async fn search_index(&self, after: &mut Option<RepairEntry>, rank: Rank) -> Result<Found> {
         let weak_count = weak_slots_max(&self.store.cluster().topology());
         let spare_max = if let Rank::Spare(spare) = rank { i16::from(spare) + weak_count } else { i16::MAX };
-        let from = after.clone();
-        let read = move |view: &dyn View| repair_page(view, from.as_ref(), spare_max);
-        let (mut page, segments) = self.store.metadata().query(read).await?;
-        let mut found = Found { has_more: page.len() == PAGE_SIZE, ..Found::default() };
-        for entry in &page {
-            if spare_max < entry.spare_shards {
-                found.later.insert(Rank::of_spare(entry.spare_shards - weak_count));
-                found.has_more = false;
-                break;
-            }
-            found.has_unreadable |= entry.spare_shards < 0;
-            let Some(segment) = segments.get(&entry.write_id) else {
-                found.gone_stripes += 1;
-                continue;
-            };
+        let scan = ScanRepairs { after: after.clone(), spare_max };
+        let page = self.store.metadata().ask(scan, self.store.shards().own_groups()).await?;
+        let mut found = Found {
+            has_more: page.next.is_some(),
+            has_unreadable: page.has_unreadable,
+            gone_stripes: page.gone_count,
+            later: page.later_spare.map(|spare| Rank::of_spare(spare - weak_count)).into_iter().collect(),
+            ..Found::default()
+        };
+        let segments = BTreeMap::from_iter(page.manifests.into_iter().map(|(id, segment)| (id, Arc::new(segment))));
+        for (entry, segment) in page.entries.iter().filter_map(|entry| Some((entry, segments.get(&entry.write_id)?))) {
             match self.own_task(segment, entry.stripe, &entry.missing, entry.spare_shards).await {
                 Some(task) if rank < task.rank => found.later.extend([task.rank]),
                 task => found.tasks.extend(task),
             }
         }
-        *after = page.pop();
+        *after = page.next;
         Ok(found)
     }
 

@@ -225,7 +225,8 @@ impl Scrubber {
         if let Some(known) = self.progress.scrub(id) {
             return Ok(known);
         }
-        let document = self.store.metadata().query(move |view| query::document(view, &bookmark_name(id))).await?;
+        let document =
+            self.store.metadata().query(move |view| query::document(view, &cluster::scrub_bookmark_name(id))).await?;
         let bookmark = document.and_then(|document| Bookmark::decode(&document.value)).unwrap_or_default();
         self.progress.note_scrub(id, bookmark);
         Ok(bookmark)
@@ -233,7 +234,7 @@ impl Scrubber {
 
     async fn keep_bookmark(&self, disk: u128, bookmark: Bookmark) -> Result<()> {
         let value = Some(bookmark.encode());
-        let document = SetDocument { name: bookmark_name(disk), expected: DocumentState::Any, value };
+        let document = SetDocument { name: cluster::scrub_bookmark_name(disk), expected: DocumentState::Any, value };
         self.store.metadata().propose(Command::SetDocument(document)).await?;
         Ok(())
     }
@@ -255,11 +256,6 @@ impl Scrubber {
 fn request_count(disk: &Disk) -> u64 {
     let stats = disk.stats();
     stats.reads + stats.appends
-}
-
-/// Returns the name of the metadata document that holds a disk's scrub bookmark.
-fn bookmark_name(disk: u128) -> String {
-    format!("scrub/{disk:032x}")
 }
 
 #[cfg(test)]

@@ -3,15 +3,14 @@
 //! Each node audits the shards that belong on its disks. The sum over all nodes covers the whole cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::Topology;
 use futures_util::FutureExt;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use meta::query::{self, GroupSelection, LayoutState};
+use meta::query::LayoutState;
 use meta::record::{Segment, WriteId};
-use placement::Slot;
 
 use crate::error::Result;
 use crate::maintenance::manifest_scan::ManifestScan;
@@ -35,26 +34,6 @@ const MOVES_AT_ONCE: usize = 8;
 /// duration of the last audit.
 const RECOUNT_INTERVAL_MIN: Duration = Duration::from_secs(60);
 const RECOUNT_INTERVAL_FACTOR: u32 = 10;
-
-/// The placement groups with a slot that this node audits.
-#[derive(Default)]
-struct AuditedGroups {
-    /// The topology and the leadership for which `groups` was selected. It keeps no disk open.
-    basis: (Weak<Topology>, bool),
-    groups: Arc<GroupSelection>,
-}
-
-impl AuditedGroups {
-    fn current(&mut self, store: &Store) -> &Arc<GroupSelection> {
-        let (topology, leads) = (store.cluster().topology(), store.cluster().is_leader());
-        if !self.basis.0.ptr_eq(&Arc::downgrade(&topology)) || self.basis.1 != leads {
-            let is_own = |slot: &Slot| store.shards().cares_for(&topology, slot.write_target());
-            self.groups = Arc::new(GroupSelection::new(topology.tables(), |_, row| row.slots.iter().any(is_own)));
-            self.basis = (Arc::downgrade(&topology), leads);
-        }
-        &self.groups
-    }
-}
 
 /// The result of a shard audit. It counts the shards that belong on this node's disks, and the stripes whose first
 /// shard does.
@@ -124,10 +103,10 @@ impl ShardAuditor {
     pub async fn run(&self) -> Result<ShardAudit> {
         let mut audit = ShardAudit::default();
         let (basis, begun) = (self.basis(), self.store.env().clock.monotonic());
-        let (mut scan, mut audited) = (ManifestScan::default(), AuditedGroups::default());
-        while let groups = audited.current(&self.store)
+        let mut scan = ManifestScan::default();
+        while let groups = self.store.shards().own_groups()
             && !groups.is_empty()
-            && let Some(page) = scan.next_page(&self.store, groups, PAGE_STRIPES).await?
+            && let Some(page) = scan.next_page(&self.store, &groups, PAGE_STRIPES).await?
         {
             let counts = self.count_page(&page).await;
             let doubtful = page.iter().zip(&counts).filter(|(_, counted)| counted.is_doubtful());
@@ -183,16 +162,9 @@ impl ShardAuditor {
 
     /// Returns those of `writes` that still exist and are not retired.
     async fn live_among(&self, writes: Vec<WriteId>) -> Result<BTreeSet<WriteId>> {
-        if writes.is_empty() {
-            return Ok(BTreeSet::new());
-        }
-        let layouts = self.store.metadata().query(move |view| query::layouts(view, writes)).await?;
-        Ok(layouts
-            .states
-            .into_iter()
-            .filter(|(_, state)| matches!(state, LayoutState::Live(_)))
-            .map(|it| it.0)
-            .collect())
+        let mut layouts = self.store.metadata().layouts(&writes).await?;
+        layouts.retain(|_, state| matches!(state, LayoutState::Live(_)));
+        Ok(layouts.into_keys().collect())
     }
 
     /// Returns whether the audit should be repeated: a disk has detected corruption since the last one (whether or not

@@ -37,7 +37,8 @@ pub struct Status {
 impl Maintenance {
     /// Returns the health status of the cluster as this node sees it. Does no I/O.
     pub fn health_status(&self) -> HealthStatus {
-        self.shared.store.health_status().with_waiting_stripes(self.shared.progress.waiting_stripes())
+        let elsewhere = self.shared.store.cluster().storage_repairs().waiting_stripes;
+        self.shared.store.health_status().with_waiting_stripes(self.shared.progress.waiting_stripes() + elsewhere)
     }
 
     /// Returns the status of the store. Does no I/O.

@@ -2,6 +2,7 @@
 
 mod charge;
 mod choice;
+mod own_groups;
 mod repair_reads;
 mod stripe;
 
@@ -126,6 +127,7 @@ pub(crate) struct Shards {
     appends: Latencies,
     hard_disks: HardDisks,
     repair_reads: RepairReads,
+    own_groups: Mutex<own_groups::OwnGroups>,
     client_calls: AtomicU64,
     cache: ShardCache,
     read_hedges: HedgeBudget,
@@ -158,6 +160,7 @@ impl Shards {
             env,
             cluster,
             codecs: Mutex::default(),
+            own_groups: Mutex::default(),
             cache: ShardCache::new(config.cache_size_max),
             read_hedges: HedgeBudget::default(),
             write_hedges: HedgeBudget::default(),

@@ -31,10 +31,15 @@ pub(super) fn disks(seen: &Overview) -> String {
 pub(super) fn nodes(seen: &Overview) -> String {
     let mut table = Table::new(["NODE", "STATE", "ROLE", "DISKS IN", "RACK", "ADDRESS"].map(Column::Left));
     for node in &seen.nodes {
-        let role = match node.votes {
+        let vote = match node.votes {
             _ if seen.leader == Some(node.id) => "leader",
             true => "voter",
             false => "non-voter",
+        };
+        let role = match &node.role {
+            Some(role @ admin_wire::cluster::NodeRole::Storage) => role.to_string(),
+            Some(role @ admin_wire::cluster::NodeRole::Metadata) => format!("{vote} ({role})"),
+            _ => vote.to_owned(),
         };
         let disks = seen.disks.iter().filter(|disk| disk.node == node.id && disk.state != DiskState::Removed);
         let disks =
@@ -42,7 +47,7 @@ pub(super) fn nodes(seen: &Overview) -> String {
         let cells = [
             node.id.to_string(),
             overview::state(&node.state, seen.silent_nodes.contains(&node.id)).to_owned(),
-            role.to_owned(),
+            role,
             disks,
             node.rack.clone(),
             node.address.clone(),

@@ -44,6 +44,7 @@ pub(super) fn row(cluster: &Overview, node: &Node) -> Markup {
                     "Node " (node.id)
                 } " " (nodes::badge(cluster, node)) small { (short(&node.address, 80)) }
                 @if !node.stores_shards() { small { "Metadata only" } }
+                @if !node.stores_metadata() { small { "Shards only" } }
             }
             .disks {
                 @for own in &disks {

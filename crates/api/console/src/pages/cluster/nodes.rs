@@ -140,7 +140,11 @@ fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Markup {
             dt { "Role" }
             dd {
                 @if node.votes { "Voter" } @else { "Non-voter" }
-                @if node.stores_shards() { ", stores metadata and shards" } @else { ", stores only metadata" }
+                @match (node.stores_metadata(), node.stores_shards()) {
+                    (true, true) => ", stores metadata and shards",
+                    (true, false) => ", stores only metadata",
+                    (false, _) => ", stores only shards",
+                }
             }
             @if !node.address.is_empty() { dt { "Address" } dd { (name(&node.address)) } }
             @if !node.rack.is_empty() { dt { "Rack" } dd { (name(&node.rack)) } }

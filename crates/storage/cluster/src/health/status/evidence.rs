@@ -204,7 +204,8 @@ impl Evidence {
         let devices = || disks.values().map(|disk| disk.device);
         let device_count = devices().collect::<BTreeSet<u64>>().len();
         match self.availability.reports.get(&node).filter(|_| !self.assumptions.has_all_mirrors) {
-            _ if Bug::MirrorsIgnored.is_injected() => device_count,
+            // A storage node runs for as long as it has a disk.
+            _ if Bug::MirrorsIgnored.is_injected() || self.topology.storage_nodes().contains(&node) => device_count,
             None => self.mirror_count.min(device_count),
             Some(NodeReport::Unsupported) => {
                 let reported = self.metadata.reports.get(&node).map(|report| usize::from(report.mirror_count));
@@ -289,7 +290,7 @@ impl Cluster {
     pub(crate) fn evidence(&self) -> Evidence {
         let (topology, now) = (self.topology(), self.env.clock.monotonic());
         self.availability_tracker.see_disks(now, &topology);
-        let metrics = self.consensus.metrics();
+        let metrics = self.consensus.raft().metrics();
         let voters = metrics.borrow().membership_config.voter_ids().map(NodeId).collect();
         let (mirrors, mut availability) = (self.mirrors(), self.availability_tracker.current());
         availability.reports.insert(self.node(), NodeReport::Disks(Arc::new(DiskReports::of(self).own())));

@@ -11,6 +11,7 @@ use super::metadata::NO_SPACE;
 use super::tolerances::{PoolTolerance, Tolerances};
 use super::words::{BEING_REBUILT, NAMED_MAX, NO_PARITY, NO_REPAIR, count, since};
 use crate::disks::cluster_disk::ClusterDisk;
+use crate::membership::role::Role;
 
 /// The requests that fail on a read-only node. Health checks are anonymous, so the phrase omits the remedy.
 pub(super) const READ_ONLY: &str = "no objects can be written: the metadata is read-only";
@@ -50,7 +51,9 @@ impl Evidence {
     }
 
     fn missing_nodes(&self) -> Vec<String> {
-        let down = &self.availability.down;
+        let mut down = self.availability.down.clone();
+        // Storage nodes leave the gossip while there is no quorum.
+        down.retain(|node, _| self.has_leader() || !self.topology.storage_nodes().contains(node));
         if NAMED_MAX < down.len() {
             return vec![format!("{} down", are(down.len(), "node"))];
         }
@@ -142,7 +145,15 @@ impl Evidence {
         let witnesses = self.running_voters().witnesses.filter(|it| it.count == 2 && 1 < self.node_count());
         let sole =
             witnesses.map(|_| "the only voter needs both of its disks (a third node removes that limit)".to_owned());
-        self.shared_drives().into_iter().chain(uncounted).chain(sole).collect()
+        let storage_count = self.topology.storage_nodes().len();
+        let metadata_count = self.node_count().saturating_sub(storage_count);
+        let few = (0 < storage_count && metadata_count < Role::METADATA_NODES_MIN).then(|| {
+            format!(
+                "all objects depend on the disks of {}: add metadata nodes until there are three",
+                count(metadata_count, "metadata node")
+            )
+        });
+        self.shared_drives().into_iter().chain(uncounted).chain(sole).chain(few).collect()
     }
 
     /// Describes the directories that share a file system or a drive, if there are any.

@@ -80,6 +80,7 @@ impl Scene {
             drives: BTreeMap::new(),
             reports: up.map(|node| (*node, NodeReport::Disks(Arc::new(self.report(*node))))).collect(),
             stripes: summary([]),
+            own_repairs: Default::default(),
         };
         let cluster_disks: BTreeMap<DiskId, ClusterDisk> = (0..self.disks).map(cluster_disk).collect();
         Evidence {

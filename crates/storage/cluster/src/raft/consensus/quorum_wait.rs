@@ -19,6 +19,14 @@ pub struct QuorumWait {
     quorum_waits: Arc<AtomicUsize>,
 }
 
+impl QuorumWait {
+    /// Counts a guard in `quorum_waits`.
+    pub(crate) fn begin(quorum_waits: &Arc<AtomicUsize>) -> Self {
+        quorum_waits.fetch_add(1, Ordering::AcqRel);
+        Self { quorum_waits: quorum_waits.clone() }
+    }
+}
+
 impl Drop for QuorumWait {
     fn drop(&mut self) {
         self.quorum_waits.fetch_sub(1, Ordering::AcqRel);
@@ -28,8 +36,7 @@ impl Drop for QuorumWait {
 impl RaftConsensus {
     /// Makes reads and proposals wait for a quorum until the returned guard is dropped.
     pub(crate) fn suspend_timeouts(&self) -> QuorumWait {
-        self.quorum_waits.fetch_add(1, Ordering::AcqRel);
-        QuorumWait { quorum_waits: self.quorum_waits.clone() }
+        QuorumWait::begin(&self.quorum_waits)
     }
 
     /// Returns whether to retry a read or a proposal after `error`. If so, it first sleeps for the backoff.

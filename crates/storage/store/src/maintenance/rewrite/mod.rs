@@ -117,7 +117,10 @@ impl Rewriter {
         garbage_collector: GarbageCollector,
     ) -> Self {
         let shared = Shared {
-            pacer: Pacer::new(store.env().clock.clone(), progress),
+            pacer: Pacer::new(store.env().clock.clone(), progress, {
+                let store = store.clone();
+                Box::new(move || store.cluster().storage_repairs().is_repairing)
+            }),
             store,
             budget,
             garbage_collector,

@@ -32,6 +32,8 @@ const RATE_VERSION: u8 = 1;
 pub(crate) struct Pacer {
     clock: Arc<dyn Clock>,
     progress: Arc<WorkProgress>,
+    /// Returns whether a storage node is repairing.
+    is_repair_elsewhere: Box<dyn Fn() -> bool + Send + Sync>,
     cycle: Mutex<Cycle>,
     /// This node's rate limit in bytes per second, and its token bucket.
     limit: Mutex<Option<(u64, Arc<Throttle>)>>,
@@ -61,8 +63,18 @@ impl Cycle {
 }
 
 impl Pacer {
-    pub(super) fn new(clock: Arc<dyn Clock>, progress: Arc<WorkProgress>) -> Self {
-        Self { cycle: Mutex::new(Cycle::starting(clock.monotonic())), clock, progress, limit: Mutex::default() }
+    pub(super) fn new(
+        clock: Arc<dyn Clock>,
+        progress: Arc<WorkProgress>,
+        is_repair_elsewhere: Box<dyn Fn() -> bool + Send + Sync>,
+    ) -> Self {
+        Self {
+            cycle: Mutex::new(Cycle::starting(clock.monotonic())),
+            clock,
+            progress,
+            is_repair_elsewhere,
+            limit: Mutex::default(),
+        }
     }
 
     /// Sets this node's rate limit, in bytes per second.
@@ -89,9 +101,10 @@ impl Pacer {
         }
     }
 
-    /// Returns whether repair or a rebuild is making progress on this node.
+    /// Returns whether repair or a rebuild is making progress on this node or on a storage node.
     pub(super) fn yields_to_repair(&self) -> bool {
         self.progress.last_repair().is_some_and(|time| self.clock.monotonic() < time + REPAIR_QUIET)
+            || (self.is_repair_elsewhere)()
     }
 
     /// Waits until the next step may copy `bytes`. The caller must hold no memory, because repair may need it.
@@ -167,7 +180,7 @@ mod tests {
     use crate::maintenance::shard_work::{Reason, Tally};
 
     fn pacer() -> Pacer {
-        Pacer::new(Arc::new(ManualClock::new(UnixMillis(0))), Arc::default())
+        Pacer::new(Arc::new(ManualClock::new(UnixMillis(0))), Arc::default(), Box::new(|| false))
     }
 
     #[tokio::test]

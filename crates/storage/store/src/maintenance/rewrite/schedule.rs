@@ -65,7 +65,6 @@ impl Rewriter {
         group.periodic("pool-count", schedule, self.clone(), |rewriter, _| Box::pin(rewriter.survey()));
         let schedule = Schedule::every(IDLE_PERIOD).starting_now().on_leader();
         group.periodic("pools", schedule, self.clone(), |rewriter, pass| Box::pin(rewriter.run_pools(pass)));
-        group.service("compaction-control", |_| self.clone().run_compaction_control());
         group.service("tier-deletions", |job| self.clone().run_tier_deletions(job));
         group.service("tier-audit", |job| self.clone().run_tier_audits(job));
         group.service("tier-findings", |job| self.clone().run_tier_findings(job));
@@ -138,7 +137,7 @@ impl Rewriter {
     /// Defers compaction on the local disks while a pool on disks is being emptied. The rewriter deletes shards in the
     /// order of their writes, so compaction at its usual threshold would copy half of them shortly before their
     /// deletion.
-    async fn run_compaction_control(self) {
+    pub(crate) async fn run_compaction_control(self) {
         let mut topologies = self.store().cluster().subscribe();
         loop {
             let topology = topologies.borrow_and_update().clone();

@@ -127,6 +127,7 @@ impl Search {
             _ if is_paused => Ok(Found { is_paused, ..Found::default() }),
             Self::Index(after) => repairer.search_index(after, rank).await,
             Self::Handoffs(after) => handoffs::search(&repairer.store, after).await,
+            Self::Bundles(..) if !repairer.store.cluster().role().stores_metadata() => Ok(Found::default()),
             Self::Bundles(packer, after) => {
                 Ok(Found { has_more: packer.salvage_page(after).await?, ..Found::default() })
             }
@@ -137,13 +138,14 @@ impl Search {
     pub(super) async fn is_needless(&self, repairer: &Repairer) -> Result<bool> {
         let (metadata, newest) = (repairer.store.metadata(), || repairer.store.cluster().consensus().newest());
         match self {
+            Self::Slots(scan) => Ok(scan.is_paused_and_counted(repairer)),
+            _ if !repairer.store.cluster().role().stores_metadata() => Ok(false),
             Self::Index(None) => {
                 metadata.query_small(newest(), |view| Ok(query::repair_queue(view, None, 1)?.is_empty())).await
             }
             Self::Handoffs(None) => {
                 metadata.query_small(newest(), |view| Ok(query::handoffs(view, None, 1)?.is_empty())).await
             }
-            Self::Slots(scan) => Ok(scan.is_paused_and_counted(repairer)),
             Self::Index(_) | Self::Handoffs(_) | Self::Bundles(..) => Ok(false),
         }
     }

@@ -1,0 +1,230 @@
+//! [`RemoteMetadata`]: refreshes the cluster state of a storage node, and sends its queries and commands.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use env::{Bug, Env};
+use futures_util::future::select_ok;
+use jobs::JobHandle;
+use meta::query::{GroupSelection, Question};
+use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading};
+use placement::NodeId;
+use tokio::sync::Mutex;
+
+use super::message::{Reply, decode, encode};
+use super::state::{ClusterState, Ending};
+use crate::cluster::Cluster;
+use crate::error::Result;
+use crate::raft::QuorumWait;
+use crate::rpc::{AppliedState, Call, CallError, Method, Peers};
+
+/// The interval between two refreshes of an idle node.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
+/// Timeout for one metadata node to respond to a refresh.
+const REFRESH_DEADLINE: Duration = Duration::from_secs(5);
+/// Timeout for one metadata node to respond to a query, which may wait for those of other nodes.
+const QUERY_DEADLINE: Duration = Duration::from_secs(30);
+/// Backoff between the attempts of a starting node.
+const BACKOFF: Duration = Duration::from_secs(1);
+/// A starting node logs every so many attempts.
+const ATTEMPTS_PER_WARNING: u32 = 8;
+
+/// The client through which a storage node uses the metadata.
+pub(crate) struct RemoteMetadata {
+    env: Env,
+    peers: Arc<Peers>,
+    pub(crate) state: Arc<ClusterState>,
+    propose_deadline: Duration,
+    /// The number of refreshes that have begun.
+    begun: AtomicU64,
+    /// The number of the last refresh that has succeeded. The lock is held during a refresh.
+    finished: Mutex<u64>,
+    /// The position of the metadata node that is called first. It advances after a failure.
+    position: AtomicUsize,
+    quorum_waits: Arc<AtomicUsize>,
+    /// Whether a metadata node of a lower generation has been logged.
+    has_warned: AtomicBool,
+}
+
+/// The queries of a storage node.
+pub struct RemoteQueries<'a> {
+    cluster: &'a Cluster,
+    remote: &'a RemoteMetadata,
+}
+
+impl RemoteMetadata {
+    pub(crate) fn new(env: Env, peers: Arc<Peers>, state: Arc<ClusterState>, propose_deadline: Duration) -> Self {
+        // The storage nodes spread over the metadata nodes by their IDs.
+        let position = AtomicUsize::new(usize::try_from(state.node().0).unwrap_or(0));
+        let (begun, finished, quorum_waits, has_warned) = Default::default();
+        Self { env, peers, state, propose_deadline, begun, finished, position, quorum_waits, has_warned }
+    }
+
+    /// Makes reads and proposals wait for a quorum until the returned guard is dropped.
+    pub(crate) fn suspend_timeouts(&self) -> QuorumWait {
+        QuorumWait::begin(&self.quorum_waits)
+    }
+
+    /// Refreshes the state periodically. Never returns.
+    pub(crate) async fn refresh_periodically(self: Arc<Self>, job: JobHandle) {
+        loop {
+            job.record(&self.refresh().await);
+            self.env.clock.sleep(REFRESH_INTERVAL).await;
+        }
+    }
+
+    /// Makes the state at least as new as this call. Concurrent calls share a refresh.
+    async fn refresh(&self) -> meta::Result<()> {
+        let begun_before = self.begun.load(Ordering::Acquire);
+        let turn = env::timeout(self.env.clock.as_ref(), self.propose_deadline, self.finished.lock()).await;
+        let mut finished = turn.ok_or(meta::Error::NoQuorum)?;
+        self.state.check().map_err(stopped)?;
+        if begun_before < *finished {
+            return Ok(());
+        }
+        let number = self.begun.fetch_add(1, Ordering::AcqRel) + 1;
+        let start = (self.env.clock.monotonic(), self.state.history().counter);
+        let (index, body) = self.call(Method::ClusterState, encode(&self.state.digests()), REFRESH_DEADLINE).await?;
+        self.state.apply(start, index, decode(&body)?).map_err(stopped)?;
+        *finished = number;
+        Ok(())
+    }
+
+    /// Calls the metadata nodes in turn, until one has had an effect. Returns its log index and its result.
+    async fn call(&self, method: Method, body: Bytes, deadline: Duration) -> meta::Result<(u64, Bytes)> {
+        let call = Call { body: vec![body], ..Call::new(method, &self.state.generation(), deadline) };
+        let nodes = self.state.metadata_nodes();
+        if nodes.is_empty() {
+            return self.call_all(call).await;
+        }
+        let first = self.position.load(Ordering::Relaxed);
+        for position in first..first + nodes.len() {
+            self.state.check().map_err(stopped)?;
+            let result = self.call_one(nodes[position % nodes.len()], call.clone()).await;
+            if matches!(result, Err(meta::Error::NoQuorum | meta::Error::OutcomeUnknown)) {
+                self.position.fetch_max(position + 1, Ordering::Relaxed);
+            }
+            if !matches!(result, Err(meta::Error::NoQuorum)) {
+                return result;
+            }
+        }
+        Err(meta::Error::NoQuorum)
+    }
+
+    /// Sends the first refresh to all known nodes, because their roles are unknown.
+    async fn call_all(&self, call: Call) -> meta::Result<(u64, Bytes)> {
+        let nodes = self.peers.listed_and_announced();
+        if nodes.is_empty() || call.method != Method::ClusterState {
+            return Err(meta::Error::NoQuorum);
+        }
+        Ok(select_ok(nodes.into_iter().map(|node| Box::pin(self.call_one(node, call.clone())))).await?.0)
+    }
+
+    /// Calls `node`. After [`meta::Error::NoQuorum`], the call has had no effect.
+    async fn call_one(&self, node: NodeId, call: Call) -> meta::Result<(u64, Bytes)> {
+        let is_command = call.method == Method::Relay;
+        let response = self.peers.call(node, call).await;
+        match response.and_then(|response| Ok((response.parse(node)?, response.body))) {
+            Ok((Reply::Done { index }, body)) => return Ok((index, body.into_iter().next().unwrap_or_default())),
+            Ok((Reply::Full, _)) => return Err(meta::Error::Full),
+            Ok((Reply::OutcomeUnknown, _)) => return Err(meta::Error::OutcomeUnknown),
+            Ok((Reply::Failed(reason), _)) => return Err(meta::Error::Storage(reason.into())),
+            Err(error) if is_command && error.may_have_effect() => return Err(meta::Error::OutcomeUnknown),
+            Ok((Reply::OtherGeneration(generation), _)) => self.note_generation(node, generation),
+            Err(CallError::Forbidden { .. }) => self.state.end(Ending::Removed),
+            Ok((Reply::Unavailable, _)) | Err(_) => {}
+        }
+        Err(meta::Error::NoQuorum)
+    }
+
+    fn note_generation(&self, node: NodeId, generation: u64) {
+        if self.state.generation() < generation {
+            self.state.end(Ending::Superseded(generation));
+        } else if !self.has_warned.swap(true, Ordering::Relaxed) {
+            tracing::error!(
+                node = node.0,
+                missed = self.state.generation() - generation,
+                "a metadata node has missed take-overs that this node has seen: keep it off, or, if its metadata was \
+                 restored, run `stonecrop recover --take-over` once more than the number that it has missed"
+            );
+        }
+    }
+
+    /// Runs `attempt`. While timeouts are suspended, repeats it after each error that passes `is_transient`.
+    async fn patiently<T, F: Future<Output = meta::Result<T>>>(
+        &self,
+        attempt: impl Fn() -> F,
+        is_transient: impl Fn(&meta::Error) -> bool,
+    ) -> meta::Result<T> {
+        for count in 0_u32.. {
+            match attempt().await {
+                Err(error) if is_transient(&error) && 0 < self.quorum_waits.load(Ordering::Acquire) => {
+                    if count % ATTEMPTS_PER_WARNING == 1 {
+                        tracing::warn!(%error, "startup is waiting for the metadata nodes");
+                    }
+                }
+                result => return result,
+            }
+            self.env.clock.sleep(BACKOFF).await;
+        }
+        Err(meta::Error::NoQuorum)
+    }
+}
+
+/// Converts the reason why a refresh was not applied.
+fn stopped(error: crate::Error) -> meta::Error {
+    meta::Error::Storage(Box::new(error))
+}
+
+impl Consensus for RemoteMetadata {
+    fn propose(&self, command: Command) -> ConsensusFuture<'_, Outcome> {
+        // The repetition of a compare-and-swap fails with a conflict, and its caller reads the document again.
+        let (body, is_repeatable) = (encode(&command), command.sets_document());
+        Box::pin(async move {
+            let attempt = || self.call(Method::Relay, body.clone(), self.propose_deadline + REFRESH_DEADLINE);
+            let is_transient = |error: &meta::Error| {
+                matches!(error, meta::Error::NoQuorum)
+                    || (is_repeatable && matches!(error, meta::Error::OutcomeUnknown))
+            };
+            let (_, outcome) = self.patiently(attempt, is_transient).await?;
+            decode(&outcome).map_err(|_| meta::Error::OutcomeUnknown)
+        })
+    }
+
+    fn read(&self) -> ConsensusFuture<'_, Reading> {
+        Box::pin(async {
+            self.patiently(|| self.refresh(), |error| matches!(error, meta::Error::NoQuorum)).await?;
+            Ok(self.state.newest())
+        })
+    }
+
+    fn newest(&self) -> Reading {
+        self.state.newest()
+    }
+}
+
+impl Cluster {
+    /// Returns the interface for the queries of background work, if this is a storage node.
+    pub fn remote_queries(&self) -> Option<RemoteQueries<'_>> {
+        self.consensus.remote().map(|remote| RemoteQueries { cluster: self, remote })
+    }
+}
+
+impl RemoteQueries<'_> {
+    /// Runs `question` linearizably on a metadata node. On return, the topology is at least as new as the answer.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub async fn ask<Q: Question>(self, question: &Q, groups: &GroupSelection) -> Result<Q::Answer> {
+        let body = encode(&(Q::KIND, groups.marks(), question));
+        let (_, answer) = self.remote.call(Method::Query, body, QUERY_DEADLINE).await?;
+        if !Bug::AnswerWithoutRefresh.is_injected() {
+            self.remote.refresh().await?;
+            self.cluster.refresh_topology()?;
+        }
+        Ok(self.cluster.env.blocking(move || decode(&answer)).await?)
+    }
+}
