@@ -12,12 +12,26 @@ imagePullSecrets: []
 
 # Either distributed, or standalone for a single pod.
 mode: distributed
-# Number of pods. It can be increased at any time. Before decreasing it, run `stonecrop admin node delete`.
+# Number of pods with the role all. It can be increased at any time. Before decreasing it, run `stonecrop admin node delete`.
 replicas: 4
 # Volumes per pod, and the erasure code as k+m (if empty, derived from the number of volumes). Do not change these
 # values after installation. `stonecrop admin class set STANDARD --erasure K+M` changes the code of a running store.
 drivesPerNode: 1
 erasure: ""
+
+# Further pods with another role. See docs/operate/node-roles.md. Each group also accepts initialSize, storageClass,
+# resources, priorityClassName, nodeSelector, tolerations, affinity and topologySpreadConstraints. Without such a key,
+# the value of the other pods applies.
+# Pods that store the metadata and no shards. One lets `replicas: 2` survive the loss of any pod, with at least 2 drives.
+metadataNodes:
+  replicas: 0
+  drivesPerNode: 1
+  size: 20Gi
+# Pods that store only shards, and serve no clients. The default erasure code does not count their volumes.
+storageNodes:
+  replicas: 0
+  drivesPerNode: 1
+  size: 500Gi
 
 # Root credentials. If empty, they are generated and kept across upgrades. Set them, or existingSecret, if the chart is
 # rendered without cluster access (helm template, Argo CD): a store does not start with a different secret.

@@ -1,8 +1,35 @@
 {{- if not (has .Values.mode (list "distributed" "standalone")) }}
   {{- fail "mode must be distributed or standalone" }}
 {{- end }}
-{{- if and (eq .Values.mode "distributed") (lt (int .Values.replicas) 2) }}
-  {{- fail "mode distributed requires at least 2 replicas" }}
+{{- $groupKeys := list "replicas" "drivesPerNode" "size" "initialSize" "storageClass" "resources" "priorityClassName" "nodeSelector"
+  "tolerations" "affinity" "topologySpreadConstraints" }}
+{{- range $section := list "metadataNodes" "storageNodes" }}
+  {{- $group := get $.Values $section | default dict }}
+  {{- range $key, $_ := $group }}
+    {{- if not (has $key $groupKeys) }}
+      {{- fail (printf "%s.%s is not supported by this chart: use only %s" $section $key (join ", " $groupKeys)) }}
+    {{- end }}
+  {{- end }}
+  {{- if lt (int $group.replicas) 0 }}{{ fail (printf "%s.replicas must not be negative" $section) }}{{ end }}
+  {{- if int $group.replicas }}
+    {{- if ne $.Values.mode "distributed" }}{{ fail (printf "%s requires mode distributed" $section) }}{{ end }}
+    {{- if lt (int $group.drivesPerNode) 1 }}{{ fail (printf "%s.drivesPerNode must be at least 1" $section) }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- if eq .Values.mode "distributed" }}
+  {{- $all := int .Values.replicas }}
+  {{- $metadata := int (.Values.metadataNodes).replicas }}
+  {{- $storage := int (.Values.storageNodes).replicas }}
+  {{- if or (lt $all 0) (lt (add $all $metadata) 2) }}
+    {{- fail "mode distributed requires at least 2 replicas, including those of metadataNodes" }}
+  {{- end }}
+  {{- if and (not $all) (not $storage) }}{{ fail "replicas must be at least 1, because metadataNodes store no shards" }}{{ end }}
+  {{- if and (not $all) (not .Values.erasure) }}
+    {{- fail "erasure is required if replicas is 0, because a metadata node does not know the drives of the other pods" }}
+  {{- end }}
+{{- end }}
+{{- if include "stonecrop.isSet" (list .Values "role") }}
+  {{- fail "environment and extraArgs cannot set the role, because they apply to all pods: use metadataNodes or storageNodes" }}
 {{- end }}
 {{- if lt (int .Values.drivesPerNode) 1 }}
   {{- fail "drivesPerNode must be at least 1" }}

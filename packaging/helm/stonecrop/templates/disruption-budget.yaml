@@ -7,6 +7,5 @@ metadata:
   labels: {{- include "stonecrop.labels" $ | nindent 4 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
-  selector:
-    matchLabels: {{- include "stonecrop.labels" . | nindent 6 }}
+  selector: {{- include "stonecrop.allPods" . | nindent 4 }}
 {{- end }}

@@ -6,14 +6,12 @@ metadata:
   name: {{ $name }}
   labels: {{- include "stonecrop.labels" . | nindent 4 }}
 spec:
-  podSelector:
-    matchLabels: {{- include "stonecrop.labels" . | nindent 6 }}
+  podSelector: {{- include "stonecrop.allPods" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 9000}, {port: 9001}, {port: 9002}]
       from:
-        - podSelector:
-            matchLabels: {{- include "stonecrop.labels" . | nindent 14 }}
+        - podSelector: {{- include "stonecrop.allPods" . | nindent 12 }}
     - ports: [{port: 9000}, {port: 9001}]
       {{- if not .Values.networkPolicy.allowExternal }}
       from:

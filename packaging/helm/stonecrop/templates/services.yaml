@@ -11,6 +11,24 @@ spec:
   selector: {{- include "stonecrop.labels" . | nindent 4 }}
   ports:
     - {name: nodes, port: 9002}
+{{- range include "stonecrop.groups" . | fromJsonArray }}
+{{- if eq .role "storage" }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .service }}
+  labels: {{- include "stonecrop.labels" $ | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- .labels | nindent 4 }}
+  ports:
+    - {name: nodes, port: 9002}
+    # The ServiceMonitor finds the storage pods through this port.
+    - {name: admin, port: 9001}
+{{- end }}
+{{- end }}
 {{- range $port, $service := dict "s3" .Values.service "admin" .Values.consoleService }}
 ---
 apiVersion: v1

@@ -1,12 +1,15 @@
-{{- $name := include "stonecrop.name" . }}
-{{- $replicas := include "stonecrop.replicas" . | int }}
-{{- $drives := int .Values.drivesPerNode }}
-{{- $persistence := .Values.persistence }}
-{{- $hasClaims := and $persistence.enabled (not $persistence.existingClaim) }}
+{{- $release := include "stonecrop.name" . }}
+{{- $groups := include "stonecrop.groups" . | fromJsonArray }}
 {{- $scheme := .Values.tls.enabled | ternary "HTTPS" "HTTP" }}
-{{- $hosts := "" }}
-{{- if gt $replicas 1 }}
-{{- $hosts = printf "http://%s-{0...%d}.%s-svc.%s.svc.%s:9000" $name (sub $replicas 1) $name .Release.Namespace .Values.clusterDomain }}
+{{- /* Storage pods are not listed, so that their number can grow without a restart of the other pods. */}}
+{{- $listed := "" }}
+{{- $podCount := 0 }}
+{{- range $groups }}
+{{- $podCount = add $podCount .replicas }}
+{{- if ne .role "storage" }}
+{{- $numbers := gt (int .replicas) 1 | ternary (printf "{0...%d}" (sub .replicas 1)) "0" }}
+{{- $listed = print $listed (include "stonecrop.diskUrls" (list $ . (print .name "-" $numbers))) }}
+{{- end }}
 {{- end }}
 {{- $userSecrets := list }}
 {{- range $index, $user := .Values.users }}
@@ -15,24 +18,40 @@
 {{- $userSecrets = append $userSecrets (dict "secret" (dict "name" (tpl .existingSecret $) "items" (list $item))) }}
 {{- end }}
 {{- end }}
+{{- $podsBefore := 0 }}
+{{- range $rank, $group := $groups }}
+{{- $name := $group.name }}
+{{- $drives := int $group.drivesPerNode }}
+{{- $persistence := $group.persistence }}
+{{- $hasClaims := and $persistence.enabled (not $persistence.existingClaim) }}
+{{- $servesClients := ne $group.role "storage" }}
+{{- /* Kubernetes updates all StatefulSets at once. A pod lets those of the earlier groups restart first. */}}
+{{- $waitSeconds := mul $.Values.safeToStopSeconds (add1 $podsBefore) }}
+{{- $podsBefore = add $podsBefore $group.replicas }}
+{{- with set (omit $ "Values") "Values" (set (omit $.Values "resources") "resources" $group.resources) }}
+{{- if $rank }}
+---
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "stonecrop.labels" $ | nindent 4 }}
 spec:
-  serviceName: {{ $name }}-svc
-  replicas: {{ $replicas }}
+  serviceName: {{ $group.service }}
+  replicas: {{ int $group.replicas }}
   # A node cannot become ready until its peers have started.
   podManagementPolicy: Parallel
   selector:
-    matchLabels: {{- include "stonecrop.labels" . | nindent 6 }}
+    matchLabels: {{- $group.labels | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "stonecrop.labels" . | nindent 8 }}
+      labels: {{- $group.labels | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
+        {{- if $servesClients }}
         checksum/plan: {{ include "stonecrop.plan" . | sha256sum | quote }}
+        {{- end }}
         {{- if (.Values.oidc).enabled }}
         checksum/oidc: {{ toJson .Values.oidc | sha256sum | quote }}
         {{- with .Values.oidc.comment }}
@@ -43,33 +62,37 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ add .Values.safeToStopSeconds 60 }}
+      terminationGracePeriodSeconds: {{ add $waitSeconds 60 }}
       {{- if .Values.securityContext.enabled }}
       securityContext: {{- omit .Values.securityContext "enabled" | toYaml | nindent 8 }}
       {{- end }}
       {{- range $key := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" }}
-      {{- with get $.Values $key }}
+      {{- with get (eq $key "imagePullSecrets" | ternary $.Values $group) $key }}
       {{ $key }}: {{ toJson . }}
       {{- end }}
       {{- end }}
-      {{- if not .Values.affinity }}
+      {{- if not $group.affinity }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {{- include "stonecrop.labels" . | nindent 20 }}
+                labelSelector: {{- include "stonecrop.allPods" . | nindent 18 }}
       {{- end }}
       containers:
         - name: stonecrop
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion | include "stonecrop.text" }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
+            {{- if ne $group.role "all" }}
+            - --role={{ $group.role }}
+            {{- end }}
+            {{- if $servesClients }}
             - --provision=/etc/stonecrop/plan/plan.json
             {{- with .Values.erasure }}
             - --erasure={{ . }}
+            {{- end }}
             {{- end }}
             {{- if .Values.tls.enabled }}
             - --tls-cert=/etc/stonecrop/tls/{{ .Values.tls.publicCrt }}
@@ -78,10 +101,14 @@ spec:
             {{- range .Values.extraArgs }}
             - {{ include "stonecrop.text" . | quote }}
             {{- end }}
-            {{- range until $drives }}
-            - "{{ $hosts }}{{ $.Values.mountPath }}-{{ . }}"
+            {{- trim $listed | nindent 12 }}
+            {{- if not $servesClients }}
+            {{- include "stonecrop.diskUrls" (list $ $group "$(POD_NAME)") | trim | nindent 12 }}
             {{- end }}
           env: {{- include "stonecrop.environment" . | trim | nindent 12 }}
+            {{- if not $servesClients }}
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- end }}
           ports:
             - {name: s3, containerPort: 9000}
             - {name: admin, containerPort: 9001}
@@ -94,27 +121,36 @@ spec:
             httpGet: {path: /-/health/ready, port: s3, scheme: {{ $scheme }}}
             timeoutSeconds: 5
             periodSeconds: 5
-          {{- if and (gt $replicas 2) (gt (int .Values.safeToStopSeconds) 0) }}
+          {{- if and (gt $podCount 2) (gt (int .Values.safeToStopSeconds) 0) }}
           lifecycle:
             preStop:
               exec:
                 command:
                   - timeout
-                  - {{ int .Values.safeToStopSeconds | quote }}
+                  - {{ quote $waitSeconds }}
                   - sh
                   - -c
+                  {{- $check := `stonecrop admin --region "${STONECROP_REGION:-${MINIO_REGION:-us-east-1}}" safe-to-stop` }}
+                  {{- if or .Values.tls.enabled (not $servesClients) }}
+                  {{- $check = printf "curl -fsk '%s://127.0.0.1:9000/-/health/cluster?maintenance=true'" (lower $scheme) }}
+                  {{- end }}
                   {{- if .Values.tls.enabled }}
                   # The certificate does not cover this address, and `stonecrop admin` always verifies it.
-                  - until curl -fsk 'https://127.0.0.1:9000/-/health/cluster?maintenance=true'; do sleep 2; done
+                  {{- end }}
+                  {{- if $rank }}
+                  # The check reserves nothing. It must pass repeatedly, so that a waiting pod of an earlier group stops first.
+                  - n=0; until [ $n = {{ mul $rank 10 }} ]; do sleep 2; if {{ $check }}; then n=$((n + 1)); else n=0; fi; done
                   {{- else }}
-                  - until stonecrop admin --region "${STONECROP_REGION:-${MINIO_REGION:-us-east-1}}" safe-to-stop; do sleep 2; done
+                  - until {{ $check }}; do sleep 2; done
                   {{- end }}
           {{- end }}
           resources: {{ toJson .Values.resources }}
           securityContext: {{ toJson .Values.containerSecurityContext }}
           volumeMounts:
+            {{- if $servesClients }}
             - {name: plan, mountPath: /etc/stonecrop/plan, readOnly: true}
-            {{- if $userSecrets }}
+            {{- end }}
+            {{- if and $servesClients $userSecrets }}
             - {name: user-secrets, mountPath: /etc/stonecrop/users, readOnly: true}
             {{- end }}
             {{- if .Values.tls.enabled }}
@@ -130,10 +166,12 @@ spec:
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
         {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
+        {{- if $servesClients }}
         - name: plan
           secret:
-            secretName: {{ $name }}-plan
-        {{- if $userSecrets }}
+            secretName: {{ $release }}-plan
+        {{- end }}
+        {{- if and $servesClients $userSecrets }}
         - name: user-secrets
           projected:
             sources: {{ toJson $userSecrets }}
@@ -173,3 +211,5 @@ spec:
       spec: {{- include "stonecrop.claim" (dict "persistence" $persistence "size" $size) | nindent 8 }}
     {{- end }}
   {{- end }}
+{{- end }}
+{{- end }}
