@@ -183,6 +183,7 @@ fn flags(seed: u64, arguments: &Arguments) -> Vec<String> {
         ("--promise", promise),
         ("--sick-disks", arguments.sick_disks),
         ("--risk", arguments.risk),
+        ("--storage", arguments.storage),
         ("--careless", careless),
     ];
     let mut flags = vec![format!("--seed={seed}"), format!("--seconds={seconds}")];

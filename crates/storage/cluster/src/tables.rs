@@ -93,6 +93,18 @@ impl TableKeeper {
         Err(Error::Contended { what: WHAT })
     }
 
+    /// Stores the vacant first table of a cluster that has no disk for shards yet, so that other nodes can start.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`], [`Error::Placement`], [`Error::Refused`].
+    pub(crate) async fn store_vacant(&self) -> Result<()> {
+        let _changing = self.changing.lock().await;
+        let (_, pools) = self.read().await?;
+        let StoredTable { table, version: 0 } = pools.standard() else { return Ok(()) };
+        self.swap(0, table.as_ref().clone(), Vec::new()).await.map(drop)
+    }
+
     /// Makes the metadata refuse every commit that was prepared under an earlier placement table of any pool. Its
     /// writer then prepares the commit again. Durable on return.
     ///

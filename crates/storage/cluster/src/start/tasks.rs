@@ -124,6 +124,9 @@ impl Parts {
             // it has started.
             controller.work_at_start().await?;
         }
+        if begins && !cluster.role.stores_shards() {
+            cluster.tables.store_vacant().await?;
+        }
         if witnesses.is_transient() {
             // The startup has committed its own changes in memory. No change of a client may follow them.
             opened.log.stop_writes();

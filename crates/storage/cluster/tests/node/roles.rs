@@ -1,7 +1,10 @@
-//! Tests the role `metadata` (decision 0121).
+//! Tests the roles `metadata` and `storage` (decisions 0121 and 0123).
 
-use cluster::{Cluster, Entry, Error, Role};
+use cluster::{Cluster, Entry, Error, NodeCommand, Role, StoppedNode};
+use env::Env;
 use meta::level::{HIGHEST, ROLES};
+use meta::query::{self, GroupSelection, LayoutState, LookUpLayouts};
+use meta::record::WriteId;
 
 use crate::machines::{MEMBER, Machines, wait_for_voters, wait_until};
 use crate::world::{create_bucket, has_bucket};
@@ -72,4 +75,95 @@ async fn a_metadata_node_creates_a_cluster_for_later_data_nodes() {
     for node in [third, second, first] {
         node.close().await.unwrap();
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn metadata_nodes_start_before_any_node_has_shards() {
+    let machines = machines(&[Role::Metadata, Role::Metadata]);
+    let first = machines.start(0, HIGHEST, Entry::Init).await.unwrap();
+    machines.join(&first, 1, HIGHEST).await.unwrap().close().await.unwrap();
+    first.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_storage_node_has_slots_and_only_the_state_of_the_cluster() {
+    let mut machines = machines(&[Role::All, Role::Storage]);
+    let first = machines.found(HIGHEST).await;
+    let storage = machines.join(&first, 1, HIGHEST).await.unwrap();
+    wait_until("the storage node has slots", async || has_slots(&storage, &storage)).await;
+    create_bucket(&first, "bucket").await.unwrap().unwrap();
+    let view = storage.consensus().read().await.unwrap().view;
+    assert!(query::bucket(view.as_ref(), "bucket").is_err() && query::write_record(view.as_ref(), WriteId(1)).is_err());
+    let found = storage.remote_queries().unwrap().ask(&LookUpLayouts(vec![WriteId(1)]), &GroupSelection::all()).await;
+    assert!(matches!(found.unwrap()[&WriteId(1)], LayoutState::Absent { .. }));
+    let overview = first.overview().await.unwrap();
+    assert_eq!(Vec::from_iter(overview.nodes.iter().map(|node| node.votes)), [true, false]);
+    assert!(overview.health_status.notes.iter().any(|note| note.contains("1 metadata node")));
+
+    first.close().await.unwrap();
+    let lookup = LookUpLayouts(vec![WriteId(1)]);
+    assert!(storage.remote_queries().unwrap().ask(&lookup, &GroupSelection::all()).await.is_err());
+    storage.close().await.unwrap();
+    let refused = StoppedNode::open(&Env::real(), vec![machines.disk(1)]).await.err().unwrap();
+    assert!(matches!(refused, Error::NoMetadata { .. }), "{refused}");
+    machines.roles = vec![Role::Storage, Role::All];
+    for machine in 0..2 {
+        let refused = machines.start(machine, HIGHEST, MEMBER).await.err().unwrap();
+        assert!(matches!(refused, Error::RoleChanged { .. }), "{refused}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_storage_node_cannot_create_a_cluster() {
+    let machines = machines(&[Role::Storage]);
+    assert!(matches!(machines.start(0, HIGHEST, Entry::Init).await.err(), Some(Error::StorageFirst)));
+    assert!(!machines.disk(0).exists());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_storage_node_follows_the_take_over_of_a_sole_voter() {
+    let machines = machines(&[Role::All, Role::Storage]);
+    let first = machines.found(HIGHEST).await;
+    let storage = machines.join(&first, 1, HIGHEST).await.unwrap();
+    first.close().await.unwrap();
+    StoppedNode::take_over(&Env::real(), vec![machines.disk(0)], None).await.unwrap();
+    let first = machines.start(0, HIGHEST, MEMBER).await.unwrap();
+    assert!(storage.consensus().read().await.is_err());
+    storage.writable_again().await;
+    let storage = machines.restart(storage, 1, HIGHEST).await;
+    storage.consensus().read().await.unwrap();
+    storage.close().await.unwrap();
+    first.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_metadata_node_stays_for_the_storage_nodes_until_three_others_have_caught_up() {
+    let machines = machines(&[Role::All, Role::Storage, Role::Metadata, Role::Metadata, Role::Metadata]);
+    let first = machines.found(HIGHEST).await;
+    let mut others = Vec::new();
+    for machine in 1..4 {
+        others.push(machines.join(&first, machine, HIGHEST).await.unwrap());
+    }
+    let leaving = others[1].node().0;
+    let refused = first.command_node(leaving, NodeCommand::Remove).await.unwrap_err();
+    assert!(matches!(refused, Error::TooFewMetadataNodes { .. }), "{refused}");
+    others.push(machines.join(&first, 4, HIGHEST).await.unwrap());
+    wait_until("the node may leave", async || first.command_node(leaving, NodeCommand::Remove).await.is_ok()).await;
+    for node in others.into_iter().chain([first]) {
+        node.close().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_node_that_returns_with_empty_directories_needs_its_former_role() {
+    let mut machines = machines(&[Role::All, Role::Metadata]);
+    let first = machines.found(HIGHEST).await;
+    machines.join(&first, 1, HIGHEST).await.unwrap().close().await.unwrap();
+    std::fs::remove_dir_all(machines.disk(1)).unwrap();
+    // The first call finds the connections to the former process broken.
+    first.overview().await.unwrap();
+    machines.roles[1] = Role::All;
+    let refused = machines.join(&first, 1, HIGHEST).await.err().unwrap();
+    assert!(refused.to_string().contains("--role metadata"), "{refused}");
+    first.close().await.unwrap();
 }
