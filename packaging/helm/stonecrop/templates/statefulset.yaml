@@ -130,12 +130,19 @@ spec:
                   - {{ quote $waitSeconds }}
                   - sh
                   - -c
-                  {{- $check := `stonecrop admin --region "${STONECROP_REGION:-${MINIO_REGION:-us-east-1}}" safe-to-stop` }}
-                  {{- if or .Values.tls.enabled (not $servesClients) }}
-                  {{- $check = printf "curl -fsk '%s://127.0.0.1:9000/-/health/cluster?maintenance=true'" (lower $scheme) }}
+                  {{- $admin := `stonecrop admin --region "${STONECROP_REGION:-${MINIO_REGION:-us-east-1}}"` }}
+                  {{- $check := print $admin " safe-to-stop" }}
+                  {{- if not $servesClients }}
+                  # A storage node has no health status. A metadata node finds its number, and checks it.
+                  {{- $url := printf "%s://%s-svc.%s.svc.%s:9001" (lower $scheme) $release .Release.Namespace .Values.clusterDomain }}
+                  {{- $admin = print $admin " --endpoint " $url (.Values.tls.enabled | ternary " --insecure" "") }}
+                  {{- $number := print $admin ` node list | sed -n "s/^ *\([0-9]*\) .* ${POD_NAME}[.].*/\1/p" | tail -n 1` }}
+                  {{- $check = printf `node=$(%s) && [ -n "$node" ] && %s safe-to-stop "$node"` $number $admin }}
+                  {{- else if .Values.tls.enabled }}
+                  {{- $check = "curl -fsk 'https://127.0.0.1:9000/-/health/cluster?maintenance=true'" }}
                   {{- end }}
                   {{- if .Values.tls.enabled }}
-                  # The certificate does not cover this address, and `stonecrop admin` always verifies it.
+                  # The certificate does not cover this address.
                   {{- end }}
                   {{- if $rank }}
                   # The check reserves nothing. It must pass repeatedly, so that a waiting pod of an earlier group stops first.
