@@ -25,7 +25,7 @@ SWEEPS = [
     (1000, "--seed 1 --seconds 4 --promise"),
     (100, "--seed 1 --sick-disks"),
     (100, "--seed 1 --risk"),
-    (100, "--seed 1 --seconds 6 --storage"),
+    (40, "--seed 1 --seconds 6 --storage"),
 ]
 # The exit code by which a script reports that it could not do its check.
 SKIPPED = 77

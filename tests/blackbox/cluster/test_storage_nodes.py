@@ -121,6 +121,8 @@ def test_a_storage_node_serves_only_health_checks_and_metrics(nodes):
         assert re.findall(r'^stonecrop_node_role\{.*role="(\w+)".*\} 1$', response.read().decode(), re.MULTILINE) == ["storage"]
     with pytest.raises(botocore.exceptions.ClientError, match="InvalidRequest.*This is a storage node, which serves no clients"):
         node.client().get_object(Bucket=BUCKET, Key="object-0")
+    refused = admin(node.admin_port, "info")
+    assert refused.returncode != 0 and b"This is a storage node" in refused.stderr, refused
 
 
 def test_the_directories_of_a_storage_node_refuse_other_roles_and_offline_commands(nodes):

@@ -52,6 +52,7 @@ impl From<cluster::Error> for Refused {
             Error::NoSuchNode { .. } => (StatusCode::NOT_FOUND, Code::NoSuchNode),
             Error::InvalidDiskKind { .. } => (StatusCode::BAD_REQUEST, Code::InvalidRequest),
             Error::TooFewLeft { .. }
+            | Error::TooFewMetadataNodes { .. }
             | Error::RackNeeded { .. }
             | Error::NoRoom { .. }
             | Error::Shortfall { .. }

@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
+use admin_wire::refusal::Code;
 use axum::Router;
 use axum::extract::RawQuery;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use axum::routing::get;
 use cluster::Cluster;
-use http::StatusCode;
+use http::{StatusCode, Uri};
 use s3_wire::health::{LIVE, MAINTENANCE, READ, READY, WRITE};
 
 use crate::health::PREFIXES;
+use crate::refused::Refused;
 
 const NO_METADATA: &str = "this storage node cannot reach the metadata nodes\n";
 const NO_CLIENTS: &str = "This is a storage node, which serves no clients. Send requests to a node with the role all or \
@@ -37,7 +39,10 @@ pub fn storage_routes(cluster: &Arc<Cluster>) -> Router {
             .route(&format!("{prefix}{WRITE}"), of_cluster.clone())
             .route(&format!("{prefix}{READ}"), of_cluster.clone())
     });
-    routes.fallback(async || {
+    routes.fallback(async |uri: Uri| {
+        if uri.path().starts_with("/admin/v") {
+            return Refused::new(StatusCode::BAD_REQUEST, Code::InvalidRequest, NO_CLIENTS).into_response();
+        }
         let body = format!("<Error><Code>InvalidRequest</Code><Message>{NO_CLIENTS}</Message></Error>\n");
         (StatusCode::BAD_REQUEST, [(CONTENT_TYPE, "application/xml")], body).into_response()
     })

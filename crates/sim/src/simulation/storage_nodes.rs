@@ -336,6 +336,14 @@ impl World<'_, '_> {
         self.stop(&lost);
         self.check(0, "old")?;
         self.wait_until_whole(&left)?;
+        // The audits share their scan with the rebuild, so they would miss the same stripes.
+        let observer = left[0].clone();
+        self.act(async move {
+            match observer.door.visit(async |node| node.maintenance.fsck().await).await {
+                Ok(Ok(report)) if report.degraded_stripes == 0 => Ok(()),
+                found => Err(format!("slots were settled without their shards: {found:?}").into()),
+            }
+        })?;
         self.write(0, "new")?;
         self.check(0, "new")
     }

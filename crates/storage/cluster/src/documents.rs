@@ -101,11 +101,7 @@ pub(crate) async fn replace<T: Document>(
     version: u64,
     value: &T,
 ) -> Result<Option<u64>> {
-    let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
-    let encoded = value.encode();
-    debug_assert!(T::decode(&encoded).is_ok(), "a stored document can be read again");
-    let command = SetDocument { name: name.to_owned(), expected, value: Some(encoded) };
-    match consensus.propose(Command::SetDocument(command)).await? {
+    match consensus.propose(replacement(name, version, value)).await? {
         Ok(Reply::Version(stored)) => {
             debug_assert_eq!(stored, version + 1, "a compare-and-swap raises the version of a document by one");
             Ok(Some(stored))
@@ -114,4 +110,12 @@ pub(crate) async fn replace<T: Document>(
         Err(Refusal::VersionChanged { .. }) => Ok(None),
         Err(refusal) => Err(Error::Refused { what: T::WHAT, refusal }),
     }
+}
+
+/// Returns the command that sets the metadata document `name` if it still has `version`.
+pub(crate) fn replacement<T: Document>(name: &str, version: u64, value: &T) -> Command {
+    let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
+    let encoded = value.encode();
+    debug_assert!(T::decode(&encoded).is_ok(), "a stored document can be read again");
+    Command::SetDocument(SetDocument { name: name.to_owned(), expected, value: Some(encoded) })
 }

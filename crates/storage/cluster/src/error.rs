@@ -450,8 +450,9 @@ pub enum Error {
     },
     /// The metadata is from the time before a storage node has joined.
     #[error(
-        "the metadata is older than the join of storage node {}: start the current metadata nodes, or empty the \
-         directories of this node and join again",
+        "the metadata is older than the join of storage node {}: start the current metadata nodes, and repeat on \
+         them each take-over since. Keep the directories of this node for as long as `stonecrop admin heal lost` \
+         lists objects. Then empty them, and join again",
         node.0
     )]
     Unlisted {

@@ -31,8 +31,8 @@ pub(crate) struct RebuildRoom {
 }
 
 impl RebuildRoom {
-    /// Returns the number of slots of `pool` that may be rebuilt early. A slot on the `silent` disks is assumed to be as
-    /// large as the mean of the others. No node is queried before the shortest delay has passed.
+    /// Returns the number of slots of `pool` that may be rebuilt early. A slot on the `silent` disks is assumed to be
+    /// as large as the mean of the others. No node is queried before the shortest delay has passed.
     pub(crate) async fn in_slots(
         &self,
         pool: PoolId,

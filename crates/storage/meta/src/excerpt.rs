@@ -7,7 +7,6 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::Bug;
 use placement::PoolId;
 use serde::{Deserialize, Serialize};
 
@@ -172,7 +171,6 @@ impl View for Excerpt {
         let listed = self.own.get(key).or_else(|| self.shared.get(key));
         match (tree, listed) {
             (TreeId::Internal, Some(value)) => Ok(value.clone()),
-            (TreeId::Internal, None) if Bug::OutsideIsAbsent.is_injected() && self.covering(key).is_err() => Ok(None),
             (TreeId::Internal, None) => Ok(self.covering(key)?.0.get(key).cloned().flatten()),
             _ => Err(OUTSIDE),
         }
@@ -212,5 +210,51 @@ impl Cursor for PrefixCursor<'_> {
 
     fn next(&mut self) -> Result<Option<(Bytes, Bytes)>> {
         Ok(self.rest.as_mut().ok_or(OUTSIDE)?.next())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use env::UnixMillis;
+
+    use super::*;
+    use crate::command::{DocumentState, SetDocument};
+    use crate::record::WriteId;
+    use crate::testing::MemoryView;
+    use crate::{Command, LogStamp};
+
+    /// Returns the excerpt after `earlier` of a state in which a shared document has had each of `values`.
+    fn excerpt_after(earlier: &Excerpt, values: &[u8]) -> Excerpt {
+        let mut view = MemoryView::new();
+        for (&value, version) in values.iter().zip(0..) {
+            let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
+            let command = SetDocument { name: "shared".to_owned(), expected, value: Some(vec![value]) };
+            let stamp = LogStamp { index: version + 1, time: UnixMillis(1), confirmed: UnixMillis(1) };
+            view.apply(&Command::SetDocument(command), stamp).unwrap().unwrap();
+        }
+        let names = DocumentNames { shared: vec!["shared".to_owned()], own: vec!["own".to_owned()] };
+        earlier.with(Changes::read(&view, &names, earlier.digests()).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn only_listed_records_can_be_absent() {
+        let excerpt = excerpt_after(&excerpt_after(&Excerpt::default(), &[1]), &[1]);
+        assert_eq!(query::document(&excerpt, "shared").unwrap().unwrap().value[..], [1]);
+        assert!(query::document(&excerpt, "own").unwrap().is_none());
+        assert!(query::document(&excerpt, "other").is_err());
+        assert!(query::write_record(&excerpt, WriteId(1)).is_err());
+        assert!(query::pinned_write(&excerpt, WriteId(1)).is_err());
+        assert!(query::repair_queue(&excerpt, None, 1).is_err());
+        assert!(query::intent_epochs(&Excerpt::default()).is_err());
+    }
+
+    #[test]
+    fn a_document_changes_only_with_a_higher_version() {
+        let earlier = excerpt_after(&Excerpt::default(), &[1, 2]);
+        for (values, follows) in
+            [(&[1, 2][..], true), (&[1, 2, 3], true), (&[1, 3], false), (&[1], false), (&[], false)]
+        {
+            assert_eq!(excerpt_after(&earlier, values).follows(&earlier).unwrap(), follows, "{values:?}");
+        }
     }
 }

@@ -63,15 +63,9 @@ pub enum Bug {
     ShortRunAccepted,
     /// Injected bug: the background search for orphaned shards covers only recent writes.
     NoFullOrphanPass,
-    /// Injected bug: a storage node takes a record outside its cluster state for absent.
-    OutsideIsAbsent,
-    /// Injected bug: a metadata node applies the groups of a storage node to a table that was split since.
-    SplitIgnored,
     /// Injected bug: an empty page ends a scan of the manifests.
     EmptyPageEndsScan,
-    /// Injected bug: a storage node uses the answer to a query without a refresh.
-    AnswerWithoutRefresh,
-    /// Injected bug: nodes accept the calls of another generation.
+    /// Injected bug: a node stores, finds and deletes shards for a caller of another generation.
     GenerationIgnored,
     /// Injected bug: a storage node accepts metadata that is older than its history.
     LowerCounterAccepted,
@@ -243,7 +237,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 116] = [
+    pub const ALL: [Self; 113] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -274,10 +268,7 @@ impl Bug {
         Self::NeverWalked,
         Self::ShortRunAccepted,
         Self::NoFullOrphanPass,
-        Self::OutsideIsAbsent,
-        Self::SplitIgnored,
         Self::EmptyPageEndsScan,
-        Self::AnswerWithoutRefresh,
         Self::GenerationIgnored,
         Self::LowerCounterAccepted,
         Self::StaleNodeGossips,

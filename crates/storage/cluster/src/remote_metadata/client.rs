@@ -5,9 +5,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::{Bug, Env};
+use env::Env;
 use futures_util::future::select_ok;
 use jobs::JobHandle;
+use meta::excerpt::Excerpt;
 use meta::query::{GroupSelection, Question};
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading};
 use placement::NodeId;
@@ -16,6 +17,8 @@ use tokio::sync::Mutex;
 use super::message::{Reply, decode, encode};
 use super::state::{ClusterState, Ending};
 use crate::cluster::Cluster;
+use crate::documents;
+use crate::doubt::{DOUBTS, Doubt, DoubtId, Doubts};
 use crate::error::Result;
 use crate::raft::QuorumWait;
 use crate::rpc::{AppliedState, Call, CallError, Method, Peers};
@@ -46,6 +49,13 @@ pub(crate) struct RemoteMetadata {
     quorum_waits: Arc<AtomicUsize>,
     /// Whether a metadata node of a lower generation has been logged.
     has_warned: AtomicBool,
+}
+
+/// The result of a call, with the node that has sent it and a log index of its state.
+struct Answer {
+    node: NodeId,
+    index: u64,
+    body: Bytes,
 }
 
 /// The queries of a storage node.
@@ -86,35 +96,69 @@ impl RemoteMetadata {
         }
         let number = self.begun.fetch_add(1, Ordering::AcqRel) + 1;
         let start = (self.env.clock.monotonic(), self.state.history().counter);
-        let (index, body) = self.call(Method::ClusterState, encode(&self.state.digests()), REFRESH_DEADLINE).await?;
-        self.state.apply(start, index, decode(&body)?).map_err(stopped)?;
-        *finished = number;
+        let Answer { node, index, body } =
+            self.call(Method::ClusterState, encode(&self.state.digests()), REFRESH_DEADLINE).await?;
+        match self.state.apply(start, index, decode(&body)?).map_err(stopped)? {
+            None => *finished = number,
+            Some((ending, rejected)) => {
+                if ending != Ending::Removed
+                    && let Err(error) = self.raise_doubt(node, &rejected).await
+                {
+                    tracing::warn!(%error, "cannot record the doubt about the metadata");
+                }
+                self.state.end(ending);
+            }
+        }
+        self.state.check().map_err(stopped)
+    }
+
+    /// Stops garbage collection in the `rejected` state of `node`. The other storage nodes may have no proof that it is
+    /// outdated, and would delete the shards that it lacks.
+    async fn raise_doubt(&self, node: NodeId, rejected: &Excerpt) -> Result<()> {
+        let own = self.state.node();
+        let hash = blake3::hash(&encode(&(own, self.state.history())));
+        let id = DoubtId(u64::from_le_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes")) >> 1);
+        let reason = format!("storage node {} has seen a later state of the metadata", own.0);
+        let (version, mut doubts) = documents::read_versioned::<Doubts>(rejected, DOUBTS)?;
+        if doubts.confirmed.contains(&id) || doubts.open.insert(id, Doubt { reason, holds_collection: true }).is_some()
+        {
+            return Ok(());
+        }
+        let command = encode(&documents::replacement(DOUBTS, version, &doubts));
+        self.call_one(node, self.request(Method::Relay, command, REFRESH_DEADLINE)).await?;
         Ok(())
     }
 
-    /// Calls the metadata nodes in turn, until one has had an effect. Returns its log index and its result.
-    async fn call(&self, method: Method, body: Bytes, deadline: Duration) -> meta::Result<(u64, Bytes)> {
-        let call = Call { body: vec![body], ..Call::new(method, &self.state.generation(), deadline) };
-        let nodes = self.state.metadata_nodes();
+    fn request(&self, method: Method, body: Bytes, deadline: Duration) -> Call {
+        Call { body: vec![body], ..Call::new(method, &self.state.generation(), deadline) }
+    }
+
+    /// Calls the metadata nodes in turn, until one has responded with a result, or a command may have had an effect.
+    async fn call(&self, method: Method, body: Bytes, deadline: Duration) -> meta::Result<Answer> {
+        let (call, nodes) = (self.request(method, body, deadline), self.state.metadata_nodes());
         if nodes.is_empty() {
             return self.call_all(call).await;
         }
-        let first = self.position.load(Ordering::Relaxed);
+        let (first, mut failure) = (self.position.load(Ordering::Relaxed), meta::Error::NoQuorum);
         for position in first..first + nodes.len() {
             self.state.check().map_err(stopped)?;
-            let result = self.call_one(nodes[position % nodes.len()], call.clone()).await;
-            if matches!(result, Err(meta::Error::NoQuorum | meta::Error::OutcomeUnknown)) {
-                self.position.fetch_max(position + 1, Ordering::Relaxed);
-            }
-            if !matches!(result, Err(meta::Error::NoQuorum)) {
-                return result;
+            let error = match self.call_one(nodes[position % nodes.len()], call.clone()).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            self.position.fetch_max(position + 1, Ordering::Relaxed);
+            match error {
+                meta::Error::NoQuorum => {}
+                _ if method == Method::Relay => return Err(error),
+                // The copy of one node may be damaged.
+                _ => failure = error,
             }
         }
-        Err(meta::Error::NoQuorum)
+        Err(failure)
     }
 
     /// Sends the first refresh to all known nodes, because their roles are unknown.
-    async fn call_all(&self, call: Call) -> meta::Result<(u64, Bytes)> {
+    async fn call_all(&self, call: Call) -> meta::Result<Answer> {
         let nodes = self.peers.listed_and_announced();
         if nodes.is_empty() || call.method != Method::ClusterState {
             return Err(meta::Error::NoQuorum);
@@ -123,11 +167,13 @@ impl RemoteMetadata {
     }
 
     /// Calls `node`. After [`meta::Error::NoQuorum`], the call has had no effect.
-    async fn call_one(&self, node: NodeId, call: Call) -> meta::Result<(u64, Bytes)> {
+    async fn call_one(&self, node: NodeId, call: Call) -> meta::Result<Answer> {
         let is_command = call.method == Method::Relay;
         let response = self.peers.call(node, call).await;
         match response.and_then(|response| Ok((response.parse(node)?, response.body))) {
-            Ok((Reply::Done { index }, body)) => return Ok((index, body.into_iter().next().unwrap_or_default())),
+            Ok((Reply::Done { index }, body)) => {
+                return Ok(Answer { node, index, body: body.into_iter().next().unwrap_or_default() });
+            }
             Ok((Reply::Full, _)) => return Err(meta::Error::Full),
             Ok((Reply::OutcomeUnknown, _)) => return Err(meta::Error::OutcomeUnknown),
             Ok((Reply::Failed(reason), _)) => return Err(meta::Error::Storage(reason.into())),
@@ -188,7 +234,7 @@ impl Consensus for RemoteMetadata {
                 matches!(error, meta::Error::NoQuorum)
                     || (is_repeatable && matches!(error, meta::Error::OutcomeUnknown))
             };
-            let (_, outcome) = self.patiently(attempt, is_transient).await?;
+            let outcome = self.patiently(attempt, is_transient).await?.body;
             decode(&outcome).map_err(|_| meta::Error::OutcomeUnknown)
         })
     }
@@ -220,11 +266,9 @@ impl RemoteQueries<'_> {
     /// [`Error::Meta`](crate::Error::Meta).
     pub async fn ask<Q: Question>(self, question: &Q, groups: &GroupSelection) -> Result<Q::Answer> {
         let body = encode(&(Q::KIND, groups.marks(), question));
-        let (_, answer) = self.remote.call(Method::Query, body, QUERY_DEADLINE).await?;
-        if !Bug::AnswerWithoutRefresh.is_injected() {
-            self.remote.refresh().await?;
-            self.cluster.refresh_topology()?;
-        }
+        let answer = self.remote.call(Method::Query, body, QUERY_DEADLINE).await?.body;
+        self.remote.refresh().await?;
+        self.cluster.refresh_topology()?;
         Ok(self.cluster.env.blocking(move || decode(&answer)).await?)
     }
 }

@@ -13,6 +13,7 @@
 //!    shard call before.
 //! 7. The node exits if a refresh has a lower counter, or does not list the node with its key.
 //! 8. The node restarts if a refresh lowers the intent epoch, or changes a document without raising its version.
+//! 9. In both cases, it first tries to raise a doubt in that state, which stops the deletions of the other nodes.
 
 mod client;
 mod history;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::{Bug, Env};
+use env::Env;
 use meta::excerpt::{Changes, Digests, DocumentNames};
 use meta::query::{
     GroupMarks, GroupSelection, LookUpLayouts, Question, QuestionKind, ScanHandoffs, ScanManifests, ScanRepairs,
@@ -64,7 +64,6 @@ impl MetadataService {
         let before = self.consensus.engine().generation();
         let reading = self.consensus.read().await.map_err(|_| Reply::Unavailable)?;
         match self.consensus.engine().generation() {
-            _ if Bug::GenerationIgnored.is_injected() => Ok(reading),
             // The state may be of either generation.
             own if own != before => Err(Reply::Unavailable),
             own if own != generation => Err(Reply::OtherGeneration(own)),

@@ -108,8 +108,13 @@ impl ClusterState {
     }
 
     /// Applies the `changes` of a refresh that began at the time `at`, when the node had `counter`. A state that fails
-    /// a check is not applied, and ends the use of the metadata.
-    pub(super) fn apply(&self, (at, counter): (Duration, u64), index: u64, changes: Changes) -> Result<()> {
+    /// a check is returned instead. The caller must then end the use of the metadata.
+    pub(super) fn apply(
+        &self,
+        (at, counter): (Duration, u64),
+        index: u64,
+        changes: Changes,
+    ) -> Result<Option<(Ending, Excerpt)>> {
         let before = self.refreshed.read().excerpt.clone();
         let excerpt = before.with(changes)?;
         let is_changed = excerpt.digests() != before.digests();
@@ -124,7 +129,9 @@ impl ClusterState {
             _ if found < counter => Some(Ending::Outdated),
             _ => (!excerpt.follows(&before)?).then_some(Ending::Diverged),
         };
-        ending.into_iter().for_each(|ending| self.end(ending));
+        if let Some(ending) = ending {
+            return Ok(Some((ending, excerpt)));
+        }
         self.check()?;
         let mut refreshed = self.refreshed.write();
         (refreshed.index, refreshed.excerpt, refreshed.at) = (index.max(refreshed.index), Arc::new(excerpt), Some(at));
@@ -132,7 +139,7 @@ impl ClusterState {
             refreshed.metadata_nodes = nodes.metadata_ids().collect();
             self.changes.send_modify(|count| *count += 1);
         }
-        Ok(())
+        Ok(None)
     }
 
     /// Ends the use of the metadata. The first reason stays.

@@ -467,7 +467,8 @@ impl Parts {
         }
     }
 
-    /// Records this node's address, rack and role in the list of nodes. A node with an address also gets a new certificate.
+    /// Records this node's address, rack and role in the list of nodes. A node with an address also gets a new
+    /// certificate.
     async fn become_member(
         &self,
         consensus: &Arc<dyn Consensus>,

@@ -202,6 +202,12 @@ impl Topology {
         &self.labels.without_metadata
     }
 
+    /// Returns whether there are storage nodes, and so few other nodes that the loss of one can stop all requests.
+    pub fn lacks_metadata_nodes(&self) -> bool {
+        let storage_count = self.labels.without_metadata.len();
+        0 < storage_count && self.labels.racks.len() < storage_count + crate::Role::METADATA_NODES_MIN
+    }
+
     /// Returns the number of nodes whose role stores no shards.
     pub fn metadata_node_count(&self) -> usize {
         self.labels.without_shards.len()

@@ -98,7 +98,7 @@ async fn a_storage_node_has_slots_and_only_the_state_of_the_cluster() {
     assert!(matches!(found.unwrap()[&WriteId(1)], LayoutState::Absent { .. }));
     let overview = first.overview().await.unwrap();
     assert_eq!(Vec::from_iter(overview.nodes.iter().map(|node| node.votes)), [true, false]);
-    assert!(overview.health_status.notes.iter().any(|note| note.contains("1 metadata node")));
+    assert!(overview.health_status.sentence().contains("1 metadata node"));
 
     first.close().await.unwrap();
     let lookup = LookUpLayouts(vec![WriteId(1)]);

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use env::Bug;
 use placement::{Group, GroupId, PoolId, StripeId, Table};
 use serde::{Deserialize, Serialize};
 
@@ -52,10 +51,7 @@ impl GroupSelection {
     /// Combines the `marks` of another node with `tables`. A pool whose groups were split in between is selected whole.
     pub fn of_marks<'a>(mut marks: GroupMarks, tables: impl IntoIterator<Item = &'a Arc<Table>>) -> Self {
         let pool = |table: &Arc<Table>| {
-            let mut selected = marks.0.remove(&table.pool())?;
-            if Bug::SplitIgnored.is_injected() {
-                selected.resize(table.groups().len(), false);
-            }
+            let selected = marks.0.remove(&table.pool())?;
             (selected.len() == table.groups().len()).then(|| (table.pool(), (table.clone(), selected)))
         };
         Self { pools: tables.into_iter().filter_map(pool).collect() }
@@ -75,5 +71,22 @@ impl GroupSelection {
         let Some((table, selected)) = self.pools.get(&slot.group.pool()) else { return true };
         let group = table.resolve(id, slot.group, slot.epoch);
         selected.get(usize::from(group.index())).is_none_or(|is_selected| *is_selected)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use placement::{Epoch, Profile};
+
+    use super::*;
+
+    #[test]
+    fn marks_from_before_a_split_select_every_group() {
+        let [before, after] = [2, 200].map(|disks| Arc::new(Table::vacant(Profile::new(1, 1).unwrap(), disks)));
+        assert!(before.groups().len() < after.groups().len());
+        let marks = || GroupSelection::new([&before], |_, _| false).marks();
+        let (id, slot) = (StripeId { write_id: 1, number: 0 }, StripeSlot { group: GroupId(0), epoch: Epoch(0) });
+        assert!(!GroupSelection::of_marks(marks(), [&before]).includes_stripe(id, slot));
+        assert!(GroupSelection::of_marks(marks(), [&after]).includes_stripe(id, slot));
     }
 }

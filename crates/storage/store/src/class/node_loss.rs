@@ -9,7 +9,9 @@ impl StorageClasses<'_> {
     /// Returns a profile under which reads and writes continue without any one node, if the present profile of
     /// `STANDARD` is not one. [`StorageClasses::suggestion`] then returns the same profile.
     pub fn node_loss_remedy(&self) -> Option<Profile> {
-        let (present, disks) = self.changeable_standard()?;
+        // No erasure code replaces a quorum.
+        let (present, disks) =
+            self.changeable_standard().filter(|_| !self.store.cluster().topology().lacks_metadata_nodes())?;
         remedy(present, &disks_per_node(&disks, self.store.cluster().topology().metadata_node_count()))
     }
 

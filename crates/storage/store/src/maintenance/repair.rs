@@ -154,7 +154,8 @@ impl Repairer {
         let segment = match self.store.metadata().layouts(&[write_id]).await?.remove(&write_id) {
             Some(LayoutState::Live(segment)) => segment,
             Some(LayoutState::Undecodable(reason)) => return Err(Error::Unavailable { reason }),
-            // A layout that was deleted or replaced in the meantime needs no repair, and its missing shards are no fault.
+            // A layout that was deleted or replaced in the meantime needs no repair, and its missing shards are no
+            // fault.
             _ => return Ok(None),
         };
         metrics::counter!("stonecrop_faulty_shards_read_total").increment(faulty.indices.len() as u64);

@@ -79,7 +79,7 @@ async fn discover(session: &Session, arguments: &AdminArguments) -> anyhow::Resu
     let first: Uri = urls[0].parse()?;
     let (scheme, port) = (first.scheme_str().unwrap_or_default(), first.port_u16().unwrap_or_default());
     let mut hosts = Vec::new();
-    for node in &overview.nodes {
+    for node in overview.nodes.iter().filter(|node| node.stores_metadata()) {
         let host = node.address.rsplit_once(':').map_or("", |(host, _)| host);
         ensure!(!hosts.contains(&host), UsageError("several nodes share a host"));
         hosts.push(host);

@@ -11,7 +11,6 @@ use super::metadata::NO_SPACE;
 use super::tolerances::{PoolTolerance, Tolerances};
 use super::words::{BEING_REBUILT, NAMED_MAX, NO_PARITY, NO_REPAIR, count, since};
 use crate::disks::cluster_disk::ClusterDisk;
-use crate::membership::role::Role;
 
 /// The requests that fail on a read-only node. Health checks are anonymous, so the phrase omits the remedy.
 pub(super) const READ_ONLY: &str = "no objects can be written: the metadata is read-only";
@@ -147,7 +146,7 @@ impl Evidence {
             witnesses.map(|_| "the only voter needs both of its disks (a third node removes that limit)".to_owned());
         let storage_count = self.topology.storage_nodes().len();
         let metadata_count = self.node_count().saturating_sub(storage_count);
-        let few = (0 < storage_count && metadata_count < Role::METADATA_NODES_MIN).then(|| {
+        let few = self.topology.lacks_metadata_nodes().then(|| {
             format!(
                 "all objects depend on the disks of {}: add metadata nodes until there are three",
                 count(metadata_count, "metadata node")
