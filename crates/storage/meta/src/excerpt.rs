@@ -229,7 +229,7 @@ mod tests {
         for (&value, version) in values.iter().zip(0..) {
             let expected = if version == 0 { DocumentState::Absent } else { DocumentState::Version(version) };
             let command = SetDocument { name: "shared".to_owned(), expected, value: Some(vec![value]) };
-            let stamp = LogStamp { index: version + 1, time: UnixMillis(1), confirmed: UnixMillis(1) };
+            let stamp = LogStamp { index: version + 1, time: UnixMillis(1), confirmed: None };
             view.apply(&Command::SetDocument(command), stamp).unwrap().unwrap();
         }
         let names = DocumentNames { shared: vec!["shared".to_owned()], own: vec!["own".to_owned()] };
