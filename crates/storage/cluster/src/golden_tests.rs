@@ -88,7 +88,12 @@ fn release_of(method: Method) -> FeatureLevel {
         | Method::ShardReadXxh3 => 7,
         Method::Position | Method::MetadataDisks | Method::SlowDisks | Method::MasterKey | Method::Space => 8,
         Method::RaftAppendNext | Method::RaftElection | Method::RaftConfirm | Method::ReadPosition => 8,
-        Method::ShardPositions | Method::Readability | Method::JoinWithRole => 8,
+        Method::ShardPositions
+        | Method::Readability
+        | Method::JoinWithRole
+        | Method::ClusterState
+        | Method::Query
+        | Method::Relay => 8,
         _ => level::FIRST,
     }
 }
