@@ -264,6 +264,8 @@ def test_storage_nodes_keep_their_shards_from_restored_metadata_until_a_take_ove
     taken = recover(chosen, "--take-over")
     assert taken.returncode == 0, taken
     start(sorted(own.all, key=lambda node: node is not chosen))
+    assert "has seen a later state of the metadata" in str(own.operator("admin", "metadata", "list"))
+    own.operator("admin", "--yes", "metadata", "confirm")
     own.wait_until_settled()
     check_objects(own.s3, objects | own.put("after-the-take-over"))
     with pytest.raises(own.s3.exceptions.NoSuchKey):
