@@ -169,8 +169,10 @@ impl World<'_, '_> {
         let since = self.sim.elapsed();
         let is_placed = |machine: &Machine| {
             let Some(topology) = machine.node().map(|node| node.cluster.topology()) else { return false };
-            let mut targets = topology.slots().map(|slot| slot.write_target());
-            targets.all(|disk| disk.and_then(|it| topology.disks().get(&it)).is_some_and(|it| it.is_responsive()))
+            // A node that has just stopped still counts as responsive.
+            let nodes = Vec::from_iter(machines.iter().filter_map(|it| Some(it.node()?.cluster.node())));
+            let mut targets = topology.slots().map(|slot| topology.disks().get(&slot.write_target()?));
+            targets.all(|disk| disk.is_some_and(|it| it.is_responsive() && nodes.contains(&it.node)))
         };
         self.wait_until("no shard is missing", || machines.iter().all(|it| it.has_shards_since(since) && is_placed(it)))
     }
