@@ -169,7 +169,7 @@ pub struct Node {
     pub address: String,
     /// The rack of the node. Empty if none is set.
     pub rack: String,
-    /// What the node stores. Not reported by releases up to 0.7, whose nodes all have the role `all`.
+    /// The role of the node. Releases up to 0.7 omit it, and their nodes all have the role `all`.
     pub role: Option<NodeRole>,
     /// Whether the node is a Raft voter. Other nodes follow the metadata log without voting.
     pub votes: bool,
@@ -195,7 +195,7 @@ impl Node {
 }
 
 words! {
-    /// What a node stores.
+    /// The role of a node.
     NodeRole {
         /// The node stores the metadata and shards.
         All = "all",

@@ -74,7 +74,7 @@ pub(super) struct Machine {
     pub(super) tier: OnceLock<MemoryTier>,
     /// The name of the machine's rack, in runs with racks.
     pub(super) rack: OnceLock<String>,
-    /// What the machine stores, in runs with roles.
+    /// The role of the node, in runs with roles.
     pub(super) node_role: OnceLock<cluster::Role>,
     /// The entries that one call of a scan reads, in runs that set a number.
     pub(super) scan_entries_max: OnceLock<usize>,

@@ -36,7 +36,7 @@ pub struct NodeConfig {
     pub address: String,
     /// The node's failure domain: the name of a rack, a room or a zone. Empty if it has none.
     pub rack: String,
-    /// What the node stores. It must be the same at every start.
+    /// The role of the node. It must be the same at every start.
     pub role: Role,
     /// Whether the node creates or joins a cluster when its storage directories are blank.
     pub entry: Entry,

@@ -68,7 +68,7 @@ pub struct NodeOverview {
     pub address: String,
     /// The name of the node's failure domain.
     pub rack: String,
-    /// What the node stores.
+    /// The role of the node.
     pub role: Role,
     /// Whether the node is a Raft voter rather than a learner.
     pub votes: bool,

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What a node stores. A node keeps the role with which it has joined its cluster.
+/// The role of a node. A node keeps the role with which it has joined its cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
     /// The node stores the metadata and shards.
