@@ -1,4 +1,5 @@
-//! Measures how a garbage collection scan, an idle intent epoch and a full orphan pass grow with the store.
+//! Measures how a garbage collection scan, an idle intent epoch, a full orphan pass and the queries of maintenance
+//! grow with the store.
 //!
 //! One node has one disk in the temporary directory (`TMPDIR`). Its runs and caches are scaled down, so that both sizes
 //! exceed them. Each size is measured in a new process, whose memory the uploads have not touched. Prints a Markdown
@@ -19,6 +20,7 @@ use cluster::{Cluster, ClusterConfig};
 use env::{Env, ProcessUsage};
 use futures_util::stream::{self, StreamExt};
 use meta::command::{DropReason, DropSnapshot, TakeSnapshot};
+use meta::query::{GroupSelection, LookUpLayouts, Question, ScanManifests, ScanPosition};
 use meta::{Command, query};
 use rustix::time::{ClockId, clock_gettime};
 use store::bucket::NewBucket;
@@ -36,9 +38,18 @@ const EPOCH_COUNT: u32 = 2000;
 const LOOK_PERIOD: Duration = Duration::from_millis(20);
 /// The argument that precedes the directory of a store to measure.
 const MEASURE: &str = "measure";
+/// An orphan search looks up one in this many layouts, and this many in one query.
+const LOOKUP_PERIOD: usize = 8;
+const LOOKUP_BATCH: usize = 1024;
 
-const FIGURES: [&str; 4] =
-    ["scan, CPU-ms", "resident memory during the scan, MiB", "idle epoch, CPU-µs", "full orphan pass, CPU-ms"];
+const FIGURES: [&str; 6] = [
+    "scan, CPU-ms",
+    "resident memory during the scan, MiB",
+    "idle epoch, CPU-µs",
+    "full orphan pass, CPU-ms",
+    "manifest that a scan skips, CPU-ns",
+    "lookup of every eighth layout, CPU-ns each",
+];
 
 struct Node {
     env: Env,
@@ -89,7 +100,7 @@ impl Node {
     }
 
     /// Returns the [`FIGURES`].
-    async fn measure(&self) -> [f64; 4] {
+    async fn measure(&self) -> [f64; 6] {
         let peak = Cell::new(0);
         let watch_memory = async {
             loop {
@@ -112,7 +123,33 @@ impl Node {
             }
         };
         let epoch = cpu_seconds(epochs).await / f64::from(EPOCH_COUNT);
-        [scan * 1e3, peak.get() as f64 / f64::from(1 << 20), epoch * 1e6, full_pass * 1e3]
+        let (skip, lookup) = self.measure_queries().await;
+        [scan * 1e3, peak.get() as f64 / f64::from(1 << 20), epoch * 1e6, full_pass * 1e3, skip * 1e9, lookup * 1e9]
+    }
+
+    /// Returns the CPU-seconds of skipping one manifest of another node's groups, and of looking up one layout.
+    async fn measure_queries(&self) -> (f64, f64) {
+        let view = self.cluster.engine().view();
+        let select = |groups: &GroupSelection| {
+            let mut scan = ScanManifests { position: ScanPosition::Start, entries: usize::MAX, stripes: usize::MAX };
+            let mut ids = Vec::new();
+            while scan.position != ScanPosition::End {
+                let (manifests, position) = scan.answer(view.as_ref(), groups).unwrap();
+                ids.extend(manifests.iter().map(|manifest| manifest.write_id));
+                scan.position = position;
+            }
+            ids
+        };
+        let (all, none) = (GroupSelection::all(), GroupSelection::new(self.cluster.topology().tables(), |_, _| false));
+        let ids = select(&all);
+        let skips = cpu_seconds(async { assert!(select(&none).is_empty()) }).await;
+        let wanted = Vec::from_iter(ids.iter().copied().step_by(LOOKUP_PERIOD));
+        let lookups = async {
+            for batch in wanted.chunks(LOOKUP_BATCH) {
+                assert_eq!(LookUpLayouts(batch.to_vec()).answer(view.as_ref(), &all).unwrap().len(), batch.len());
+            }
+        };
+        (skips / ids.len() as f64, cpu_seconds(lookups).await / wanted.len() as f64)
     }
 }
 

@@ -16,8 +16,8 @@ from support import measure, stonecrop
 from .harness.options import Options, Parser
 
 SCENARIOS = [
-    "operations", "cluster", "peers", "floor", "memory", "listing", "scale", "lifecycle", "tenants", "slow-clients", "classes", "sites",
-    "tables", "console", "clients", "minio-volume", "pytest-plugin",
+    "operations", "cluster", "roles", "peers", "floor", "memory", "listing", "scale", "lifecycle", "tenants", "slow-clients", "classes",
+    "sites", "tables", "console", "clients", "minio-volume", "pytest-plugin",
 ]  # fmt: skip
 WITHOUT_BINARY = ("floor", "pytest-plugin")
 STOP_SIGNALS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP

@@ -66,7 +66,7 @@ def upgrade_from(run: Run, release: str, older: str) -> None:
     markers = "older_binary" if release in BEFORE_0_7 else "older_binary and not before_0_7"
     selection, binaries = ["tests/blackbox", "-m", markers], {"STONECROP_BINARY": newer, "STONECROP_OLDER_BINARY": older}
     clients.pytest(run, f"upgrade of one node from {release}", *selection, suffix=f" (from {release})", **binaries)
-    for scenario in ("finished", "taken-back"):
+    for scenario in ("finished", "taken-back", *(() if release in BEFORE_0_7 else ("storage-nodes",))):
         command = ["scripts/compatibility/upgrade", older, "--newer", newer, "--only", scenario, "--seconds", "5"]
         directory = run.work / f"upgrade-{release}-{scenario}"
         run_as_test(run, f"upgrade of a cluster from {release}: {scenario}", *command, STONECROP_CLUSTER_DIR=str(directory))

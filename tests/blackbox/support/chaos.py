@@ -16,6 +16,7 @@ from support.scenarios import FEW_CLIENTS, KEEP_LEADER, MAY_STOP, NEED_NAMESPACE
 from support.stonecrop import wait_until
 
 NODES, DISKS = 4, 4
+ROLES = ["metadata"] * 3 + ["storage"] * 6
 GAP_SECONDS_MAX = 10
 # Of a request through another node than the one whose trouble goes unnoticed: far more than a hedge, for a machine with
 # more to do, and far less than calls between nodes may take.
@@ -60,15 +61,16 @@ def busy_machine(count):
             process.wait()
 
 
-def run(name, seconds, directory, loopback=False, repeats=False):
+def run(name, seconds, directory, loopback=False, repeats=False, roles=("all",) * NODES):
     """Starts a cluster, and breaks it as the scenario says with phases of `seconds`."""
-    cluster = Cluster(directory, loopback)
+    cluster = Cluster(directory, loopback, settings={"STONECROP_CLUSTER_ROLES": " ".join(roles)})
     if name in NEED_NAMESPACES:
         # It would put the nodes on loopback, where nothing can be cut.
         cluster.environment.pop("STONECROP_CLUSTER_PORT", None)
-    cluster.up(NODES, DISKS)
+    cluster.up(len(roles), DISKS)
     wait_until(lambda: len(cluster.voters()) == 3, 60, "three voters")
-    with Probe(cluster.directory.with_name(f"{cluster.directory.name}-probe.log"), cluster.endpoints.values(), "100ms", "2s") as probe:
+    endpoints = [cluster.endpoints[node] for node in cluster.metadata_nodes]
+    with Probe(cluster.directory.with_name(f"{cluster.directory.name}-probe.log"), endpoints, "100ms", "2s") as probe:
         try:
             # A scenario may remove a node for good, so the probe must have checked each one by then.
             probe.advance(2)

@@ -39,7 +39,7 @@ def free_ports():
         except OSError:
             held.close()
             continue
-        if all(is_free(port + offset + node) for offset in (0, 100, 200) for node in range(1, 9)):
+        if all(is_free(port + offset + node) for offset in (0, 100, 200) for node in range(1, 25)):
             return port, held
         held.close()
     raise RuntimeError("no free ports for a cluster")
@@ -59,7 +59,7 @@ class Cluster:
         port, self.ports_held = free_ports() if loopback else (os.environ.get("STONECROP_CLUSTER_PORT"), None)
         if port:
             self.environment["STONECROP_CLUSTER_PORT"] = str(port)
-        self.endpoints, self.admin_ports, self.node_addresses = {}, {}, {}
+        self.endpoints, self.admin_ports, self.node_addresses, self.roles = {}, {}, {}, {}
         self.token = None
 
     def run(self, *words, settings=()):
@@ -97,11 +97,12 @@ class Cluster:
     def refresh(self):
         """Learns the addresses of all nodes, and returns the process ids of those that run."""
         running = {}
-        self.endpoints, self.admin_ports, self.node_addresses = {}, {}, {}
+        self.endpoints, self.admin_ports, self.node_addresses, self.roles = {}, {}, {}, {}
         for line in self.run("status").splitlines():
             node, endpoint, admin, peers, pid = re.match(r"node (\d+)  (\S+)  admin :(\d+)  nodes :(\d+)  (?:running, pid (\d+)|stopped)", line).groups()
             self.endpoints[int(node)], self.admin_ports[int(node)] = endpoint, admin
             self.node_addresses[int(node)] = f"{urllib.parse.urlsplit(endpoint).hostname}:{peers}"
+            self.roles[int(node)] = line.partition(", role ")[2] or "all"
             if pid:
                 running[int(node)] = int(pid)
         return running
@@ -109,6 +110,16 @@ class Cluster:
     @property
     def nodes(self):
         return sorted(self.endpoints)
+
+    @property
+    def metadata_nodes(self):
+        """The nodes that serve clients."""
+        return [node for node in self.nodes if self.roles[node] != "storage"]
+
+    @property
+    def data_nodes(self):
+        """The nodes that store shards."""
+        return [node for node in self.nodes if self.roles[node] != "metadata"]
 
     @property
     def isolated(self):
@@ -219,7 +230,7 @@ class AllNodes:
 
     def __init__(self, cluster, **settings):
         self.cluster, self.settings = cluster, settings
-        self.turns = itertools.cycle(cluster.nodes)
+        self.turns = itertools.cycle(cluster.metadata_nodes)
         self.node = next(self.turns)
 
     def turn(self):
@@ -247,7 +258,7 @@ class AllNodes:
 
     def spread(self, client):
         """Has each request of a boto3 client, a retry too, go to another node."""
-        nodes = itertools.cycle([urllib.parse.urlsplit(endpoint).netloc for endpoint in self.cluster.endpoints.values()])
+        nodes = itertools.cycle([urllib.parse.urlsplit(self.cluster.endpoints[node]).netloc for node in self.cluster.metadata_nodes])
 
         def send_to_the_next(request, **_):
             request.url = urllib.parse.urlsplit(request.url)._replace(netloc=next(nodes)).geturl()

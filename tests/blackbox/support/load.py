@@ -33,15 +33,15 @@ class Load:
 
     def connect(self):
         settings = {"connect_timeout": 2, "read_timeout": 15, "max_pool_connections": 32} | self.settings
-        for node in self.cluster.nodes:
+        for node in self.cluster.metadata_nodes:
             if node not in self.connections:
                 self.connections[node] = self.cluster.client(node, **settings)
                 if self.roams:
                     self.roam(node)
 
     def roam(self, node):
-        hosts = [urllib.parse.urlsplit(self.cluster.endpoints[other]).netloc for other in self.cluster.nodes]
-        own = self.cluster.nodes.index(node)
+        hosts = [urllib.parse.urlsplit(self.cluster.endpoints[other]).netloc for other in self.cluster.metadata_nodes]
+        own = self.cluster.metadata_nodes.index(node)
 
         def choose(request, **_):
             host = hosts[(own + request.context["retries"]["attempt"] - 1) % len(hosts)]
@@ -67,14 +67,14 @@ class Load:
         client = Client(self, number)
         self.clients.append(client)
         # Clients stay with a node, so that one that hangs does not hold up those of the others.
-        client.node = self.cluster.nodes[number % len(self.cluster.nodes)]
+        client.node = self.cluster.metadata_nodes[number % len(self.cluster.metadata_nodes)]
         while not self.stopping.is_set():
             client.step()
             time.sleep(PAUSE_SECONDS)
 
     def leave(self, node):
         """Has the clients of a node that is going to be away ask the others."""
-        others = [other for other in self.cluster.nodes if other != node]
+        others = [other for other in self.cluster.metadata_nodes if other != node]
         for client in self.clients:
             if client.node == node:
                 client.node = others[client.number % len(others)]
@@ -86,7 +86,7 @@ class Load:
         self.connect()
         reader = Client(self, len(self.threads))
         keys = sorted({operation.key for operation in self.operations if operation.kind != "list"})
-        for reader.node in self.cluster.nodes:
+        for reader.node in self.cluster.metadata_nodes:
             for key in keys:
                 reader.get(key)
             reader.list("")

@@ -91,7 +91,7 @@ class MovingLoad(Load):
     """Clients that begin with the old store. `parity` says in which folders: two loads have none in common."""
 
     def __init__(self, old, values, parity):
-        super().__init__(types.SimpleNamespace(nodes=[1], client=lambda _, **settings: old.client(**settings)), CLIENTS)
+        super().__init__(types.SimpleNamespace(metadata_nodes=[1], client=lambda _, **settings: old.client(**settings)), CLIENTS)
         folders = sorted({key[:4] for key in values})[parity::2]
         busy = folders[:: max(1, len(folders) // BUSY_FOLDERS)]
         self.keys = [key for key in values if key[:4] in busy]

@@ -38,6 +38,14 @@ class Chaos:
         """The last node that votes and does not lead."""
         return max(set(self.cluster.voters()) - {self.cluster.leader()})
 
+    def add(self):
+        """Adds a node with four disks, and with the role of the last node."""
+        self.cluster.run("add", 4, self.cluster.roles[self.cluster.nodes[-1]])
+
+    def empty_disks(self):
+        """The disks without slots, except those of nodes that store no shards."""
+        return [disk["id"] for disk in self.cluster.overview()["disks"] if not disk["slots"] and self.cluster.roles.get(disk["node"]) != "metadata"]
+
     def forget(self, node):
         """Throws a node away for good, with its disks."""
         self.cluster.run("discard", node)
@@ -188,11 +196,12 @@ def replace_disk(chaos):
 
 
 def lose_four_disks(chaos):
-    """one disk of each node is emptied at once, as many as parity allows"""
-    for node in chaos.cluster.nodes:
+    """one disk each of four nodes is emptied at once, as many as parity allows"""
+    nodes = chaos.cluster.data_nodes[:4]
+    for node in nodes:
         chaos.cluster.run("wipe-disk", node, 2)
     chaos.phase("four disks are empty")
-    refilled(chaos, {(node, 2) for node in chaos.cluster.nodes})
+    refilled(chaos, {(node, 2) for node in nodes})
 
 
 def disk_gone(chaos):
@@ -280,23 +289,24 @@ def clock_jumps(chaos):
 
 
 def add_node(chaos):
-    """a fifth node joins and takes over its part"""
+    """another node joins and takes over its part"""
     before = chaos.cluster.slots()
-    chaos.cluster.run("add", 4)
-    chaos.phase("node 5 joined")
+    chaos.add()
+    chaos.phase("a node joined")
     settled(chaos)
     moved = sum(chaos.cluster.slots().values()) - sum(before.values())
-    assert moved == 0 and all(chaos.cluster.slots().values()), "a disk of the new node holds nothing"
+    assert moved == 0 and not chaos.empty_disks(), "a disk of the new node holds nothing"
 
 
 def replace_node(chaos):
-    """a fifth node joins, then the third is removed and thrown away: what it held is elsewhere before it is gone"""
-    chaos.cluster.run("add", 4)
-    chaos.phase("node 5 joined")
-    chaos.cluster.admin("node", "remove", 3)
-    wait_until(lambda: 3 not in chaos.cluster.members(), EMPTY_SECONDS_MAX, "the leave of node 3")
-    chaos.forget(3)
-    chaos.phase("node 3 left")
+    """another node joins, then the third is removed and thrown away: what it held is elsewhere before it is gone"""
+    node = chaos.cluster.data_nodes[2]
+    chaos.add()
+    chaos.phase("a node joined")
+    chaos.cluster.admin("node", "remove", node)
+    wait_until(lambda: node not in chaos.cluster.members(), EMPTY_SECONDS_MAX, f"the leave of node {node}")
+    chaos.forget(node)
+    chaos.phase(f"node {node} left")
 
 
 def lose_node_for_good(chaos):
@@ -304,7 +314,7 @@ def lose_node_for_good(chaos):
     node = chaos.follower()
     chaos.forget(node)
     chaos.phase(f"node {node} is no more")
-    chaos.cluster.run("add", 4)
+    chaos.add()
     chaos.cluster.admin("node", "remove", node)
     wait_until(lambda: node not in chaos.cluster.members(), EMPTY_SECONDS_MAX, f"the leave of node {node}")
 
@@ -371,7 +381,7 @@ class injected:
 
 def drain(chaos, fault):
     """a disk is drained: empty in the end, and taken back"""
-    node = min(node for node in chaos.cluster.nodes if node != chaos.cluster.leader())
+    node = min(node for node in chaos.cluster.data_nodes if node != chaos.cluster.leader())
     disk = chaos.cluster.disk(node, 3)
     chaos.cluster.admin("disk", "drain", disk)
     fault(chaos)
@@ -381,12 +391,12 @@ def drain(chaos, fault):
 
 
 def grow(chaos, fault):
-    """a fifth node joins: it holds its part in the end"""
+    """another node joins: it holds its part in the end"""
     failed = []
 
     def add():
         try:
-            chaos.cluster.run("add", 4)
+            chaos.add()
         except RuntimeError as error:
             failed.append(error)
 
@@ -397,7 +407,7 @@ def grow(chaos, fault):
     assert not failed, failed
     chaos.cluster.refresh()
     settled(chaos)
-    assert all(chaos.cluster.slots().values()), "a disk holds nothing"
+    assert not chaos.empty_disks(), "a disk holds nothing"
 
 
 def during(change, fault):
@@ -425,7 +435,7 @@ FEW_CLIENTS = {"client-suite", "object-suite"}
 # Those in which no write can be acknowledged for a while.
 MAY_STOP = {name for name in SCENARIOS if name in ("split", "move-all") or name.endswith("power-off")}
 # Those in which clients retry as SDKs do by default, and no request may fail.
-NONE_MAY_FAIL = {"rolling-restart", "finished", "taken-back"}
+NONE_MAY_FAIL = {"rolling-restart", "finished", "taken-back", "storage-nodes"}
 # Those in which nothing gives cause for an election.
 KEEP_LEADER = {
     "kill-node", "kill-voter", "move-voter", "freeze-follower", "wipe-disk", "disk-gone", "slow-disks", "slow-leader", "hanging-disks",

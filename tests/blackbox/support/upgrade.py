@@ -11,7 +11,7 @@ import time
 
 from support import chaos
 from support.cluster import Cluster
-from support.scenarios import Chaos
+from support.scenarios import EMPTY_SECONDS_MAX, Chaos, settled
 from support.stonecrop import binary, wait_until
 
 # Any node may be away, and there is room for all shards of a write on the others.
@@ -156,6 +156,35 @@ def taken_back(upgrade):
     upgrade.exchange_all(upgrade.older)
 
 
+def storage_nodes(upgrade):
+    """all nodes are upgraded; storage nodes are refused until the upgrade is finished; three join, and one is lost for good"""
+    cluster = upgrade.cluster
+    for node in cluster.nodes:
+        upgrade.exchange(node, upgrade.newer)
+    try:
+        cluster.run("add", DISKS, "storage")
+    except RuntimeError as error:
+        assert "upgrade finish" in str(error), error
+        cluster.run("discard", NODES + 1)
+    else:
+        raise AssertionError("a storage node has joined before the end of the upgrade")
+    print(cluster.admin("upgrade", "finish"), end="")
+    for _ in range(3):
+        cluster.run("add", DISKS, "storage")
+    cluster.refresh()
+    settled(upgrade)
+    upgrade.phase("three storage nodes have their slots")
+    assert not upgrade.empty_disks(), "a disk has no slots"
+    lost = cluster.members()[-1]
+    assert cluster.metrics(cluster.nodes[-1])["stonecrop_disk_shard_bytes"], "the storage node has no shards"
+    upgrade.forget(cluster.nodes[-1])
+    # These reads precede the rebuild. They join the history, which is checked at the end.
+    _, unread = upgrade.load.read_everything()
+    assert not unread, unread
+    cluster.admin("node", "remove", lost)
+    wait_until(lambda: lost not in cluster.members(), EMPTY_SECONDS_MAX, f"the removal of node {lost}")
+
+
 def keep_out(upgrade, node):
     """The older program takes no part with this node's disks, as a new node, or with the disks of before the end."""
     cluster = upgrade.cluster
@@ -211,7 +240,7 @@ def differing(cluster):
     leader = cluster.leader()
     for node in sorted(cluster.nodes, key=lambda node: node == leader):
         cluster.run("stop", node)
-    roots = {node: newest_root(cluster.directory / f"node{node}") for node in cluster.nodes}
+    roots = {node: newest_root(cluster.directory / f"node{node}") for node in cluster.metadata_nodes}
     return found if len(set(roots.values())) == 1 else [*found, f"nodes end with different states: {roots}"]
 
 
@@ -238,7 +267,7 @@ def varint(data):
     raise ValueError("no end of a number")
 
 
-SCENARIOS = {"finished": finished, "taken-back": taken_back}
+SCENARIOS = {"finished": finished, "taken-back": taken_back, "storage-nodes": storage_nodes}
 
 
 def run(name, seconds, directory, older):
