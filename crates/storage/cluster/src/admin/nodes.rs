@@ -53,7 +53,7 @@ impl Cluster {
             NodeCommand::Remove => {
                 // A metadata node is gone at once, because no shard may depend on it.
                 let mut current = self.mirrors().reports();
-                current.retain(|_, report| !report.is_stalled);
+                current.retain(|other, report| !report.is_stalled && !self.availability_tracker.is_down(*other));
                 let is_down = self.availability_tracker.is_down(NodeId(node));
                 documents
                     .set_leaving(true, |nodes| if is_down { Ok(()) } else { check_others(nodes, node, &current) })

@@ -164,7 +164,8 @@ impl MetadataWatcher {
         self.consensus.admission().set_report(node, report.ok());
         // Admission depends only on the reports of the voters.
         let votes = self.consensus.metrics().borrow().membership_config.voter_ids().any(|voter| voter == node.0);
-        self.env.clock.sleep(if votes { interval } else { self.peers.spread(interval) }).await;
+        let interval = if votes { interval } else { Peers::spread_over(self.peers.metadata_nodes().len(), interval) };
+        self.env.clock.sleep(interval).await;
         node
     }
 }

@@ -183,8 +183,12 @@ impl Peers {
     /// Stretches the `interval` at which every peer is polled, so that a large cluster causes no more polls on this
     /// node than one with [`POLLED_MAX`] peers.
     pub(crate) fn spread(&self, interval: Duration) -> Duration {
-        let peers = u32::try_from(self.dialer.addresses.load().len()).unwrap_or(u32::MAX);
-        interval * peers.max(POLLED_MAX) / POLLED_MAX
+        Self::spread_over(self.dialer.addresses.load().len(), interval)
+    }
+
+    /// As [`Peers::spread`], for polls of `count` peers.
+    pub(crate) fn spread_over(count: usize, interval: Duration) -> Duration {
+        interval * u32::try_from(count).unwrap_or(u32::MAX).max(POLLED_MAX) / POLLED_MAX
     }
 
     /// Returns whether a call of any class to `node` has succeeded after the monotonic `time`.
