@@ -7,7 +7,7 @@ use bytes::Bytes;
 use encryption::DataKey;
 use env::Env;
 use futures_util::stream;
-use meta::record::{Body, ObjectRecord, WriteId};
+use meta::record::{Body, ObjectRecord, Segment, WriteId};
 use tokio::sync::mpsc;
 
 use crate::active::{ActiveRead, ActiveWrite};
@@ -38,7 +38,14 @@ pub(crate) struct BodyStore {
     pub(crate) shard_units: ShardUnits,
     pub(crate) undecodable: UndecodableLayouts,
     /// Writes whose shards are to be deleted.
-    pub(crate) discards: mpsc::Sender<WriteId>,
+    pub(crate) discards: mpsc::Sender<Discarded>,
+}
+
+/// A write that has ended without a commit.
+pub(crate) struct Discarded {
+    pub(crate) write_id: WriteId,
+    /// The manifest of a refused write. Without it, the deletion goes to all disks.
+    pub(crate) layout: Option<Segment>,
 }
 
 impl BodyStore {
@@ -54,7 +61,12 @@ impl BodyStore {
     /// Queues the deletion of a write that will never be committed. If the queue is full, orphan collection finds the
     /// shards later.
     pub(crate) fn discard(&self, write_id: WriteId) {
-        if self.discards.try_send(write_id).is_err() {
+        self.queue_discard(Discarded { write_id, layout: None });
+    }
+
+    /// As [`BodyStore::discard`], for a write that may have a manifest.
+    pub(crate) fn queue_discard(&self, write: Discarded) {
+        if self.discards.try_send(write).is_err() {
             metrics::counter!("stonecrop_discards_deferred_total").increment(1);
         }
     }

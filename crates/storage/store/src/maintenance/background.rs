@@ -10,9 +10,9 @@ use env::Env;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use jobs::{Group, JobHandle, Schedule};
-use meta::record::WriteId;
 use tokio::sync::{mpsc, watch};
 
+use crate::body_store::Discarded;
 use crate::maintenance::epoch_schedule::EpochSchedule;
 use crate::maintenance::queues::Queues;
 use crate::maintenance::scrub::{Pace, ScrubProgress};
@@ -171,9 +171,9 @@ async fn scrub_pass(maintenance: Maintenance, job: JobHandle, disk: Arc<Disk>, p
     (id, progress)
 }
 
-async fn discard(maintenance: Maintenance, job: JobHandle, mut discarded: mpsc::Receiver<WriteId>) {
-    while let Some(write_id) = discarded.recv().await {
-        job.report(maintenance.garbage_collector().delete_discarded(write_id).await);
+async fn discard(maintenance: Maintenance, job: JobHandle, mut discarded: mpsc::Receiver<Discarded>) {
+    while let Some(write) = discarded.recv().await {
+        job.report(maintenance.garbage_collector().delete_discarded(write).await);
     }
 }
 

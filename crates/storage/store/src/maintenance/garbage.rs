@@ -20,6 +20,7 @@ use meta::record::{RetiredId, Segment, WriteId};
 use meta::{Command, Reply, query};
 use placement::DiskId;
 
+use crate::body_store::Discarded;
 use crate::error::Result;
 use crate::maintenance::hold::CollectionHold;
 use crate::maintenance::intent_epochs::IntentEpochs;
@@ -96,12 +97,15 @@ impl GarbageCollector {
     }
 
     /// Deletes the shards of a write of this process that ended without a commit.
-    pub(crate) async fn delete_discarded(&self, write_id: WriteId) -> Result<()> {
+    pub(crate) async fn delete_discarded(&self, Discarded { write_id, layout }: Discarded) -> Result<()> {
         // A discarded write should be unreferenced, but check the metadata before deleting, because it is
         // authoritative.
         let referenced = self.store.metadata().query(move |view| query::is_referenced(view, write_id)).await?;
         if !referenced {
-            self.delete_everywhere(write_id).await;
+            match layout {
+                Some(layout) => self.delete_layouts(vec![layout]).await,
+                None => self.delete_everywhere(write_id).await,
+            }
             let pinned = self.store.metadata().query(move |view| query::pinned_write(view, write_id)).await?;
             if pinned.is_some() {
                 self.store.metadata().propose(Command::UnpinWrite(UnpinWrite { write_id })).await?;

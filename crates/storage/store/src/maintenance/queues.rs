@@ -1,8 +1,8 @@
 //! [`Queues`]: the only channel from client requests to background maintenance.
 
-use meta::record::WriteId;
 use tokio::sync::mpsc;
 
+use crate::body_store::Discarded;
 use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::shards::FaultyStripe;
@@ -12,7 +12,7 @@ pub struct Queues {
     /// Stripes that reads found damaged.
     pub(crate) faults: mpsc::Receiver<FaultyStripe>,
     /// Writes that ended without a commit.
-    pub(crate) discarded: mpsc::Receiver<WriteId>,
+    pub(crate) discarded: mpsc::Receiver<Discarded>,
 }
 
 impl Queues {
@@ -22,8 +22,8 @@ impl Queues {
     ///
     /// `Unavailable` when the metadata cannot be read or changed.
     pub async fn drain(&mut self, maintenance: &Maintenance) -> Result<()> {
-        while let Ok(write_id) = self.discarded.try_recv() {
-            maintenance.garbage_collector().delete_discarded(write_id).await?;
+        while let Ok(write) = self.discarded.try_recv() {
+            maintenance.garbage_collector().delete_discarded(write).await?;
         }
         while let Ok(faulty) = self.faults.try_recv() {
             maintenance.repairer().repair_faulty(&faulty).await?;

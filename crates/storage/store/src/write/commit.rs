@@ -1,10 +1,11 @@
 //! Commits writes: proposes the command that references their shards, under the current placement table.
 
+use meta::record::Segment;
 use meta::{Command, Refusal, Reply};
 use placement::Group;
 
 use crate::active::ActiveWrite;
-use crate::body_store::BodyStore;
+use crate::body_store::{BodyStore, Discarded};
 use crate::error::ProposeError;
 use crate::write::retarget::{WrittenTargets, retarget};
 
@@ -33,11 +34,13 @@ impl BodyStore {
         // Only a command with shards can need a retry after a placement change, so other commands are not cloned.
         let written = (!targets.is_empty()).then(|| command.clone());
         let mut committed = self.metadata.propose(command).await;
+        let mut is_retargeted = false;
         for _ in 0..RETARGETS_MAX {
             let Err(ProposeError::Refused(Refusal::StaleGroup { group, epoch })) = committed else { break };
             // Start each retry from the original command, because `targets` lacks the placement group epochs of earlier
             // retries.
             let Some(mut command) = written.clone() else { break };
+            is_retargeted = true;
             let moved_on = |row: &Group| epoch < row.epoch;
             self.shards.wait_for_topology(|topology| topology.group(group).is_some_and(moved_on)).await;
             let topology = self.shards.cluster().topology();
@@ -48,7 +51,13 @@ impl BodyStore {
             committed = self.metadata.propose(command).await;
         }
         if matches!(committed, Err(ProposeError::Refused(_) | ProposeError::Full | ProposeError::UpgradeUnfinished)) {
-            writes.iter().for_each(|write| self.discard(write.write_id()));
+            let mut sent = written;
+            let layouts = sent.as_mut().map(Command::segments_mut).unwrap_or_default();
+            for write_id in writes.iter().map(ActiveWrite::write_id) {
+                // A retry may have moved shards to disks that the manifest does not name.
+                let layout = layouts.iter().find(|layout| layout.write_id == write_id && !is_retargeted);
+                self.queue_discard(Discarded { write_id, layout: layout.map(|layout| Segment::clone(layout)) });
+            }
         }
         drop(writes);
         committed

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use bytes::Bytes;
 use env::SimFiles;
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use store::bucket::NewBucket;
-use store::{Deletion, StoreConfig};
+use store::{Deletion, Precondition, PutRequest, StoreConfig};
 
 use crate::node::{Node, bytes, held_by};
 
@@ -46,6 +47,22 @@ async fn the_deletion_of_one_stripe_reaches_only_its_disks() {
     let collected = node.maintenance.garbage_collector().run().await.unwrap();
     assert_eq!((collected.retired_segments, collected.orphaned_shards, node.shard_count()), (1, 0, 0));
     assert_eq!(calls.0.load(Ordering::Relaxed), 6);
+}
+
+#[tokio::test]
+async fn a_refused_commit_reaches_only_the_disks_of_its_stripe() {
+    let (mut node, calls) = (Node::start(48, "4+2").await, DeletionCalls::default());
+    let (bucket, body) = (node.bucket().await, Bytes::from(bytes(1, 100_000)));
+    let create = || {
+        let request = PutRequest { condition: Precondition::absent(), ..PutRequest::default() };
+        node.store.put_object(&bucket, "key", request, Box::new(body.clone()))
+    };
+    // Both writes pass the early check of the condition, and store their shards.
+    let (first, second) = tokio::join!(create(), create());
+    assert_eq!((first.is_ok() != second.is_ok(), node.shard_count()), (true, 12));
+    let _recording = metrics::set_default_local_recorder(&calls);
+    node.drain_queues().await;
+    assert_eq!((calls.0.load(Ordering::Relaxed), node.shard_count()), (6, 6));
 }
 
 /// Returns a node with 40 objects of one stripe, whose scans read two entries in a call. Most pages of a scan for one

@@ -19,6 +19,7 @@ use placement::PoolId;
 use super::Rewriter;
 use super::survey::Entry;
 use crate::active::ActiveWrite;
+use crate::body_store::Discarded;
 use crate::error::{Error, ProposeError, Result};
 use crate::maintenance::shard_work::Tally;
 use crate::read::compressed::slice;
@@ -185,7 +186,9 @@ impl Rewriter {
     pub(crate) async fn discard_shards(&self, write: ActiveWrite) {
         let layout = write.write_id();
         drop(write);
-        if let Err(error) = self.shared.garbage_collector.delete_discarded(layout).await {
+        if let Err(error) =
+            self.shared.garbage_collector.delete_discarded(Discarded { write_id: layout, layout: None }).await
+        {
             tracing::debug!(%error, "cannot delete the shards of an unused copy");
         }
     }
