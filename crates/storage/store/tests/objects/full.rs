@@ -1,8 +1,11 @@
 //! A full disk refuses new objects, serves and deletes old ones, and recovers by itself.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use env::SimFiles;
+use cluster::{ClusterConfig, Topology};
+use env::{Env, SimFiles};
+use placement::Slot;
 use store::bucket::NewBucket;
 use store::{Deletion, Error};
 
@@ -57,4 +60,28 @@ async fn full_disks_refuse_objects_and_recover_when_space_returns() {
 async fn collect_garbage(node: &Node) {
     node.maintenance.intent_epochs().advance().await.unwrap();
     node.maintenance.garbage_collector().run().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_early_rebuild_waits_for_room() {
+    // A 2+1 stripe without a spare shard is rebuilt after a thirtieth of this time.
+    let config = ClusterConfig { absence_max: Duration::from_secs(60), ..Node::cluster_config(4, "2+1") };
+    let node = Node::open_configured(Env::real(), SimFiles::new(1), config, Node::config()).await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    for number in 0..8 {
+        node.put(&number.to_string(), bytes(number, 8 << 20)).await.unwrap();
+    }
+    let leave = |free: u64| {
+        (0..3).map(disk_path).for_each(|disk| node.files.set_capacity(&disk, node.files.used(&disk) + free));
+    };
+    let is_rebuilding = |topology: &Arc<Topology>| topology.slots().any(|slot| matches!(slot, Slot::Rebuilding(_)));
+    // The absent disk has 24 MiB of shards, which is more than half of the free space.
+    leave(12 << 20);
+    node.lose(&[3]).await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert!(!is_rebuilding(&node.cluster.topology()));
+    leave(1 << 30);
+    let mut topologies = node.cluster.subscribe();
+    let rebuilt = tokio::time::timeout(Duration::from_secs(40), topologies.wait_for(is_rebuilding)).await;
+    assert!(rebuilt.is_ok(), "the rebuild waits although there is room");
 }
