@@ -177,6 +177,28 @@ def test_a_storage_node_replaces_its_disk(nodes):
     check_objects(nodes.s3, nodes.objects)
 
 
+def test_a_disk_moves_to_a_storage_node_with_a_lower_counter(nodes):
+    giver, taker, operator = nodes.storage[0], nodes.storage[2], nodes.operator
+    moved = giver.root / "moved"
+    moved.mkdir()
+    operator("admin", "disk", "add", nodes.number(giver), str(moved), "--wait")
+    # Each start raises the counter, and stores it on the disks.
+    for _ in range(3):
+        giver.stop()
+        giver.start()
+    disk = operator.disk_id(moved)
+    operator("admin", "disk", "drain", disk, "--wait")
+    operator("admin", "--yes", "disk", "delete", disk)
+    history = (moved / "history").read_bytes()
+    operator("admin", "disk", "add", nodes.number(taker), str(moved), "--wait")
+    wait_until(lambda: (moved / "history").read_bytes() != history, what="the history of the new node")
+    taker.stop()
+    taker.disks.append(moved)
+    taker.start()
+    nodes.wait_until_settled()
+    check_objects(nodes.s3, nodes.objects)
+
+
 def test_a_lost_storage_node_is_rebuilt_on_the_others(make_server):
     own = Nodes(make_server, 4)
     objects, lost = put_objects(own.s3, 12, SIZE), own.storage[0]

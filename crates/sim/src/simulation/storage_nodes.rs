@@ -7,17 +7,23 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::Role;
+use env::DeletedOrphans;
 use futures_util::future::try_join_all;
+use meta::query;
 use parking_lot::Mutex;
 use placement::Profile;
+use store::class::{ClassRequest, Consent, DiskRequest, StorageClass};
 use store::write::put::PutRequest;
 use store::{Deletion, Store};
 
+use super::classes::is_finished as is_rewritten;
 use super::client::{BUCKET, Client, read, sleep};
+use super::door::Node;
 use super::history::History;
 use super::machine::Machine;
 use super::nemesis::Nemesis;
 use super::operator::{self, Operator};
+use super::references::ALL;
 use super::release::{Release, Upgrading};
 use super::{CLIENTS, CONVALESCENCE, LOOK_PERIOD, RACKS, Simulation, TIMEOUT, run_steps, step, wait_for_recovery};
 use crate::oracle::Violation;
@@ -93,6 +99,7 @@ pub(super) fn run(
         Ordeal::LostRack => world.lose_rack()?,
     }
     world.check(0, "old")?;
+    world.check_orphan_deletions()?;
     history.lock().check()
 }
 
@@ -273,7 +280,48 @@ impl World<'_, '_> {
         self.write(0, "new")?;
         self.metadata.iter().for_each(|other| self.sim.repair(cut.name.as_str(), other.name.as_str()));
         self.wait_until_whole(&all)?;
+        self.check_orphan_deletions()?;
+        self.rewrite()?;
         self.check(0, "new")
+    }
+
+    /// The metadata nodes must move all objects to another erasure code, and delete the old layouts (I26).
+    fn rewrite(&mut self) -> Result<(), Violation> {
+        let machine = self.metadata[0].clone();
+        let profile = Profile::new(machine.profile.data() - 1, machine.profile.parity());
+        self.act(async move {
+            let deadline = turmoil::elapsed() + TIMEOUT;
+            loop {
+                let step = async move |node: Node| {
+                    if node.cluster.topology().tables().all(|table| Some(table.profile()) != profile) {
+                        let request = ClassRequest::Disks(DiskRequest { profile, ..DiskRequest::default() });
+                        node.store.classes().set(StorageClass::Standard, &request, Consent::LowerTolerance).await?;
+                    }
+                    is_rewritten(node).await
+                };
+                match machine.door.visit(step).await {
+                    Ok(Ok(Some(()))) => return Ok(()),
+                    last if deadline < turmoil::elapsed() => {
+                        return Err(format!("the rewriter does not finish: {last:?}").into());
+                    }
+                    _ => sleep(LOOK_PERIOD).await,
+                }
+            }
+        })
+    }
+
+    /// No shard of a live layout may have been deleted as an orphan (I8), even if repair has replaced it since.
+    fn check_orphan_deletions(&mut self) -> Result<(), Violation> {
+        let machine = self.metadata[0].clone();
+        self.act(async move {
+            let read =
+                async |node: Node| query::live_writes(node.cluster.consensus().newest().view.as_ref(), None, ALL);
+            let (writes, _) = machine.door.visit(read).await.map_err(|error| format!("{error:?}"))??;
+            match writes.iter().find(|write| DeletedOrphans::contains(write.layout.write_id.0)) {
+                Some(write) => Err(format!("a shard of {:?} was deleted as an orphan", write.layout.write_id).into()),
+                None => Ok(()),
+            }
+        })
     }
 
     /// The storage nodes must keep the shards that the images lack, so that the current disks can be put back.

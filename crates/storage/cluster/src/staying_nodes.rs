@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use env::Bug;
 use meta::View;
 use placement::NodeId;
 
@@ -19,11 +20,14 @@ impl Cluster {
     /// be read.
     pub fn staying_nodes(&self, view: &dyn View) -> Result<BTreeSet<NodeId>> {
         let nodes: Nodes = documents::read(view, NODES)?;
+        let votes =
+            |id: &NodeId| self.consensus.raft().metrics().borrow().membership_config.voter_ids().any(|it| it == id.0);
         let staying = nodes
             .members
             .iter()
             .filter(|(_, node)| !node.leaving && node.role.stores_metadata())
-            .map(|(id, _)| NodeId(*id));
+            .map(|(id, _)| NodeId(*id))
+            .filter(|id| !Bug::LearnerIgnored.is_injected() || votes(id));
         Ok(staying.chain([self.node()]).collect())
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster::Cluster;
-use env::{Env, UnixMillis};
+use env::{Bug, Env, UnixMillis};
 use futures_util::FutureExt;
 use meta::query::{GroupSelection, LayoutState, LookUpLayouts, Question};
 use meta::record::WriteId;
@@ -86,7 +86,31 @@ impl Metadata {
     pub(crate) async fn layouts(&self, ids: &[WriteId]) -> Result<BTreeMap<WriteId, LayoutState>> {
         let mut states = BTreeMap::new();
         for ids in ids.chunks(LAYOUTS_MAX) {
-            states.extend(self.ask(LookUpLayouts(ids.to_vec()), Arc::default()).await?);
+            let answer = self.ask(LookUpLayouts(ids.to_vec()), Arc::default()).await;
+            states.extend(self.with_injected_bugs(ids, answer)?);
+        }
+        Ok(states)
+    }
+
+    /// Returns `answer`, unless a bug in the lookups of storage nodes is injected.
+    fn with_injected_bugs(
+        &self,
+        ids: &[WriteId],
+        answer: Result<BTreeMap<WriteId, LayoutState>>,
+    ) -> Result<BTreeMap<WriteId, LayoutState>> {
+        let bugs = [Bug::OutsideIsAbsent, Bug::FailedLookupIsAbsent, Bug::EpochOfLaterState];
+        if !bugs.into_iter().any(Bug::is_injected) || self.cluster.role().stores_metadata() {
+            return answer;
+        }
+        let (_, epoch_min) = query::intent_epochs(self.cluster.consensus().newest().view.as_ref())?;
+        let mut states = if Bug::FailedLookupIsAbsent.is_injected() { answer.unwrap_or_default() } else { answer? };
+        for id in ids {
+            let is_absent = match states.get(id) {
+                Some(LayoutState::Absent { .. }) => Bug::EpochOfLaterState.is_injected(),
+                Some(_) => Bug::OutsideIsAbsent.is_injected(),
+                None => true,
+            };
+            states.extend(is_absent.then_some((*id, LayoutState::Absent { epoch_min })));
         }
         Ok(states)
     }

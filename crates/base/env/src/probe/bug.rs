@@ -71,6 +71,20 @@ pub enum Bug {
     LowerCounterAccepted,
     /// Injected bug: a storage node without refreshes stays in the gossip.
     StaleNodeGossips,
+    /// Injected bug: a storage node does not sync the history of a new generation.
+    GenerationNotDurable,
+    /// Injected bug: a storage node looks up layouts in its cluster state, which reports them as absent.
+    OutsideIsAbsent,
+    /// Injected bug: a storage node treats the layouts of a failed lookup as absent.
+    FailedLookupIsAbsent,
+    /// Injected bug: a storage node compares absent layouts with the intent epoch of its last refresh.
+    EpochOfLaterState,
+    /// Injected bug: a metadata node responds to storage nodes from its own state, which may lag.
+    AnswerWithoutReadIndex,
+    /// Injected bug: replaced layouts are deleted once the voters have the switch.
+    LearnerIgnored,
+    /// Injected bug: storage nodes get a share of the rewriter's work.
+    StorageNodesShareRewrite,
     /// Injected bug: repair updates the manifest in the record that references a write, not in the index of writes.
     RepairInRecord,
     /// Injected bug: startup loses the forwarding addresses of metadata pages from emptied packs.
@@ -237,7 +251,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 113] = [
+    pub const ALL: [Self; 120] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -272,6 +286,13 @@ impl Bug {
         Self::GenerationIgnored,
         Self::LowerCounterAccepted,
         Self::StaleNodeGossips,
+        Self::GenerationNotDurable,
+        Self::OutsideIsAbsent,
+        Self::FailedLookupIsAbsent,
+        Self::EpochOfLaterState,
+        Self::AnswerWithoutReadIndex,
+        Self::LearnerIgnored,
+        Self::StorageNodesShareRewrite,
         Self::RepairInRecord,
         Self::EmptiedAddressLost,
         Self::IntentEpochIgnored,

@@ -20,6 +20,8 @@ pub enum Mishap {
     ReaderPaused,
     /// The packer pauses between the write of a bundle and its proposal.
     PackerPaused,
+    /// A storage node pauses between the answer to a query and its refresh.
+    AnswerDelayed,
 }
 
 impl Mishap {

@@ -6,7 +6,9 @@
 mod bug;
 mod coverage;
 mod mishap;
+mod orphans;
 
 pub use bug::Bug;
 pub use coverage::CoveragePoint;
 pub use mishap::Mishap;
+pub use orphans::DeletedOrphans;

@@ -69,7 +69,7 @@ impl ClassWorkload {
 }
 
 /// Returns `Some` once the rewriter reports that it has finished, and the metadata shows the same.
-pub(super) async fn is_finished(node: Node) -> Result<Option<()>, Error> {
+pub(in crate::simulation) async fn is_finished(node: Node) -> Result<Option<()>, Error> {
     if !node.maintenance.rewriter().report(Freshness::Now).await?.is_finished {
         return Ok(None);
     }

@@ -12,6 +12,8 @@ mod scenarios;
 mod shards;
 mod watch;
 
+pub(super) use ending::is_finished;
+
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;

@@ -213,8 +213,7 @@ impl Watch {
                 let id = (bucket.id, key.to_owned(), object.modified);
                 let found = (ObjectRecord { transitioned_to: None, ..object }, fingerprint);
                 let first = self.objects.entry(id).or_insert(found.clone());
-                require(first.1 == found.1, || format!("the fingerprint of {name}/{key} has changed"))?;
-                require(first.0 == found.0, || format!("the record of {name}/{key} has changed"))?;
+                require(*first == found, || format!("{name}/{key} has changed from {first:?} to {found:?}"))?;
             }
         }
         Ok(())

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use env::Env;
+use env::{Env, Mishap};
 use futures_util::future::select_ok;
 use jobs::JobHandle;
-use meta::excerpt::Excerpt;
+use meta::excerpt::Digests;
 use meta::query::{GroupSelection, Question};
-use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading};
+use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading, View};
 use placement::NodeId;
 use tokio::sync::Mutex;
 
@@ -33,6 +33,8 @@ const QUERY_DEADLINE: Duration = Duration::from_secs(30);
 const BACKOFF: Duration = Duration::from_secs(1);
 /// A starting node logs every so many attempts.
 const ATTEMPTS_PER_WARNING: u32 = 8;
+/// The duration of [`Mishap::AnswerDelayed`]. A write can commit, and its intent epoch can end, in this time.
+const SIMULATED_PAUSE: Duration = Duration::from_secs(2);
 
 /// The client through which a storage node uses the metadata.
 pub(crate) struct RemoteMetadata {
@@ -44,6 +46,8 @@ pub(crate) struct RemoteMetadata {
     begun: AtomicU64,
     /// The number of the last refresh that has succeeded. The lock is held during a refresh.
     finished: Mutex<u64>,
+    /// The digests of a state that the topology is known to include.
+    published: parking_lot::Mutex<Digests>,
     /// The position of the metadata node that is called first. It advances after a failure.
     position: AtomicUsize,
     quorum_waits: Arc<AtomicUsize>,
@@ -68,8 +72,8 @@ impl RemoteMetadata {
     pub(crate) fn new(env: Env, peers: Arc<Peers>, state: Arc<ClusterState>, propose_deadline: Duration) -> Self {
         // The storage nodes spread over the metadata nodes by their IDs.
         let position = AtomicUsize::new(usize::try_from(state.node().0).unwrap_or(0));
-        let (begun, finished, quorum_waits, has_warned) = Default::default();
-        Self { env, peers, state, propose_deadline, begun, finished, position, quorum_waits, has_warned }
+        let (begun, finished, published, quorum_waits, has_warned) = Default::default();
+        Self { env, peers, state, propose_deadline, begun, finished, published, position, quorum_waits, has_warned }
     }
 
     /// Makes reads and proposals wait for a quorum until the returned guard is dropped.
@@ -100,21 +104,29 @@ impl RemoteMetadata {
             self.call(Method::ClusterState, encode(&self.state.digests()), REFRESH_DEADLINE).await?;
         match self.state.apply(start, index, decode(&body)?).map_err(stopped)? {
             None => *finished = number,
-            Some((ending, rejected)) => {
-                if ending != Ending::Removed
-                    && let Err(error) = self.raise_doubt(node, &rejected).await
-                {
-                    tracing::warn!(%error, "cannot record the doubt about the metadata");
-                }
-                self.state.end(ending);
-            }
+            Some((ending, rejected)) => self.end(ending, Some(node), &rejected).await,
         }
         self.state.check().map_err(stopped)
     }
 
-    /// Stops garbage collection in the `rejected` state of `node`. The other storage nodes may have no proof that it is
-    /// outdated, and would delete the shards that it lacks.
-    async fn raise_doubt(&self, node: NodeId, rejected: &Excerpt) -> Result<()> {
+    /// Ends the use of the present state, because a disk of this node has seen a later one.
+    pub(super) async fn end_outdated(&self) {
+        self.end(Ending::Outdated, None, self.state.newest().view.as_ref()).await;
+    }
+
+    /// Ends the use of the metadata because of the `rejected` state, which `source` has sent.
+    async fn end(&self, ending: Ending, source: Option<NodeId>, rejected: &dyn View) {
+        if ending != Ending::Removed
+            && let Err(error) = self.raise_doubt(source, rejected).await
+        {
+            tracing::warn!(%error, "cannot record the doubt about the metadata");
+        }
+        self.state.end(ending);
+    }
+
+    /// Stops garbage collection in the `rejected` state. The other storage nodes may have no proof that it is outdated,
+    /// and would delete the shards that it lacks.
+    async fn raise_doubt(&self, source: Option<NodeId>, rejected: &dyn View) -> Result<()> {
         let own = self.state.node();
         let hash = blake3::hash(&encode(&(own, self.state.history())));
         let id = DoubtId(u64::from_le_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes")) >> 1);
@@ -125,7 +137,10 @@ impl RemoteMetadata {
             return Ok(());
         }
         let command = encode(&documents::replacement(DOUBTS, version, &doubts));
-        self.call_one(node, self.request(Method::Relay, command, REFRESH_DEADLINE)).await?;
+        match source {
+            Some(node) => self.call_one(node, self.request(Method::Relay, command, REFRESH_DEADLINE)).await?,
+            None => self.call(Method::Relay, command, REFRESH_DEADLINE).await?,
+        };
         Ok(())
     }
 
@@ -266,9 +281,16 @@ impl RemoteQueries<'_> {
     /// [`Error::Meta`](crate::Error::Meta).
     pub async fn ask<Q: Question>(self, question: &Q, groups: &GroupSelection) -> Result<Q::Answer> {
         let body = encode(&(Q::KIND, groups.marks(), question));
-        let answer = self.remote.call(Method::Query, body, QUERY_DEADLINE).await?.body;
+        let Answer { index, body: answer, .. } = self.remote.call(Method::Query, body, QUERY_DEADLINE).await?;
+        if Mishap::AnswerDelayed.strikes(u128::from(index ^ self.remote.state.node().0)) {
+            self.cluster.env.clock.sleep(SIMULATED_PAUSE).await;
+        }
         self.remote.refresh().await?;
-        self.cluster.refresh_topology()?;
+        let digests = self.remote.state.digests();
+        if *self.remote.published.lock() != digests {
+            self.cluster.refresh_topology()?;
+            *self.remote.published.lock() = digests;
+        }
         Ok(self.cluster.env.blocking(move || decode(&answer)).await?)
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use env::{Bug, Env};
+use env::{Bug, Env, OpenMode};
 use futures_util::future::join_all;
 use jobs::JobHandle;
 use meta::record::IntentEpoch;
@@ -62,41 +62,50 @@ pub(super) fn counter_name(node: NodeId) -> String {
 }
 
 impl History {
-    /// Returns the highest pair on the disks at `paths`. A disk that cannot be read leaves service. Blocks.
+    /// Returns the highest pair of `node` on the disks at `paths`. A disk that cannot be read leaves service. Blocks.
     ///
     /// # Errors
     ///
     /// [`Error::UnknownFormat`] for a file of a later release.
-    pub(crate) fn read(env: &Env, paths: &[PathBuf]) -> Result<Self> {
+    pub(crate) fn read(env: &Env, node: NodeId, paths: &[PathBuf]) -> Result<Self> {
         let files = paths.iter().filter_map(|path| small_file::read(env, path, NAME).ok().flatten());
-        files.map(|bytes| Self::decode(&bytes)).try_fold(Self::default(), |highest, found| Ok(highest.max(found?)))
+        files
+            .map(|bytes| Self::decode(node, &bytes))
+            .try_fold(Self::default(), |highest, found| Ok(highest.max(found?)))
     }
 
     /// Writes this pair to the disk at `path`, unless that has a higher one. Returns the pair on the disk. Blocks.
-    fn write(self, env: &Env, path: &Path) -> Result<Self> {
-        let found = Self::read(env, &[path.to_owned()])?;
+    fn write(self, env: &Env, node: NodeId, path: &Path) -> Result<Self> {
+        let found = Self::read(env, node, &[path.to_owned()])?;
         if self < found {
             return Ok(found);
         }
         let failed = |source| Error::Io { operation: "write", path: path.join(NAME), source };
-        small_file::replace(env, path, NAME, &self.encode()).map_err(failed)?;
+        if Bug::GenerationNotDurable.is_injected() && 0 < self.generation {
+            let file = env.files.open(&path.join(NAME), OpenMode::CreateOrOpen).map_err(failed)?;
+            return file.write_all_at(&[&self.encode(node)], 0).map(|()| self).map_err(failed);
+        }
+        small_file::replace(env, path, NAME, &self.encode(node)).map_err(failed)?;
         if 0 < self.counter {
             mark(env, path, self.counter)?;
         }
         Ok(self)
     }
 
-    fn encode(self) -> Vec<u8> {
-        let mut bytes = postcard::to_stdvec(&(MAGIC, VERSION, self)).expect("plain values always encode");
+    fn encode(self, node: NodeId) -> Vec<u8> {
+        let mut bytes = postcard::to_stdvec(&(MAGIC, VERSION, self, node)).expect("plain values always encode");
         bytes.extend(blake3::derive_key(CONTEXT, &bytes));
         bytes
     }
 
-    /// Decodes a file. A damaged one has the lowest pair.
-    fn decode(bytes: &[u8]) -> Result<Self> {
+    /// Decodes a file. A damaged one has the lowest pair. So has that of a disk that has moved from another node.
+    fn decode(node: NodeId, bytes: &[u8]) -> Result<Self> {
         let intact = bytes.split_last_chunk().filter(|(content, hash)| blake3::derive_key(CONTEXT, content) == **hash);
         match intact.and_then(|(content, _)| content.strip_prefix(&MAGIC)?.split_first()) {
-            Some((&VERSION, body)) => Ok(postcard::from_bytes(body).unwrap_or_default()),
+            Some((&VERSION, body)) => match postcard::from_bytes::<(Self, NodeId)>(body) {
+                Ok((history, owner)) if owner == node => Ok(history),
+                _ => Ok(Self::default()),
+            },
             Some((&found, _)) => Err(Error::UnknownFormat { what: "history file", found, known: VERSION }),
             None => Ok(Self::default()),
         }
@@ -145,7 +154,9 @@ impl HistoryKeeper {
             match written {
                 // The disk was absent at the start, and has seen a later state.
                 Ok(found) if own.generation < found.generation => state.end(Ending::Superseded(found.generation)),
-                Ok(found) if own < found && !Bug::LowerCounterAccepted.is_injected() => state.end(Ending::Outdated),
+                Ok(found) if own < found && !Bug::LowerCounterAccepted.is_injected() => {
+                    self.remote.end_outdated().await;
+                }
                 Ok(_) => {
                     self.stored.insert(disk);
                     is_stored = true;
@@ -182,8 +193,8 @@ impl HistoryKeeper {
 
     async fn write(&self, history: History, paths: impl Iterator<Item = PathBuf>) -> Vec<Result<History>> {
         let write = |path: PathBuf| async move {
-            let (env, at) = (self.env.clone(), path.clone());
-            let written = with_timeout(&self.env, self.env.blocking(move || history.write(&env, &at))).await;
+            let (env, node, at) = (self.env.clone(), self.remote.state.node(), path.clone());
+            let written = with_timeout(&self.env, self.env.blocking(move || history.write(&env, node, &at))).await;
             written.ok_or(disk::Error::Failed { path, reason: "the disk is not responding".to_owned() })?
         };
         join_all(paths.map(write)).await
@@ -196,14 +207,15 @@ mod tests {
 
     #[test]
     fn golden_history_file() {
-        let history = History { generation: 3, counter: 300 };
-        let bytes = history.encode();
-        assert_eq!(History::decode(&bytes).unwrap(), history);
+        let (history, node) = (History { generation: 3, counter: 300 }, NodeId(4));
+        let bytes = history.encode(node);
+        assert_eq!(History::decode(node, &bytes).unwrap(), history);
+        assert_eq!(History::decode(NodeId(5), &bytes).unwrap(), History::default());
         for position in 0..bytes.len() {
             let mut damaged = bytes.clone();
             damaged[position] ^= 1;
-            assert_eq!(History::decode(&damaged).unwrap(), History::default());
-            assert_eq!(History::decode(&bytes[..position]).unwrap(), History::default());
+            assert_eq!(History::decode(node, &damaged).unwrap(), History::default());
+            assert_eq!(History::decode(node, &bytes[..position]).unwrap(), History::default());
         }
         let mut samples = golden::Samples::new("file-history");
         samples.add(8, "history", bytes);

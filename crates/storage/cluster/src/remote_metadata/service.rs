@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use env::Env;
+use env::{Bug, Env};
 use meta::excerpt::{Changes, Digests, DocumentNames};
 use meta::query::{
     GroupMarks, GroupSelection, LookUpLayouts, Question, QuestionKind, ScanHandoffs, ScanManifests, ScanRepairs,
@@ -62,7 +62,10 @@ impl MetadataService {
     /// Reads the current state, if it is of `generation`.
     async fn read(&self, generation: u64) -> std::result::Result<Reading, Reply> {
         let before = self.consensus.engine().generation();
-        let reading = self.consensus.read().await.map_err(|_| Reply::Unavailable)?;
+        let reading = match Bug::AnswerWithoutReadIndex.is_injected() {
+            true => self.consensus.newest(),
+            false => self.consensus.read().await.map_err(|_| Reply::Unavailable)?,
+        };
         match self.consensus.engine().generation() {
             // The state may be of either generation.
             own if own != before => Err(Reply::Unavailable),

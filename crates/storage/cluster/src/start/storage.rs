@@ -38,7 +38,7 @@ pub(super) async fn start(
     };
     let paths: Vec<PathBuf> = sites.iter().filter(|site| site.disk().is_some()).map(|site| site.path.clone()).collect();
     let (read_env, disks) = (env.clone(), paths.clone());
-    let history = env.blocking(move || History::read(&read_env, &disks)).await?;
+    let history = env.blocking(move || History::read(&read_env, node, &disks)).await?;
     let state = Arc::new(ClusterState::new(env.clock.clone(), node, key, history));
     links.levels.follow(state.clone());
     let members = file.peers.iter().map(|(id, address)| (id.0, address.clone())).collect();

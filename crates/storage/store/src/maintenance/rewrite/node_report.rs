@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::Topic;
+use env::Bug;
 use futures_util::FutureExt;
 use meta::level;
 use meta::query::Classes;
@@ -165,6 +166,9 @@ impl Rewriter {
         let mut state = self.shared.state.lock();
         state.crowded = crowded;
         state.share = Share { position: reports.range(..cluster.node()).count(), node_count: reports.len() };
+        if Bug::StorageNodesShareRewrite.is_injected() {
+            state.share.node_count = cluster.queries(Topic::Work).other_count() + 1;
+        }
         state.limits_expire = self.monotonic() + lifetime(state.share);
         Ok(state.share)
     }
