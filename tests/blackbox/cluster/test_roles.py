@@ -142,6 +142,20 @@ def test_a_start_with_another_role_is_refused_with_the_remedy(trio, index, wrong
     assert [entry["role"] for entry in Operator(node).overview()["nodes"] if entry["address"] == flags[1]] == [role]
 
 
+def test_a_node_that_has_just_died_does_not_become_the_only_voter(make_server):
+    *data_nodes, witness = start_trio(make_server)
+    ids = {entry["address"]: entry["id"] for entry in overview(witness)["nodes"]}
+    dead, survivor = sorted(data_nodes, key=lambda node: ids[node.flags[1]])
+    s3 = survivor.client(**SDK_RETRIES)
+    objects = put_objects(s3, 2, SIZE)
+    wait_until_dispensable(dead)
+    dead.kill()
+    wait_until(lambda: admin(survivor.admin_port, "--yes", "node", "delete", str(ids[witness.flags[1]])).returncode == 0, what="the removal")
+    voters = lambda seen: [entry["address"] for entry in seen["nodes"] if entry["votes"]]
+    wait_for_overview(survivor, lambda seen: voters(seen) == [survivor.flags[1]], "the survivor as the only voter")
+    check_objects(s3, objects)
+
+
 def test_a_metadata_node_needs_an_erasure_code_to_create_a_cluster(make_server):
     first = make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", "--init", *METADATA])
     assert "needs --erasure to create a cluster" in refusal(first)

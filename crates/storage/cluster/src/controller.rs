@@ -52,6 +52,8 @@ pub(crate) struct Controller {
     pub(crate) silent_nodes: BTreeMap<NodeId, Duration>,
     /// When a scan last found handoff shards on each leaving node, on the monotonic clock.
     pub(crate) needed_at: BTreeMap<NodeId, Duration>,
+    /// The last log index at the time when the pending change of the voters became necessary.
+    pub(crate) change_index: Option<u64>,
 }
 
 impl Controller {
@@ -61,11 +63,17 @@ impl Controller {
         loop {
             documents.borrow_and_update();
             if self.consensus.is_leader() {
-                job.report(self.work().await);
+                // A change of the membership has no timeout, and does not end without a quorum.
+                tokio::select! {
+                    biased;
+                    _ = stopping.wait_for(|stopping| *stopping) => return,
+                    worked = self.work() => job.report(worked),
+                };
             } else {
                 job.stand_by();
                 self.silent_disks.clear();
                 self.silent_nodes.clear();
+                self.change_index = None;
             }
             tokio::select! {
                 biased;
@@ -164,9 +172,9 @@ impl Controller {
         Ok(())
     }
 
-    async fn choose_voters(&self, fleet: &Fleet) -> Result<()> {
+    async fn choose_voters(&mut self, fleet: &Fleet) -> Result<()> {
         let now = self.env.clock.monotonic();
-        let (current, behind) = {
+        let (own, current, last, matched) = {
             let metrics = self.consensus.metrics();
             let metrics = metrics.borrow();
             let current: BTreeSet<NodeId> = metrics.membership_config.voter_ids().map(NodeId).collect();
@@ -178,22 +186,24 @@ impl Controller {
                 // A node that has not yet responded to this leader counts as lagging, because it may never respond.
                 .filter_map(|(id, matched)| Some((NodeId(*id), matched.as_ref()?.index)))
                 .collect();
-            let behind = move |node: &NodeId| matched.get(node).is_none_or(|matched| matched + LAG_MAX < last);
-            (current, behind)
+            (NodeId(metrics.id), current, last, matched)
         };
+        let behind = |node: &NodeId| matched.get(node).is_none_or(|matched| matched + LAG_MAX < last);
         let (racks, reports) = (fleet.nodes.racks(), self.consensus.admission().reports());
         let least_spare = current.iter().filter_map(|voter| reports.get(voter)?.spare_bytes).min();
         let candidate = |(&id, node): (&u64, &crate::membership::nodes::NodeRecord)| {
             let id = NodeId(id);
-            let silent = self.silent_nodes.get(&id).is_some_and(|since| VOTER_TIMEOUT <= now.saturating_sub(*since));
+            let is_overdue =
+                self.silent_nodes.get(&id).is_some_and(|since| VOTER_TIMEOUT <= now.saturating_sub(*since));
             let votes = current.contains(&id);
             let report = reports.get(&id);
             let is_full = report.is_some_and(MetadataReport::is_full);
-            let may_gain_vote = !behind(&id) && !self.silent_nodes.contains_key(&id) && !is_full;
-            let fit = !silent && !node.leaving && (votes || may_gain_vote);
+            let (is_silent, stores_shards) = (self.silent_nodes.contains_key(&id), node.role.stores_shards());
+            let may_gain_vote = !behind(&id) && !is_silent && !is_full;
+            let fit = !is_overdue && !node.leaving && (votes || may_gain_vote);
             let has_space = if votes { !is_full } else { has_space_for_vote(report, least_spare) };
             let rack = racks.get(&id).copied().unwrap_or(RackId(0));
-            Candidate { id, rack, votes, fit, has_space, leaving: node.leaving }
+            Candidate { id, rack, votes, fit, is_silent, stores_shards, has_space, leaving: node.leaving }
         };
         let candidates: Vec<Candidate> =
             fleet.nodes.members.iter().filter(|(_, node)| node.role.stores_metadata()).map(candidate).collect();
@@ -204,7 +214,17 @@ impl Controller {
         );
         // An interrupted change leaves a joint configuration, which also needs a majority of the former voters.
         let is_joint = 1 < self.consensus.metrics().borrow().membership_config.get_joint_config().len();
+        let index = self.change_index.take().unwrap_or(last);
         if voters.is_empty() || (voters == current && !is_joint) {
+            return Ok(());
+        }
+        // Without a majority of the new voters, the change would stop the cluster. Only a new log entry proves that a
+        // node is running, because the failure detector takes some seconds.
+        let is_running = |node: &&NodeId| {
+            **node == own || (!self.silent_nodes.contains_key(node) && matched.get(node).is_some_and(|it| index <= *it))
+        };
+        if 2 * voters.iter().filter(is_running).count() <= voters.len() {
+            self.change_index = Some(index);
             return Ok(());
         }
         let numbers =
@@ -375,6 +395,7 @@ mod tests {
             silent_disks: BTreeMap::new(),
             silent_nodes: BTreeMap::new(),
             needed_at: BTreeMap::new(),
+            change_index: None,
         }
     }
 

@@ -15,6 +15,9 @@ pub(crate) struct Candidate {
     pub(crate) votes: bool,
     /// Whether the node is fit to vote: it responds, has caught up with the log, and is not leaving.
     pub(crate) fit: bool,
+    /// Whether the node is down or stalled at present. A voter stays fit for some time.
+    pub(crate) is_silent: bool,
+    pub(crate) stores_shards: bool,
     /// Whether the node is a voter that is not full, or a learner that passes [`has_space_for_vote`].
     pub(crate) has_space: bool,
     /// Whether the node's removal was requested.
@@ -45,32 +48,39 @@ pub(crate) fn has_space_for_vote(report: Option<&MetadataReport>, least_spare: O
 }
 
 /// Chooses the voters. Nodes with space come first, then the spread over racks, then current voters. An unfit voter
-/// stays while no node can replace it, because a smaller set would be no safer. The result is empty if no node is
-/// eligible.
+/// stays while no node can replace it, because a smaller set would be no safer. A sole voter should store shards, so
+/// that the cluster depends on one machine less. The result is empty if no node is eligible.
 pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
     let staying = candidates.iter().filter(|candidate| !candidate.leaving).count();
     let count = voter_count(staying);
-    let mut chosen = BTreeSet::new();
+    let mut chosen = Vec::new();
     let mut in_rack: BTreeMap<RackId, usize> = BTreeMap::new();
     while chosen.len() < count {
         let open = candidates.iter().filter(|candidate| !chosen.contains(&candidate.id));
         let eligible = open.filter(|candidate| candidate.fit || (candidate.votes && !candidate.leaving));
         let cost = |candidate: &&Candidate| {
             let crowd = in_rack.get(&candidate.rack).copied().unwrap_or(0);
-            (!candidate.fit, !candidate.has_space, crowd, !candidate.votes, candidate.id)
+            let is_witness_alone = count == 1 && !candidate.stores_shards;
+            (
+                !candidate.fit,
+                !candidate.has_space,
+                crowd,
+                !candidate.votes,
+                candidate.is_silent,
+                is_witness_alone,
+                candidate.id,
+            )
         };
         let Some(best) = eligible.min_by_key(cost) else { break };
-        chosen.insert(best.id);
+        chosen.push(best.id);
         *in_rack.entry(best.rack).or_insert(0) += 1;
     }
     // Avoid an even number of voters, which tolerates no more failures than one voter less, and is slower.
-    if chosen.len() % 2 == 0
-        && let Some(last) = chosen.iter().rev().find(|id| !votes(candidates, **id)).or(chosen.last()).copied()
-    {
-        chosen.remove(&last);
+    if chosen.len() % 2 == 0 && !chosen.is_empty() {
+        chosen.remove(chosen.iter().rposition(|id| !votes(candidates, *id)).unwrap_or(chosen.len() - 1));
     }
     assert!(chosen.is_empty() || chosen.len() % 2 == 1, "the number of voters is odd");
-    chosen
+    chosen.into_iter().collect()
 }
 
 fn votes(candidates: &[Candidate], id: NodeId) -> bool {
@@ -85,8 +95,10 @@ mod tests {
         let candidate = |&(id, rack, kind): &(u64, u32, char)| Candidate {
             id: NodeId(id),
             rack: RackId(rack),
-            votes: matches!(kind, 'v' | 'd' | 'f'),
-            fit: matches!(kind, 'v' | 'l' | 'f' | 's'),
+            votes: matches!(kind, 'v' | 'd' | 'f' | 'q' | 'm'),
+            fit: matches!(kind, 'v' | 'l' | 'f' | 's' | 'q' | 'm'),
+            is_silent: matches!(kind, 'd' | 'q'),
+            stores_shards: kind != 'm',
             has_space: !matches!(kind, 'f' | 's'),
             leaving: kind == 'x',
         };
@@ -118,7 +130,8 @@ mod tests {
     #[test]
     fn voters_are_chosen_over_racks_and_kept_while_they_are_fit() {
         // Node states in the test cases: v is a voter, l a learner with the log, b a learner that is behind, d a dead
-        // voter, x a leaving node, f a full voter, and s a learner with little space.
+        // voter, x a leaving node, f a full voter, s a learner with little space, q a voter that has just gone
+        // silent, and m a voter with the role `metadata`.
         type Case = (&'static str, &'static [(u64, u32, char)], &'static [u64]);
         let cases: &[Case] = &[
             ("alone", &[(1, 0, 'v')], &[1]),
@@ -135,6 +148,10 @@ mod tests {
             ("not by a short one", &[(1, 0, 'f'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 's')], &[1, 2, 3]),
             ("which replaces a dead one", &[(1, 0, 'd'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 's')], &[2, 3, 4]),
             ("the only voter is full", &[(1, 0, 'f'), (2, 0, 'l')], &[2]),
+            ("a silent one keeps its vote", &[(1, 0, 'q'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 'l')], &[1, 2, 3]),
+            ("but not as the only one", &[(1, 0, 'q'), (2, 0, 'm'), (3, 0, 'x')], &[2]),
+            ("nor a dead one", &[(1, 0, 'd'), (2, 0, 'v'), (3, 0, 'x'), (4, 0, 'b')], &[2]),
+            ("the only voter stores shards", &[(1, 0, 'x'), (2, 0, 'm'), (3, 0, 'v')], &[3]),
             ("nobody", &[], &[]),
         ];
         for (name, nodes, expected) in cases {

@@ -118,6 +118,7 @@ impl Parts {
             silent_disks: BTreeMap::new(),
             silent_nodes: BTreeMap::new(),
             needed_at: BTreeMap::new(),
+            change_index: None,
         };
         if raft.is_leader() {
             // This run of the controller assigns slots to the disks, so that a standalone node is writable as soon as
