@@ -130,7 +130,7 @@ def growth(options: Options) -> bool:
     ]
     traffic = statistics.median(first.put_storage_bytes for first, _ in rounds)
     print(f"\nA PUT adds {traffic:.1f} bytes to the traffic of all 21 storage nodes. The bound is {CALL_BYTES_MIN}.\n")
-    return all(met) and traffic < CALL_BYTES_MIN
+    return all(met) and abs(traffic) < CALL_BYTES_MIN
 
 
 def rebuild_seconds(meter: Meter) -> float:

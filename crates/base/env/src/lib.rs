@@ -33,7 +33,7 @@ pub use file::{
     OverlayFiles, RealFiles, SimFiles, Space, Watch, Watchdog, read_text,
 };
 pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive, limit_unsent};
-pub use probe::{Bug, CoveragePoint, DeletedOrphans, Mishap};
+pub use probe::{Bug, CoveragePoint, DeletedWrites, Mishap};
 pub use process::{ProcessUsage, memory_allowed, memory_installed, parent_command_line};
 pub use read_ahead::{ReadAhead, ReadAheadPool};
 pub use size::size_text;

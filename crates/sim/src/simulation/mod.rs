@@ -37,6 +37,7 @@ mod promise;
 mod references;
 mod release;
 mod risk_order;
+mod settling;
 mod shadow;
 mod sick_disks;
 mod sites;

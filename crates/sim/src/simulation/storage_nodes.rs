@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::Role;
-use env::DeletedOrphans;
+use env::DeletedWrites;
 use futures_util::future::try_join_all;
 use meta::query;
 use parking_lot::Mutex;
@@ -25,6 +25,7 @@ use super::nemesis::Nemesis;
 use super::operator::{self, Operator};
 use super::references::ALL;
 use super::release::{Release, Upgrading};
+use super::settling::Settling;
 use super::{CLIENTS, CONVALESCENCE, LOOK_PERIOD, RACKS, Simulation, TIMEOUT, run_steps, step, wait_for_recovery};
 use crate::oracle::Violation;
 use crate::rng::Rng;
@@ -99,7 +100,7 @@ pub(super) fn run(
         Ordeal::LostRack => world.lose_rack()?,
     }
     world.check(0, "old")?;
-    world.check_orphan_deletions()?;
+    world.check_deletions()?;
     history.lock().check()
 }
 
@@ -280,7 +281,7 @@ impl World<'_, '_> {
         self.write(0, "new")?;
         self.metadata.iter().for_each(|other| self.sim.repair(cut.name.as_str(), other.name.as_str()));
         self.wait_until_whole(&all)?;
-        self.check_orphan_deletions()?;
+        self.check_deletions()?;
         self.rewrite()?;
         self.check(0, "new")
     }
@@ -310,15 +311,15 @@ impl World<'_, '_> {
         })
     }
 
-    /// No shard of a live layout may have been deleted as an orphan (I8), even if repair has replaced it since.
-    fn check_orphan_deletions(&mut self) -> Result<(), Violation> {
+    /// No shard of a live layout may have been deleted as garbage (I8), even if repair has replaced it since.
+    fn check_deletions(&mut self) -> Result<(), Violation> {
         let machine = self.metadata[0].clone();
         self.act(async move {
             let read =
                 async |node: Node| query::live_writes(node.cluster.consensus().newest().view.as_ref(), None, ALL);
             let (writes, _) = machine.door.visit(read).await.map_err(|error| format!("{error:?}"))??;
-            match writes.iter().find(|write| DeletedOrphans::contains(write.layout.write_id.0)) {
-                Some(write) => Err(format!("a shard of {:?} was deleted as an orphan", write.layout.write_id).into()),
+            match writes.iter().find(|write| DeletedWrites::contains(write.layout.write_id.0)) {
+                Some(write) => Err(format!("a shard of {:?} was deleted as garbage", write.layout.write_id).into()),
                 None => Ok(()),
             }
         })
@@ -383,10 +384,11 @@ impl World<'_, '_> {
     fn lose_rack(&mut self) -> Result<(), Violation> {
         let (lost, left): (Vec<_>, Vec<_>) =
             self.all.iter().cloned().partition(|it| it.rack.get() == self.all[1].rack.get());
+        let settling = Settling::begin(&self.metadata[0], OBJECT_SIZE as u64)?;
         self.stop(&lost);
+        self.begin(settling.watch(left.clone()));
         self.check(0, "old")?;
         self.wait_until_whole(&left)?;
-        // The audits share their scan with the rebuild, so they would miss the same stripes.
         let observer = left[0].clone();
         self.act(async move {
             match observer.door.visit(async |node| node.maintenance.fsck().await).await {

@@ -5,10 +5,10 @@
 
 mod bug;
 mod coverage;
+mod deletions;
 mod mishap;
-mod orphans;
 
 pub use bug::Bug;
 pub use coverage::CoveragePoint;
+pub use deletions::DeletedWrites;
 pub use mishap::Mishap;
-pub use orphans::DeletedOrphans;

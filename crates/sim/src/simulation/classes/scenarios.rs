@@ -279,6 +279,12 @@ async fn reopen(node: &Node, class: StorageClass, profile: Profile) -> Result<Po
     let is_compressed = classes().disk_pool(classes().open_pool(class)).map(|pool| !pool.is_compressed);
     let request =
         DiskRequest { profile: Some(profile), disk_kind: Some(None), is_compressed, survives_rack: Some(false) };
-    node.store.classes().set(class, &ClassRequest::Disks(request), Consent::LowerTolerance).await?;
+    // A mishap can truncate the scratch file of the preview.
+    let (request, mut retries) = (ClassRequest::Disks(request), if cfg!(feature = "probes") { 0..3 } else { 0..0 });
+    while let Err(error) = node.store.classes().set(class, &request, Consent::LowerTolerance).await {
+        if !matches!(error, Error::Unavailable { .. }) || retries.next().is_none() {
+            return Err(error);
+        }
+    }
     Ok(classes().open_pool(class))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use disk::{Disk, Shard};
-use env::{Bug, Env};
+use env::{Bug, DeletedWrites, Env};
 use erasure::{BlockHash, FramedShard, ShardIdentity};
 use futures_util::FutureExt;
 use parking_lot::Mutex;
@@ -131,6 +131,7 @@ impl ShardService {
         }
         let work = async {
             let (disk, _turn) = self.enter(head.disk).await?;
+            DeletedWrites::note(head.writes.iter().copied());
             handle::delete_writes(&disk, &head.writes).await
         };
         Some(reply_with(work.await))

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use cluster::Topology;
 use disk::{Disk, DiskState, InventoryEntry};
-use env::{Bug, CoveragePoint, DeletedOrphans, UnixMillis};
+use env::{Bug, CoveragePoint, DeletedWrites, UnixMillis};
 use erasure::ShardIdentity;
 use meta::query::LayoutState;
 use meta::record::{IntentEpoch, Segment, WriteId};
@@ -152,7 +152,7 @@ impl OrphanSearch {
             }
             if !findings.orphans.is_empty() {
                 CoveragePoint::OrphanDeleted.note();
-                DeletedOrphans::note(findings.orphans.iter().map(|shard| shard.write_id));
+                DeletedWrites::note(findings.orphans.iter().map(|shard| shard.write_id));
             }
             self.delete_strays(&disk, &topology, &findings.misplaced, searched).await;
             searched.delete(&disk, findings.orphans).await;
