@@ -74,7 +74,7 @@ async fn an_early_rebuild_waits_for_room() {
     let leave = |free: u64| {
         (0..3).map(disk_path).for_each(|disk| node.files.set_capacity(&disk, node.files.used(&disk) + free));
     };
-    let is_rebuilding = |topology: &Arc<Topology>| topology.slots().any(|slot| matches!(slot, Slot::Rebuilding(_)));
+    let is_rebuilding = |topology: &Arc<Topology>| topology.slots().any(|slot| !matches!(slot, Slot::Stable(_)));
     // The absent disk has 24 MiB of shards, which is more than half of the free space.
     leave(12 << 20);
     node.lose(&[3]).await;
