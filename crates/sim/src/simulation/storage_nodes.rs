@@ -358,6 +358,7 @@ impl World<'_, '_> {
     fn take_over(&mut self) -> Result<(), Violation> {
         let (metadata, storage) = (self.metadata.clone(), self.storage());
         let (heir, former) = metadata.split_at(1);
+        self.write(0, "other")?;
         self.pass(SETTLING / 4)?;
         self.stop(&metadata);
         former.iter().for_each(|other| self.sim.partition(heir[0].name.as_str(), other.name.as_str()));
@@ -372,11 +373,13 @@ impl World<'_, '_> {
         }
         self.start(&storage);
         self.start(former);
+        // The first deletions find the storage nodes still starting, once the heir's read watermark has timed out.
+        self.delete(1, "other")?;
+        self.pass(6 * SETTLING)?;
+        self.start(heir);
+        self.pass(SETTLING)?;
         self.delete(1, "old")?;
         self.pass(SETTLING)?;
-        self.start(heir);
-        self.delete(1, "new")?;
-        self.pass(6 * SETTLING)?;
         self.stop(former);
         self.check(0, "new")
     }
