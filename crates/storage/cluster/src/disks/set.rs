@@ -1,7 +1,7 @@
 //! [`DiskSet`]: performs the steps that [`reconcile`] returns, one directory at a time.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use disk::{Disk, DiskConfig};
@@ -76,7 +76,7 @@ impl DiskSet {
                     Some(handle) => handle,
                     None => self.open(path.clone()).await?,
                 };
-                self.moved(disk, path).await?;
+                self.moved(disk, path, handle.is_mount_point()).await?;
                 Ok((disk, ClusterDisk::open(self.node, handle)))
             }
             Step::Admit { path, formatted, replaces } => {
@@ -190,8 +190,7 @@ impl DiskSet {
         admit(&self.env, &path, formatted, &self.config).await
     }
 
-    async fn moved(&mut self, disk: DiskId, path: PathBuf) -> Result<()> {
-        let is_mount_point = self.is_mount_point(path.clone()).await;
+    async fn moved(&mut self, disk: DiskId, path: PathBuf, is_mount_point: bool) -> Result<()> {
         let change = |roster: &mut Roster| {
             if let Some(entry) = roster.disks.get_mut(&disk) {
                 entry.path.clone_from(&path);
@@ -202,8 +201,7 @@ impl DiskSet {
     }
 
     async fn joined(&mut self, disk: DiskId, handle: &Disk, replaces: Option<DiskId>, origin: Origin) -> Result<()> {
-        let path = handle.path().to_path_buf();
-        let is_mount_point = self.is_mount_point(path.clone()).await;
+        let (path, is_mount_point) = (handle.path().to_path_buf(), handle.is_mount_point());
         let before = self.roster().at(&path).is_some_and(|(_, entry)| entry.is_added);
         let is_added = before || origin != Origin::Named;
         let weight = weight(handle).await?;
@@ -241,10 +239,5 @@ impl DiskSet {
         }
         let env = self.env.clone();
         self.env.blocking(move || detect_kind(&env, &path)).await.map(str::to_owned)
-    }
-
-    async fn is_mount_point(&self, path: PathBuf) -> bool {
-        let files = self.env.files.clone();
-        self.env.blocking(move || files.directory_id(Path::new(&path)).is_ok_and(|id| id.is_mount_point)).await
     }
 }

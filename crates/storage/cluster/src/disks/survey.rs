@@ -112,8 +112,11 @@ pub(crate) fn survey(env: &Env, paths: &[PathBuf], others: &[PathBuf]) -> Result
 pub(crate) fn look(env: &Env, path: &Path, newest: u64) -> Result<Site> {
     let watch = env.files.watch(path);
     // A missing or inaccessible directory does not count as a mount point.
-    let is_mount_point = env.files.directory_id(path).is_ok_and(|id| id.is_mount_point);
-    let found = match Disk::inspect(env, path) {
+    let is_mounted = || env.files.directory_id(path).is_ok_and(|id| id.is_mount_point);
+    let (was_mounted, inspected) = (is_mounted(), Disk::inspect(env, path));
+    // After an unmount during the inspection, the empty mount point must not pass for a new disk.
+    let is_mount_point = was_mounted && (inspected.is_ok() || is_mounted());
+    let found = match inspected {
         // The failed calls say nothing about the content.
         _ if watch.is_missed() => Found::Unreadable(not_responding(path, &watch)),
         Ok(superblock) if superblock.is_mount_point && !is_mount_point && has_missed_start(env, path, newest) => {

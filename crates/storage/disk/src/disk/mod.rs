@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use env::{Env, Worker};
+use env::{DirectoryId, Env, Worker};
 use erasure::{FramedShard, ShardIdentity};
 use jobs::Reporter;
 use parking_lot::Mutex;
@@ -69,7 +69,7 @@ pub struct Disk {
     maintenance: Arc<Queue<MaintenanceTask>>,
     wakeup: Wakeup,
     workers: Mutex<Vec<Worker>>,
-    file_system: u64,
+    directory_id: DirectoryId,
     last_usage: Mutex<Option<Usage>>,
 }
 
@@ -163,7 +163,7 @@ impl Disk {
             used_checkpoint = report.used_checkpoint, findings = report.findings.len(), "disk opened"
         );
         let checkpointer = Checkpointer::new(env.clock.clone(), device.clone(), config, report.records_scanned);
-        Ok((Self::start(env, device, config, checkpointer, recovered.next_extent, id.device), report))
+        Ok((Self::start(env, device, config, checkpointer, recovered.next_extent, id), report))
     }
 
     fn start(
@@ -172,7 +172,7 @@ impl Disk {
         config: &DiskConfig,
         checkpointer: Checkpointer,
         next_extent: u32,
-        file_system: u64,
+        directory_id: DirectoryId,
     ) -> Self {
         let (writes, maintenance) = (Arc::new(Queue::new()), Arc::new(Queue::new()));
         let wakeup = Wakeup::new(maintenance.clone(), config.maintenance);
@@ -195,7 +195,7 @@ impl Disk {
             maintenance,
             wakeup,
             workers: Mutex::new(workers),
-            file_system,
+            directory_id,
             last_usage: Mutex::new(None),
         }
     }
@@ -212,7 +212,13 @@ impl Disk {
 
     /// Returns the device number of the disk's file system. Does no I/O.
     pub fn file_system(&self) -> u64 {
-        self.file_system
+        self.directory_id.device
+    }
+
+    /// Returns whether the directory was a mount point when the disk was opened. A later look could see the empty mount
+    /// point of an unmounted disk.
+    pub fn is_mount_point(&self) -> bool {
+        self.directory_id.is_mount_point
     }
 
     /// Returns whether the disk uses direct I/O.
