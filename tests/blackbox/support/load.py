@@ -85,12 +85,13 @@ class Load:
             self.roams, self.connections = False, {}
         self.connect()
         reader = Client(self, len(self.threads))
-        keys = sorted({operation.key for operation in self.operations if operation.kind != "list"})
+        keys = sorted({operation.key for operation in list(self.operations) if operation.kind != "list"})
         for reader.node in self.cluster.metadata_nodes:
             for key in keys:
                 reader.get(key)
             reader.list("")
-        unread = [operation for operation in self.operations if operation.outcome != OK and operation.start > reader.started]
+        reads = [operation for operation in list(self.operations) if operation.kind in ("get", "list")]
+        unread = [operation for operation in reads if operation.outcome != OK and operation.start > reader.started]
         return len(keys), [f"{operation.key}: not readable in the end: {operation}" for operation in unread]
 
 

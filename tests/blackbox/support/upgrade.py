@@ -238,7 +238,7 @@ def differing(cluster):
         if any(said in event.get("message", "") for said in SAID_OF_A_DIFFERENCE)
     ]
     leader = cluster.leader()
-    for node in sorted(cluster.nodes, key=lambda node: node == leader):
+    for node in sorted(cluster.nodes, key=lambda node: (node in cluster.metadata_nodes, node == leader)):
         cluster.run("stop", node)
     roots = {node: newest_root(cluster.directory / f"node{node}") for node in cluster.metadata_nodes}
     return found if len(set(roots.values())) == 1 else [*found, f"nodes end with different states: {roots}"]
