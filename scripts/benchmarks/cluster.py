@@ -107,10 +107,10 @@ def repair(cluster, count):
     started = time.monotonic()
     cluster.run("wipe-disk", 4, 1)
     # Asked seldom, and only the node whose disk it is: what is asked costs CPU too.
-    while cluster.metrics(4)["stonecrop_slots_waiting_for_shards"] == 0:
+    while cluster.metrics(4).get("stonecrop_slots_waiting_for_shards", 0) == 0:
         time.sleep(0.5)
     noticed = time.monotonic() - started
-    while cluster.metrics(4)["stonecrop_slots_waiting_for_shards"] != 0:
+    while cluster.metrics(4).get("stonecrop_slots_waiting_for_shards", 0) != 0:
         time.sleep(0.5)
     seconds = time.monotonic() - started
     cpu, _, received = (new - old for new, old in zip(meter.read(), before))

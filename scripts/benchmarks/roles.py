@@ -6,11 +6,13 @@ the storage nodes, and an idle storage node. `rebuild` refills an emptied disk o
 Times are CPU times of all nodes, less the idle rate. Each figure is the median of its rounds.
 """
 
+import concurrent.futures
 import contextlib
 import dataclasses
 import statistics
 import time
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 
 from support.cluster import Cluster
 from support.measure import MIB
@@ -24,7 +26,7 @@ from .harness.rounds import alternate
 
 METADATA = ["metadata"] * 3
 IDLE_SECONDS = 20
-PUT_COUNT, PUT_CLIENTS = 40_000, 16
+PUT_COUNT = 20_000
 REBUILD_OBJECTS = 1000
 # A PUT that called a storage node would add at least this many bytes to its traffic.
 CALL_BYTES_MIN = 10
@@ -102,61 +104,65 @@ def report(name: str, rounds: Sequence[tuple[float, float]], bound: float) -> bo
     return ratio <= bound
 
 
-@dataclasses.dataclass(frozen=True)
-class Costs:
-    put_microseconds: float
-    put_storage_bytes: float
-    idle_storage_milliseconds: float
-    idle_metadata_milliseconds: float
-
-
-def costs(meter: Meter, number: int) -> Costs:
-    idle, endpoint = meter.idle(), meter.cluster.endpoints[1]
-    put = meter.above(idle, lambda: load(endpoint, "put", count=PUT_COUNT, concurrency=PUT_CLIENTS, size=100, prefix=number))
-    storage, metadata = idle.storage_cpu_seconds / len(meter.storage), (idle.cpu_seconds - idle.storage_cpu_seconds) / len(METADATA)
-    return Costs(put.cpu_seconds * 1e6 / PUT_COUNT, put.storage_bytes / PUT_COUNT, storage * 1e3 / idle.seconds, metadata * 1e3 / idle.seconds)
+def idle_together(meters: Sequence[Meter]) -> list[Used]:
+    with concurrent.futures.ThreadPoolExecutor(len(meters)) as pool:
+        return list(pool.map(Meter.idle, meters))
 
 
 def growth(options: Options) -> bool:
     with running(options, METADATA + ["storage"] * 3, "4+2") as small, running(options, METADATA + ["storage"] * 21, "4+2") as large:
-        rounds = [alternate(n, lambda: costs(large, n), lambda: costs(small, n)) for n in range(options.rounds)]  # noqa: B023
-    pairs = lambda field: [(getattr(first, field), getattr(second, field)) for first, second in rounds]
+        # The idle rounds come first, because small objects are later packed into bundles. The first round is discarded.
+        idle = [idle_together([large, small]) for _ in range(1 + options.rounds)][1:]
+
+        def put(meter: Meter, rest: Used, number: int) -> Used:
+            return meter.above(rest, lambda: load(meter.cluster.endpoints[1], "put", count=PUT_COUNT, concurrency=16, size=100, prefix=number))
+
+        # About a minute after their start, the storage nodes call each other in one burst.
+        quiet = min(idle, key=lambda pair: pair[0].storage_bytes)
+        puts = [alternate(n, partial(put, large, quiet[0], n), partial(put, small, quiet[1], n)) for n in range(options.rounds)]
+    per_put = lambda used: used.cpu_seconds * 1e6 / PUT_COUNT
+    per_storage = lambda used, meter: used.storage_cpu_seconds * 1e3 / used.seconds / len(meter.storage)
+    per_metadata = lambda used: (used.cpu_seconds - used.storage_cpu_seconds) * 1e3 / used.seconds / len(METADATA)
     print_head("", "6 nodes", "24 nodes", "ratio", "bound")
     met = [
-        report("PUT of 100 bytes, µs", pairs("put_microseconds"), 1.15),
-        report("idle storage node, ms per second", pairs("idle_storage_milliseconds"), 1.2),
+        report("PUT of 100 bytes, µs", [(per_put(first), per_put(second)) for first, second in puts], 1.15),
+        report("idle storage node, ms per second", [(per_storage(first, large), per_storage(second, small)) for first, second in idle], 1.2),
         # Metadata nodes poll the storage nodes, so this cost may grow as they do.
-        report("idle metadata node, ms per second", pairs("idle_metadata_milliseconds"), 21 / 3),
+        report("idle metadata node, ms per second", [(per_metadata(first), per_metadata(second)) for first, second in idle], 21 / 3),
     ]
-    traffic = statistics.median(first.put_storage_bytes for first, _ in rounds)
-    print(f"\nA PUT adds {traffic:.1f} bytes to the traffic of all 21 storage nodes. The bound is {CALL_BYTES_MIN}.\n")
-    return all(met) and abs(traffic) < CALL_BYTES_MIN
+    traffic = [first.storage_bytes / PUT_COUNT for first, _ in puts]
+    print(f"\nBytes that a PUT adds to the traffic of all 21 storage nodes, by round: {', '.join(f'{it:.1f}' for it in traffic)}.")
+    print(f"The bound of the first round is {CALL_BYTES_MIN}. Later rounds can include bundles.\n")
+    return all(met) and abs(traffic[0]) < CALL_BYTES_MIN
 
 
-def rebuild_seconds(meter: Meter) -> float:
+def rebuild_microseconds(meter: Meter, idle: Used) -> float:
+    """Empties a disk, and returns the CPU time for each rebuilt shard."""
     cluster, node = meter.cluster, meter.cluster.nodes[-1]
+    repaired = lambda: cluster.metrics(node).get("stonecrop_shards_repaired_total", 0)
+    cluster.wait_until_whole()
+    counts = [repaired()]
 
     def refill() -> None:
         cluster.run("wipe-disk", node, 1)
-        for is_waiting in (True, False):
-            deadline = time.monotonic() + 300
-            # The requests cost CPU time too, so they are rare.
-            while bool(cluster.metrics(node)["stonecrop_slots_waiting_for_shards"]) != is_waiting:
-                if deadline < time.monotonic():
-                    raise SystemExit(f"the rebuild has not {'begun' if is_waiting else 'ended'} after 300 seconds")
-                time.sleep(0.25)
+        # With 8+4 on 12 disks, each disk has a shard of every object. The requests cost CPU time too, so they are rare.
+        while counts[-1] < counts[0] + REBUILD_OBJECTS:
+            if 120 < len(counts):
+                raise SystemExit(f"{counts[-1] - counts[0]:.0f} of {REBUILD_OBJECTS} shards were rebuilt in two minutes")
+            time.sleep(1)
+            counts.append(repaired())
 
-    cluster.wait_until_whole()
-    return meter.above(meter.idle(), refill).cpu_seconds
+    return meter.above(idle, refill).cpu_seconds * 1e6 / REBUILD_OBJECTS
 
 
 def rebuild(options: Options) -> bool:
     with running(options, ["all"] * 6, "8+4") as plain, running(options, METADATA + ["storage"] * 6, "8+4") as with_roles:
         for meter in (plain, with_roles):
             load(meter.cluster.endpoints[1], "put", count=REBUILD_OBJECTS, concurrency=8, size=MIB)
-        rounds = [alternate(n, lambda: rebuild_seconds(with_roles), lambda: rebuild_seconds(plain)) for n in range(options.rounds)]
+        works = [partial(rebuild_microseconds, meter, idle) for meter, idle in zip((with_roles, plain), idle_together([with_roles, plain]))]
+        rounds = [alternate(number, *works) for number in range(options.rounds)]
     print_head("", "6 nodes without roles", "3 + 6 nodes", "ratio", "bound")
-    return report(f"rebuild of {REBUILD_OBJECTS} shards of 128 KiB, ms", [(first * 1e3, second * 1e3) for first, second in rounds], 1.2)
+    return report("rebuilt shard of 128 KiB, µs", rounds, 1.2)
 
 
 def add_options(parser: Parser) -> None:
