@@ -25,7 +25,8 @@ SWEEPS = [
     (1000, "--seed 1 --seconds 4 --promise"),
     (100, "--seed 1 --sick-disks"),
     (100, "--seed 1 --risk"),
-    (40, "--seed 1 --seconds 6 --storage"),
+    (42, "--seed 1 --seconds 6 --storage"),
+    (1, "--seed 1 --nodes 105 --storage"),
 ]
 # The exit code by which a script reports that it could not do its check.
 SKIPPED = 77
@@ -55,7 +56,9 @@ def advisories(run: Run) -> None:
 
 
 def sweeps(run: Run) -> None:
-    if run.stage("release build of sim", "cargo", "build", "--profile=sweep", "--package=sim", "--locked", "--quiet").succeeded:
+    # The probes add faults, and the record of deleted shards.
+    build = ["cargo", "build", "--profile=sweep", "--package=sim", "--features=probes", "--locked", "--quiet"]
+    if run.stage("release build of sim", *build).succeeded:
         for count, options in SWEEPS:
             run_as_test(run, f"sim --runs {count} {options}", run.target / "sweep/sim", f"--runs={count}", *options.split())
 

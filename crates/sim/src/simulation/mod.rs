@@ -37,7 +37,6 @@ mod promise;
 mod references;
 mod release;
 mod risk_order;
-mod settling;
 mod shadow;
 mod sick_disks;
 mod sites;
@@ -175,12 +174,14 @@ impl Simulation {
     }
 
     fn new_sim(self) -> turmoil::Sim<'static> {
+        // In each step, turmoil visits every link for every host, so a step costs the cube of their number.
+        let tick = Duration::from_millis(if storage_nodes::is_large(self) { 10 } else { 1 });
         let mut builder = turmoil::Builder::new();
         builder
             .rng_seed(self.seed)
             .epoch(UNIX_EPOCH + Duration::from_millis(clock::EPOCH_MILLIS))
             .simulation_duration(Duration::from_secs(24 * 3600))
-            .tick_duration(Duration::from_millis(1))
+            .tick_duration(tick)
             .min_message_latency(Duration::from_millis(1))
             .max_message_latency(Duration::from_millis(10))
             .tcp_capacity(1 << 16);

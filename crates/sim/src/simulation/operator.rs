@@ -27,14 +27,20 @@ pub(super) async fn found(machines: Arc<Vec<Arc<Machine>>>) -> turmoil::Result {
     }
     first.take_role(Role::Member(Entry::Init));
     wait_for(first).await;
-    let token = first.door.visit(async |node| node.cluster.create_join_token(TOKEN_SPAN).await);
+    first.take_role(Role::Member(Entry::Member { seeds: Vec::new() }));
+    admit(first.clone(), others.to_vec()).await
+}
+
+/// Joins the `new` machines to the cluster of `member`, one after another.
+pub(super) async fn admit(member: Arc<Machine>, new: Vec<Arc<Machine>>) -> turmoil::Result {
+    let token = member.door.visit(async |node| node.cluster.create_join_token(TOKEN_SPAN).await);
     let token = token.await.map_err(|missed| format!("cannot create a join token: {missed:?}"))??;
-    for machine in others {
-        machine.take_role(Role::Member(Entry::Join { seeds: vec![first.address()], token: token.clone() }));
+    for machine in &new {
+        machine.take_role(Role::Member(Entry::Join { seeds: vec![member.address()], token: token.clone() }));
         wait_for(machine).await;
     }
     // Later starts neither create nor join a cluster: the disks of each machine identify its cluster.
-    machines.iter().for_each(|machine| machine.take_role(Role::Member(Entry::Member { seeds: Vec::new() })));
+    new.iter().for_each(|machine| machine.take_role(Role::Member(Entry::Member { seeds: Vec::new() })));
     Ok(())
 }
 

@@ -14,5 +14,5 @@ fn storage_nodes_heal_after_the_loss_of_a_rack() {
 
 #[test]
 fn nightly_storage_nodes_bear_each_ordeal() {
-    check_runs(&["--seed", "4", "--runs", "3", "--nodes", "6", "--seconds", "6"]);
+    check_runs(&["--seed", "4", "--runs", "5", "--nodes", "6", "--seconds", "6"]);
 }

@@ -73,6 +73,10 @@ pub enum Bug {
     StaleNodeGossips,
     /// Injected bug: a storage node does not sync the history of a new generation.
     GenerationNotDurable,
+    /// Injected bug: a storage node adopts a new generation without a restart.
+    RestartOmitted,
+    /// Injected bug: the queries of maintenance select a stripe by its recorded group, although that has been split.
+    FilterIgnoresSplit,
     /// Injected bug: a storage node looks up layouts in its cluster state, which reports them as absent.
     OutsideIsAbsent,
     /// Injected bug: a storage node treats the layouts of a failed lookup as absent.
@@ -251,7 +255,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 120] = [
+    pub const ALL: [Self; 122] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -287,6 +291,8 @@ impl Bug {
         Self::LowerCounterAccepted,
         Self::StaleNodeGossips,
         Self::GenerationNotDurable,
+        Self::RestartOmitted,
+        Self::FilterIgnoresSplit,
         Self::OutsideIsAbsent,
         Self::FailedLookupIsAbsent,
         Self::EpochOfLaterState,

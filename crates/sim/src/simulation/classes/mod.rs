@@ -9,7 +9,7 @@ mod changes;
 mod ending;
 mod operator;
 mod scenarios;
-mod shards;
+pub(super) mod shards;
 mod watch;
 
 pub(super) use ending::is_finished;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cluster::Topology;
 use meta::query;
 use meta::record::{Segment, WriteId};
-use placement::{DiskId, Losses};
+use placement::{DiskId, Losses, Slot};
 
 use crate::simulation::door::Node;
 use crate::simulation::machine::Machine;
@@ -29,7 +29,8 @@ pub(super) async fn compare(machines: &[Arc<Machine>]) -> Result<(), String> {
     checked.map_err(|missed| format!("{}: {missed:?}", machines[0].name))?
 }
 
-async fn list(node: Node) -> Result<Holders, String> {
+/// Lists the intact shards on the disks of `node`.
+pub(in crate::simulation) async fn list(node: Node) -> Result<Holders, String> {
     let (topology, mut holders) = (node.cluster.topology(), Holders::new());
     for (id, disk) in topology.disks().iter().filter_map(|(id, disk)| Some((*id, disk.local()?))) {
         let shards = disk.inventory(None, ALL).await.map_err(|error| error.to_string())?;
@@ -59,14 +60,22 @@ async fn check(node: Node, holders: Holders) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the disk of each shard of a stripe. It is the disk of the shard's slot, unless the manifest names another.
-fn locate(topology: &Topology, layout: &Segment, stripe: u32, holders: &Holders) -> Result<Vec<DiskId>, String> {
+/// Returns the slots of a stripe.
+pub(in crate::simulation) fn slots_of<'a>(
+    topology: &'a Topology,
+    layout: &Segment,
+    stripe: u32,
+) -> Result<&'a [Slot], String> {
     let written = layout.slots[stripe as usize];
     let table = topology.table_of(written.group.pool()).ok_or("a pool has no table")?;
     let group = table.resolve(layout.stripe_id(stripe), written.group, written.epoch);
-    let slots = &table.group(group).ok_or("a group is not in its table")?.slots;
+    Ok(&table.group(group).ok_or("a group is not in its table")?.slots)
+}
+
+/// Returns the disk of each shard of a stripe. It is the disk of the shard's slot, unless the manifest names another.
+fn locate(topology: &Topology, layout: &Segment, stripe: u32, holders: &Holders) -> Result<Vec<DiskId>, String> {
     let mut disks = Vec::new();
-    for (index, slot) in (0..=u8::MAX).zip(slots) {
+    for (index, slot) in (0..=u8::MAX).zip(slots_of(topology, layout, stripe)?) {
         let handoff = layout.exceptions.get(&stripe).and_then(|exception| exception.overrides.get(&index).copied());
         let found = holders.get(&(layout.write_id, stripe, index.into()));
         let disk = handoff.or(slot.write_target()).filter(|disk| found.is_some_and(|found| found.iter().eq([disk])));

@@ -92,7 +92,7 @@ impl Impairment {
 
 /// Returns the directories of the complete mirrors of a running machine.
 fn working_mirrors(machine: &Machine) -> Vec<PathBuf> {
-    let mirrors = machine.node().into_iter().flat_map(|node| node.cluster.engine().mirrors());
+    let mirrors = machine.node().into_iter().flat_map(|node| node.cluster.health().mirrors);
     mirrors.filter(|mirror| mirror.in_service && mirror.complete).map(|mirror| mirror.directory).collect()
 }
 

@@ -76,7 +76,7 @@ impl Holdings {
             let survives =
                 |disk: &&DiskContents| own.iter().all(|it| it.disk.as_ref().is_some_and(|it| *it != disk.path));
             let disks = Vec::from_iter(holder.disks.iter().filter(survives));
-            if disks.iter().any(|disk| disk.has_mirror) {
+            if !holder.machine.stores_metadata() || disks.iter().any(|disk| disk.has_mirror) {
                 voters += usize::from(self.voters.contains(&holder.node));
                 for (stripe, index) in disks.iter().flat_map(|disk| &disk.shards) {
                     shards.entry(*stripe).or_default().insert(*index);
@@ -104,7 +104,7 @@ async fn read_metadata(node: Node) -> Option<(BTreeSet<NodeId>, BTreeMap<StripeN
 }
 
 async fn read_disks(node: Node) -> (NodeId, Vec<DiskContents>) {
-    let (topology, mirrors, mut disks) = (node.cluster.topology(), node.cluster.engine().mirrors(), Vec::new());
+    let (topology, mirrors, mut disks) = (node.cluster.topology(), node.cluster.health().mirrors, Vec::new());
     for disk in topology.local_disks() {
         let Ok(inventory) = disk.inventory(None, ALL).await else { continue };
         let intact = inventory.into_iter().filter(|shard| !shard.entry.damaged).map(|shard| shard.identity);

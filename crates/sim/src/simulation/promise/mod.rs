@@ -49,6 +49,9 @@ const SHAPES: [(usize, usize, (u8, u8)); 11] = [
 /// As [`SHAPES`], for clusters in which one of the nodes has the role `metadata`, and one or two disks.
 const SHAPES_WITH_ROLES: [(usize, usize, (u8, u8)); 5] =
     [(3, 1, (1, 1)), (3, 2, (1, 2)), (3, 3, (2, 2)), (3, 4, (2, 2)), (4, 2, (3, 2))];
+/// As [`SHAPES`], for the storage nodes of a cluster. Two, three or five metadata nodes precede them.
+const SHAPES_OF_STORAGE: [(usize, usize, (u8, u8)); 5] =
+    [(2, 2, (2, 2)), (3, 1, (2, 1)), (3, 2, (4, 2)), (4, 1, (2, 2)), (5, 1, (1, 2))];
 /// The sizes of the objects of one round. The first is stored in the metadata.
 const SIZES: [usize; 6] = [100, 17_000, 17_000, 17_000, 20_000, 70_000];
 /// The time within which a promised request must succeed, and within which a new cluster must settle.
@@ -100,7 +103,8 @@ pub(super) fn run(
         let serving = machine.clone();
         sim.host(machine.name.as_str(), move || serving.clone().serve());
     }
-    let (founding, first) = (machines.clone(), Client::new(0, machines.clone(), history.clone(), rng.below(u64::MAX)));
+    let (founding, first) =
+        (machines.clone(), Client::new(0, serving(&machines), history.clone(), rng.below(u64::MAX)));
     sim.client("operator", async move {
         operator::found(founding.clone()).await?;
         first.prepare().await;
@@ -117,6 +121,9 @@ pub(super) fn run(
 }
 
 fn new_machines(simulation: Simulation, rng: &Rng) -> Machines {
+    if simulation.seed % 8 == 4 && simulation.nodes.is_none() {
+        return new_machines_with_storage_nodes(rng);
+    }
     let has_roles = simulation.seed % 4 == 2 && simulation.nodes.is_none_or(|nodes| 3 <= nodes);
     let shapes = if has_roles { &SHAPES_WITH_ROLES[..] } else { &SHAPES };
     let shapes = Vec::from_iter(shapes.iter().copied().filter(|shape| simulation.nodes.is_none_or(|it| it == shape.0)));
@@ -143,9 +150,32 @@ fn new_machines(simulation: Simulation, rng: &Rng) -> Machines {
     Arc::new((1..=nodes).map(machine).collect())
 }
 
+fn new_machines_with_storage_nodes(rng: &Rng) -> Machines {
+    let (metadata_count, (storage_count, disks, (data, parity))) =
+        (rng.pick(&[2, 3, 3, 5]), rng.pick(&SHAPES_OF_STORAGE));
+    let profile = Profile::new(data, parity).expect("the shapes are valid");
+    let machine = |number| {
+        let (role, disks) = match rng.below(4) {
+            _ if metadata_count < number => (cluster::Role::Storage, disks),
+            0 => (cluster::Role::All, disks),
+            _ => (cluster::Role::Metadata, rng.pick(&[1, 2])),
+        };
+        let machine = Machine::new(number, disks, profile, Release::NEWEST, rng.below(u64::MAX));
+        machine.node_role.get_or_init(|| role);
+        Arc::new(machine)
+    };
+    Arc::new((1..=metadata_count + storage_count).map(machine).collect())
+}
+
+/// Returns those of `machines` that serve clients.
+fn serving(machines: &[Arc<Machine>]) -> Machines {
+    Arc::new(machines.iter().filter(|machine| machine.stores_metadata()).cloned().collect())
+}
+
 /// Returns whether the node on `machine` is running and misses nothing.
 fn is_complete(machine: &Machine) -> bool {
-    machine.is_mirrored() && machine.node().is_some_and(|node| node.cluster.health_status().missing.is_empty())
+    let misses_nothing = |node: Node| !machine.stores_metadata() || node.cluster.health_status().missing.is_empty();
+    machine.is_mirrored() && machine.node().is_some_and(misses_nothing)
 }
 
 /// Waits until `holds` returns true, but no longer than [`DEADLINE`].
@@ -170,7 +200,7 @@ impl Trial<'_, '_> {
     /// Plays one round. Returns whether it was the last, which it is at the time `end` or later.
     fn play_round(&mut self, end: Duration) -> Result<bool, Violation> {
         let impairment = Impairment::pick(&self.machines, &self.rng);
-        let others = self.machines.iter().filter(|machine| !impairment.cuts_off(machine));
+        let others = self.machines.iter().filter(|machine| machine.stores_metadata() && !impairment.cuts_off(machine));
         let machine = self.rng.pick(&Vec::from_iter(others)).clone();
         let is_paused = self.rng.below(3) != 0;
         self.note(&format!("{impairment} while {} is asked; repair is paused: {is_paused}", machine.name));
@@ -257,7 +287,7 @@ impl Trial<'_, '_> {
         if let Some(machine) = restarted {
             self.sim.bounce(machine.name.as_str());
         }
-        let (machines, objects, covers_writes) = (self.machines.clone(), self.objects.clone(), promise.covers_writes);
+        let (machines, objects, covers_writes) = (serving(&self.machines), self.objects.clone(), promise.covers_writes);
         self.history.lock().others += objects.len();
         let served = self.play(serve_all(machines, objects, covers_writes))?;
         served.map_err(|what| Violation(format!("broken promise: {what} without [{names}], after {}", promise.words)))

@@ -53,7 +53,8 @@ pub(crate) struct ClusterState {
     node: NodeId,
     /// The key with which the node has joined. A restored cluster can give its ID to another node.
     key: PublicKey,
-    generation: u64,
+    /// The generation at the start of the node.
+    generation: AtomicU64,
     /// The highest value of this node's counter that is known to be committed.
     counter: AtomicU64,
     refreshed: RwLock<Refreshed>,
@@ -66,7 +67,7 @@ impl ClusterState {
     pub(crate) fn new(clock: Arc<dyn Clock>, node: NodeId, key: PublicKey, history: History) -> Self {
         let (counter, refreshed) = (AtomicU64::new(history.counter), RwLock::default());
         let (changes, ending) = (watch::Sender::new(0), watch::Sender::new(None));
-        Self { clock, node, key, generation: history.generation, counter, refreshed, changes, ending }
+        Self { clock, node, key, generation: AtomicU64::new(history.generation), counter, refreshed, changes, ending }
     }
 
     pub(super) fn node(&self) -> NodeId {
@@ -75,7 +76,7 @@ impl ClusterState {
 
     /// Returns the history that this node follows.
     pub(crate) fn history(&self) -> History {
-        History { generation: self.generation, counter: self.counter.load(Ordering::Acquire) }
+        History { generation: self.generation(), counter: self.counter.load(Ordering::Acquire) }
     }
 
     /// Records that the metadata has had `counter`.
@@ -127,6 +128,7 @@ impl ClusterState {
                 Some(Ending::Unlisted)
             }
             _ if found < counter => Some(Ending::Outdated),
+            _ if Bug::RestartOmitted.is_injected() => None,
             _ => (!excerpt.follows(&before)?).then_some(Ending::Diverged),
         };
         if let Some(ending) = ending {
@@ -144,6 +146,10 @@ impl ClusterState {
 
     /// Ends the use of the metadata. The first reason stays.
     pub(super) fn end(&self, ending: Ending) {
+        if let (Ending::Superseded(generation), true) = (ending, Bug::RestartOmitted.is_injected()) {
+            self.counter.store(0, Ordering::Release);
+            return self.generation.store(generation, Ordering::Relaxed);
+        }
         self.ending.send_if_modified(|known| {
             let is_first = known.is_none();
             known.get_or_insert(ending);
@@ -180,13 +186,13 @@ impl AppliedState for ClusterState {
     }
 
     fn generation(&self) -> u64 {
-        self.generation
+        self.generation.load(Ordering::Relaxed)
     }
 
     fn accepts(&self, generation: u64) -> bool {
-        if self.generation < generation {
+        if self.generation() < generation {
             self.end(Ending::Superseded(generation));
         }
-        self.generation == generation && self.ending().is_none()
+        self.generation() == generation && self.ending().is_none()
     }
 }

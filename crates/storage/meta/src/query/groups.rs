@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use env::Bug;
 use placement::{Group, GroupId, PoolId, StripeId, Table};
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +70,8 @@ impl GroupSelection {
     /// Returns whether the stripe `id`, which was written to `slot`, is in a selected group.
     pub fn includes_stripe(&self, id: StripeId, slot: StripeSlot) -> bool {
         let Some((table, selected)) = self.pools.get(&slot.group.pool()) else { return true };
-        let group = table.resolve(id, slot.group, slot.epoch);
+        let epoch = if Bug::FilterIgnoresSplit.is_injected() { table.version() } else { slot.epoch };
+        let group = table.resolve(id, slot.group, epoch);
         selected.get(usize::from(group.index())).is_none_or(|is_selected| *is_selected)
     }
 }
