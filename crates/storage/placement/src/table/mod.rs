@@ -1,5 +1,7 @@
 //! The placement table: groups, their slots, and how they change.
 
+use std::cell::LazyCell;
+
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -186,10 +188,11 @@ impl Table {
     /// group, based on the next bit of the stripe's hash. A group of another pool is returned unchanged.
     pub fn resolve(&self, stripe: StripeId, group: GroupId, epoch: Epoch) -> GroupId {
         let Some(mut row) = self.row_of(group) else { return group };
-        let hash = stripe.hash();
+        // Most stripes are younger than every split, and need no hash.
+        let hash = LazyCell::new(|| stripe.hash());
         let mut group_count = self.groups.len() >> self.splits.len();
         for &split in &self.splits {
-            if epoch < split && hash & group_count as u64 != 0 {
+            if epoch < split && *hash & group_count as u64 != 0 {
                 row += group_count;
             }
             group_count *= 2;
