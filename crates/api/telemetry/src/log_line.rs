@@ -12,6 +12,7 @@ use tracing::field::{Field, Visit};
 const LINE_SIZE_USUAL: usize = 640;
 
 /// Returns `event` as one flat JSON object and a line feed: `timestamp`, `level`, the event's fields, and `target`.
+/// A field with one of these three names gets the prefix `event_`, so that no key occurs twice.
 pub fn json_line(timestamp: &str, event: &Event<'_>) -> String {
     let mut line = Line(Vec::with_capacity(LINE_SIZE_USUAL));
     line.add("timestamp", timestamp);
@@ -27,6 +28,13 @@ pub fn json_line(timestamp: &str, event: &Event<'_>) -> String {
 struct Line(Vec<u8>);
 
 impl Line {
+    fn add_field(&mut self, field: &Field, value: impl Serialize) {
+        match field.name() {
+            name @ ("timestamp" | "level" | "target") => self.add(&format!("event_{name}"), value),
+            name => self.add(name, value),
+        }
+    }
+
     fn add(&mut self, name: &str, value: impl Serialize) {
         self.0.push(if self.0.is_empty() { b'{' } else { b',' });
         // Neither a scalar nor a vector causes an error.
@@ -38,26 +46,26 @@ impl Line {
 
 impl Visit for Line {
     fn record_f64(&mut self, field: &Field, value: f64) {
-        self.add(field.name(), value);
+        self.add_field(field, value);
     }
 
     fn record_i64(&mut self, field: &Field, value: i64) {
-        self.add(field.name(), value);
+        self.add_field(field, value);
     }
 
     fn record_u64(&mut self, field: &Field, value: u64) {
-        self.add(field.name(), value);
+        self.add_field(field, value);
     }
 
     fn record_bool(&mut self, field: &Field, value: bool) {
-        self.add(field.name(), value);
+        self.add_field(field, value);
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.add(field.name(), value);
+        self.add_field(field, value);
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.add(field.name(), format_args!("{value:?}"));
+        self.add_field(field, format_args!("{value:?}"));
     }
 }

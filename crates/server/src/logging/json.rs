@@ -85,4 +85,13 @@ mod tests {
         assert_eq!(ours.0.lock().len(), 2);
         assert_eq!(*ours.0.lock(), *theirs.0.lock());
     }
+
+    #[test]
+    fn a_field_does_not_replace_the_level_or_the_target() {
+        let lines = Arc::new(Lines::default());
+        let logger = tracing_subscriber::fmt().with_writer(lines.clone()).fmt_fields(JsonLines).event_format(JsonLines);
+        tracing::subscriber::with_default(logger.finish(), || tracing::info!(target: "t", level = 8, target = "logs"));
+        let expected = r#"{"timestamp":"","level":"INFO","event_level":8,"event_target":"logs","target":"t"}"#;
+        assert_eq!(*lines.0.lock(), [format!("{expected}\n")]);
+    }
 }

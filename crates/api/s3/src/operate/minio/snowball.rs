@@ -197,7 +197,7 @@ impl<'a> Extraction<'a> {
         if !self.ignores_errors || !is_of_entry {
             return Err(error);
         }
-        tracing::debug!(code = error.code().as_str(), message = error.message(), "skipped an entry of an archive");
+        tracing::debug!(code = error.code().as_str(), error = error.message(), "skipped an entry of an archive");
         Ok(())
     }
 
