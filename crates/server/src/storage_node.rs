@@ -72,7 +72,8 @@ pub(crate) async fn run(
     let (listeners, routes): (_, Router) = (tasks.group(), admin::storage_routes(cluster));
     startup.end(&env, listeners, "s3-listener", routes.clone());
     if let Some(startup) = admin_startup {
-        let page = admin::storage_metrics(env.clone(), metrics, cluster.clone(), stack.maintenance.clone());
+        let own = config.cluster.node.as_ref().map(|node| node.address.clone()).unwrap_or_default();
+        let page = admin::storage_metrics(env.clone(), metrics, cluster.clone(), stack.maintenance.clone(), own);
         startup.end(&env, listeners, "admin-listener", routes.merge(page));
     }
     if let Some(certificates) = certificates {

@@ -125,6 +125,16 @@ def test_a_storage_node_serves_only_health_checks_and_metrics(nodes):
     assert refused.returncode != 0 and b"This is a storage node" in refused.stderr, refused
 
 
+def test_minios_metrics_show_the_disks_of_the_storage_nodes(nodes):
+    def page(node, kind):
+        with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/minio/v2/metrics/{kind}", timeout=60) as response:
+            return response.read().decode().splitlines()
+
+    node = nodes.storage[0]
+    assert f"minio_cluster_drive_total {len(nodes.storage)}" in page(nodes.metadata[0], "cluster")
+    assert f'minio_node_drive_online_total{{server="{node.flags[1]}"}} 1' in page(node, "node")
+
+
 def test_the_directories_of_a_storage_node_refuse_other_roles_and_offline_commands(nodes):
     node = nodes.storage[0]
     flags = node.flags

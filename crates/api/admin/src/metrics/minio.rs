@@ -5,14 +5,17 @@
 
 use std::time::Duration;
 
+use cluster::Health;
+use env::ProcessUsage;
+
 use super::exposition::{Sample, samples};
 use super::gauges::number;
-use super::observation::{Holdings, Observation};
+use super::observation::{DiskSpace, Holdings, Observation};
 
 /// Sets the cluster-wide metrics of `/minio/v2/metrics/cluster`. That endpoint also serves the node's metrics.
 pub(super) fn set_cluster(seen: &Observation) {
     let Observation { status, health_status, health, .. } = seen;
-    let (online, offline) = (status.disks_in_service as u64, status.disks_out_of_service as u64);
+    let (online, offline) = seen.shard_disks;
     let is_served = u64::from(health_status.tolerance.reads.and(health_status.tolerance.writes).is_some());
     let (data, parity) = (u64::from(health.profile.data()), u64::from(health.profile.parity()));
     let write_quorum = data + parity.div_ceil(2);
@@ -51,18 +54,28 @@ pub(super) fn set_cluster(seen: &Observation) {
 
 /// Sets the metrics of `/minio/v2/metrics/node`: the node, its disks, and the request counters in `counted`.
 pub(super) fn set_node(seen: &Observation, counted: &str) {
-    let server = server(seen);
-    let own = seen.health.disks.iter().filter(|disk| disk.node.0 == seen.node);
-    let (total, online) = (own.count() as u64, seen.disks.len() as u64);
+    set_machine((seen.node, &server(seen)), &seen.health, &seen.disks, seen.process.as_ref(), counted);
+}
+
+/// As [`set_node`], for a node of any role. Its `disks` are those that respond.
+pub(super) fn set_machine(
+    (node, server): (u64, &str),
+    health: &Health,
+    disks: &[DiskSpace],
+    process: Option<&ProcessUsage>,
+    counted: &str,
+) {
+    let own = health.disks.iter().filter(|disk| disk.node.0 == node);
+    let (total, online) = (own.count() as u64, disks.len() as u64);
     let mut values = vec![
         ("minio_node_drive_total", "Number of disks of the node", total),
         ("minio_node_drive_online_total", "Number of disks of the node that respond", online),
         ("minio_node_drive_offline_total", "Number of offline disks of the node", total.saturating_sub(online)),
     ];
-    if let Some(process) = &seen.process {
+    if let Some(process) = process {
         let (started, cpu) = (process.started, process.cpu_seconds);
-        set_of_server("minio_node_process_starttime_seconds", "Start time of the process", &server, started);
-        set_of_server("minio_node_process_cpu_total_seconds", "CPU time of the process", &server, cpu);
+        set_of_server("minio_node_process_starttime_seconds", "Start time of the process", server, started);
+        set_of_server("minio_node_process_cpu_total_seconds", "CPU time of the process", server, cpu);
         values.extend([
             ("minio_node_process_resident_memory_bytes", "Resident memory of the process", process.resident),
             ("minio_node_file_descriptor_open_total", "Number of open file descriptors", process.open_files),
@@ -75,19 +88,19 @@ pub(super) fn set_node(seen: &Observation, counted: &str) {
         ]);
     }
     for (name, help, value) in values {
-        set_of_server(name, help, &server, number(value));
+        set_of_server(name, help, server, number(value));
     }
-    for disk in &seen.disks {
+    for disk in disks {
         for (name, help, value) in [
             ("minio_node_drive_total_bytes", "Size of the disk", disk.total),
             ("minio_node_drive_free_bytes", "Free space on the disk", disk.free),
             ("minio_node_drive_used_bytes", "Used space on the disk", disk.total.saturating_sub(disk.free)),
         ] {
             metrics::describe_gauge!(name, help);
-            metrics::gauge!(name, "server" => server.clone(), "disk" => disk.path.clone()).set(number(value));
+            metrics::gauge!(name, "server" => server.to_owned(), "disk" => disk.path.clone()).set(number(value));
         }
     }
-    samples(counted).for_each(|sample| count_request(&sample, &server));
+    samples(counted).for_each(|sample| count_request(&sample, server));
 }
 
 /// Adds one sample of Stonecrop's request metrics to the corresponding MinIO counters.

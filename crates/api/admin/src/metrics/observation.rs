@@ -35,6 +35,8 @@ pub(super) struct Observation {
     /// The disks of this node that respond.
     pub(super) disks: Vec<DiskSpace>,
     pub(super) holdings: Option<Arc<Holdings>>,
+    /// The numbers of the cluster's disks for shards that respond, and that do not respond.
+    pub(super) shard_disks: (u64, u64),
     /// The number of disks whose shards are still being copied or rebuilt.
     pub(super) disks_being_filled: u64,
     /// The current time, in seconds since the Unix epoch.
@@ -124,10 +126,17 @@ impl Observer {
             process: self.env.blocking(ProcessUsage::read).await,
             disks,
             holdings,
+            shard_disks: self.shard_disks(),
             disks_being_filled: self.disks_being_filled(),
             now,
             at: self.env.clock.monotonic(),
         }
+    }
+
+    fn shard_disks(&self) -> (u64, u64) {
+        let topology = self.state.cluster.topology();
+        let online = topology.shard_disks().filter(|(_, disk)| disk.is_responsive()).count() as u64;
+        (online, topology.shard_disks().count() as u64 - online)
     }
 
     fn disks_being_filled(&self) -> u64 {

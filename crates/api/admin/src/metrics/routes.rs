@@ -70,18 +70,33 @@ pub fn minio_routes(env: Env, metrics: Metrics, state: AdminState, access: Metri
     minio_totals(access).merge(minio_buckets(access)).with_state(Endpoint::new(env, metrics, state, None))
 }
 
-/// Returns `/metrics` for the admin address of a storage node. It describes only that node.
-pub fn storage_metrics(env: Env, metrics: Metrics, cluster: Arc<Cluster>, maintenance: Maintenance) -> Router {
-    let render = async move || {
+/// Returns the metrics for the admin address of the storage node at `address`. They describe only that node.
+pub fn storage_metrics(
+    env: Env,
+    metrics: Metrics,
+    cluster: Arc<Cluster>,
+    maintenance: Maintenance,
+    address: String,
+) -> Router {
+    let render = async move |is_minio: bool| {
         let (disks, process) = (DiskSpace::of_node(&cluster).await, env.blocking(ProcessUsage::read).await);
+        let health = cluster.health();
+        if is_minio {
+            let (node, counted) = ((cluster.node().0, address.as_str()), metrics.render());
+            return page(text_of(|| {}, || minio::set_machine(node, &health, &disks, process.as_ref(), &counted)));
+        }
         node_page(&metrics, || {
-            gauges::set_node(cluster.role(), cluster.health().can_commit, &maintenance.status());
+            gauges::set_node(cluster.role(), health.can_commit, &maintenance.status());
             gauges::set_disks(&disks);
             gauges::set_process(process.as_ref());
             gauges::set_jobs(&cluster.jobs().statuses());
         })
     };
-    Router::new().route("/metrics", get(render))
+    let route = |is_minio| {
+        let render = render.clone();
+        get(async move || render(is_minio).await)
+    };
+    Router::new().route("/metrics", route(false)).route("/minio/v2/metrics/node", route(true))
 }
 
 fn minio_totals(access: MetricsAccess) -> Router<Arc<Endpoint>> {
