@@ -18,7 +18,7 @@ use identity::{Directory, TemporaryCredential};
 use parking_lot::Mutex;
 use replication::Sites;
 use s3::{Config, Frontend, ObservedRequest, Observer};
-use store::{Store, StoreConfig};
+use store::{Maintenance, Store, StoreConfig};
 use tempfile::TempDir;
 
 pub const ACCESS_KEY: &str = "front-door";
@@ -35,6 +35,8 @@ pub struct Door {
     pub frontend: Arc<Frontend>,
     pub cluster: Arc<Cluster>,
     pub store: Store,
+    /// Responds to the queries of other nodes.
+    _maintenance: Maintenance,
     pub observed: Arc<Observed>,
     pub identities: Arc<Directory>,
     /// The second account, which owns nothing in the test store.
@@ -120,7 +122,7 @@ impl Door {
         let observed = Arc::<Observed>::default();
         let observers = config.node.iter().map(|_| observed.clone() as Arc<dyn Observer>).collect();
         let cluster = Arc::new(Cluster::open(&env, config).await.unwrap());
-        let (store, ..) = Store::open(env.clone(), cluster.clone(), StoreConfig::default()).await.unwrap();
+        let (store, _maintenance, _) = Store::open(env.clone(), cluster.clone(), StoreConfig::default()).await.unwrap();
         let pair =
             |access_key, secret_key| (AccessKey::parse(access_key).unwrap(), SecretKey::parse(secret_key).unwrap());
         let (access_key, secret_key) = pair(ACCESS_KEY, SECRET_KEY);
@@ -148,7 +150,7 @@ impl Door {
             working_memory: None,
         };
         let frontend = Arc::new(Frontend::new(env.clone(), backend, config).observed_by(observers));
-        let door = Self { env, frontend, cluster, store, observed, identities, other, directory: folder };
+        let door = Self { env, frontend, cluster, store, _maintenance, observed, identities, other, directory: folder };
         door.put("/bucket").send().await;
         door
     }

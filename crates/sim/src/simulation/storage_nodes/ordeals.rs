@@ -118,6 +118,8 @@ impl World<'_, '_> {
         let (heir, former) = metadata.split_at(1);
         let topology = storage[0].node().ok_or(Violation("a storage node has stopped".to_owned()))?.cluster.topology();
         let disk = topology.slots().filter_map(|slot| slot.write_target()).next().expect("the slots are stable");
+        // A take-over loses the writes that the heir has not yet received.
+        self.pass(SETTLING / 4)?;
         self.stop(heir);
         self.repeat(1, "the drain is refused", move |node| async move {
             node.cluster.command_disk(&disk.to_string(), DiskCommand::Drain).await.map(|_| Some(Ok(())))

@@ -148,7 +148,6 @@ async fn a_metadata_node_stays_for_the_storage_nodes_until_three_others_have_cau
     let refused = first.command_node(leaving, NodeCommand::Remove).await.unwrap_err();
     assert!(matches!(refused, Error::TooFewMetadataNodes { .. }), "{refused}");
     others.push(machines.join(&first, 4, HIGHEST).await.unwrap());
-    wait_for_voters(&first).await;
     let (stopped, view) = (others.pop().unwrap(), async || first.overview().await.unwrap().nodes);
     let id = stopped.node();
     wait_until("the last node has reported", async || first.mirrors().reports().contains_key(&id)).await;
