@@ -13,7 +13,8 @@ from support.stonecrop import Server, binary, wait_until
 
 RELEASES = pathlib.Path(__file__).parents[1] / "releases"
 # Nodes, and disks of each.
-SHAPES = {"one": (1, 1), "six": (1, 6), "three": (3, 2)}
+SHAPES = {"one": (1, 1), "six": (1, 6), "three": (3, 2), "roles": (6, 2)}
+ROLES = ["metadata"] * 3 + ["storage"] * 3
 # Nodes know each other by address: an archived cluster starts where it began, one at a time on a machine.
 NODE_ADDRESS = "127.66.88.{}:9002"
 # Copies of a log lie next to each other in an archive, and take no space if this reaches from one to the next.
@@ -31,6 +32,12 @@ class KeptStore:
         self.nodes = [Server(self.root / f"node{number}", disks, flags) for number in range(1, count + 1)]
         for number, node in enumerate(self.nodes, 1):
             node.flags += ["--node-address", NODE_ADDRESS.format(number)] if count > 1 else []
+            node.flags += ["--role", ROLES[number - 1]] if shape == "roles" else []
+
+    @property
+    def s3_nodes(self):
+        """The nodes that serve clients."""
+        return [node for node in self.nodes if "storage" not in node.flags]
 
     def begin(self):
         """The first start, with two named keys of encryption."""

@@ -31,9 +31,9 @@ DEFAULT_ARCHIVES = [RELEASES / f"{name}.tar.xz" for name in ("0.1/three", "level
 
 
 def test_releases_are_kept():
-    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "level-4", "level-5", "0.7"}
-    assert {archive.parent.name for archive in SERVICE_ARCHIVES} >= {"0.7"}
-    assert {archive.parent.name for archive in SITE_ARCHIVES} >= {"0.6"}
+    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "level-4", "level-5", "0.7", "0.8"}
+    assert {archive.parent.name for archive in SERVICE_ARCHIVES} >= {"0.7", "0.8"}
+    assert {archive.parent.name for archive in SITE_ARCHIVES} >= {"0.6", "0.8"}
 
 
 def cases(defaults, is_reencoded):
@@ -52,7 +52,7 @@ def test_a_store_of_an_earlier_release_opens_whole(archive, is_reencoded, tmp_pa
     name = archive.name.split(".")[0]
     shape = name.removesuffix("-killed")
     manifest = json.loads((archive.parent / f"{name}.json").read_text())
-    with addresses_held() if shape == "three" else contextlib.nullcontext():
+    with addresses_held() if shape in ("three", "roles") else contextlib.nullcontext():
         store = KeptStore(tmp_path, shape, ["--lifecycle-day", "2", "--access-log-delivery", "1"]).unpack(archive)
         # Without a time service it is proven two minutes later that the time has passed after which lifecycle rules end something.
         for node in store.nodes:
@@ -62,16 +62,16 @@ def test_a_store_of_an_earlier_release_opens_whole(archive, is_reencoded, tmp_pa
             if is_reencoded:
                 reencode(store.nodes[0])
             # All nodes have the same, so one tells everything: another one in each archive.
-            teller = store.nodes[-1 if "killed" in name else 0]
+            teller = store.s3_nodes[-1 if "killed" in name else 0]
             assert differences(manifest["told"], describe(teller, manifest["keys"])) == []
-            for node in store.nodes:
+            for node in store.s3_nodes:
                 check_last(node, manifest)
             wait_until(lambda: nothing_ends(store.nodes[0], manifest), 60, "the end of what lifecycle rules end")
             written = write(store.nodes[0], manifest)
             wait_until(store.nodes[0].repair_queue_is_empty, what="all shards")
             store.stop()
             store.start()
-            for node in store.nodes:
+            for node in store.s3_nodes:
                 assert {key: read(node, *key) for key in written} == written
             store.stop()
             if len(store.nodes) == 1:
@@ -208,6 +208,7 @@ def test_services_of_an_earlier_release_continue_their_work(archive, tmp_path):
             assert store.start().contents() == manifest
             assert [pool["erasure"] for pool in store.classes()["closed_pools"]] == ["2+2"]
             assert 0 < Operator(home).overview()["small_objects"]["packed_bytes"]
+            claim(home)
             home.run("admin", "rebalance", "resume")
             home.run("admin", "class", "set", "STANDARD", "--wait")
             home.run("reclaim", "--all")
@@ -252,6 +253,12 @@ def check_site(site, contents, is_reencoded):
     if is_reencoded:
         reencode(site)
     assert site.contents() == contents
+    claim(site)
+
+
+def claim(site):
+    """From feature level 8 on, an unpacked store knows that it is a copy. It neither replicates nor deletes at its tiers."""
+    site.run("admin", "metadata", "claim", "--yes")
 
 
 def check_events(home, webhook, changes):
