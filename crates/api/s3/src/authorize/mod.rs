@@ -167,13 +167,13 @@ impl Authorizer {
         let needs_upload = operation.continues_upload() && resulting::has_conditions(request);
         let uploaded = if needs_upload { Box::pin(self.uploaded_object(request)).await? } else { None };
         let resource_context = ResourceContext::new(request.access(), object.as_ref());
-        // MinIO reports a missing key to exactly those callers who may perform the operation.
+        // MinIO reports a missing key or upload to exactly those callers who may perform the operation.
         let may_list = is_minio || self.decide(request, resource_context, Action::ListBucket, request.bucket()).is_ok();
         let permit =
             match self.check_all(request, ResourceContext { resulting: uploaded.as_ref(), ..resource_context }, action)
             {
                 Ok(permit) => permit,
-                Err(denied) if needs_upload && uploaded.is_none() => {
+                Err(denied) if needs_upload && uploaded.is_none() && !is_minio => {
                     return Err(self.denied_or_no_upload(request, denied));
                 }
                 Err(denied) => {
