@@ -205,7 +205,10 @@ fn print(arguments: &Arguments, report: &Report) -> bool {
     println!("classes: {class_changes}");
     if let Err(violation) = &report.result {
         println!("VIOLATION with seed {seed}: {violation}");
-        println!("reproduce with: cargo run --release -p sim -- {} --trace", flags(seed, arguments).join(" "));
+        // The probes add faults, so the same seed runs differently without them.
+        let features = if cfg!(feature = "probes") { " --features probes" } else { "" };
+        let flags = flags(seed, arguments).join(" ");
+        println!("reproduce with: cargo run --release -p sim{features} -- {flags} --trace");
     }
     report.result.is_ok()
 }
