@@ -78,25 +78,24 @@ pub fn storage_metrics(
     maintenance: Maintenance,
     address: String,
 ) -> Router {
-    let render = async move |is_minio: bool| {
-        let (disks, process) = (DiskSpace::of_node(&cluster).await, env.blocking(ProcessUsage::read).await);
-        let health = cluster.health();
-        if is_minio {
+    let minio_page = {
+        let (env, metrics, cluster) = (env.clone(), metrics.clone(), cluster.clone());
+        async move || {
+            let (disks, process) = (DiskSpace::of_node(&cluster).await, env.blocking(ProcessUsage::read).await);
             let (node, counted) = ((cluster.node().0, address.as_str()), metrics.render());
-            return page(text_of(|| {}, || minio::set_machine(node, &health, &disks, process.as_ref(), &counted)));
+            page(text_of(|| {}, || minio::set_machine(node, &cluster.health(), &disks, process.as_ref(), &counted)))
         }
+    };
+    let own_page = async move || {
+        let (disks, process) = (DiskSpace::of_node(&cluster).await, env.blocking(ProcessUsage::read).await);
         node_page(&metrics, || {
-            gauges::set_node(cluster.role(), health.can_commit, &maintenance.status());
+            gauges::set_node(cluster.role(), cluster.health().can_commit, &maintenance.status());
             gauges::set_disks(&disks);
             gauges::set_process(process.as_ref());
             gauges::set_jobs(&cluster.jobs().statuses());
         })
     };
-    let route = |is_minio| {
-        let render = render.clone();
-        get(async move || render(is_minio).await)
-    };
-    Router::new().route("/metrics", route(false)).route("/minio/v2/metrics/node", route(true))
+    Router::new().route("/metrics", get(own_page)).route("/minio/v2/metrics/node", get(minio_page))
 }
 
 fn minio_totals(access: MetricsAccess) -> Router<Arc<Endpoint>> {
