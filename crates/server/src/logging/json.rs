@@ -13,6 +13,7 @@ use tracing_subscriber::registry::LookupSpan;
 const TIMESTAMP_SIZE: usize = "2000-01-01T00:00:00.000000Z".len();
 
 /// Writes the same lines as [`library_format`], which would take a twentieth of the CPU time of a small request.
+/// Only the names of an event's own fields `level` and `target` differ.
 pub(super) struct JsonLines;
 
 fn library_format() -> Format<Json> {
