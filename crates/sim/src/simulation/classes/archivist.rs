@@ -31,7 +31,7 @@ pub(super) const ORIGINS: [&str; 2] = ["archive", "aging"];
 const FORK: &str = "archive-fork";
 const KEYS: [&str; 4] = ["a", "b", "c", "d"];
 /// The name of the user metadata that states an object's content.
-const SEQUENCE: &str = "sequence";
+pub(super) const SEQUENCE: &str = "sequence";
 
 #[derive(Clone, Copy, Debug)]
 enum Step {

@@ -11,7 +11,7 @@ use placement::{Epoch, GroupId, PoolId};
 use store::tier::MemoryTier;
 
 use super::ClassWorkload;
-use super::archivist::ORIGINS;
+use super::archivist::{ORIGINS, SEQUENCE};
 use crate::oracle::Violation;
 use crate::simulation::client::sleep;
 use crate::simulation::door::Node;
@@ -41,8 +41,11 @@ pub(super) struct Watch {
     /// The layouts in the deletion lists, and whether each is at the tier.
     deletions: BTreeMap<DeletionId, bool>,
     /// The objects of the archivist's buckets, as they were first observed, with the fingerprints that sites compare.
-    objects: BTreeMap<(BucketId, String, Hlc), (ObjectRecord, Option<u128>)>,
+    objects: BTreeMap<ObjectId, (ObjectRecord, Option<u128>)>,
 }
+
+/// The bucket, key, date and content of an object. While the log clock is ahead, a deleted object's date can recur.
+type ObjectId = (BucketId, String, Hlc, Option<String>);
 
 /// One state of the metadata, and the world around it.
 struct Observation<'a> {
@@ -210,7 +213,7 @@ impl Watch {
                     require(is_right, || format!("{name}/{key} is {class}, but its data is {found:?}"))?;
                 }
                 let fingerprint = query::version_fingerprint(now.view, bucket.id, key, VersionName::Null)?;
-                let id = (bucket.id, key.to_owned(), object.modified);
+                let id = (bucket.id, key.to_owned(), object.modified, object.user_metadata.get(SEQUENCE).cloned());
                 let found = (ObjectRecord { transitioned_to: None, ..object }, fingerprint);
                 let first = self.objects.entry(id).or_insert(found.clone());
                 require(*first == found, || format!("{name}/{key} has changed from {first:?} to {found:?}"))?;
