@@ -19,6 +19,7 @@ SWEEPS = [
     (300, "--seed 1 --seconds 2 --past --nodes 1"),
     (30, "--seed 1 --seconds 3 --shadow"),
     (60, "--seed 1 --seconds 12 --sites"),
+    (60, "--seed 1 --seconds 30 --sites"),
     (30, "--seed 1 --seconds 8 --tables"),
     (10, "--seed 1 --seconds 40"),
     (200, "--seed 1 --careless"),
