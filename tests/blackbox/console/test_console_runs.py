@@ -52,6 +52,8 @@ def fill(s3, bucket, number):
 def slowed(server, bucket):
     """Makes each page of a run take a second."""
     admin(server.admin_port, "limit", "set", "--bucket", bucket, "--write-requests", "1").check_returncode()
+    # A limit takes effect within a second, and a fast machine runs most pages in that time.
+    until(lambda: send(server, "DELETE", f"/{bucket}/absent").status == 503)
     yield
     admin(server.admin_port, "limit", "delete", "--bucket", bucket).check_returncode()
 
