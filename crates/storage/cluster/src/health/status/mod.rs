@@ -115,7 +115,10 @@ impl HealthStatus {
         let tolerances = evidence.tolerances();
         let (tolerance, expected) =
             (tolerances.weakest(|pool| pool.tolerance), tolerances.weakest(|pool| pool.expected));
-        let (standard, is_tolerance_known) = (tolerances.standard.assessment.tolerance, tolerance == expected);
+        // A figure of zero equals its lower bound, although requests may already fail if a silent node is down.
+        let awaits_node = expected.reads.is_some() && evidence.silent_nodes().any(|node| !evidence.is_down(node));
+        let is_tolerance_known = tolerance == expected && !awaits_node;
+        let standard = tolerances.standard.assessment.tolerance;
         let mut missing = evidence.missing();
         if expected != tolerances.weakest(|pool| pool.of_slots) {
             missing.push(WAITING_FOR_REPAIR.to_owned());

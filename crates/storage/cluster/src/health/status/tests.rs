@@ -428,6 +428,29 @@ fn a_stalled_voter_is_not_relied_on() {
     assert!(without(3).is_some_and(|shortfall| shortfall.contains("no quorum")) && without(2).is_none());
 }
 
+#[test]
+fn a_tolerance_of_zero_is_unknown_while_a_node_is_silent() {
+    let mut evidence = Scene::new((1, 0), 3, 1).evidence();
+    assert!(HealthStatus::of(&evidence).is_tolerance_known);
+    evidence.availability.reports.remove(&NodeId(3));
+    let status = HealthStatus::of(&evidence);
+    assert!(status.sentence().ends_with("The fault tolerance is unknown."), "{}", status.sentence());
+    assert!(!status.is_tolerance_known && status.tolerance.reads == Some(Losses::default()));
+}
+
+#[test]
+fn a_learner_reports_a_sole_voter_that_has_lost_its_mirrors() {
+    let status = |mirror_count| {
+        let report = MetadataReport { mirror_count, ..with_metadata_faults(&[], &[]).metadata.reports[&NodeId(1)] };
+        let metadata = MetadataEvidence { node: NodeId(2), reports: [(NodeId(1), report)].into(), stops_writes: false };
+        HealthStatus::of(&Evidence { metadata, ..Scene::new((2, 2), 4, 2).evidence() })
+    };
+    assert!(status(1).tolerance.writes.is_some() && status(1).is_ready());
+    let lost = status(0);
+    assert!(lost.sentence().starts_with("UNAVAILABLE: node 1 has no working metadata disk; "), "{}", lost.sentence());
+    assert!(lost.tolerance.writes.is_none() && !lost.is_ready());
+}
+
 /// Returns the status of `scene` if its first `node_count` nodes declare their volumes, and have `mirrors` mirrors.
 fn declared(scene: &Scene, node_count: u64, mirrors: usize) -> HealthStatus {
     let mut evidence = scene.evidence();
