@@ -146,8 +146,8 @@ impl Evidence {
         nodes.find_map(|node| self.report(node)?.read_only.as_deref())
     }
 
-    /// Returns the sole voter if it is another node, and has lost all its mirrors. Unlike other voters it does not exit,
-    /// and it cannot commit the failure of its disks. Only its report shows that it no longer leads.
+    /// Returns the sole voter if it is another node, and has lost all its mirrors. Unlike other voters it does not
+    /// exit, and it cannot commit the failure of its disks. Only its report shows that it no longer leads.
     pub(super) fn voter_without_mirror(&self) -> Option<NodeId> {
         let voter = self.sole_voter().filter(|node| *node != self.metadata.node && self.read_only().is_none())?;
         (self.metadata.reports.get(&voter)?.mirror_count == 0).then_some(voter)
