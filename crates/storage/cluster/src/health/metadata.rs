@@ -43,7 +43,8 @@ pub struct MetadataReport {
     pub stored_bytes: u64,
     /// The bytes that commands may still add on the node's fullest mirror, if that is known.
     pub spare_bytes: Option<u64>,
-    /// The number of the node's mirrors that are complete and in service.
+    /// The number of the node's mirrors that are complete and in service. A sole voter that has stopped committing
+    /// reports none to other nodes, which cannot detect that fault in another way.
     pub mirror_count: u8,
     /// Whether a mirror is on a hard disk and too large for the node's memory, so that seeks limit scattered writes.
     pub is_seek_bound: bool,
@@ -71,7 +72,7 @@ pub(crate) struct MetadataHandler(pub(crate) Arc<RaftConsensus>);
 
 impl Handler for MetadataHandler {
     fn handle(&self, _: NodeId, _: Call) -> HandlerFuture<'_> {
-        Box::pin(async { Some(Response::new(&self.0.admission().own_report())) })
+        Box::pin(async { Some(Response::new(&self.0.admission().report_for_others())) })
     }
 }
 

@@ -146,16 +146,16 @@ impl Evidence {
         nodes.find_map(|node| self.report(node)?.read_only.as_deref())
     }
 
-    /// Returns the sole voter if it is another node, and has lost all its mirrors. Unlike other voters it does not
-    /// exit, and it cannot commit the failure of its disks. Only its report shows that it no longer leads.
-    pub(super) fn voter_without_mirror(&self) -> Option<NodeId> {
+    /// Returns the sole voter if it is another node, and can no longer write its metadata. Unlike other voters it does
+    /// not exit, and it cannot commit the failure of its disks. Only its report shows that it no longer leads.
+    pub(super) fn stopped_voter(&self) -> Option<NodeId> {
         let voter = self.sole_voter().filter(|node| *node != self.metadata.node && self.read_only().is_none())?;
         (self.metadata.reports.get(&voter)?.mirror_count == 0).then_some(voter)
     }
 
     /// Returns whether this node can read the metadata as far as Raft is concerned. A read-only node needs no leader.
     pub(super) fn has_leader(&self) -> bool {
-        (self.can_commit && self.voter_without_mirror().is_none())
+        (self.can_commit && self.stopped_voter().is_none())
             || self.report(self.metadata.node).is_some_and(|report| report.read_only.is_some())
     }
 

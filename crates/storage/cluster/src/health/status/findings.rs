@@ -21,7 +21,7 @@ impl Evidence {
         let mut missing = self.missing_nodes();
         missing.extend(self.unknowns());
         missing.extend(self.metadata.faults(self.node_count()));
-        missing.extend(self.voter_without_mirror().map(|node| format!("node {} has no working metadata disk", node.0)));
+        missing.extend(self.stopped_voter().map(|node| format!("node {} cannot write its metadata", node.0)));
         missing.extend(self.missing_disks());
         let full = self.topology.disks().values().filter(|cluster_disk| cluster_disk.state().is_full()).count();
         missing.extend((0 < full).then(|| format!("{} full", are(full, "disk"))));

@@ -447,7 +447,7 @@ fn a_learner_reports_a_sole_voter_that_has_lost_its_mirrors() {
     };
     assert!(status(1).tolerance.writes.is_some() && status(1).is_ready());
     let lost = status(0);
-    assert!(lost.sentence().starts_with("UNAVAILABLE: node 1 has no working metadata disk; "), "{}", lost.sentence());
+    assert!(lost.sentence().starts_with("UNAVAILABLE: node 1 cannot write its metadata; "), "{}", lost.sentence());
     assert!(lost.tolerance.writes.is_none() && !lost.is_ready());
 }
 

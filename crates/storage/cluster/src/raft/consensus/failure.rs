@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
 
-use super::{Queues, RaftConsensus, leads_alone};
+use super::{Queues, RaftConsensus, has_stopped_alone, leads_alone};
 use crate::raft::types::RaftMetrics;
 
 /// Interval between checks of the metadata mirrors.
@@ -95,11 +95,8 @@ impl RaftConsensus {
     pub(crate) async fn writable_again(&self) {
         loop {
             self.env.clock.sleep(MIRRORS_PERIOD).await;
-            let has_stopped = {
-                let metrics = self.metrics();
-                let metrics = metrics.borrow();
-                leads_alone(&metrics) && !(self.engine.is_writable() && metrics.running_state.is_ok())
-            };
+            let is_log_writable = self.engine.is_writable();
+            let has_stopped = has_stopped_alone(&self.metrics().borrow(), is_log_writable);
             if !has_stopped || self.condemned.load(Ordering::Acquire) {
                 continue;
             }
