@@ -147,10 +147,7 @@ async fn nightly_groups_split_when_a_cluster_grows_and_every_object_stays() {
     // The placement groups must have split, because 1024 slots are fewer than 16 for each of 67 disks.
     assert_eq!(groups(&world), 2 * groups_before);
     world.repair().await;
-    for _ in 0..3 {
-        world.members[0].maintenance.intent_epochs().advance().await.unwrap();
-        world.collect_garbage().await;
-    }
+    world.delete_orphans().await;
     world.assert_whole("after the split").await;
     for (key, body) in &objects {
         assert!(world.members[2].get(key).await.unwrap() == *body, "{key} after the split");

@@ -204,6 +204,14 @@ impl World {
         }
     }
 
+    /// Deletes the shards that no manifest names, including those of the latest writes.
+    pub async fn delete_orphans(&self) {
+        for _ in 0..3 {
+            self.members[0].maintenance.intent_epochs().advance().await.unwrap();
+            self.collect_garbage().await;
+        }
+    }
+
     pub async fn assert_whole(&self, what: &str) {
         for member in &self.members {
             let audit = member.maintenance.shard_auditor().run().await.unwrap();

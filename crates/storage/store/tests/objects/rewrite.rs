@@ -360,6 +360,8 @@ async fn old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave()
     for (key, body) in &objects {
         world.members[0].put(key, body.clone()).await.unwrap();
     }
+    // On a busy machine a write is retried, which leaves copies that no manifest names. The rewriter cannot find those.
+    world.delete_orphans().await;
     set_profile(&world.members[0].store, "2+1").await;
     let position = world.members.iter().rposition(|member| !member.cluster.is_leader()).unwrap();
     let silent = world.members.remove(position);
@@ -388,7 +390,8 @@ async fn old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave()
     world.settle().await;
     finish_rewriting(&nodes).await;
     let shards = world.inventory();
-    assert!(old_shards.keys().all(|shard| !shards.contains_key(shard)), "an old shard is left");
+    let left = Vec::from_iter(old_shards.keys().filter(|shard| shards.contains_key(shard)));
+    assert!(left.is_empty(), "old shards are left: {left:?}");
     for (key, body) in &objects {
         assert!(world.members[1].get(key).await.unwrap() == *body, "{key}");
     }
