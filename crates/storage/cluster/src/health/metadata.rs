@@ -16,6 +16,7 @@ use tokio::sync::watch;
 
 use crate::raft::RaftConsensus;
 use crate::rpc::{Call, CallError, Handler, HandlerFuture, Method, Peers, Response};
+use crate::witness::Witnesses;
 
 /// The interval between two probes of this node, and the timeout of a probe.
 const PROBE_PERIOD: Duration = Duration::from_secs(4);
@@ -44,7 +45,7 @@ pub struct MetadataReport {
     /// The bytes that commands may still add on the node's fullest mirror, if that is known.
     pub spare_bytes: Option<u64>,
     /// The number of the node's mirrors that are complete and in service. A sole voter that has stopped committing
-    /// reports none to other nodes, which cannot detect that fault in another way.
+    /// reports 0 to other nodes, unless it is read-only.
     pub mirror_count: u8,
     /// Whether a mirror is on a hard disk and too large for the node's memory, so that seeks limit scattered writes.
     pub is_seek_bound: bool,
@@ -68,11 +69,19 @@ impl MetadataReport {
 }
 
 /// Reports the condition of this node's metadata to other nodes.
-pub(crate) struct MetadataHandler(pub(crate) Arc<RaftConsensus>);
+pub(crate) struct MetadataHandler {
+    pub(crate) consensus: Arc<RaftConsensus>,
+    pub(crate) witnesses: Witnesses,
+}
 
 impl Handler for MetadataHandler {
     fn handle(&self, _: NodeId, _: Call) -> HandlerFuture<'_> {
-        Box::pin(async { Some(Response::new(&self.0.admission().report_for_others())) })
+        let mut report = self.consensus.admission().own_report();
+        // Other nodes cannot detect this fault otherwise. A read-only node states its condition in its disk report.
+        if self.consensus.has_stopped_alone() && !self.witnesses.is_read_only() {
+            report.mirror_count = 0;
+        }
+        Box::pin(async move { Some(Response::new(&report)) })
     }
 }
 
@@ -173,7 +182,10 @@ impl MetadataWatcher {
 
 #[cfg(test)]
 mod tests {
+    use env::SimFiles;
+
     use super::*;
+    use crate::{Cluster, ClusterConfig, Entry, HealthStatus, NodeConfig, Role};
 
     #[test]
     fn a_node_is_polled_more_often_as_it_fills() {
@@ -188,5 +200,41 @@ mod tests {
             };
             assert_eq!(report.poll_interval(), Duration::from_millis(millis), "{spare_bytes:?}");
         }
+    }
+
+    async fn start(seed: u64, entry: Entry) -> (Cluster, String) {
+        let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        let node =
+            NodeConfig { address: address.clone(), rack: String::new(), role: Role::All, entry, discovery: None };
+        let mut config = ClusterConfig { node: Some(node), ..ClusterConfig::new(vec!["/disk".into()]) };
+        config.meta.log_segment_bytes = 256 << 10;
+        config.extent_size_max = 1 << 20;
+        let files = SimFiles::new(seed);
+        files.mount("/disk".as_ref());
+        (Cluster::open(&Env { files: Arc::new(files), ..Env::real() }, config).await.unwrap(), address)
+    }
+
+    async fn wait_for_status(node: &Cluster, is_expected: impl Fn(&HealthStatus) -> bool) {
+        let waiting = async {
+            while !is_expected(&node.health_status()) {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        let waited = tokio::time::timeout(Duration::from_secs(30), waiting).await;
+        assert!(waited.is_ok(), "{}", node.health_status().sentence());
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_learner_promises_no_writes_after_raft_has_stopped_on_the_sole_voter() {
+        let (voter, address) = start(1, Entry::Init).await;
+        let token = voter.create_join_token(Duration::from_secs(600)).await.unwrap();
+        let (learner, _) = start(2, Entry::Join { seeds: vec![address], token }).await;
+        wait_for_status(&learner, |status| status.tolerance.writes.is_some()).await;
+
+        voter.consensus.raft().condemn().await;
+        wait_for_status(&learner, |status| status.tolerance.writes.is_none()).await;
+        let sentence = learner.health_status().sentence();
+        assert!(sentence.contains("node 1 cannot write its metadata"), "{sentence}");
+        assert_eq!(voter.consensus.raft().admission().own_report().mirror_count, 1);
     }
 }

@@ -13,7 +13,6 @@ use meta_engine::{MetaEngine, MetaSpace};
 use parking_lot::{Mutex, RwLock};
 use placement::NodeId;
 
-use super::consensus::has_stopped_alone;
 use super::types::MetricsWatch;
 use crate::health::metadata::MetadataReport;
 
@@ -107,13 +106,6 @@ impl Admission {
             mirror_count,
             is_seek_bound: self.is_seek_bound.load(Ordering::Relaxed),
         }
-    }
-
-    /// Returns this node's response to a poll.
-    pub(crate) fn report_for_others(&self) -> MetadataReport {
-        let (report, is_log_writable) = (self.own_report(), self.engine.is_writable());
-        let has_stopped = has_stopped_alone(&self.metrics.borrow(), is_log_writable);
-        MetadataReport { mirror_count: if has_stopped { 0 } else { report.mirror_count }, ..report }
     }
 
     /// Records [`MetadataReport::is_seek_bound`] for this node.

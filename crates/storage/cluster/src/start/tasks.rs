@@ -157,7 +157,8 @@ impl Parts {
         };
         server.register(&[Method::Join, Method::JoinWithRole], Arc::new(join));
         server.register(&[Method::EffectsMarks], Arc::new(MarksHandler(raft.clone())));
-        server.register(&[Method::Metadata], Arc::new(MetadataHandler(raft.clone())));
+        let reporter = MetadataHandler { consensus: raft.clone(), witnesses: witnesses.clone() };
+        server.register(&[Method::Metadata], Arc::new(reporter));
         let service = MetadataService::new(cluster, raft.clone(), self.config.query_threads);
         server.register(&MetadataService::METHODS, Arc::new(service));
         let comparison = Comparison { env: env.clone(), node, consensus: raft.clone(), peers: peers.clone() };

@@ -204,7 +204,7 @@ impl World {
         }
     }
 
-    /// Deletes the shards that no manifest names, including those of the latest writes.
+    /// Deletes all orphans and strays, including those of the latest writes.
     pub async fn delete_orphans(&self) {
         for _ in 0..3 {
             self.members[0].maintenance.intent_epochs().advance().await.unwrap();

@@ -360,7 +360,7 @@ async fn old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave()
     for (key, body) in &objects {
         world.members[0].put(key, body.clone()).await.unwrap();
     }
-    // On a busy machine a write is retried, which leaves copies that no manifest names. The rewriter cannot find those.
+    // A retried write leaves stray shards, which the rewriter does not delete.
     world.delete_orphans().await;
     set_profile(&world.members[0].store, "2+1").await;
     let position = world.members.iter().rposition(|member| !member.cluster.is_leader()).unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
 
-use super::{Queues, RaftConsensus, has_stopped_alone, leads_alone};
+use super::{Queues, RaftConsensus, leads_alone};
 use crate::raft::types::RaftMetrics;
 
 /// Interval between checks of the metadata mirrors.
@@ -91,13 +91,18 @@ impl RaftConsensus {
         "no metadata mirror is in service"
     }
 
+    /// Returns whether this node is the sole voter, and its log or Raft has stopped. Other voters exit in that state.
+    pub(crate) fn has_stopped_alone(&self) -> bool {
+        let (is_log_writable, metrics) = (self.engine.is_writable(), self.metrics());
+        let metrics = metrics.borrow();
+        leads_alone(&metrics) && !(is_log_writable && metrics.running_state.is_ok())
+    }
+
     /// Waits until a sole voter that can no longer write its metadata could do so again after a restart.
     pub(crate) async fn writable_again(&self) {
         loop {
             self.env.clock.sleep(MIRRORS_PERIOD).await;
-            let is_log_writable = self.engine.is_writable();
-            let has_stopped = has_stopped_alone(&self.metrics().borrow(), is_log_writable);
-            if !has_stopped || self.condemned.load(Ordering::Acquire) {
+            if !self.has_stopped_alone() || self.condemned.load(Ordering::Acquire) {
                 continue;
             }
             let engine = self.engine.clone();

@@ -23,7 +23,6 @@ use parking_lot::Mutex;
 use placement::NodeId;
 use tokio::sync::{mpsc, oneshot, watch};
 
-pub(super) use self::sole_voter::has_stopped_alone;
 use self::sole_voter::{leads_alone, needs_no_round};
 use super::admission::Admission;
 use super::batcher::{self, Batcher, Proposal};

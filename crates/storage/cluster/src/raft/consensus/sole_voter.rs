@@ -10,11 +10,6 @@ pub(super) fn leads_alone(metrics: &RaftMetrics) -> bool {
     metrics.current_leader == Some(metrics.id) && metrics.membership_config.voter_ids().eq([metrics.id])
 }
 
-/// Returns whether this node is the sole voter and can commit nothing until a restart. Another voter would exit.
-pub(in crate::raft) fn has_stopped_alone(metrics: &RaftMetrics, is_log_writable: bool) -> bool {
-    leads_alone(metrics) && !(is_log_writable && metrics.running_state.is_ok())
-}
-
 /// Returns whether this node is the sole voter and has applied every acknowledged change.
 ///
 /// A node that has taken over the only vote may not have applied what its predecessor acknowledged. It has once it has
@@ -56,17 +51,6 @@ mod tests {
         ] {
             assert!(!leads_alone(&metrics(voters, leader)), "{voters:?} {leader:?}");
         }
-    }
-
-    #[test]
-    fn a_sole_voter_has_stopped_without_its_log_or_without_raft() {
-        let (alone, among_three) = (metrics(&[&[1]], Some(1)), metrics(&[&[1, 2, 3]], Some(1)));
-        assert!(!has_stopped_alone(&alone, true) && has_stopped_alone(&alone, false));
-        assert!(has_stopped_alone(
-            &RaftMetrics { running_state: Err(openraft::errors::Fatal::Stopped), ..alone },
-            true
-        ));
-        assert!(!has_stopped_alone(&among_three, false));
     }
 
     #[test]
