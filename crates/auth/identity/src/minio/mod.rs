@@ -5,7 +5,7 @@
 //! * A user's *primary key* is the access key whose ID is the user's name. Every other key is a *service account*.
 //! * A name matches only in its exact letter case. A policy is identified by its name, without a path.
 //! * The deletion of a user or group also deletes its keys, memberships and attachments.
-//! * The quotas are [`Quotas::Minio`].
+//! * The quotas are `Quotas::Minio`.
 
 mod group;
 mod intent;
