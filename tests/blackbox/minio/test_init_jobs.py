@@ -103,12 +103,14 @@ def test_less_common_commands_of_init_jobs(make_server, tmp_path):
     assert "stonecrop site" in mc("replicate", "ls", "old/photos", code=1)
 
 
+@pytest.mark.one_process
 def test_the_entry_pages_of_minios_console_redirect(server):
     for path in ("/login", "/minio/index.html"):
         response = urllib3.request("GET", f"http://127.0.0.1:{server.admin_port}{path}", redirect=False)
         assert (response.status, response.headers["Location"]) == (303, "/console/")
 
 
+@pytest.mark.one_process
 def test_admin_commands_in_the_container_use_minios_former_variables(server, tmp_path):
     variables = {"HOME": tmp_path, "MINIO_ACCESS_KEY": ACCESS_KEY, "MINIO_SECRET_KEY": SECRET_KEY}
     command = [binary(), "admin", "user", "list", "--endpoint", f"http://127.0.0.1:{server.admin_port}"]
