@@ -217,7 +217,7 @@ mod tests {
     async fn wait_for_status(node: &Cluster, is_expected: impl Fn(&HealthStatus) -> bool) {
         let waiting = async {
             while !is_expected(&node.health_status()) {
-                tokio::time::sleep(Duration::from_millis(50)).await;
+                node.clock().sleep(Duration::from_millis(50)).await;
             }
         };
         let waited = tokio::time::timeout(Duration::from_secs(30), waiting).await;
