@@ -1,6 +1,10 @@
 //! Tests the roles `metadata` and `storage` (decisions 0121 and 0123).
 
-use cluster::{Cluster, Entry, Error, NodeCommand, Role, StoppedNode};
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use cluster::{Cluster, Doubts, Entry, Error, NodeCommand, Role, StoppedNode};
 use env::Env;
 use meta::level::{HIGHEST, ROLES};
 use meta::query::{self, GroupSelection, LayoutState, LookUpLayouts};
@@ -19,6 +23,18 @@ fn has_slots(node: &Cluster, owner: &Cluster) -> bool {
     let topology = node.topology();
     let mut targets = topology.slots().filter_map(|slot| slot.write_target());
     targets.any(|disk| topology.disks()[&disk].node == owner.node())
+}
+
+#[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
+fn copy_directory(source: &Path, target: &Path) {
+    fs::create_dir(target).unwrap();
+    for entry in fs::read_dir(source).unwrap().map(Result::unwrap) {
+        if entry.path().is_dir() {
+            copy_directory(&entry.path(), &target.join(entry.file_name()));
+        } else {
+            fs::copy(entry.path(), target.join(entry.file_name())).unwrap();
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -137,6 +153,48 @@ async fn a_storage_node_follows_the_take_over_of_a_sole_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
+async fn a_returning_disk_that_has_seen_later_metadata_raises_a_doubt() {
+    let machines = machines(&[Role::All, Role::Storage]);
+    let (late, aside) = (machines.disk(2), machines.disk(2).with_extension("aside"));
+    let start_storage =
+        async |entry| machines.start_on_all(vec![machines.disk(1), late.clone()], 1, HIGHEST, entry).await;
+    let restored = [0, 1].map(|number| (machines.disk(number), machines.disk(number).with_extension("image")));
+    let first = machines.found(HIGHEST).await;
+    let token = first.create_join_token(Duration::from_secs(600)).await.unwrap();
+    let joining = Entry::Join { seeds: vec![machines.addresses[0].clone()], token };
+    start_storage(joining).await.unwrap().close().await.unwrap();
+    first.close().await.unwrap();
+    for (disk, image) in &restored {
+        copy_directory(disk, image);
+    }
+    // Each start raises the counter of the storage node.
+    let first = machines.start(0, HIGHEST, MEMBER).await.unwrap();
+    for _ in 0..4 {
+        start_storage(MEMBER).await.unwrap().close().await.unwrap();
+    }
+    first.close().await.unwrap();
+    for (disk, image) in &restored {
+        fs::remove_dir_all(disk).unwrap();
+        fs::rename(image, disk).unwrap();
+    }
+    // A file in place of the directory keeps the node from admitting an empty replacement.
+    fs::rename(&late, &aside).unwrap();
+    fs::write(&late, "").unwrap();
+    let first = machines.start(0, HIGHEST, MEMBER).await.unwrap();
+    let storage = start_storage(MEMBER).await.unwrap();
+    let is_held = async || Doubts::current(&first).await.unwrap().holds_collection();
+    assert!(!is_held().await);
+
+    fs::remove_file(&late).unwrap();
+    fs::rename(&aside, &late).unwrap();
+    wait_until("the storage node to stop using the metadata", async || storage.consensus().read().await.is_err()).await;
+    assert!(is_held().await);
+    storage.close().await.unwrap();
+    first.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_metadata_node_stays_for_the_storage_nodes_until_three_others_have_caught_up() {
     let machines = machines(&[Role::All, Role::Storage, Role::Metadata, Role::Metadata, Role::Metadata]);
     let first = machines.found(HIGHEST).await;
@@ -167,7 +225,7 @@ async fn a_node_that_returns_with_empty_directories_needs_its_former_role() {
     let mut machines = machines(&[Role::All, Role::Metadata]);
     let first = machines.found(HIGHEST).await;
     machines.join(&first, 1, HIGHEST).await.unwrap().close().await.unwrap();
-    std::fs::remove_dir_all(machines.disk(1)).unwrap();
+    fs::remove_dir_all(machines.disk(1)).unwrap();
     // The first call finds the connections to the former process broken.
     first.overview().await.unwrap();
     machines.roles[1] = Role::All;
