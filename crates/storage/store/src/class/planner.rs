@@ -87,6 +87,9 @@ impl<'a> Planner<'a> {
             plan.notes.clone_from(&tier.notes);
             plan.has_unverified_address = tier.former_urls.values().any(Option::is_some);
         }
+        if matches!(self.wanted, Wanted::Disks(_)) && !plan.is_unchanged {
+            plan.notes.extend(home.tolerance.and_then(|tolerance| write_warning(self.class, tolerance)));
+        }
         if home.pool != survey.classes().open_pool(self.class) {
             survey.assess(&mut plan, &home, &self.holdings(survey.topology.classes()).await?)?;
             if 0 < self.following_bytes {
@@ -350,6 +353,15 @@ impl Survey<'_> {
         let after = self.cluster.tolerance_when_whole(table);
         is_lower(before.reads?, after.reads?).then_some((before, after))
     }
+}
+
+/// Returns a warning if the data of `class` tolerates the loss of a disk, a node or a rack, but its writes do not.
+fn write_warning(class: StorageClass, tolerance: FaultTolerance) -> Option<String> {
+    let (reads, writes) = (tolerance.reads?, tolerance.writes?);
+    let domains =
+        [("disk", reads.disks, writes.disks), ("node", reads.nodes, writes.nodes), ("rack", reads.racks, writes.racks)];
+    let (domain, ..) = domains.into_iter().find(|(_, reads, writes)| 0 < *reads && *writes == 0)?;
+    Some(format!("Writes to {class} can stop after the loss of 1 {domain}."))
 }
 
 fn refusal(reason: impl Into<String>) -> Error {

@@ -46,6 +46,13 @@ async fn refusal(node: &Node, class: StorageClass, request: ClassRequest) -> Str
     reason
 }
 
+async fn wait_for_node_tolerance(world: &World) {
+    let cluster = &world.members[0].cluster;
+    while cluster.pool_tolerance(PoolId::FIRST).unwrap().reads.is_none_or(|losses| losses.nodes == 0) {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 fn disks_that_may_fail(plan: &ClassPlan) -> [usize; 2] {
     [plan.tolerance_before, plan.tolerance_after].map(|tolerance| tolerance.unwrap().reads.unwrap().disks)
 }
@@ -115,16 +122,26 @@ async fn a_failed_disk_does_not_hide_a_lower_parity() {
 async fn a_failed_disk_does_not_hide_that_a_wider_profile_tolerates_no_lost_node() {
     let settings = Settings { absence_max: Duration::from_secs(3600), ..Settings::new("2+1", Node::config()) };
     let world = World::start(settings, 3, 2).await;
-    let cluster = &world.members[0].cluster;
-    while cluster.pool_tolerance(PoolId::FIRST).unwrap().reads.is_none_or(|losses| losses.nodes == 0) {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait_for_node_tolerance(&world).await;
     world.lose(&[(2, 0)].into(), 2).await;
     let classes = world.members[0].store.classes();
     assert!(!classes.plan(INFREQUENT, &ClassRequest::Disks(erasure("1+1"))).await.unwrap().lowers_tolerance);
     let refused = classes.set(STANDARD, &ClassRequest::Disks(erasure("4+1")), Consent::Absent).await;
     let Err(Error::ConsentNeeded { reason }) = refused else { panic!("{refused:?}") };
     assert!(reason.contains("from (disks: 1, nodes: 1, racks: 0) to (disks: 1, nodes: 0,"), "{reason}");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_plan_warns_if_writes_stop_after_a_loss_that_the_data_tolerates() {
+    let world = World::start(Settings::new("2+1", Node::config()), 3, 2).await;
+    wait_for_node_tolerance(&world).await;
+    let cases = [("2+2", None), ("4+2", Some("node")), ("5+1", Some("disk")), ("1+0", None)];
+    for (profile, domain) in cases {
+        let plan = world.members[0].store.classes().plan(STANDARD, &ClassRequest::Disks(erasure(profile))).await;
+        let warning = domain.map(|domain| format!("Writes to STANDARD can stop after the loss of 1 {domain}."));
+        assert_eq!(plan.unwrap().notes, Vec::from_iter(warning), "{profile}");
+    }
     world.close().await;
 }
 
