@@ -8,8 +8,8 @@ from . import checks, clients
 from .report import Outcome, Result
 from .run import Finished, Run
 
-# The first release, the last one without tables, and the previous one.
-OLDER_RELEASES = {"0.1": "66881e6", "0.6": "1355549", "0.7": "5fa96318"}
+# The first release, the last one without tables, the last one without node roles, and the previous one.
+OLDER_RELEASES = {"0.1": "66881e6", "0.6": "1355549", "0.7": "5fa96318", "0.8": "f11652ba"}
 # The releases for the tests with the marker `before_0_7`.
 BEFORE_0_7 = ("0.1", "0.6")
 # The number of seeds, and the options of `sim`. The first seeds of each mode are also those of the tests in crates/sim.

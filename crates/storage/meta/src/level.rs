@@ -15,6 +15,7 @@
 //! | 6 | 0.6 | paired buckets, which two sites write to |
 //! | 7 | 0.7 | classes; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3; tables |
 //! | 8 | 0.8 | handoff and owner indexes; replay limit; guards; key rotations; session links; node roles |
+//! | 9 | unreleased | safe defaults |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!
@@ -41,7 +42,7 @@ pub type FeatureLevel = u16;
 pub const FIRST: FeatureLevel = 1;
 
 /// The highest feature level that this release supports.
-pub const HIGHEST: FeatureLevel = 8;
+pub const HIGHEST: FeatureLevel = 9;
 
 /// The feature level from which a manifest belongs to its write and is stored in the write index. Any number of records
 /// may reference it, in trees that are copies of each other. The manifest inside such a record shows the state at
