@@ -31,9 +31,16 @@ DEFAULT_ARCHIVES = [RELEASES / f"{name}.tar.xz" for name in ("0.1/three", "level
 
 
 def test_releases_are_kept():
-    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "level-4", "level-5", "0.7", "0.8"}
-    assert {archive.parent.name for archive in SERVICE_ARCHIVES} >= {"0.7", "0.8"}
-    assert {archive.parent.name for archive in SITE_ARCHIVES} >= {"0.6", "0.8"}
+    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1", "level-4", "level-5", "0.7", "0.8", "f11652ba"}
+    assert {archive.parent.name for archive in ARCHIVES} >= {"0.1-0.8", "0.7-0.8-unfinished"}
+    assert {archive.parent.name for archive in SERVICE_ARCHIVES} >= {"0.7", "0.8", "f11652ba"}
+    assert {archive.parent.name for archive in SITE_ARCHIVES} >= {"0.6", "0.8", "f11652ba"}
+
+
+def by_release(archives):
+    """The folder `0.8` is from shortly before f11652ba, the commit of that release, so only the nightly tier opens both."""
+    marks = lambda archive: pytest.mark.nightly if archive.parent.name == "0.8" else ()
+    return [pytest.param(archive, marks=marks(archive), id=archive.parent.name) for archive in archives]
 
 
 def cases(defaults, is_reencoded):
@@ -198,7 +205,7 @@ def write(node, manifest):
 
 
 @pytest.mark.basic
-@pytest.mark.parametrize("archive", SERVICE_ARCHIVES, ids=lambda archive: archive.parent.name)
+@pytest.mark.parametrize("archive", by_release(SERVICE_ARCHIVES))
 def test_services_of_an_earlier_release_continue_their_work(archive, tmp_path):
     manifest = json.loads((archive.parent / f"{kept_services.ARCHIVE_NAME}.json").read_text())
     with addresses_held():
@@ -225,7 +232,7 @@ def test_services_of_an_earlier_release_continue_their_work(archive, tmp_path):
             store.kill()
 
 
-@pytest.mark.parametrize("archive", SITE_ARCHIVES, ids=lambda archive: archive.parent.name)
+@pytest.mark.parametrize("archive", by_release(SITE_ARCHIVES))
 @pytest.mark.parametrize("is_reencoded", [False, True], ids=["unchanged", "reencoded"])
 def test_sites_of_an_earlier_release_continue_their_work(archive, is_reencoded, tmp_path):
     manifest = json.loads((archive.parent / f"{ARCHIVE_NAME}.json").read_text())
