@@ -14,6 +14,9 @@ PYTHON = ROOT / ".venv/bin/python"
 if PYTHON.exists() and sys.prefix == sys.base_prefix:
     os.execv(PYTHON, [str(PYTHON), *sys.argv])
 sys.path.insert(0, str(ROOT / "tests/blackbox"))
+# The commands that a script starts would ask for confirmation on an inherited terminal.
+if os.isatty(0):
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
 
 
 def advise(kind: type[BaseException], error: BaseException, trace: types.TracebackType | None) -> None:

@@ -6,7 +6,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import threading
 import time
 import tomllib
@@ -18,7 +17,7 @@ from botocore.exceptions import ClientError
 from support.commands import Commands
 from support.http_mock import Handler, Mock
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, binary, body, free_port, s3_client, wait_until
-from support.terminal import INTERACTIVE_SHELL, Session, typed
+from support.terminal import Session, typed
 
 NO_KEYS = {"AWS_ACCESS_KEY_ID": None, "AWS_SECRET_ACCESS_KEY": None}
 
@@ -224,7 +223,7 @@ def test_errors_are_json(cli):
         ("sync --delete in B", "Delete 2 files that the source lacks (s3://B/x/1, s3://B/x/2)?", ["y"]),
     ],
 )
-def test_deletions_ask_people_but_not_scripts(cli, store, line, question, left):
+def test_deletions_ask_only_on_a_terminal(cli, store, line, question, left):
     s3 = store.client()
     (cli.folder / "in").mkdir()
     (cli.folder / "in/y").write_text("12345")
@@ -241,7 +240,8 @@ def test_deletions_ask_people_but_not_scripts(cli, store, line, question, left):
         elif way == "script":
             cli(*command.split())
         else:
-            assert typed(cli, b"n\n", *command.split()).returncode == 0
+            assert typed(cli, b"n\n", *command.split()).returncode == 1 and len(keys(s3, bucket)) == 3
+            assert typed(cli, b"y\n", *command.split()).returncode == 0
         exists = any(entry["Name"] == bucket for entry in s3.list_buckets()["Buckets"])
         assert (keys(s3, bucket) if exists else None) == left
 
@@ -344,49 +344,27 @@ def test_one_command_turns_a_node_into_a_cluster(cli, make_server):
     assert f"--join {first.flags[2]} --token" in attended(cli, "", f"admin token --endpoint {first.endpoint}", 0)
 
 
-def test_a_script_that_has_inherited_a_terminal_gets_no_question(cli):
-    cli("admin", "user", "create", "scripted")
-    assert "[y/N]" in attended(cli, "n", "admin user delete scripted", 1)
-    script = ["sh", "-c", '"$0" admin user delete scripted; exit', binary()]
-    assert "[y/N]" not in Session.interactive(script, "n", "sh", env=cli.environment).finish(0)
-    assert "scripted" not in cli("admin", "user", "list")
+@pytest.mark.parametrize(
+    "line",
+    [
+        "admin node delete 1",
+        "admin upgrade finish",
+        "admin bundle",
+        "admin apply plan.toml --prune",
+        "admin rotate-root-secret secret --delete-other-keys",
+        "admin rotate-root-secret secret --end-sessions",
+        "table maintain s3://lake on",
+        "table maintain s3://lake run",
+        "retention set s3://lake governance 1d --enable-lock",
+    ],
+)
+def test_an_irreversible_command_asks_on_any_terminal(cli, line):
+    screen = Session([binary(), *line.split()], cwd=cli.folder, env=cli.environment).finish(1)
+    assert "[y/N]" in screen and "nothing was changed" in screen
 
 
-# Puts its command into a process group in the foreground, as `sudo` and `docker run --init` do.
-SUPERVISOR = """
-import os, signal, subprocess, sys
-signal.signal(signal.SIGTTOU, signal.SIG_IGN)
-sys.exit(subprocess.call(sys.argv[1:], process_group=0, preexec_fn=lambda: os.tcsetpgrp(0, os.getpid())))
-"""
-LAUNCHERS = {
-    "docker-exec": [],
-    "ssh": ["bash", "-c", '"$0" "$@"'],
-    "ssh-with-two-commands": ["bash", "-c", '"$0" "$@"; exit'],
-    "job-control": ["bash", "-mc", '"$0" "$@"; exit'],
-    "sudo": [sys.executable, "-c", SUPERVISOR],
-}
-
-
-@pytest.mark.parametrize("launcher", LAUNCHERS)
-def test_a_program_that_gives_its_command_a_terminal_gets_no_question(cli, store, launcher):
-    s3, bucket = store.client(), f"under-{launcher}"
-    fill(s3, bucket, "x/1", "x/2", "y")
-    command = [*LAUNCHERS[launcher], binary(), "rm", "--recursive", f"s3://{bucket}/x/"]
-    assert "[y/N]" not in Session(command, env=cli.environment).finish(0)
-    assert keys(s3, bucket) == ["y"]
-
-
-@pytest.mark.parametrize(("bucket", "end"), [("in-the-background", " & wait $!; exit"), ("before-further-lines", "\nexit")])
-def test_an_interactive_shell_without_a_person_at_the_keyboard_gets_no_question(cli, store, bucket, end):
-    fill(store.client(), bucket, "x/1")
-    lines = f"HISTFILE=; '{binary()}' rm --recursive s3://{bucket}/x/{end}\n"
-    assert "[y/N]" not in Session(INTERACTIVE_SHELL, keys=lines, env=cli.environment).finish(0)
-    assert keys(store.client(), bucket) == []
-
-
-@pytest.mark.parametrize(("bucket", "ahead"), [("second-enter", "\n"), ("early-answer", "no\n")])
-def test_keys_that_are_typed_ahead_answer_the_question(cli, store, bucket, ahead):
-    fill(store.client(), bucket, "x/1")
-    lines = f"HISTFILE=; '{binary()}' rm --recursive s3://{bucket}/x/; exit 7\n{ahead}"
-    assert "[y/N]" in Session(INTERACTIVE_SHELL, None, lines, env=cli.environment).finish(7)
-    assert keys(store.client(), bucket) == ["x/1"]
+def test_keys_that_are_typed_ahead_are_no_answer(cli, store):
+    fill(store.client(), "ahead", "x/1")
+    command = ["sh", "-c", '"$0" rm --recursive s3://ahead/x/; exit', binary()]
+    assert "[y/N]" in Session(command, "n", "y\nyes\n", env=cli.environment).finish(1)
+    assert keys(store.client(), "ahead") == ["x/1"]

@@ -1,6 +1,7 @@
 """A store without parity asks before it takes more disks."""
 
 import os
+import subprocess
 
 import pytest
 
@@ -30,23 +31,21 @@ def test_a_declined_start_leaves_the_new_directory_alone(grown):
     assert "disk2" not in admin(grown.start().admin_port, "info").stdout.decode()
 
 
-@pytest.mark.parametrize(("start", "answer", "flags"), [
-    (Session.interactive, "y", []), (Session.interactive, "n", ["--erasure", "1+0"]), (Session, "n", []),
-], ids=["answer", "flag", "container"])
-def test_a_confirmed_or_unattended_start_adds_the_directory(grown, start, answer, flags):
+@pytest.mark.parametrize(("answer", "flags"), [("y", []), ("n", ["--erasure", "1+0"])], ids=["answer", "flag"])
+def test_a_confirmed_start_adds_the_directory(grown, answer, flags):
     grown.flags += flags
-    with start(grown.command(), answer, env=environment(grown)):
+    with Session(grown.command(), answer, env=environment(grown)):
         wait_until(lambda: grown.health("ready") == 200)
         assert "disk2" in admin(grown.admin_port, "info").stdout.decode()
 
 
-def test_only_a_person_is_asked_before_a_disk_is_added(make_server, tmp_path):
+def test_a_terminal_is_asked_before_a_disk_is_added(make_server, tmp_path):
     server = make_server().start()
     command = [binary(), "admin", "--endpoint", server.endpoint, "disk", "add", "1", tmp_path / "added"]
     variables = {"PATH": os.environ["PATH"], "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
-    assert "[y/N]" in Session.interactive(command, "n", env=variables).finish(1)
-    screen = Session(command, env=variables).finish(0)
-    assert WARNING in screen and "[y/N]" not in screen
+    assert "[y/N]" in Session(command, env=variables).finish(1)
+    done = subprocess.run(command, env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=True)
+    assert WARNING in done.stderr and "[y/N]" not in done.stderr
 
 
 def test_a_service_is_warned_once_and_starts(grown):

@@ -3,12 +3,13 @@
 import contextlib
 import os
 import pty
+import select
 import shlex
 import signal
 import subprocess
 import threading
 
-from support.stonecrop import binary
+from support.stonecrop import binary, wait_until
 
 INTERACTIVE_SHELL = ["bash", "--norc", "--noediting", "-i"]
 
@@ -65,11 +66,15 @@ class Session:
 
 
 def typed(run, answer, *words):
-    """Runs a command whose standard input alone is a terminal, at which `answer` is typed."""
+    """Runs a command whose standard input alone is a terminal, and types `answer` when a question appears there."""
     keyboard, terminal = pty.openpty()
     try:
-        os.write(keyboard, answer)
-        return subprocess.run([binary(), *words], env=run.environment, stdin=terminal, capture_output=True, text=True, timeout=120)
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+        with subprocess.Popen([binary(), *words], env=run.environment, stdin=terminal, **pipes) as process:
+            wait_until(lambda: process.poll() is not None or select.select([keyboard], [], [], 0)[0], 120)
+            os.write(keyboard, answer)
+            output = process.communicate(timeout=120)
+        return subprocess.CompletedProcess(words, process.returncode, *output)
     finally:
         os.close(keyboard)
         os.close(terminal)

@@ -34,7 +34,7 @@ pub use file::{
 };
 pub use net::{Listener, Net, NetFuture, RealNet, Stream, keep_alive, limit_unsent};
 pub use probe::{Bug, CoveragePoint, DeletedWrites, Mishap};
-pub use process::{ProcessUsage, memory_allowed, memory_installed, parent_command_line};
+pub use process::{ProcessUsage, memory_allowed, memory_installed};
 pub use read_ahead::{ReadAhead, ReadAheadPool};
 pub use size::size_text;
 pub use system::drive_vendor;

@@ -34,11 +34,6 @@ impl ProcessUsage {
     }
 }
 
-/// Returns the program and the arguments of the parent process. The list is empty if the system does not report them.
-pub fn parent_command_line() -> Vec<String> {
-    system::current().parent_command_line()
-}
-
 /// Returns the memory limit of this process's container or service in bytes, or `None` if there is none.
 pub fn memory_allowed() -> Option<u64> {
     system::current().memory_allowed()

@@ -43,10 +43,10 @@ impl Shell {
         Self { is_verbose, ..self.clone() }
     }
 
-    /// Returns a clone that asks a person before it deletes data, unless `yes` is set or the program runs as `mc`.
+    /// Returns a clone that asks on a terminal before it deletes data, unless `yes` is set or the program runs as `mc`.
     #[must_use]
     pub(crate) fn asking(&self, yes: bool) -> Self {
-        Self { consent: Consent::if_attended(yes || self.services.is_mc()), ..self.clone() }
+        Self { consent: Consent::on_terminal(yes || self.services.is_mc()), ..self.clone() }
     }
 
     /// Returns a clone whose transfers follow `options`.

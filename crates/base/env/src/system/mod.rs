@@ -51,9 +51,6 @@ pub(crate) trait System: Sync {
     /// Implements [`crate::memory_installed`].
     fn memory_installed(&self) -> Option<u64>;
 
-    /// Implements [`crate::parent_command_line`].
-    fn parent_command_line(&self) -> Vec<String>;
-
     /// Opens an existing file for direct I/O. Returns `None` if that is not supported.
     fn open_direct(&self, _options: &mut OpenOptions, _path: &Path) -> io::Result<Option<File>> {
         Ok(None)

@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, UNIX_EPOCH};
 
 // On macOS, `fsync` leaves the data in the drive's cache. A failed `F_FULLFSYNC` therefore never falls back to it.
@@ -51,14 +50,6 @@ impl System for Portable {
         value(libc::_SC_PHYS_PAGES)?.checked_mul(value(libc::_SC_PAGESIZE)?)
     }
 
-    fn parent_command_line(&self) -> Vec<String> {
-        // POSIX has no call for this. `ps` does not quote, so an argument with spaces becomes several.
-        let parent = std::os::unix::process::parent_id().to_string();
-        let output = Command::new("/bin/ps").args(["-ww", "-o", "args=", "-p", &parent]).output();
-        let line = output.map(|output| output.stdout).unwrap_or_default();
-        String::from_utf8_lossy(&line).split_whitespace().map(str::to_owned).collect()
-    }
-
     #[cfg(target_vendor = "apple")]
     #[expect(unsafe_code, reason = "`sysctlbyname` has no safe wrapper")]
     fn boot_id(&self) -> Option<u128> {
@@ -76,12 +67,6 @@ impl System for Portable {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_parent_is_known() {
-        let program = |line: Vec<String>| line[0].split(' ').next().map(str::to_owned);
-        assert_eq!(program(Portable.parent_command_line()), program(crate::parent_command_line()));
-    }
 
     #[test]
     fn the_machine_has_memory_and_an_uptime() {

@@ -50,7 +50,7 @@ pub(super) async fn run(
             if *claim {
                 super::metadata::confirm_claim(arguments)?;
             }
-            if !dry_run && Consent::if_attended(arguments.yes) == Consent::Ask {
+            if !dry_run && Consent::on_terminal(arguments.yes) == Consent::Ask {
                 let trial = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: true, claim: false };
                 let found: Swept = read(&session.request_scan(request::sweep_tier(&trial)).await?)?;
                 let objects = s3_client::count(found.objects, "unknown object");

@@ -1,4 +1,4 @@
-//! Asks before an admin command deletes something permanently.
+//! Asks before an admin command makes an irreversible change.
 
 use admin_wire::cluster::Overview;
 use admin_wire::request;
@@ -9,13 +9,13 @@ use super::session::Session;
 use super::text::read;
 use crate::arguments::{
     AccessKeyAction, AccountAction, AdminArguments, AdminCommand, BucketAction, DiskAction, GroupAction,
-    IdentityCommand, NodeAction, NotifyAction, PolicyAction, ShadowAction, UserAction,
+    IdentityCommand, NodeAction, NotifyAction, PolicyAction, ShadowAction, UpgradeAction, UserAction,
 };
 use crate::terminal::Consent;
 
-/// Prompts in an interactive shell if the command is destructive. Fails if the user does not agree.
+/// Prompts on a terminal if the command is irreversible. Fails if the user does not agree.
 pub(super) async fn ask(session: &Session, arguments: &AdminArguments) -> anyhow::Result<()> {
-    let consent = Consent::if_attended(arguments.yes);
+    let consent = Consent::on_terminal(arguments.yes);
     if consent == Consent::Ask
         && let Some(question) = question(session, &arguments.command).await
     {
@@ -48,6 +48,19 @@ async fn question(session: &Session, command: &AdminCommand) -> Option<String> {
         AdminCommand::Bucket(BucketAction::Shadow(shadow)) if shadow.action == Some(ShadowAction::Abandon) => {
             format!("End the migration into {}, and stop serving all objects that are not copied yet", shadow.name)
         }
+        AdminCommand::Apply(apply) if apply.prune && !apply.dry_run => {
+            format!("Permanently delete the entries that {} has created and no longer lists", apply.plan.display())
+        }
+        AdminCommand::RotateRootSecret { delete_other_keys: true, .. } => {
+            "Replace the root secret, and permanently delete the root user's other access keys".to_owned()
+        }
+        AdminCommand::RotateRootSecret { end_sessions: true, .. } => {
+            "Replace the root secret, and end the sessions and catalog tokens of all users".to_owned()
+        }
+        AdminCommand::Upgrade(UpgradeAction::Finish) => {
+            "Finish the upgrade, after which no node can return to the previous release".to_owned()
+        }
+        AdminCommand::Bundle => "Permanently switch this store to keeping small objects in bundles".to_owned(),
         _ => return None,
     })
 }

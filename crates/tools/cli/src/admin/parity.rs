@@ -4,7 +4,7 @@ use super::session::Session;
 use crate::arguments::{AdminCommand, Watch};
 use crate::terminal::Consent;
 
-/// Asks a person for confirmation before a disk is added to a store without parity. A script gets a warning, because
+/// Asks on a terminal before a disk is added to a store without parity. Otherwise it prints a warning, because
 /// scripts add a disk in order to drain the old one.
 pub(super) async fn confirm_another_disk(session: &Session, yes: bool, question: &str) -> anyhow::Result<()> {
     if yes {
@@ -16,7 +16,7 @@ pub(super) async fn confirm_another_disk(session: &Session, yes: bool, question:
         return Ok(());
     }
     let warning = session.hooks.no_parity_warning;
-    let consent = Consent::if_attended(yes);
+    let consent = Consent::on_terminal(yes);
     if consent == Consent::Given {
         eprintln!("stonecrop: {warning}");
     }

@@ -19,7 +19,7 @@ pub(crate) enum TableCommand {
     Show(With<ShowArguments>),
     /// Show or control maintenance, which expires Iceberg snapshots and deletes orphan files.
     ///
-    /// An orphan file is an object in a table's folders that the table does not reference. Snapshots expire by the
+    /// An orphan file is a file of an Iceberg writer that its table does not reference. Snapshots expire by the
     /// table's history.expire.* properties. Tables with gc.enabled=false are skipped.
     Maintain(With<MaintainArguments>),
     /// Return a table or a view to its state in a snapshot of the bucket, even after a drop or a purge.
@@ -93,6 +93,9 @@ pub(crate) struct MaintainArguments {
     /// Set the time between scheduled runs, which is initially 1d.
     #[arg(long, value_name = "DURATION", value_parser = read_seconds)]
     pub(crate) interval: Option<Duration>,
+    /// Do not prompt before the actions on and run. The prompt appears only on a terminal.
+    #[arg(long, short)]
+    pub(crate) yes: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -205,7 +205,7 @@ async fn change(shell: &Shell, command: ShellCommand) -> Result<()> {
             let remains = if own.force || own.with_objects { Remains::Delete } else { Remains::Refuse };
             shell
                 .asking(own.yes)
-                .remove_buckets(&own.places, remains, mode(own.dry_run), consent_on_terminal(own.yes))
+                .remove_buckets(&own.places, remains, mode(own.dry_run), Consent::on_terminal(own.yes))
                 .await
         }
         ShellCommand::Share(With { own, .. }) if own.recursive => {
@@ -287,7 +287,7 @@ async fn snapshot(snapshots: &Snapshots, command: SnapshotCommand) -> Result<()>
         }
         SnapshotCommand::Expire(With { own, .. }) => {
             snapshots
-                .expire_snapshot(&own.bucket, own.name, own.time.filter(|_| !own.never), consent_on_terminal(own.yes))
+                .expire_snapshot(&own.bucket, own.name, own.time.filter(|_| !own.never), Consent::on_terminal(own.yes))
                 .await
         }
         SnapshotCommand::Schedule(With { own, .. }) => {
@@ -391,10 +391,6 @@ pub(crate) fn remove_options(own: &RemoveArguments) -> RemoveOptions {
 
 pub(crate) fn consent(yes: bool) -> Consent {
     if yes { Consent::Given } else { Consent::Ask }
-}
-
-pub(crate) fn consent_on_terminal(yes: bool) -> Consent {
-    if yes { Consent::Given } else { Consent::AskOnTerminal }
 }
 
 pub(crate) fn mode(dry_run: bool) -> Mode {

@@ -4,8 +4,9 @@ use clap::Args;
 
 use crate::arguments::{MakeBucketArguments, RemoveBucketArguments};
 use crate::commands::buckets::{BucketOptions, Remains};
-use crate::dispatch::shell::{consent, consent_on_terminal, mode};
+use crate::dispatch::shell::{consent, mode};
 use crate::services::place::Remote;
+use crate::terminal::Consent;
 use crate::{Error, Result, Shell};
 
 /// The error for a removal from a whole service without both confirmations.
@@ -57,7 +58,7 @@ impl RemoveBucket {
         }
         let remains = if force || with_objects { Remains::Delete } else { Remains::Refuse };
         for bucket in buckets {
-            match shell.remove_buckets(&[bucket], remains, mode(dry_run), consent_on_terminal(yes)).await {
+            match shell.remove_buckets(&[bucket], remains, mode(dry_run), Consent::on_terminal(yes)).await {
                 Err(error) if force && error.has_code(&["NoSuchBucket"]) => {}
                 removed => removed.unwrap_or_else(|error| shell.fail(&error)),
             }

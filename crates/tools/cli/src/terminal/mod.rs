@@ -5,7 +5,6 @@
 //! Text is always built with colours. [`print()`] strips them for files, pipes and terminals without colour support,
 //! and when `NO_COLOR` is set.
 
-mod attendance;
 mod consent;
 pub(crate) mod output;
 pub(crate) mod progress;

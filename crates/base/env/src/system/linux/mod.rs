@@ -148,8 +148,4 @@ impl System for Linux {
     fn process_usage(&self) -> Option<ProcessUsage> {
         ProcessUsage::from_proc()
     }
-
-    fn parent_command_line(&self) -> Vec<String> {
-        process::parent_command_line()
-    }
 }

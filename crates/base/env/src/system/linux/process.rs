@@ -7,13 +7,6 @@ use crate::ProcessUsage;
 /// Clock ticks per second in `/proc` (`USER_HZ`). It is 100 on every supported architecture.
 const TICKS: f64 = 100.0;
 
-/// Returns the program and the arguments of the parent process. The list is empty if `/proc` does not provide them.
-#[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]
-pub(super) fn parent_command_line() -> Vec<String> {
-    let bytes = fs::read(format!("/proc/{}/cmdline", std::os::unix::process::parent_id())).unwrap_or_default();
-    String::from_utf8_lossy(&bytes).split_terminator('\0').map(str::to_owned).collect()
-}
-
 impl ProcessUsage {
     /// Reads the current resource usage of this process. Returns `None` if `/proc` does not provide it.
     #[expect(clippy::disallowed_methods, reason = "accesses kernel files, not a data disk")]

@@ -45,7 +45,7 @@ pub(crate) enum ShellCommand {
     Mv(With<CopyArguments>),
     /// Delete objects.
     ///
-    /// In an interactive shell, the command asks before it deletes data permanently. In a versioned bucket, it adds
+    /// On a terminal, the command asks before it deletes data permanently. In a versioned bucket, it adds
     /// delete markers and keeps the data, unless --versions is given.
     Rm(With<Confirmed<RemoveArguments>>),
     /// Copy new and changed files from one folder to another.
@@ -162,7 +162,7 @@ pub(crate) struct With<T: Args> {
 /// The arguments of a command that can delete data, and the flag that skips its prompt.
 #[derive(Debug, Args)]
 pub(crate) struct Confirmed<T: Args> {
-    /// Do not prompt before data is deleted. The prompt appears only in an interactive shell.
+    /// Do not prompt before data is deleted. The prompt appears only on a terminal.
     #[arg(long, short)]
     pub(crate) yes: bool,
 

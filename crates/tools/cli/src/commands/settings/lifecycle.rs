@@ -20,7 +20,7 @@ pub(crate) async fn run(shell: &Shell, command: LifecycleCommand) -> Result<()> 
         }
         LifecycleCommand::Create(With { own: Confirmed { own, yes }, .. }) => {
             let bucket = bucket(shell, &own.bucket)?;
-            if Consent::if_attended(yes) == Consent::Ask {
+            if shell.asking(yes).consent == Consent::Ask {
                 confirm_expiry(&bucket, [&lifecycle::preview(&shell.env, &bucket, None, &own.change).await?])?;
             }
             let id = lifecycle::create(&shell.env, &bucket, own.id, &own.change).await?;
@@ -29,7 +29,7 @@ pub(crate) async fn run(shell: &Shell, command: LifecycleCommand) -> Result<()> 
         LifecycleCommand::Set(With { own: Confirmed { own, yes }, .. }) => {
             let (bucket, id) = (bucket(shell, &own.bucket)?, own.id);
             let change = RuleChange { enable: own.enable, unset: own.unset, ..own.change };
-            if Consent::if_attended(yes) == Consent::Ask {
+            if shell.asking(yes).consent == Consent::Ask {
                 confirm_expiry(&bucket, [&lifecycle::preview(&shell.env, &bucket, Some(&id), &change).await?])?;
             }
             lifecycle::edit(&shell.env, &bucket, &id, &change).await?;
@@ -53,7 +53,7 @@ pub(crate) async fn run(shell: &Shell, command: LifecycleCommand) -> Result<()> 
             let bucket = bucket(shell, &own.source.bucket)?;
             let configuration = lifecycle::read_file(&own.source.file)?;
             if !own.dry_run {
-                if Consent::if_attended(yes) == Consent::Ask {
+                if shell.asking(yes).consent == Consent::Ask {
                     confirm_expiry(&bucket, configuration.all("Rule"))?;
                 }
                 lifecycle::write(&bucket, configuration.clone()).await?;

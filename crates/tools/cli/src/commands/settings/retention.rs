@@ -47,6 +47,9 @@ async fn set(
         if !enable_lock && !lock::is_enabled(target).await? {
             return Err(refused(target, "object lock is not enabled: pass --enable-lock to enable it permanently"));
         }
+        if enable_lock && consent == Consent::Given {
+            shell.asking(yes).consent.confirm(&format!("Permanently enable object lock for {name}?"))?;
+        }
         if let Some(warning) = lock::transition_warning(target).await {
             shell.output.notice(&warning);
         }

@@ -24,18 +24,28 @@ pub(crate) async fn maintain(shell: &Shell, arguments: &MaintainArguments) -> Re
     let orphan_age_seconds = arguments.orphan_age.map(|age| age.as_secs());
     let interval_seconds = arguments.interval.map(|interval| interval.as_secs());
     let action = arguments.action.unwrap_or(if arguments.dry_run { Action::Run } else { Action::Status });
+    let confirm = |when: &str| {
+        let question = format!("Permanently delete expired snapshots and orphan files in {} {when}?", bucket.shown());
+        shell.asking(arguments.yes).consent.confirm(&question)
+    };
     let status = match action {
         Action::Run | Action::Status if interval_seconds.is_some() => {
             return Err(Error::Usage("--interval applies only to `on` and `off`"));
         }
         Action::Run if arguments.dry_run => return dry_run(shell, bucket, orphan_age_seconds).await,
-        Action::Run => return run(shell, bucket, RunRequest { orphan_age_seconds }).await,
+        Action::Run => {
+            confirm("now")?;
+            return run(shell, bucket, RunRequest { orphan_age_seconds }).await;
+        }
         _ if arguments.dry_run => return Err(Error::Usage("--dry-run applies only to `run`")),
         Action::Status if orphan_age_seconds.is_some() => {
             return Err(Error::Usage("--orphan-age needs `on`, `off`, `run` or --dry-run"));
         }
         Action::Status => fetch(bucket, &Route::maintenance()).await?,
         Action::On | Action::Off => {
+            if action == Action::On {
+                confirm("on a schedule")?;
+            }
             let change = SettingsChange { enabled: Some(action == Action::On), orphan_age_seconds, interval_seconds };
             submit(shell, bucket, Route::configure(&change)).await?
         }
