@@ -5,7 +5,7 @@ use env::Bug;
 use super::draft::{Decision, Draft, ResultKey};
 use super::object::{self, Subject, check_precondition};
 use super::version::Key;
-use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest, transition, upload};
+use super::{KEY_SIZE_MAX, annotation, check_name, event, lifecycle, lock, manifest, quota, transition, upload};
 use crate::command::{CopyDetails, CopyKey, CopyObject, CopyPart, DeleteObject, ObjectBase, Precondition};
 use crate::error::{Error, Result};
 use crate::keys;
@@ -95,6 +95,8 @@ pub(super) fn part(draft: &mut Draft<'_>, command: &CopyPart) -> Decision<Reply>
     check_shareable(draft, &source, of_upload.class(), [command.from, command.bucket])?;
     let (tree, key) = (TreeId::Uploads(command.bucket), keys::part(command.upload, command.number));
     let previous: Option<PartRecord> = draft.read(tree, &key)?;
+    let replaced = previous.as_ref().map_or(0, PartRecord::size);
+    quota::admit_part(draft, command.bucket, (&command.key, command.upload, command.number), segment.size, replaced)?;
     let modified = draft.date_above(previous.as_ref().map(|previous| previous.modified));
     if !Bug::PartCopyUnmarked.is_injected() {
         // The object key of the copy's source is recorded, so that damage reports keep identifying the shared write by

@@ -225,7 +225,7 @@ impl<'a> Draft<'a> {
     pub(super) fn grow(&mut self, key: &Key<'_>, bytes: i64, objects: i64) {
         let Some(quota) = key.quota else { return };
         let bucket = key.bucket;
-        let growth = self.growth.get_or_insert(Growth { bucket, quota, bytes: 0, objects: 0 });
+        let growth = self.growth.get_or_insert(Growth::none(bucket, quota));
         assert_eq!(growth.bucket, bucket, "a command changes one bucket");
         growth.bytes += bytes;
         growth.objects += objects;

@@ -8,7 +8,7 @@ use super::draft::{Decision, Draft, ResultKey};
 use super::lifecycle::{self, Lifecycle};
 use super::object::{Subject, check_precondition, replace};
 use super::version::Key;
-use super::{KEY_SIZE_MAX, check_name, event, lock, manifest, transition};
+use super::{KEY_SIZE_MAX, check_name, event, lock, manifest, quota, transition};
 use crate::command::{AbortUpload, CompleteUpload, CreateUpload, PutPart};
 use crate::keys;
 use crate::outcome::{InvalidManifest, Refusal, Reply};
@@ -49,6 +49,8 @@ pub(super) fn put_part(draft: &mut Draft<'_>, command: &PutPart) -> Decision<Rep
     manifest::check_intent_epoch(draft, part.segment.write_id, *intent_epoch)?;
     manifest::check_segment(draft, &part.segment)?;
     check_size(of_upload.encryption.as_ref(), part).map_err(Refusal::InvalidManifest)?;
+    let replaced = previous.as_ref().map_or(0, PartRecord::size);
+    quota::admit_part(draft, *bucket, (key, *upload, *number), part.size(), replaced)?;
 
     let modified = draft.date_above(previous.as_ref().map(|previous| previous.modified));
     let part = PartRecord { modified, segment: manifest::stamped(&part.segment, draft.now()), ..part.clone() };
@@ -76,7 +78,7 @@ pub(super) fn complete(draft: &mut Draft<'_>, command: &CompleteUpload) -> Decis
     let lifecycle = lifecycle::of(draft, command.bucket, &bucket)?;
     let lifecycle = lifecycle.as_ref();
     lifecycle::leave_upload(draft, lifecycle, &command.key, command.upload);
-    remove_upload(draft, command.bucket, &command.key, command.upload, listed.iter().chain(&stored));
+    remove_upload(draft, command.bucket, &command.key, command.upload, listed.iter().chain(&stored))?;
     stored.values().try_for_each(|unlisted| manifest::drop_name(draft, &unlisted.segment, None))?;
     if Bug::PartsRetired.is_injected() {
         listed.values().try_for_each(|part| manifest::drop_name(draft, &part.segment, None))?;
@@ -178,8 +180,7 @@ pub(super) fn drop_upload(
     }
     lifecycle::leave_upload(draft, lifecycle, key, id);
     event::aborted(draft, key, id);
-    remove_upload(draft, bucket, key, id, stored.iter().map(|(number, part)| (number, part)));
-    Ok(())
+    remove_upload(draft, bucket, key, id, stored.iter().map(|(number, part)| (number, part)))
 }
 
 /// Returns an upload's record. Refuses if the upload does not exist or the part number is out of range.
@@ -212,10 +213,13 @@ fn remove_upload<'a>(
     key: &str,
     id: UploadId,
     parts: impl Iterator<Item = (&'a u16, &'a PartRecord)>,
-) {
+) -> Decision<()> {
     let tree = TreeId::Uploads(bucket);
     draft.remove(tree, keys::upload(key, id));
-    for (&number, _) in parts {
+    let mut size = 0;
+    for (&number, part) in parts {
         draft.remove(tree, keys::part(id, number));
+        size += part.size();
     }
+    quota::count_parts(draft, bucket, -quota::signed(size))
 }

@@ -81,7 +81,14 @@ pub fn part_size_max(view: &dyn View, bucket: BucketId, key: &str, id: UploadId,
     };
     // A bucket above its quota accepts a version that is no larger than the replaced one.
     let room = limit.saturating_sub(usage.bytes).saturating_add(replaced);
-    Ok(room.saturating_sub(incomplete_uploads(view, bucket)?.bytes.saturating_sub(previous)).max(previous))
+    Ok(room.saturating_sub(usage.part_bytes_in(view, bucket)?.saturating_sub(previous)).max(previous))
+}
+
+impl UsageRecord {
+    /// Returns the size of the parts of all incomplete uploads in `bucket`, to which this record belongs.
+    pub(crate) fn part_bytes_in(&self, view: &dyn View, bucket: BucketId) -> Result<u64> {
+        self.part_bytes.map_or_else(|| Ok(incomplete_uploads(view, bucket)?.bytes), Ok)
+    }
 }
 
 /// Returns an unfinished upload.

@@ -44,6 +44,8 @@ pub(crate) struct UsageRecord {
     pub(crate) bytes: u64,
     /// The usage that [`Quota::objects`] limits.
     pub(crate) objects: u64,
+    /// The size of the parts of all incomplete uploads. It is absent until a part is added or removed at level 9.
+    pub(crate) part_bytes: Option<u64>,
     /// Unknown fields from a newer release, which are preserved.
     pub(crate) unknown: UnknownFields,
 }
@@ -55,6 +57,7 @@ impl Record for UsageRecord {
         let mut fields = FieldWriter::new();
         fields.value(0, &self.bytes);
         fields.value(1, &self.objects);
+        fields.option(2, self.part_bytes.as_ref());
         fields.finish(Self::KIND, &self.unknown)
     }
 
@@ -62,7 +65,8 @@ impl Record for UsageRecord {
         let mut fields = FieldReader::open(Self::KIND, encoded)?;
         let bytes = fields.value(0)?;
         let objects = fields.value(1)?;
+        let part_bytes = fields.option(2)?;
         let unknown = fields.finish(encoded)?;
-        Ok(Self { bytes, objects, unknown })
+        Ok(Self { bytes, objects, part_bytes, unknown })
     }
 }

@@ -407,7 +407,9 @@ fn golden_records() {
     check_golden(&snapshot, "0201 8f08 020162 080123456789abcdef 02016f 020172 02ac02");
     let copied = BucketRecord { copied: Some(time), ..bucket.clone() };
     check_golden(&copied, "0201 8f04 020162 080123456789abcdef 02016f 020172 080123456789abcdef");
-    check_golden(&UsageRecord { bytes: 300, objects: 2, unknown: unknown() }, "4d01 03 02ac02 0102");
+    let usage = UsageRecord { bytes: 300, objects: 2, part_bytes: None, unknown: unknown() };
+    check_golden(&usage, "4d01 03 02ac02 0102");
+    check_golden(&UsageRecord { part_bytes: Some(5), ..usage }, "4d01 07 02ac02 0102 0105");
     let default = DefaultRetention { mode: RetentionMode::Governance, period: RetentionPeriod::Days(30) };
     let locked = BucketRecord { lock: Some(BucketLock { default: Some(default) }), ..bucket };
     check_golden(&locked, "0201 4f 020162 080123456789abcdef 02016f 020172 0301011e");

@@ -1,10 +1,10 @@
 //! Multipart uploads.
 
 use super::fixture::Fixture;
-use crate::command::{Command, CompletedPart, CreateUpload, Precondition};
+use crate::command::{Command, CompletedPart, CreateUpload, Precondition, SetBucketQuota};
 use crate::outcome::{Refusal, Reply};
 use crate::query;
-use crate::record::{Body, Checksum, ChecksumAlgorithm, ChecksumKind, Etag, UploadId, UploadRecord};
+use crate::record::{Body, Checksum, ChecksumAlgorithm, ChecksumKind, Etag, Quota, UploadId, UploadRecord};
 use crate::view::TreeId;
 
 const MIB: u64 = 1 << 20;
@@ -41,6 +41,25 @@ fn a_completed_upload_links_its_parts_in_order() {
     assert_eq!(object.body, Body::Striped(linked));
     assert_eq!(fixture.view.records(TreeId::Uploads(fixture.bucket)).count(), 0);
     assert_eq!(fixture.retired_writes(), []);
+}
+
+#[test]
+fn parts_share_the_quota_from_level_9_on() {
+    for (level, refusal) in [(8, None), (9, Some(Refusal::QuotaExceeded))] {
+        let mut fixture = Fixture::at(level);
+        let [first, second] = ["first", "second"].map(|key| fixture.create_upload(key));
+        fixture.put_parts("first", first, &[(1, 5 * MIB)]);
+        let quota = Some(Quota { bytes: Some(8 * MIB), objects: None });
+        fixture.apply(Command::SetBucketQuota(SetBucketQuota { bucket: fixture.bucket, quota })).unwrap();
+        fixture.put_parts("second", second, &[(1, 2 * MIB), (1, 3 * MIB)]);
+        let excess = fixture.part("second", second, 2, MIB);
+        assert_eq!(fixture.put_part(excess).err(), refusal);
+        fixture.abort("first", first).unwrap();
+        let listed = fixture.put_parts("second", second, &[(2, 5 * MIB)]);
+        fixture.complete(fixture.completion("second", second, listed)).unwrap();
+        let third = fixture.create_upload("third");
+        assert_eq!(query::part_size_max(&fixture.view, fixture.bucket, "third", third, 1).unwrap(), 3 * MIB);
+    }
 }
 
 #[test]

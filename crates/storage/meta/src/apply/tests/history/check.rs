@@ -24,6 +24,8 @@ impl History {
             assert_eq!((usage.bytes, usage.objects), (bytes, objects));
             let counted = self.fixture.view.get(TreeId::Internal, &keys::usage(*id)).unwrap();
             let counted = counted.map(|record| UsageRecord::decode(&record).unwrap());
+            let counted_parts = counted.as_ref().and_then(|record| record.part_bytes);
+            assert!(counted_parts.is_none_or(|size| size == usage.other_bytes), "{counted_parts:?}");
             let counted = counted.map(|record| (record.bytes, record.objects));
             assert_eq!(counted, model.quota.map(|_| (bytes, objects)));
             assert_eq!(usage.other_bytes, part_bytes.sum::<u64>());

@@ -77,8 +77,9 @@ impl History {
         let (source_key, source_version) = (source_key.to_owned(), None);
         let command =
             CopyPart { from, source_key, source_version, source, bucket: self.fixture.bucket, key, upload, number };
+        let fits = self.has_room_for_part(bucket, upload, number, stored.size);
         let is_copied = self.fixture.apply(Command::CopyPart(Box::new(command))).is_ok();
-        assert_eq!(is_copied, stored.writes.len() == 1 && self.check_gathered().is_ok());
+        assert_eq!(is_copied, fits && stored.writes.len() == 1 && self.check_gathered().is_ok());
         if is_copied {
             let part = Stored { lock: VersionLock::default(), annotations: BTreeMap::new(), ..stored };
             self.model(bucket).uploads.get_mut(&upload).unwrap().parts.insert(number, part);

@@ -6,7 +6,8 @@ use super::super::model::{ModelUpload, ModelVersion, Stored, Subject, condition_
 use super::{History, check_key};
 use crate::command::{Command, CompletedPart};
 use crate::outcome::{Refusal, Reply};
-use crate::record::{Etag, PART_SIZE_MIN, UploadId, VersionLock};
+use crate::record::{Etag, PART_SIZE_MIN, UploadId, VersionLock, VersionName, Versioning};
+use crate::view::View;
 
 impl History {
     pub(super) fn create_upload(&mut self, bucket: usize, key: &str) {
@@ -34,13 +35,29 @@ impl History {
         let (etag, writes, annotations) = (part.part.etag.clone(), vec![write_id], BTreeMap::new());
         let stored = Stored { etag, size, body: None, writes, lock, annotations };
         self.writes.push(write_id);
+        let fits = self.has_room_for_part(bucket, id, number, size);
         let outcome = self.fixture.put_part(part).map(|_| ());
         if number == 0 {
             assert_eq!(outcome, Err(Refusal::InvalidPartNumber(0)));
-        } else {
+        } else if fits {
             assert_eq!(outcome, Ok(()));
             self.model(bucket).uploads.get_mut(&id).unwrap().parts.insert(number, stored);
+        } else {
+            assert_eq!(outcome, Err(Refusal::QuotaExceeded));
         }
+    }
+
+    /// Returns whether a part adds nothing, or an object with the size of all parts would fit into the quota.
+    pub(super) fn has_room_for_part(&mut self, bucket: usize, id: UploadId, number: u16, size: u64) -> bool {
+        let is_limited = 9 <= self.fixture.view.level();
+        let model = self.model(bucket);
+        let ModelUpload { key, parts } = &model.uploads[&id];
+        let replaced = parts.get(&number).map_or(0, |part| part.size);
+        let all: u64 = model.uploads.values().flat_map(|upload| upload.parts.values()).map(|part| part.size).sum();
+        // The annotations of the version that would be replaced still count.
+        let version = model.version(key, VersionName::Null).filter(|_| model.versioning != Some(Versioning::Enabled));
+        let annotations = version.and_then(|version| version.object.as_ref()).map_or(0, |it| it.bytes() - it.size);
+        !is_limited || size <= replaced || model.check_quota(key, all - replaced + size + annotations).is_ok()
     }
 
     pub(super) fn complete(&mut self, bucket: usize, upload: usize, skip: u16, spoil: bool, condition: usize) {
