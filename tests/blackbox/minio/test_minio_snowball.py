@@ -13,7 +13,7 @@ from support.identities import Identity, allow, deny
 from support.migration import run
 from support.signed import send
 from support.snowball import EXTRACT, HEADER, archive, extract
-from support.stonecrop import ACCESS_KEY, SECRET_KEY, body
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, body
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 
@@ -92,9 +92,16 @@ def test_each_entry_is_authorized(server, s3, bucket):
     content = archive({"open": b"1", "secret": b"2", "../out": b"3"})
     assert code(extract, root.user(f"{bucket}-none").s3, bucket, content, {"ignore-errors": "true"}) == "AccessDenied"
     assert code(extract, user.s3, bucket, archive({"open": b"1", "secret": b"2"})) == "AccessDenied"
+    assert code(extract, user.s3, bucket, archive({"secret": b"2"}), {"ignore-errors": "true"}) == "AccessDenied"
     assert contents(s3, bucket) == {}
     extract(user.s3, bucket, content, {"ignore-errors": "true"})
     assert contents(s3, bucket) == {"open": b"1"}
+
+
+def test_entries_beyond_the_quota_are_not_skipped(server, s3, bucket):
+    assert admin(server.admin_port, "bucket", "quota", bucket, "--objects", "1").returncode == 0
+    content = archive({"a": b"1", "b": b"2"})
+    assert code(extract, s3, bucket, content, {"ignore-errors": "true"}) == "XMinioAdminBucketQuotaExceeded"
 
 
 def test_entries_get_the_default_retention(s3, bucket):

@@ -4,6 +4,7 @@
 //! entries are authorized, before the first object is stored. Each entry then takes the path of a PutObject.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use admission::{Share, Shares};
@@ -17,6 +18,7 @@ use http::header::{CONTENT_LENGTH, HeaderName};
 use http::{HeaderMap, HeaderValue, StatusCode};
 use iam::{Action, Permit};
 use md5::{Digest, Md5};
+use parking_lot::Mutex;
 use store::Etag;
 use store::bucket::Bucket;
 
@@ -170,35 +172,53 @@ impl<'a> Extraction<'a> {
         })
     }
 
-    /// Checks all entries, and then stores them.
+    /// Checks all entries, and then stores them. If all are skipped, it returns the error of the first.
     async fn run(&self, entries: Vec<Result<Entry>>) -> Result<()> {
-        let mut accepted = Vec::new();
+        let (mut accepted, mut first_skipped) = (Vec::new(), None);
         for entry in entries {
-            match entry {
-                Ok(entry) if self.ignores_directories && entry.name.ends_with('/') => {}
+            let skipped = match entry {
+                Ok(entry) if self.ignores_directories && entry.name.ends_with('/') => None,
                 Ok(entry) => match self.authorized(&entry).await.map(drop) {
-                    Ok(()) => accepted.push(Ok(entry)),
-                    Err(error) => self.fail(error.detail("Key", entry.name))?,
+                    Ok(()) => {
+                        accepted.push(entry);
+                        None
+                    }
+                    Err(error) => Some(self.skip(error.detail("Key", entry.name))?),
                 },
-                Err(error) => self.fail(error)?,
-            }
+                Err(error) => Some(self.skip(error)?),
+            };
+            first_skipped = first_skipped.or(skipped);
             // No check waits for anything, so a large archive would keep other requests from this thread.
             tokio::task::coop::consume_budget().await;
         }
-        let store = |entry: Entry| async move {
-            self.store(&entry).await.or_else(|error| self.fail(error.detail("Key", entry.name)))
+        let (has_stored, first_skipped) = (AtomicBool::new(false), Mutex::new(first_skipped));
+        let store = |entry: Entry| {
+            let (has_stored, first_skipped) = (&has_stored, &first_skipped);
+            async move {
+                match self.store(&entry).await {
+                    Ok(()) => has_stored.store(true, Relaxed),
+                    Err(error) => {
+                        let skipped = self.skip(error.detail("Key", entry.name))?;
+                        first_skipped.lock().get_or_insert(skipped);
+                    }
+                }
+                Ok::<_, Error>(())
+            }
         };
-        stream::iter(accepted).try_for_each_concurrent(PUTS_AT_ONCE, store).await
+        stream::iter(accepted.into_iter().map(Ok)).try_for_each_concurrent(PUTS_AT_ONCE, store).await?;
+        first_skipped.into_inner().filter(|_| !has_stored.into_inner()).map_or(Ok(()), Err)
     }
 
-    /// Returns `error`, unless the client has asked to skip the entries that it concerns. Those are never the server's.
-    fn fail(&self, error: Error) -> Result<()> {
-        let is_of_entry = error.code().status().is_client_error() || error.code() == ErrorCode::NotImplemented;
+    /// Fails with `error`, unless it is the fault of an entry and the client has asked to skip such entries.
+    fn skip(&self, error: Error) -> Result<Error> {
+        let code = error.code();
+        let is_of_bucket = matches!(code, ErrorCode::BucketQuotaExceeded | ErrorCode::NoSuchBucket);
+        let is_of_entry = !is_of_bucket && (code.status().is_client_error() || code == ErrorCode::NotImplemented);
         if !self.ignores_errors || !is_of_entry {
             return Err(error);
         }
-        tracing::debug!(code = error.code().as_str(), error = error.message(), "skipped an entry of an archive");
-        Ok(())
+        tracing::debug!(code = code.as_str(), error = error.message(), "skipped an entry of an archive");
+        Ok(error)
     }
 
     async fn store(&self, entry: &Entry) -> Result<()> {
