@@ -246,3 +246,13 @@ def test_a_restricted_key_of_the_same_user_cannot_read_a_run(own, s3, bucket, tm
         link = starter.ask("POST", page, do="restore", confirmed="yes").headers["Location"].removeprefix("/console/")
         assert limited.ask("POST", page, do="restore", confirmed="yes").status == 403
     assert [visitor.ask("GET", link).status for visitor in (starter, other, limited)] == [200, 200, 404]
+
+
+@pytest.mark.parametrize("action", ["rename", "delete"])
+def test_an_object_that_was_written_behind_a_step_is_reported(own, s3, bucket, action):
+    for key in ["old/a", "old/z"]:
+        s3.put_object(Bucket=bucket, Key=key)
+    step = {"do": action, "folder": "old/", "name": "new", "confirmed": "yes", "cursor": "old/m"}
+    response = Visitor(own).log_in().ask("POST", f"objects?bucket={bucket}", **step)
+    assert response.status == 409 and "written meanwhile remain in “old/”" in response.data.decode()
+    assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket, Prefix="old/")["Contents"]] == ["old/a"]

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use axum::response::Response;
 use futures_util::future::{BoxFuture, join_all};
+use http::StatusCode;
 use maud::html;
 use s3_client::count;
 use s3_wire::uri::{decode, encode};
 
 use super::selection::{Keys, Selection};
-use crate::api::listing::Kind;
+use crate::api::listing::{Kind, Listing};
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::bucket;
@@ -42,6 +43,8 @@ pub(super) struct Bulk<'a> {
     pub(super) kind: Kind,
     /// Number of keys that change concurrently, so that they share commits.
     pub(super) batch_size: usize,
+    /// Whether the change leaves the selected folders empty.
+    pub(super) empties_folders: bool,
     pub(super) change: &'a (dyn Fn(String) -> BoxFuture<'a, Result<Outcome>> + Sync),
 }
 
@@ -66,7 +69,10 @@ impl Bulk<'_> {
     /// Runs one step, and responds with the result or with the form for the next step.
     pub(super) async fn run(&self, request: &PageRequest, selection: &Selection) -> Result<Response> {
         let mut progress = Progress::of(request)?;
-        let is_finished = self.step(request, selection, &mut progress).await;
+        let mut is_finished = self.step(request, selection, &mut progress).await;
+        if self.empties_folders && matches!(is_finished, Ok(true)) {
+            is_finished = check_emptied(request, selection, progress.skipped).await.map(|()| true);
+        }
         let mut report = format!("{} {}.", self.verb, count(progress.changed, "object"));
         if 0 < progress.skipped {
             report += &format!(" Skipped {} whose new name already exists.", count(progress.skipped, "object"));
@@ -120,6 +126,22 @@ impl Bulk<'_> {
         }
         result
     }
+}
+
+/// Fails if the selected folders have more objects than the `skipped` ones. Those were written behind the traversal.
+async fn check_emptied(request: &PageRequest, Selection(items): &Selection, skipped: u64) -> Result<()> {
+    let mut left = 0;
+    for folder in items.iter().filter(|item| item.is_folder) {
+        left += Listing::keys(request, &[("prefix", &folder.key)]).await?.entries.len() as u64;
+        if skipped < left {
+            let message = format!(
+                "Objects that were written meanwhile remain in “{}”. Stop their writer, and repeat the operation.",
+                cut(&folder.key, 200)
+            );
+            return Err(Failure::new(StatusCode::CONFLICT, message));
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn continuation(request: &PageRequest, progress: &Progress, report: &str) -> Response {

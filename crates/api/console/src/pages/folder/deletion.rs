@@ -18,12 +18,16 @@ pub(crate) async fn delete(request: &PageRequest) -> Result<Response> {
     let selection = Selection::of(request)?;
     versions::confirm_deletion(request, &selection.describe()).await?;
     let change = &|key| delete_key(request, key).boxed();
-    Bulk { verb: "Deleted", kind: Kind::Object, batch_size: BATCH_SIZE, change }.run(request, &selection).await
+    Bulk { verb: "Deleted", kind: Kind::Object, batch_size: BATCH_SIZE, empties_folders: true, change }
+        .run(request, &selection)
+        .await
 }
 
 pub(crate) async fn undelete(request: &PageRequest) -> Result<Response> {
     let (selection, change) = (Selection::of(request)?, &|key| undelete_key(request, key).boxed());
-    Bulk { verb: "Undeleted", kind: Kind::DeleteMarker, batch_size: BATCH_SIZE, change }.run(request, &selection).await
+    Bulk { verb: "Undeleted", kind: Kind::DeleteMarker, batch_size: BATCH_SIZE, empties_folders: false, change }
+        .run(request, &selection)
+        .await
 }
 
 async fn delete_key(request: &PageRequest, key: String) -> Result<Outcome> {

@@ -146,7 +146,10 @@ impl Transfer<'_> {
             self.confirm_if_suspended(self.source_bucket).await?;
         }
         let change = &|key| self.transfer(key).boxed();
-        Bulk { verb, kind: Kind::Object, batch_size: BATCH_SIZE, change }.run(self.request, selection).await
+        let empties_folders = self.mode == Mode::Move;
+        Bulk { verb, kind: Kind::Object, batch_size: BATCH_SIZE, empties_folders, change }
+            .run(self.request, selection)
+            .await
     }
 
     /// While versioning is suspended, a write or deletion replaces the null version of its key, also a noncurrent one.
