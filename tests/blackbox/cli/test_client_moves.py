@@ -118,6 +118,29 @@ def test_mv_keeps_an_object_that_was_overwritten_during_the_transfer(tmp_path):
     assert "DELETE" not in mock.methods
 
 
+class RefilledFolder(Handler):
+    """A folder that gets the object `a` after its first listing, which has only `z`."""
+
+    def do_GET(self):
+        if "list-type" not in self.path:
+            return self.reply(200, headers={"ETag": '"tag"'})
+        key = self.server.names.pop()
+        entry = f'<Key>old/{key}</Key><Size>0</Size><ETag>"tag"</ETag><LastModified>2026-01-01T00:00:00Z</LastModified>'
+        self.reply(200, f"<ListBucketResult><IsTruncated>false</IsTruncated><Contents>{entry}</Contents></ListBucketResult>".encode())
+
+    do_HEAD = do_DELETE = do_GET
+
+    def do_POST(self):
+        self.read()
+        self.reply(200, b"<DeleteResult/>")
+
+
+@pytest.mark.parametrize("words", [("mv", "-r", "s3://inbox/old/", "new"), ("rm", "-r", "s3://inbox/old/")], ids=["mv", "rm"])
+def test_an_object_that_remains_in_a_moved_or_deleted_folder_is_reported(tmp_path, words):
+    with Mock(RefilledFolder, names=["a", "z"]) as mock:
+        Commands(tmp_path, mock.url)(*words, code=1, said="s3://inbox/old/a: it was written while")
+
+
 def test_a_key_that_is_no_file_name_prevents_deletions(run, s3, bucket, tmp_path):
     fill(s3, bucket, {"/a.jpg": b"1", "b.jpg": b"2"})
     write(tmp_path / "copy", {"a.jpg": b"1"})
@@ -127,7 +150,7 @@ def test_a_key_that_is_no_file_name_prevents_deletions(run, s3, bucket, tmp_path
 
 
 @pytest.mark.parametrize("encryption", [{"ServerSideEncryption": "AES256"}, {"ServerSideEncryption": "aws:kms"}])
-def test_copies_within_a_service_stay_encrypted(run, s3, bucket, encryption):
+def test_copies_stay_encrypted(run, s3, bucket, encryption):
     def method(bucket, key):
         return s3.head_object(Bucket=bucket, Key=key).get("ServerSideEncryption")
 
@@ -139,11 +162,17 @@ def test_copies_within_a_service_stay_encrypted(run, s3, bucket, encryption):
     other = f"{bucket}-other"
     s3.create_bucket(Bucket=other)
     run("cp", f"s3://{bucket}/moved", f"s3://{other}/copied")
-    assert {method(bucket, "undone"), method(bucket, "moved"), method(other, "copied")} == set(encryption.values())
+    run("cp", f"s3://{bucket}/moved", f"twin/{other}/relayed")
+    run("cp", "--allow-unencrypted", f"s3://{bucket}/moved", f"twin/{other}/plain")
+    assert {method(bucket, "undone"), method(bucket, "moved"), method(other, "copied"), method(other, "relayed")} == set(
+        encryption.values()
+    )
+    assert method(other, "plain") is None
     rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms:dsse"}}
     s3.put_bucket_encryption(Bucket=other, ServerSideEncryptionConfiguration={"Rules": [rule]})
     run("cp", f"s3://{bucket}/moved", f"s3://{other}/copied")
-    assert method(other, "copied") == "aws:kms:dsse"
+    run("cp", f"s3://{bucket}/moved", f"twin/{other}/relayed")
+    assert method(other, "copied") == method(other, "relayed") == "aws:kms:dsse"
 
 
 def test_a_download_keeps_the_permissions_and_replaces_no_pipe(run, s3, bucket, tmp_path):

@@ -36,6 +36,18 @@ pub(crate) struct CopyOptions {
     pub(crate) revision: Revision,
 }
 
+impl CopyOptions {
+    fn selects(&self, source: &Place, name: &str, leaf: &Leaf, now: UnixMillis) -> bool {
+        let is_bucket = matches!(source, Place::Remote(remote) if remote.key.is_empty());
+        // A filter would move a part of a table catalog, and with its claims the protection of the files.
+        let spares_catalog = is_bucket && self.afterwards == Afterwards::Delete && self.filter.is_partial();
+        if spares_catalog && name.starts_with(CATALOG_PREFIX) {
+            return false;
+        }
+        self.filter.has(name) && self.filter.age.has(leaf.modified, now)
+    }
+}
+
 /// Which source folders keep their names below the target. For other folders, only the content is copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FolderNames {
@@ -93,7 +105,9 @@ impl Shell {
             _ => reserve_sources(self, &sources, &target, options).await?,
         };
         let run = Run::new(self, options.mode);
-        let mut copying = Copying { shell: self, run: &run, options, target: &target, is_folder, reserved };
+        let (now, failures) = (self.env.clock.now(), self.failures());
+        let mut copying =
+            Copying { shell: self, run: &run, options, target: &target, is_folder, reserved, now, folders: Vec::new() };
         for (source, keeps_name) in sources.iter().zip(keep_names) {
             match copying.copy_source(source, keeps_name).await {
                 Err(error) if error.is_usage() => return Err(error),
@@ -101,7 +115,29 @@ impl Shell {
                 Ok(()) => {}
             }
         }
-        run.finish().await
+        let folders = copying.folders;
+        run.finish().await?;
+        if options.afterwards == Afterwards::Delete && options.mode == Mode::Act && self.failures() == failures {
+            for folder in &folders {
+                self.report_unmoved(folder, &target, options, now).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lists a moved folder again, and reports a failure if files were written behind the first listing.
+    async fn report_unmoved(&self, folder: &Place, target: &Place, options: &CopyOptions, now: UnixMillis) {
+        let (targets, mut leaves) = (Targets::new(self, target), Leaves::of(&self.env, folder));
+        while let Some(found) = leaves.next().await {
+            match found {
+                Ok(leaf) if !options.selects(folder, &leaf.name, &leaf, now) || targets.has_no_use_for(&leaf) => {}
+                Ok(leaf) if is_behind_link(&self.env, folder, &leaf.name) => {}
+                Ok(leaf) => return self.fail(&super::remove::written_meanwhile(inside(folder, &leaf.name).shown())),
+                // A symbolic link to a moved file now dangles.
+                Err(_) if matches!(folder, Place::Local(_)) => {}
+                Err(error) => self.fail(&error),
+            }
+        }
     }
 
     /// Returns the size, modification time and ETag of a single file or object.
@@ -129,6 +165,10 @@ struct Copying<'a> {
     /// Whether the target is a folder, so that a single copied file keeps its name below it.
     is_folder: bool,
     reserved: Reserved,
+    /// The time from which the ages of files are measured.
+    now: UnixMillis,
+    /// The source folders that had files.
+    folders: Vec<Place>,
 }
 
 impl Copying<'_> {
@@ -152,6 +192,7 @@ impl Copying<'_> {
             (Revision::Current, _) => self.copy_tree(source, &target).await,
             _ => return Err(Error::Usage("a local file has no versions")),
         };
+        self.folders.extend((0 < seen).then(|| source.clone()));
         match (seen, source) {
             // No key was found below the source prefix, but an object may have exactly this name, so copy that.
             (0, Place::Remote(remote)) if !remote.is_folder() => {
@@ -211,14 +252,7 @@ impl Copying<'_> {
     }
 
     fn selects(&self, source: &Place, name: &str, leaf: &Leaf) -> bool {
-        let filter = &self.options.filter;
-        let is_bucket = matches!(source, Place::Remote(remote) if remote.key.is_empty());
-        // A filter would move a part of a table catalog, and with its claims the protection of the files.
-        let spares_catalog = is_bucket && self.options.afterwards == Afterwards::Delete && filter.is_partial();
-        if spares_catalog && name.starts_with(CATALOG_PREFIX) {
-            return false;
-        }
-        filter.has(name) && filter.age.has(leaf.modified, self.shell.env.clock.now())
+        self.options.selects(source, name, leaf, self.now)
     }
 
     async fn copy_one(&mut self, source: &Place) -> Result<()> {

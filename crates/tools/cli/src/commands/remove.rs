@@ -299,6 +299,7 @@ impl Shell {
         let start = if options.is_recursive { target.as_folder() } else { target.clone() };
         let mut deleter = Deleter::new(self, start.clone(), options.mode, options.table_files());
         let (mut next, mut has_markers, now) = (None, false, self.env.clock.now());
+        let failures = self.failures();
         loop {
             let scope = Scope { prefix: &start.key, is_folded: false };
             let page = if options.removal != Removal::Current {
@@ -324,7 +325,19 @@ impl Shell {
             deleter.send().await?;
             delete_lone_markers(&mut deleter, &start, options, now).await?;
         }
-        deleter.finish().await
+        let deleted = deleter.finish().await?;
+        // An age or `--non-current` selects a moving set, which is not expected to become empty.
+        let empties = options.filter.age == Age::default() && options.removal != Removal::Noncurrent;
+        if empties
+            && options.is_recursive
+            && options.mode == Mode::Act
+            && 0 < deleted
+            && self.failures() == failures
+            && let Some(key) = first_selected(&start, options).await?
+        {
+            self.fail(&written_meanwhile(start.shown_key(&key)));
+        }
+        Ok(deleted)
     }
 
     /// Deletes files and objects; returns their number. The buckets in `warehouses` may lose table files.
@@ -366,6 +379,30 @@ impl Shell {
         match deleter {
             Some(deleter) => Ok(deleted + deleter.finish().await?),
             None => Ok(deleted),
+        }
+    }
+}
+
+/// Returns the error for an object or a file that remains in a folder that was moved or deleted.
+pub(super) fn written_meanwhile(place: String) -> Error {
+    let message = "it was written while the command ran, and remains in the folder, as may others: stop their writer, \
+                   and repeat the command";
+    Error::Refused { place, message: message.to_owned() }
+}
+
+/// Returns the key of the first object or version below `start` that `options` selects.
+async fn first_selected(start: &Remote, options: &RemoveOptions) -> Result<Option<String>> {
+    let (scope, mut next) = (Scope { prefix: &start.key, is_folded: false }, None);
+    loop {
+        let page = match options.removal {
+            Removal::Current => start.service.list(&start.bucket, scope, next.as_ref()).await,
+            _ => start.service.list_versions(&start.bucket, scope, next.as_ref()).await,
+        };
+        let page = page.map_err(start.error())?;
+        let found = page.objects.into_iter().map(|object| object.key).find(|key| options.selects(start, key));
+        next = page.next;
+        if found.is_some() || next.is_none() {
+            return Ok(found);
         }
     }
 }

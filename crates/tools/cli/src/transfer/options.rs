@@ -20,6 +20,8 @@ pub(crate) struct TransferOptions {
     pub(crate) headers: HeaderMap,
     /// The headers for server-side encryption, by the start of the target's path. The longest match applies.
     pub(crate) encryption: Vec<(String, HeaderMap)>,
+    /// Whether a copy to another service requests the encryption of its source.
+    pub(crate) relays_encryption: bool,
     /// Whether the attributes of files and the tags of objects are kept.
     pub(crate) preserves: bool,
     /// Whether a local path may stand for a bucket, as in `mc`.
@@ -50,6 +52,7 @@ impl Default for TransferOptions {
         Self {
             headers: HeaderMap::new(),
             encryption: Vec::new(),
+            relays_encryption: true,
             preserves: false,
             allows_local_copies: false,
             part_size: PART_SIZE,

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use env::{Env, FileStat, UserFiles};
-use http::{HeaderMap, HeaderValue};
+use http::{HeaderMap, HeaderName, HeaderValue};
 use s3_client::{Checksum, ChecksumKind, Description, Verifier};
 
 use super::download::RangeReader;
@@ -50,8 +50,9 @@ impl Source {
         .await
     }
 
-    /// Opens an object of about `size` bytes in another service. A small object is read immediately.
-    pub(super) async fn object(remote: &Remote, size: u64, part_size: u64) -> Result<Self> {
+    /// Opens an object of about `size` bytes in another service. A small object is read immediately. Also returns the
+    /// headers that request its encryption for a copy.
+    pub(super) async fn object(remote: &Remote, size: u64, part_size: u64) -> Result<(Self, HeaderMap)> {
         if size <= part_size {
             let (description, mut download) =
                 remote.service.get(remote.name(), None, None).await.map_err(remote.error())?;
@@ -62,15 +63,12 @@ impl Source {
                 }
                 let body = Bytes::from(pieces);
                 super::download::verify(remote, &description, &body).await?;
-                return Ok(Self::Whole { body, headers: description.attributes() });
+                return Ok((Self::Whole { body, headers: description.attributes() }, encryption_of(&description)));
             }
         }
         let description = remote.service.head(remote.name()).await.map_err(remote.error())?;
-        Ok(Self::Object {
-            remote: remote.clone(),
-            headers: description.attributes(),
-            description: Box::new(description),
-        })
+        let (headers, encryption) = (description.attributes(), encryption_of(&description));
+        Ok((Self::Object { remote: remote.clone(), headers, description: Box::new(description) }, encryption))
     }
 
     pub(super) fn size(&self) -> u64 {
@@ -169,4 +167,17 @@ impl Source {
 pub(crate) fn headers_of(path: &Path) -> HeaderMap {
     let kind = mime_guess::from_path(path).first_raw().unwrap_or("application/octet-stream");
     HeaderMap::from_iter([(http::header::CONTENT_TYPE, HeaderValue::from_static(kind))])
+}
+
+/// Returns the headers that give a copy in another service the protection of `source`, with that service's own key.
+fn encryption_of(source: &Description) -> HeaderMap {
+    const ENCRYPTION: HeaderName = HeaderName::from_static("x-amz-server-side-encryption");
+    // Amazon S3 gives SSE-S3 to all objects, so it is not a choice of their owner there.
+    let is_amazon = source.headers.get("server").is_some_and(|server| server == "AmazonS3");
+    let method = if source.has_restricting_kms() {
+        Some("aws:kms")
+    } else {
+        (source.headers.contains_key(ENCRYPTION) && !is_amazon).then_some("AES256")
+    };
+    method.map(|method| (ENCRYPTION, HeaderValue::from_static(method))).into_iter().collect()
 }

@@ -45,7 +45,11 @@ impl Mover {
         let memory = self.reserve(size.min(self.options.part_size)).await;
         let kept =
             if self.options.preserves { tags_of(source).await.map_err(source.error())? } else { HeaderMap::new() };
-        let source = Source::object(source, size, self.options.part_size).await?;
+        let (mut source, encryption) = Source::object(source, size, self.options.part_size).await?;
+        let inherits = self.options.relays_encryption && !encryption.is_empty() && !self.options.encrypts(target);
+        if inherits && !self.may_encrypt_by_default(target).await {
+            source = source.with_headers(encryption);
+        }
         if let Source::Whole { .. } = source {
             self.options.download_limit.pass(size).await;
         }

@@ -54,6 +54,10 @@ pub(crate) struct WriteArguments {
     #[arg(long, value_name = "PATH=NAME", value_delimiter = ',')]
     pub(crate) enc_kms: Vec<String>,
 
+    /// Do not request the encryption of the source object for a copy to another service.
+    #[arg(long)]
+    pub(crate) allow_unencrypted: bool,
+
     /// Upload parts of this size, between 5MiB and 5GiB [default: 16MiB].
     #[arg(long, short = 's', value_name = "SIZE", value_parser = read_bytes)]
     pub(crate) part_size: Option<u64>,
