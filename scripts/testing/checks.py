@@ -68,7 +68,12 @@ def install_python_tools(run: Run) -> bool:
     wanted, installed = ROOT / "tests/blackbox/requirements.txt", ROOT / ".venv/requirements.txt"
     if installed.exists() and installed.read_bytes() == wanted.read_bytes():
         return True
-    shutil.rmtree(ROOT / ".venv", ignore_errors=True)
+    if not installed.exists() and any(installed.parent.glob("*")):
+        sys.exit(f"{installed.parent} was not created by scripts/test: move it away")
+    shutil.rmtree(installed.parent, ignore_errors=True)
+    # The empty list marks an unfinished installation as this script's own.
+    installed.parent.mkdir(exist_ok=True)
+    installed.write_bytes(b"")
     if not run.stage("Python environment", sys.executable, "-m", "venv", ".venv").succeeded:
         return False
     pip = [".venv/bin/pip", "install", "--quiet", "--disable-pip-version-check", "--require-hashes", "--requirement", str(wanted)]
