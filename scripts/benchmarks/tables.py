@@ -213,7 +213,8 @@ def scale(options: Options) -> Iterator[bool]:
 
 def large_table(bench: Bench, files: int) -> tuple[warehouse.Table, float]:
     """Returns a table with `files` committed files, and the duration of its commits."""
-    table, seconds = bench.lake.create_table("db.large"), 0.0
+    # The load generator does not name its objects like an Iceberg writer.
+    table, seconds = bench.lake.create_table("db.large", properties={"stonecrop.sweep.enabled": "all"}), 0.0
     bench.store.load("put", 1, files, bucket="lake", prefix=f"{table.folder}data", concurrency=256)
     for first in range(0, files, FILES_PER_COMMIT):
         numbers = range(first, min(first + FILES_PER_COMMIT, files))

@@ -11,7 +11,7 @@ from support.console_pages import Visitor, forms, place, question, tabs
 from support.operators import Signer, allow
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, Server, wait_until
 from support.two_sites import add_site
-from support.warehouse import Warehouse, duckdb, duckdb_session, key_of, scan, table_path
+from support.warehouse import ORPHAN, Warehouse, duckdb, duckdb_session, key_of, scan, table_path
 
 
 @pytest.fixture(scope="module")
@@ -260,7 +260,7 @@ def test_a_view_is_restored_and_delete_files_are_counted(own, tab, lake, s3):
 
 def test_maintenance_is_previewed_run_and_scheduled(tab, lake):
     table = lake.create_table("shop.orders").append(1)
-    orphan = table.write("data/<img id=planted>", b"12345")
+    orphan = table.write(f"data/<img id=planted>{ORPHAN}", b"12345")
     tab.go("tables", bucket=lake.bucket)
     tab.follow("Maintenance")
     assert "required" in tab.attempt("Save", {"Minimum age": ""})

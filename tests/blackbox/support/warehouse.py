@@ -33,6 +33,8 @@ from support.stonecrop import ACCESS_KEY, REGION, SECRET_KEY
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 
 ROOT_USER = types.SimpleNamespace(access_key=ACCESS_KEY, secret_key=SECRET_KEY, token=None)
+# The name of a data file that maintenance deletes if no table references it.
+ORPHAN = "00000-0-0f8fad5b-d9cb-469f-a165-70867728950e.parquet"
 SCHEMA = {"type": "struct", "schema-id": 0, "fields": [{"id": 1, "name": "amount", "required": False, "type": "long"}]}
 VENDED = {"X-Iceberg-Access-Delegation": "vended-credentials"}
 

@@ -18,12 +18,13 @@ from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.table_files import list_keys, referenced_keys, stored_keys
 from support.tables import staged_commit
 from support.two_sites import add_site
-from support.warehouse import Warehouse, duckdb, insert, key_of, pyiceberg, scan
+from support.warehouse import ORPHAN, Warehouse, duckdb, insert, key_of, pyiceberg, scan
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 
 BRIEF = {"history.expire.max-snapshot-age-ms": "0", "write.metadata.previous-versions-max": "1"}
 AT_ONCE = ["--orphan-age", "0s"]
+ANY_NAME = {"stonecrop.sweep.enabled": "all"}
 
 
 @pytest.fixture
@@ -39,15 +40,15 @@ def new_lake(server, bucket):
 
 def overwrite(table):
     """Commits a snapshot with one new data file. Its timestamp is a minute old."""
-    change = table.stage_files([table.write(f"data/{uuid.uuid4()}", b"x")], replace=True)
+    change = table.stage_files([table.write(f"data/{uuid.uuid4()}.parquet", b"x")], replace=True)
     change["updates"][0]["snapshot"]["timestamp-ms"] -= 60_000
     return table.commit(change)
 
 
 def untidy(lake, name="db.t", **properties):
-    """Returns a table with one expired snapshot, and the orphan file `data/orphan`."""
+    """Returns a table with one expired snapshot, and an orphan file."""
     table = lake.create_table(name, properties=BRIEF | properties)
-    table.write("data/orphan", b"12345")
+    table.write(f"data/{ORPHAN}", b"12345")
     return overwrite(overwrite(table))
 
 
@@ -99,13 +100,29 @@ def test_a_run_removes_what_the_dry_run_lists(lake, s3, bucket, run):
 
 
 def test_other_objects_in_a_chosen_location_remain(lake, s3, bucket):
-    others = {"shared/report.csv", "shared/database/file", "shared/dropped/data/file"}
-    others.add(lake.create_table("db.generated").folder + "_checkpoints/offsets/0")
+    others = {"shared/data/report.csv", f"shared/database/{ORPHAN}", f"shared/dropped/data/{ORPHAN}"}
+    folder = lake.create_table("db.generated").folder
+    others |= {folder + name for name in [f"_checkpoints/{ORPHAN}", "README.md", "data/sales.parquet", f"data/part-00000-{ORPHAN}"]}
     lake.create_table("db.t", location=f"s3://{bucket}/shared", properties={"write.data.path": f"s3://{bucket}/shared/files"})
-    for key in others | {"shared/data/orphan", "shared/metadata/orphan", "shared/files/orphan"}:
+    for key in others | {f"shared/{part}/{ORPHAN}" for part in ["data", "metadata", "files"]}:
         s3.put_object(Bucket=bucket, Key=key, Body=b"")
     assert maintain(lake)["failures"] == []
     assert stored_keys(s3, bucket) - referenced_keys(s3, bucket) == others
+
+
+@pytest.mark.parametrize("is_registered_later", [False, True])
+def test_a_table_to_which_another_catalog_commits_keeps_all_files(lake, s3, bucket, is_registered_later):
+    table = untidy(lake)
+    newer = table.metadata | {"last-updated-ms": table.metadata["last-updated-ms"] + 1}
+    foreign = key_of(table.write(f"metadata/00009-{uuid.uuid4()}.metadata.json", json.dumps(newer).encode()))
+    if is_registered_later:
+        lake.drop("db.t")
+        lake.call("POST", "namespaces/db/register", {"name": "t", "metadata-location": table.loaded["metadata-location"]})
+    before = stored_keys(s3, bucket)
+    [failure] = maintain(lake)["failures"]
+    assert f"it has written {foreign}" in failure["error"] and before <= stored_keys(s3, bucket)
+    s3.delete_object(Bucket=bucket, Key=foreign)
+    assert maintain(lake)["failures"] == [] and table.folder + f"data/{ORPHAN}" not in stored_keys(s3, bucket)
 
 
 def test_objects_that_precede_a_table_in_its_location_remain(lake, s3, bucket):
@@ -117,7 +134,7 @@ def test_objects_that_precede_a_table_in_its_location_remain(lake, s3, bucket):
         s3.put_object(Bucket=bucket, Key=key, Body=s3.get_object(Bucket=bucket, Key=key)["Body"].read())
     assert lake.call("GET", "maintenance/plan", orphanAgeSeconds=0)["tables"] == []
     assert maintain(lake)["skippedTables"] == 1 and kept <= stored_keys(s3, bucket)
-    table.commit({"updates": [{"action": "remove-properties", "removals": ["stonecrop.sweep.enabled"]}]})
+    table.commit({"updates": [{"action": "set-properties", "updates": ANY_NAME}]})
     assert maintain(lake)["deletedFiles"] == len(kept)
 
 
@@ -162,7 +179,7 @@ def test_a_damaged_table_fails_although_no_file_is_old_enough_to_delete(lake, s3
 
 def test_young_orphans_remain_and_a_commit_of_swept_files_is_refused(lake, bucket, run):
     table = lake.create_table("db.t")
-    slow = table.stage_files([table.write("data/slow", b"x")])
+    slow = table.stage_files([table.write(f"data/{ORPHAN}", b"x")])
     assert "deleted 0 files" in run("table", "maintain", bucket, "run")
     assert maintain(lake)["deletedFiles"] == 3
     assert lake.request("POST", table.path, slow).status == 400
@@ -182,7 +199,7 @@ def test_a_table_in_doubt_keeps_all_files_and_is_reported(lake, s3, bucket, run)
     s3.put_object(Bucket=bucket, Key=key_of(tables["encrypted"].manifests()[0]["manifest_path"]), Body=b"AGS1" + bytes(99))
     s3.delete_object(Bucket=bucket, Key=key_of(tables["missing"].snapshot["manifest-list"]))
     s3.delete_object(Bucket=bucket, Key=f".stonecrop/catalog/locations/{tables['unclaimed'].folder}.claim")
-    tables["relative"].commit(tables["relative"].stage_files(["data/orphan"]))
+    tables["relative"].commit(tables["relative"].stage_files([f"data/{ORPHAN}"]))
     before = stored_keys(s3, bucket)
     run("table", "maintain", bucket, "--dry-run", *AT_ONCE, code=1, said="db.relative: The path is ambiguous")
     assert "1 table skipped; 5 tables failed" in run("table", "maintain", bucket, "run", *AT_ONCE, code=1, said="not in Avro format")
@@ -193,7 +210,7 @@ def test_a_table_in_doubt_keeps_all_files_and_is_reported(lake, s3, bucket, run)
 
 
 def test_every_kind_of_reference_keeps_its_file(lake, s3, bucket, run):
-    table = lake.create_table("db.t", properties={"format-version": "1", "write.target-file-size-bytes": "100"})
+    table = lake.create_table("db.t", properties={"format-version": "1", "write.target-file-size-bytes": "100"} | ANY_NAME)
 
     def entry(name, scheme="s3", status=manifests.EXISTING, content=0, size=75):
         file = {"content": content, "file_format": "PARQUET", "partition": {}, "record_count": 1, "file_size_in_bytes": size}
@@ -216,7 +233,7 @@ def test_every_kind_of_reference_keeps_its_file(lake, s3, bucket, run):
 
 
 def test_a_path_of_megabytes_is_marked_by_its_end(lake, s3, bucket):
-    table = lake.create_table("db.t", location=f"s3://{bucket}/d")
+    table = lake.create_table("db.t", location=f"s3://{bucket}/d", properties=ANY_NAME)
     kept, orphan = (key_of(table.write(f"data/{name}", b"x")) for name in ["kept", "orphan"])
     table.commit(table.stage_files(["s3://other/" + "d/" * 2_000_000 + kept]))
     assert maintain(lake)["failures"] == [] and stored_keys(s3, bucket) & {kept, orphan} == {kept}
@@ -229,7 +246,7 @@ def test_a_full_locked_and_encrypted_bucket_is_maintained(server, s3, bucket):
     s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=encryption)
     table = untidy(lake := new_lake(server, bucket))
     s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration=lock)
-    s3.put_object(Bucket=bucket, Key=table.folder + "locked", Body=b"x")
+    s3.put_object(Bucket=bucket, Key=table.folder + ORPHAN, Body=b"x")
     assert admin(server, "bucket", "quota", bucket, "--bytes", "1").returncode == 0
     versions = lambda: {version["VersionId"] for version in s3.list_object_versions(Bucket=bucket)["Versions"]}
     before = versions()
@@ -253,7 +270,7 @@ def test_a_fork_is_maintained_on_its_own_and_a_snapshot_never(server, lake, s3, 
 
 
 def test_a_fork_tells_its_own_exemption_from_the_one_that_it_shows_to_clients(server, lake, s3, bucket, run):
-    orphan, fork = untidy(lake).folder + "data/orphan", Warehouse(server, f"{bucket}-fork", vended=True)
+    orphan, fork = untidy(lake).folder + f"data/{ORPHAN}", Warehouse(server, f"{bucket}-fork", vended=True)
     run("fork", bucket, fork.bucket)
     shown = lambda: {name: value for name, value in fork.load("db.t").metadata["properties"].items() if name.startswith("gc.")}
     assert shown()["gc.enabled"] == "FALSE" and "only clients" in shown()["gc.enabled.note"]
@@ -369,7 +386,7 @@ def constant_commits(table):
 
 @pytest.mark.nightly
 def test_a_queue_of_commits_on_another_node_does_not_starve_a_run(cluster):
-    table = untidy(lake := on_follower(cluster, "busy"))
+    table = untidy(lake := on_follower(cluster, "busy"), **ANY_NAME)
     upload(table, "orphans", 3000)
     with constant_commits(table):
         done = maintain(lake)
@@ -378,7 +395,7 @@ def test_a_queue_of_commits_on_another_node_does_not_starve_a_run(cluster):
 
 @pytest.mark.nightly
 def test_a_slow_commit_on_another_node_interrupts_a_sweep_and_keeps_its_files(cluster):
-    table = (lake := on_follower(cluster, "slow")).create_table("db.t")
+    table = (lake := on_follower(cluster, "slow")).create_table("db.t", properties=ANY_NAME)
     orphans = upload(table, "a", 20_000)
     change = table.stage_files(upload(table, "b", 100) * 300)
     lake.call("POST", "maintenance/runs", {"orphanAgeSeconds": 0})
@@ -390,7 +407,7 @@ def test_a_slow_commit_on_another_node_interrupts_a_sweep_and_keeps_its_files(cl
 
 @pytest.mark.nightly
 def test_nothing_is_deleted_after_off(lake, s3, bucket):
-    orphans = upload(table := lake.create_table("db.t"), "a", 10_000)
+    orphans = upload(table := lake.create_table("db.t", properties=ANY_NAME), "a", 10_000)
     lake.call("POST", "maintenance", {"enabled": True, "orphanAgeSeconds": 0})
     wait_until(lambda: table.file_request("GET", orphans[0]).status == 404)
     lake.call("POST", "maintenance", {"enabled": False})

@@ -13,7 +13,7 @@ from support.sites import Side
 from support.stonecrop import body, wait_until
 from support.tables import EXPIRING, listing, maintain, new_lake, rename, rows
 from support.two_sites import versions
-from support.warehouse import Warehouse, key_of
+from support.warehouse import ORPHAN, Warehouse, key_of
 
 
 def test_a_missing_key_never_makes_an_applied_commit_look_refused(make_server, tmp_path):
@@ -78,7 +78,7 @@ def test_a_missing_key_of_an_old_manifest_list_does_not_hide_a_refusal(make_serv
 def test_a_full_metadata_disk_is_reported_by_metadata_tables_and_freed_by_a_sweep(mounted):
     side = Side(mounted("full", disks=1, mount_options="size=128m", flags=SHORT_DAYS).start())
     lake, watched = new_lake(side, "a"), Watched(side.server)
-    orphan = key_of(lake.load("db.a").write("data/orphan", b"x"))
+    orphan = key_of(lake.load("db.a").write(f"data/{ORPHAN}", b"x"))
     watched.put("a")
     watched.await_inventory()
     ballast = leave_free(side.server, 0, 0)
@@ -97,7 +97,7 @@ def test_a_sweep_follows_an_expiry_that_full_disks_refuse(mounted):
     side = Side(mounted("full", disks=6, mount_options="size=128m").start())
     lake = new_lake(side, bucket=side.bucket(name="full"))
     table = lake.create_table("db.a", properties=EXPIRING | {"padding": "x" * 200_000}).append(1).append(2)
-    orphan = key_of(table.write("data/orphan", body(3_000_000)))
+    orphan = key_of(table.write(f"data/{ORPHAN}", body(3_000_000)))
     for index in range(6):
         if not pathlib.Path(side.server.visible(index), "meta").exists():
             leave_free(side.server, index, 0)

@@ -17,7 +17,7 @@ from support.stonecrop import binary, wait_until
 from support.tables import cut_rounds, login, maintain, merge, new_lake, rows
 from support.two_sites import add_site
 from support.upgrade import SAID_OF_A_DIFFERENCE
-from support.warehouse import ROOT_USER, Refused, Warehouse, key_of
+from support.warehouse import ORPHAN, ROOT_USER, Refused, Warehouse, key_of
 
 OLDER = os.environ.get("STONECROP_OLDER_BINARY")
 # Ordinary objects that have the keys of catalog records.
@@ -90,7 +90,7 @@ def test_tables_are_refused_until_the_upgrade_is_finished_and_then_work_on_every
     cluster.admin("upgrade", "finish")
 
     lake.create_namespace("db")
-    lake.create_table("db.a").write("data/orphan", b"")
+    lake.create_table("db.a").write(f"data/{ORPHAN}", b"")
     for _ in cluster.nodes:
         server.turn()
         lake.load("db.a").append(server.node)

@@ -104,6 +104,12 @@ impl Metadata {
         table.metadata_log.iter().map(|entry| &*entry.path).collect()
     }
 
+    /// Returns the Unix times in milliseconds of the oldest file in the metadata log, and of this file. A view has none.
+    pub fn history_millis(&self) -> Option<(i64, i64)> {
+        let Content::Table(table) = &self.0 else { return None };
+        Some(table.history_millis())
+    }
+
     /// Returns the paths of the table statistics and partition statistics.
     pub fn statistics_files(&self) -> Vec<&str> {
         let Content::Table(table) = &self.0 else { return Vec::new() };

@@ -236,7 +236,7 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    async fn open(&self, key: &str) -> Result<Option<ObjectReader>> {
+    pub(crate) async fn open(&self, key: &str) -> Result<Option<ObjectReader>> {
         let opened = Box::pin(self.store.get_object(&self.bucket, key, GetRequest::default())).await;
         if matches!(opened, Err(store::Error::Key(encryption::Error::NoSuchKey { .. }))) {
             self.lacks_key.store(true, Ordering::Relaxed);

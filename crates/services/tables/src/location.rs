@@ -18,7 +18,7 @@ const NAME_LENGTH: usize = 48;
 /// The location of a namespace that has none. For an entry that is requested below it, the server chooses a folder.
 pub(crate) const AUTOMATIC: &str = "tables/auto";
 
-/// The table property that stops sweeps unless it is absent or `true`. Snapshots still expire.
+/// The table property that stops sweeps unless it is absent, `true` or `all`. Snapshots still expire.
 pub(crate) const SWEEP_PROPERTY: &str = "stonecrop.sweep.enabled";
 
 /// The two names of a warehouse's bucket.

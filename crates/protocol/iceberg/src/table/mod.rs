@@ -55,6 +55,11 @@ pub(crate) struct Table {
 }
 
 impl Table {
+    /// Implements [`crate::Metadata::history_millis`].
+    pub(crate) fn history_millis(&self) -> (i64, i64) {
+        (self.metadata_log.first().map_or(self.updated_millis, |entry| entry.timestamp_millis), self.updated_millis)
+    }
+
     fn empty(header: Header) -> Self {
         Self {
             header,

@@ -10,10 +10,12 @@ use store::Store;
 use store::bucket::Bucket;
 use store::list::{ListRequest, ListedObject};
 
+use super::foreign;
 use crate::attempt::Attempt;
 use crate::error::{Error, Result};
 use crate::location::{BucketNames, KEY_SIZE_MAX, SWEEP_PROPERTY, is_generated};
 use crate::memory::Reservation;
+use crate::record::Entry;
 use crate::references::{PATH_PROPERTIES, Role, Visited, read_paths};
 
 const PAGE_SIZE: usize = 1000;
@@ -34,6 +36,8 @@ pub(super) struct Scope {
     folder: String,
     /// The parts of `folder` in which files are deleted.
     swept: Vec<String>,
+    /// Whether files of any name are deleted.
+    takes_all: bool,
     /// Only files that were written until this time are deleted.
     newest_millis: u64,
     /// The key after which the scope starts. `None` if it is empty.
@@ -55,8 +59,14 @@ pub(super) struct Marks {
 }
 
 impl Scope {
-    pub(super) fn new(attempt: &Attempt<'_>, location: &str, metadata: &Metadata, age_seconds: u64) -> Result<Self> {
-        let folder = attempt.names.folder(location)?;
+    /// Returns the scope of a table's sweep. Fails if another catalog may need the unreferenced files.
+    pub(super) async fn open(
+        attempt: &Attempt<'_>,
+        entry: &Entry,
+        metadata: &Metadata,
+        age_seconds: u64,
+    ) -> Result<Self> {
+        let folder = attempt.names.folder(&entry.location)?;
         // A client may have chosen a folder that has other objects. Only the parts that writers use are swept there.
         let parts: &[&str] = if is_generated(&folder) { &[""] } else { &["data/", "metadata/"] };
         let mut swept: Vec<_> = parts.iter().map(|part| format!("{folder}{part}")).collect();
@@ -65,13 +75,19 @@ impl Scope {
         }
         let now = attempt.store.warehouses().confirmed_time().0;
         let newest_millis = now.saturating_sub(age_seconds.saturating_mul(1000));
-        let is_enabled = metadata.property(SWEEP_PROPERTY).is_none_or(|value| value.eq_ignore_ascii_case("true"));
+        let setting = metadata.property(SWEEP_PROPERTY).unwrap_or("true");
+        let takes_all = setting.eq_ignore_ascii_case("all");
+        let is_enabled = takes_all || setting.eq_ignore_ascii_case("true");
+        if is_enabled && !takes_all {
+            Box::pin(foreign::refuse_other_catalog(attempt, entry, metadata)).await?;
+        }
         swept.retain(|_| is_enabled);
-        Ok(Self { folder, swept, newest_millis, after: is_enabled.then(String::new) })
+        Ok(Self { folder, swept, takes_all, newest_millis, after: is_enabled.then(String::new) })
     }
 
     fn may_delete(&self, file: &ListedObject) -> bool {
         file.modified.0 <= self.newest_millis
+            && (self.takes_all || foreign::has_generated_name(&file.key))
             && self.swept.iter().any(|part| file.key.starts_with(part))
             && !KEPT_PREFIXES.iter().any(|kept| file.key[self.folder.len()..].starts_with(kept))
     }

@@ -1,9 +1,11 @@
 //! Snapshot expiry, and the sweep that deletes unreferenced files (decision 0067, rules 2, 4 and 7).
 //!
 //! `state` stores a bucket's settings and runs. `schedule` starts runs on the leader. A run takes one table at a time
-//! from `entries`, and `worker` changes it. `marks` finds its unreferenced files. `plan` does the same for a dry run.
+//! from `entries`, and `worker` changes it. `marks` finds its unreferenced files, and `foreign` those to keep.
+//! `plan` does the same for a dry run.
 
 mod entries;
+mod foreign;
 mod marks;
 pub(crate) mod plan;
 pub(crate) mod schedule;

@@ -120,14 +120,15 @@ impl Planner<'_> {
         let entry = subject.entry(&mut attempt).await?;
         let (base, expiry) = subject.expiry(&attempt, &entry).await?;
         let metadata = expiry.as_ref().map_or(&base.value, |expiry| &expiry.metadata);
-        let mut scope = Scope::new(&attempt, &entry.location, metadata, self.orphan_age_seconds)?;
-        if after.is_some() {
-            scope.after = after;
-        } else if let Some(expiry) = &expiry {
+        if let Some(expiry) = expiry.as_ref().filter(|_| after.is_none()) {
             (plan.snapshots, plan.references) = (expiry.snapshots.clone(), expiry.references.clone());
         }
         room.take(plan.table.iter().chain(&plan.references));
         room.bytes = room.bytes.saturating_sub(ITEM_SIZE * plan.snapshots.len());
+        let mut scope = Scope::open(&attempt, &entry, metadata, self.orphan_age_seconds).await?;
+        if after.is_some() {
+            scope.after = after;
+        }
         let pace = &mut Pace::unlimited(attempt.env);
         while scope.after.is_some() {
             let (mut marks, rest) = Marks::list(&attempt, &scope, SWEEP_PASS_SIZE, pace).await?;

@@ -196,7 +196,7 @@ impl<'a> Worker<'a> {
                     pass.rest.clone()
                 } else {
                     let metadata = subject.metadata(&attempt, &entry).await?;
-                    Scope::new(&attempt, &entry.location, &metadata.value, self.job.orphan_age_seconds)?
+                    Scope::open(&attempt, &entry, &metadata.value, self.job.orphan_age_seconds).await?
                 };
                 if scope.after.is_none() {
                     return Err(Stop::Skipped);

@@ -22,7 +22,7 @@ impl Workload {
     pub(super) async fn append(&self, table: &str) -> Result<Option<String>, Violation> {
         let (metadata, id) = (self.check_files(table).await?, self.rng.below(1 << 62));
         let Some(location) = metadata["location"].as_str() else { return Ok(None) };
-        let path = format!("{location}/{id}.avro");
+        let path = format!("{location}/snap-{id}.avro");
         self.upload(&path).await;
         sleep(self.rng.millis(0, 300)).await;
         let snapshot = json!({ "snapshot-id": id, "sequence-number": 1, "timestamp-ms": 0, "manifest-list": path });
