@@ -31,9 +31,9 @@ struct Reader<'a> {
     /// For each byte value, whether it is ordinary text that cannot start a special CSV character.
     is_plain: [bool; 256],
     meter: RecordMeter<'a>,
-    /// Whether the text may still turn out to have other line ends, and would then be read as one record.
-    is_in_first_line: bool,
-    /// The name of an unquoted line end before the first record delimiter.
+    /// Whether the records are lines, so that other line ends would join them.
+    has_lines: bool,
+    /// The name of another unquoted line end in the latest record, or in the comments after it.
     other_line_end: Option<&'static str>,
 }
 
@@ -56,12 +56,12 @@ pub(super) fn scan(scan: Scan<'_>, format: &CsvInput, sink: &mut Sink<'_>) -> Re
     let header = if format.header == Header::Used { std::mem::take(&mut fields) } else { Fields::default() };
     let columns = Columns::bind(scan, header)?;
     reader.text.enter_range(&format.dialect.record_delimiter)?;
-    reader.is_in_first_line &= reader.text.is_at_start();
     // Editors append a final LF, after which the whole text would be the header or a comment.
     if !reader.find_record()? && reader.text.range_has_start() {
         return reader.refuse_other_line_ends();
     }
     while reader.find_record()? && reader.text.is_in_range() {
+        reader.other_line_end = None;
         reader.record(&mut fields)?;
         if sink(Row::Fields(&fields, &columns))?.is_break() {
             break;
@@ -123,9 +123,9 @@ impl<'a> Reader<'a> {
         {
             is_plain[usize::from(first)] = false;
         }
-        let is_in_first_line = record_delimiter.contains(['\r', '\n']) && !field_delimiter.contains(['\r', '\n']);
+        let has_lines = record_delimiter.contains(['\r', '\n']) && !field_delimiter.contains(['\r', '\n']);
         let meter = scan.session.memory.meter();
-        Ok(Self { text: Text::new(scan)?, format, is_plain, meter, is_in_first_line, other_line_end: None })
+        Ok(Self { text: Text::new(scan)?, format, is_plain, meter, has_lines, other_line_end: None })
     }
 
     /// Skips comments and empty lines. Returns whether a record follows.
@@ -205,19 +205,24 @@ impl<'a> Reader<'a> {
     fn eat_record_delimiter(&mut self) -> Result<bool> {
         let delimiter = &self.format.dialect.record_delimiter;
         let is_eaten = self.text.eat(delimiter)? || (delimiter == "\n" && self.text.eat("\r\n")?);
-        if is_eaten {
-            self.is_in_first_line = false;
-        } else if self.is_in_first_line {
+        if !is_eaten && self.has_lines {
             self.check_line_ends()?;
         }
         Ok(is_eaten)
     }
 
-    /// Notes a line end before the first record delimiter. Fails if the text then ends without a record delimiter.
-    #[cold]
+    /// Notes a line end that is no record delimiter. Fails if the text then ends without a record delimiter, and at
+    /// once for a CR within a line that ends with LF.
     fn check_line_ends(&mut self) -> Result<()> {
         match self.text.next_byte()? {
-            Some(b'\r') => self.other_line_end = Some("CR"),
+            // Two conversions of LF to CR LF double the CR, which joins no lines.
+            Some(b'\r') if self.text.peek(3)?.starts_with(b"\r\r\n") => {}
+            Some(b'\r') => {
+                self.other_line_end = Some("CR");
+                if self.format.dialect.record_delimiter == "\n" {
+                    self.refuse_other_line_ends()?;
+                }
+            }
             Some(b'\n') => self.other_line_end = Some("LF"),
             Some(_) => {}
             None => self.refuse_other_line_ends()?,
@@ -227,7 +232,8 @@ impl<'a> Reader<'a> {
 
     fn refuse_other_line_ends(&self) -> Result<()> {
         let Some(name) = self.other_line_end else { return Ok(()) };
-        let what = format!("the lines end with {name}, so RecordDelimiter must be {name}");
+        let what =
+            format!("a line ends with {name}: set RecordDelimiter to {name}, or quote the field that contains it");
         Err(self.text.error(Code::CsvParsingError, &what))
     }
 }

@@ -24,7 +24,22 @@ fn csv_is_read_and_written_in_any_dialect() {
         ("", "", "# note\ra,b\r\n", "CSVParsingError"),
         (odd, "", "a\nb\n", "CSVParsingError"),
         ("<RecordDelimiter>\r</RecordDelimiter>", "", "a,b\r1,2\r", "a,b\n1,2\n"),
-        ("", "<QuoteFields>ALWAYS</QuoteFields>", "a\rb\nc\rd", "\"a\rb\"\n\"c\rd\"\n"),
+        ("", "<QuoteFields>ALWAYS</QuoteFields>", "\"a\rb\"\n\"c\rd\"", "\"a\rb\"\n\"c\rd\"\n"),
+        ("<FileHeaderInfo>Use</FileHeaderInfo>", "", "a,b\n1,2\r3,4\r", "CSVParsingError"),
+        ("<FileHeaderInfo>Use</FileHeaderInfo>", "", "a,b\n1,2\r3,4\n", "CSVParsingError"),
+        ("<FileHeaderInfo>Use</FileHeaderInfo>", "", "a,b\n# note\r1,2\n3,4\n", "CSVParsingError"),
+        (
+            "<FileHeaderInfo>Use</FileHeaderInfo><RecordDelimiter>\r\n</RecordDelimiter>",
+            "",
+            "a\r\n1\n2\n",
+            "CSVParsingError",
+        ),
+        (
+            "<FileHeaderInfo>Use</FileHeaderInfo><RecordDelimiter>\r</RecordDelimiter>",
+            "",
+            "a\r1\n2\n",
+            "CSVParsingError",
+        ),
     ] {
         let query = query(ALL, &format!("<CSV>{input}</CSV>"), &format!("<CSV>{output}</CSV>"));
         assert_eq!(select_text(&query, object), expected, "{object:?}");
