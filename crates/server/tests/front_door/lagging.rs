@@ -347,6 +347,35 @@ async fn a_body_that_lacks_the_new_encryption_reaches_no_disk() {
 }
 
 #[tokio::test]
+async fn a_body_that_races_the_new_encryption_is_stored_as_its_response_says() {
+    let pair = Pair::open(HIGHEST).await;
+    let Pair { leader, follower, .. } = &pair;
+    kms::unlock(follower, &[]);
+    let mut encrypted = Vec::new();
+    for round in 0..8 {
+        succeed(leader.delete("/bucket?encryption")).await;
+        follower.cluster.consensus().read().await.unwrap();
+        // Through one node, the change and the write can share a log entry.
+        let door = if round % 2 == 0 { leader } else { follower };
+        let secret = format!("the secret of round {round}");
+        let change = succeed(door.put("/bucket?encryption").body(ENCRYPTION));
+        let write = async {
+            for _ in 0..round * 4 {
+                tokio::task::yield_now().await;
+            }
+            follower.put("/bucket/key").body(secret.clone()).send().await
+        };
+        let (_, response) = tokio::join!(change, write);
+        assert_eq!(response.status, 200);
+        encrypted.extend(response.header(SSE).map(|_| secret));
+    }
+    assert!(!encrypted.is_empty());
+    for secret in encrypted {
+        assert!(![leader, follower].iter().any(|door| contains(door.directory.path(), &secret)), "{secret}");
+    }
+}
+
+#[tokio::test]
 async fn a_write_reaches_the_bucket_that_has_the_name_now() {
     let pair = Pair::open(HIGHEST).await;
     let Pair { leader, follower, .. } = &pair;

@@ -5,9 +5,11 @@
 //! commands that the log's clock would allow too early.
 //!
 //! The leader also refuses a small PUT whose guard does not hold. Its body may lack the encryption that the bucket now
-//! requires, and the log would store it on every node (decision 0094).
+//! requires, and the log would store it on every node (decision 0094). The check must see every change of a default
+//! encryption that precedes the PUT in the log, so the leader first waits until those are applied.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use env::{Env, UnixMillis};
 use meta::{Command, InMemory, Outcome, Refusal, View, early, query};
@@ -34,13 +36,26 @@ pub(super) struct Proposer {
     pub(super) engine: Arc<MetaEngine>,
     pub(super) timekeeper: Arc<Timekeeper>,
     pub(super) heartbeats: Arc<Heartbeats>,
+    pub(super) encryption_changes: Arc<EncryptionChanges>,
+}
+
+/// Counts the entries of this node that change a default encryption.
+#[derive(Default)]
+pub(super) struct EncryptionChanges {
+    proposed: AtomicU64,
+    /// The number of the first ones that are known to be applied or lost.
+    settled: AtomicU64,
 }
 
 impl Proposer {
     /// Proposes `commands` as one Raft log entry.
     pub(super) async fn commit(&self, commands: Commands) -> ProposalOutcome {
         let has_guards = commands.iter().any(|(command, _)| command.body_guard().is_some());
-        if (has_guards && !self.catch_up().await) || self.heartbeats.steps_aside.is_set() {
+        let changes_encryption = commands.iter().any(|(command, _)| command.changes_encryption());
+        let EncryptionChanges { proposed, settled } = &*self.encryption_changes;
+        if (has_guards && !(self.catch_up().await && self.settle_encryption().await))
+            || self.heartbeats.steps_aside.is_set()
+        {
             return ProposalOutcome::Nothing;
         }
         let Times { confirmed, date } = self.times();
@@ -49,11 +64,13 @@ impl Proposer {
             self.timekeeper.note_dated();
         }
         let command_count = commands.len();
-        let view = self.engine.view();
+        let (seen, view) = (settled.load(Relaxed), self.engine.view());
         let is_confirmed = CONFIRMED_FROM <= view.level();
         let sorted = match (is_confirmed, has_guards) {
             (false, _) => self.without_early(view, commands, date, confirmed).await,
-            (true, true) => self.without(view, commands, stale_guard).await,
+            (true, true) => {
+                self.without_stale(view, commands, || changes_encryption || seen < proposed.load(Relaxed)).await
+            }
             (true, false) => Ok((commands, Vec::new())),
         };
         let (commands, held) = match sorted {
@@ -64,8 +81,10 @@ impl Proposer {
             return ProposalOutcome::Committed(held.into_iter().map(|(_, refused)| refused).collect());
         }
         let batch = if is_confirmed { Batch::confirmed(date, confirmed, commands) } else { Batch::new(date, commands) };
+        let number = if changes_encryption { proposed.fetch_add(1, Relaxed) + 1 } else { 0 };
         match outcome::commit(&self.raft, batch).await {
             ProposalOutcome::Committed(mut outcomes) => {
+                settled.fetch_max(number, Relaxed);
                 held.into_iter().for_each(|(position, refused)| outcomes.insert(position, refused));
                 assert_eq!(outcomes.len(), command_count, "every command is either held back or applied");
                 ProposalOutcome::Committed(outcomes)
@@ -95,6 +114,37 @@ impl Proposer {
         caught_up.await == Some(true)
     }
 
+    /// Waits until the proposed changes of default encryptions are applied, by committing an empty entry after them.
+    /// Returns `false` if that fails.
+    async fn settle_encryption(&self) -> bool {
+        let EncryptionChanges { proposed, settled } = &*self.encryption_changes;
+        let number = proposed.load(Relaxed);
+        if settled.load(Relaxed) < number {
+            let Times { confirmed, date } = self.times();
+            let outcome = outcome::commit(&self.raft, Batch::confirmed(date, confirmed, Vec::new())).await;
+            if !matches!(outcome, ProposalOutcome::Committed(_)) {
+                return false;
+            }
+            settled.fetch_max(number, Relaxed);
+        }
+        true
+    }
+
+    /// Removes the commands with a body whose guard does not hold in `view`, or all of them if the view `is_outdated`
+    /// after that check.
+    async fn without_stale(
+        &self,
+        view: Arc<dyn View>,
+        commands: Commands,
+        is_outdated: impl Fn() -> bool,
+    ) -> meta::Result<(Commands, Held)> {
+        let (commands, mut refusals) = self.refusals(view, commands, stale_guard).await?;
+        if is_outdated() {
+            refusals = commands.iter().map(|(command, _)| command.body_guard().map(|_| Refusal::GuardFailed)).collect();
+        }
+        Ok(without(commands, refusals))
+    }
+
     /// Removes the commands that would be allowed too early because the log's timestamps are ahead of the confirmed
     /// time.
     async fn without_early(
@@ -108,16 +158,18 @@ impl Proposer {
         if log.0 <= confirmed.0.saturating_add(ERROR_MILLIS) {
             return Ok((commands, Vec::new()));
         }
-        self.without(view, commands, move |view, command| early(view, command, date, confirmed)).await
+        let check = move |view: &dyn View, command: &Command| early(view, command, date, confirmed);
+        let (commands, refusals) = self.refusals(view, commands, check).await?;
+        Ok(without(commands, refusals))
     }
 
-    /// Removes the commands that `check` refuses. It runs on a blocking thread only if it needs the disks.
-    async fn without(
+    /// Returns the result of `check` for each command. It runs on a blocking thread only if it needs the disks.
+    async fn refusals(
         &self,
         view: Arc<dyn View>,
         commands: Commands,
         check: impl Fn(&dyn View, &Command) -> meta::Result<Option<Refusal>> + Send + 'static,
-    ) -> meta::Result<(Commands, Held)> {
+    ) -> meta::Result<(Commands, Vec<Option<Refusal>>)> {
         let refusals = move |view: &dyn View, commands: &Commands| -> meta::Result<Vec<Option<Refusal>>> {
             commands.iter().map(|(command, _)| check(view, command)).collect()
         };
@@ -127,15 +179,20 @@ impl Proposer {
             }
             refusals => (refusals, commands),
         };
-        let (mut passed, mut held) = (Vec::with_capacity(commands.len()), Vec::new());
-        for (position, (command, refusal)) in commands.into_iter().zip(refusals?).enumerate() {
-            match refusal {
-                Some(refusal) => held.push((position, Err(refusal))),
-                None => passed.push(command),
-            }
-        }
-        Ok((passed, held))
+        Ok((commands, refusals?))
     }
+}
+
+/// Removes the commands that have a refusal.
+fn without(commands: Commands, refusals: Vec<Option<Refusal>>) -> (Commands, Held) {
+    let (mut passed, mut held) = (Vec::with_capacity(commands.len()), Vec::new());
+    for (position, (command, refusal)) in commands.into_iter().zip(refusals).enumerate() {
+        match refusal {
+            Some(refusal) => held.push((position, Err(refusal))),
+            None => passed.push(command),
+        }
+    }
+    (passed, held)
 }
 
 /// Refuses a command with a body unless its guard holds. A request with an unreadable guard runs again without one.

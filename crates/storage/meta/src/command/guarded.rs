@@ -8,7 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{Command, Counted, ResultCounts};
 use crate::error::Result;
+use crate::record::ConfigurationKind;
 use crate::view::{TreeId, View};
+
+/// The configuration that holds the default encryption of a bucket.
+const ENCRYPTION: ConfigurationKind = ConfigurationKind::new(23).expect("not zero");
 
 /// The BLAKE3 hash of a record, or zeros for a missing record.
 type RecordHash = [u8; 32];
@@ -102,6 +106,16 @@ impl Command {
             command => command,
         };
         matches!(command, Self::PutObject(_) | Self::PutReplica(_) | Self::Imported(_)).then_some(&guarded.guard)
+    }
+
+    /// Returns whether the command can change the default encryption of a bucket.
+    pub fn changes_encryption(&self) -> bool {
+        match self {
+            Self::SetBucketConfiguration(change) => change.kind == ENCRYPTION,
+            Self::ChangeBucketConfiguration(command) => command.change.kind == ENCRYPTION,
+            Self::Guarded(guarded) => guarded.counted.command.changes_encryption(),
+            _ => false,
+        }
     }
 
     /// Makes the command depend on `guard`. Its result counts are zero until [`Command::counted_from`] sets them.

@@ -148,6 +148,7 @@ impl RaftConsensus {
             engine: opened.engine.clone(),
             timekeeper: Arc::new(Timekeeper::new(env.clock.clone())),
             heartbeats: heartbeats.clone(),
+            encryption_changes: Arc::default(),
         };
         let leaders = LeaderWatch::new(MetricsWatch::of(&raft), heartbeats.clone(), env.clock.clone());
         let succession = Arc::new(Succession {
