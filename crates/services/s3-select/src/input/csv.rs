@@ -63,6 +63,8 @@ pub(super) fn scan(scan: Scan<'_>, format: &CsvInput, sink: &mut Sink<'_>) -> Re
     while reader.find_record()? && reader.text.is_in_range() {
         reader.other_line_end = None;
         reader.record(&mut fields)?;
+        // A record that has ended with the delimiter may contain other line ends.
+        reader.other_line_end = None;
         if sink(Row::Fields(&fields, &columns))?.is_break() {
             break;
         }
