@@ -288,7 +288,7 @@ def test_the_schedule_survives_a_crash_and_reaches_a_replica_with_its_promotion(
     server.kill()
     server.start()
     wait_until(lambda: server.metrics().get("stonecrop_catalog_maintenance_failing_buckets") == 1)
-    late = key_of(table.write("late", b"x"))
+    late = key_of(table.write(ORPHAN, b"x"))
     wait_until(lambda: late not in stored_keys(side.s3, "lake") and server.metrics().get("stonecrop_catalog_swept_files_total"))
     add_site(side.run, "self", server.endpoint)
     side.run("replicate", "lake", "self", "--to", "copy")

@@ -104,7 +104,7 @@ impl Metadata {
         table.metadata_log.iter().map(|entry| &*entry.path).collect()
     }
 
-    /// Returns the Unix times in milliseconds of the oldest file in the metadata log, and of this file. A view has none.
+    /// Returns the Unix times in milliseconds of the oldest file in a table's metadata log, and of this file.
     pub fn history_millis(&self) -> Option<(i64, i64)> {
         let Content::Table(table) = &self.0 else { return None };
         Some(table.history_millis())
