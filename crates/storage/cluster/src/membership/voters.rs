@@ -75,16 +75,17 @@ pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
         chosen.push(best.id);
         *in_rack.entry(best.rack).or_insert(0) += 1;
     }
-    // Avoid an even number of voters, which tolerates no more failures than one voter less, and is slower.
+    // Avoid an even number of voters, which tolerates no more failures than one voter less, and is slower. An
+    // unfit voter leaves first, or it would keep the node that has replaced it from voting.
     if chosen.len() % 2 == 0 && !chosen.is_empty() {
-        chosen.remove(chosen.iter().rposition(|id| !votes(candidates, *id)).unwrap_or(chosen.len() - 1));
+        let last = |is_spare: fn(&Candidate) -> bool| {
+            chosen.iter().rposition(|id| candidates.iter().any(|it| it.id == *id && is_spare(it)))
+        };
+        let spare = last(|it| !it.fit).or_else(|| last(|it| !it.votes));
+        chosen.remove(spare.unwrap_or(chosen.len() - 1));
     }
     assert!(chosen.is_empty() || chosen.len() % 2 == 1, "the number of voters is odd");
     chosen.into_iter().collect()
-}
-
-fn votes(candidates: &[Candidate], id: NodeId) -> bool {
-    candidates.iter().any(|candidate| candidate.id == id && candidate.votes)
 }
 
 #[cfg(test)]
@@ -152,6 +153,7 @@ mod tests {
             ("but not as the only one", &[(1, 0, 'q'), (2, 0, 'm'), (3, 0, 'x')], &[2]),
             ("nor a dead one", &[(1, 0, 'd'), (2, 0, 'v'), (3, 0, 'x'), (4, 0, 'b')], &[2]),
             ("the only voter stores shards", &[(1, 0, 'x'), (2, 0, 'm'), (3, 0, 'v')], &[3]),
+            ("reinstalled twice", &[(1, 0, 'v'), (2, 0, 'v'), (3, 0, 'b'), (4, 0, 'd'), (5, 0, 'l')], &[1, 2, 5]),
             ("nobody", &[], &[]),
         ];
         for (name, nodes, expected) in cases {
