@@ -60,7 +60,8 @@ const TOKEN_VALIDITY: Duration = Duration::from_secs(24 * 3600);
 /// Runs a server until a signal ends it.
 pub(crate) fn run(arguments: &ServerArguments) -> anyhow::Result<ExitCode> {
     let env = Env::real().with_disk_deadlines();
-    let config = Config::load(arguments, env.files.as_ref())?;
+    let mut config = Config::load(arguments, env.files.as_ref())?;
+    config.cluster.record = config.store_record(env.files.as_ref());
     run_configured(env, &config)
 }
 
@@ -145,6 +146,11 @@ async fn serve(
     metrics: Metrics,
     resources: Resources,
 ) -> anyhow::Result<End> {
+    // The certificates are read from the disks before the cluster opens them.
+    config.cluster.follow_record(&env).await;
+    if !config.is_ephemeral {
+        crate::config::packaged::check(&env, &config).await?;
+    }
     // The listeners start before the cluster, so the server supplies the node's registry.
     let jobs = config.cluster.jobs.get_or_insert_with(|| Jobs::new(&env)).clone();
     let mut started = Started { tasks: Tasks::new(jobs), stack: None };

@@ -46,8 +46,8 @@ pub(crate) struct Stack {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) store: Store,
     pub(crate) maintenance: Maintenance,
-    /// The configured storage directories, without symbolic links.
-    pub(crate) named_directories: Arc<[PathBuf]>,
+    /// The configured storage directories, without symbolic links. `None` if a record leads to all disks.
+    pub(crate) named_directories: Option<Arc<[PathBuf]>>,
     /// Whether no other node had disks when this one started.
     pub(crate) is_alone_at_start: bool,
     background: Option<Background>,
@@ -56,12 +56,13 @@ pub(crate) struct Stack {
 impl Stack {
     /// Opens the disks and the metadata, then the object store. Closes them again if the object store cannot be opened.
     pub(crate) async fn open(env: Env, mut config: StackConfig) -> anyhow::Result<Self> {
-        let named = config.cluster.disks.clone();
+        let (named, record) = (config.cluster.disks.clone(), config.cluster.record.clone());
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
         let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
         let is_alone_at_start = cluster.topology().disks().values().all(|disk| disk.node == cluster.node());
-        let named_directories = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path)).collect();
+        let named = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path));
+        let named_directories = record.is_none_or(|record| !record.is_written()).then(|| named.collect());
         if config.store.provenance == Provenance::Copy && LocalMetadata::of(&cluster).is_read_only() {
             tracing::warn!("a read-only start cannot record --copy: keep the flag until the node has accepted changes");
         }

@@ -63,6 +63,7 @@ class Deployment:
         is_inherited = lambda name: not name.startswith(("STONECROP_", "AWS_")) and not name.lower().endswith("_proxy")
         self.environment = {name: value for name, value in os.environ.items() if is_inherited(name)}
         self.environment |= {"AWS_ACCESS_KEY_ID": keys[0], "AWS_SECRET_ACCESS_KEY": keys[1], "AWS_REGION": stonecrop.REGION}
+        self.environment["XDG_STATE_HOME"] = str(self.root.absolute() / "state")
         for node in self.ports:
             for directory in self.directories(node):
                 directory.mkdir(parents=True)

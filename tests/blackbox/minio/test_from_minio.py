@@ -91,11 +91,12 @@ def test_a_drive_of_minio_does_not_join_an_existing_store(tmp_path):
 def test_commands_of_containers_start_a_server(tmp_path, line):
     port = free_port()
     words = [*line.split(), "--address", f"127.0.0.1:{port}", "--console-address", f"127.0.0.1:{free_port()}"]
+    environment = clean_environment({"XDG_STATE_HOME": str(tmp_path / "state")})
     with open(tmp_path / "log", "wb") as log:
-        process = subprocess.Popen([binary(), *words], stdout=log, stderr=log, env=clean_environment(), cwd=tmp_path)
+        process = subprocess.Popen([binary(), *words], stdout=log, stderr=log, env=environment, cwd=tmp_path)
     try:
         wait_until(lambda: health(f"http://127.0.0.1:{port}", "ready") == 200, what=line)
-        assert sorted(os.listdir(tmp_path)) == ["data", "log"]
+        assert sorted(os.listdir(tmp_path)) == ["data", "log", "state"]
     finally:
         process.terminate()
         assert process.wait(60) == 0

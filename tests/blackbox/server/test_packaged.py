@@ -107,3 +107,16 @@ def test_the_service_creates_no_second_store_when_its_disks_are_replaced(make_se
         server.start()
     server.disks = default + dedicated
     server.start().client().head_bucket(Bucket="kept")
+
+
+def test_the_unused_store_of_the_first_start_gives_way_to_other_disks(make_server, tmp_path):
+    generated = {"STONECROP_ACCESS_KEY": None, "STONECROP_SECRET_KEY": None}
+    server = make_server(disks=2, environment={"STATE_DIRECTORY": str(tmp_path / "state")} | generated)
+    default, dedicated = tmp_path / "state/data", server.disks
+    server.disks = [default]
+    server.start().stop()
+    credentials = (default / "credentials.toml").read_text()
+    server.disks = dedicated
+    server.start()
+    assert [path.read_text() for path in default.glob("unused-store-*/credentials.toml")] == [credentials]
+    assert not (default / "credentials.toml").exists() and (dedicated[0] / "credentials.toml").read_text() != credentials

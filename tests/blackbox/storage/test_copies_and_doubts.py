@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 import shutil
+import subprocess
 
 import pytest
 
@@ -114,8 +115,8 @@ def test_only_a_confirmation_ends_a_doubt(make_server):
     assert warnings(server) == []
 
 
-def test_a_grown_store_prints_its_start_command_until_it_names_enough_disks(make_server):
-    server = make_server().start()
+def test_a_grown_store_without_a_state_directory_prints_its_start_command_until_it_names_enough_disks(make_server):
+    server = make_server(environment={"XDG_STATE_HOME": "/dev/null"}).start()
     operator, added = Operator(server), [server.root / "second disk", server.root / "third"]
     assert operator.overview()["start_command"] is None
     for disk in added:
@@ -130,14 +131,29 @@ def test_a_grown_store_prints_its_start_command_until_it_names_enough_disks(make
     assert operator.overview()["start_command"] is None
 
 
-def test_the_removal_of_the_only_named_disk_prints_the_new_start_command(make_server):
-    server = make_server().start()
+@pytest.mark.parametrize("has_record", [True, False])
+def test_the_removal_of_the_only_named_disk_needs_a_new_start_command_only_without_a_record(make_server, has_record):
+    server = make_server(environment={} if has_record else {"XDG_STATE_HOME": "/dev/null"}).start()
     operator, added = Operator(server), server.root / "added"
+    server.client().create_bucket(Bucket="kept")
     [named] = [disk["id"] for disk in operator.overview()["disks"]]
     operator("admin", "disk", "add", "1", str(added), "--yes")
     operator("admin", "disk", "drain", named, "--wait")
     printed = operator("admin", "disk", "delete", named)
-    assert "names none of its disks" in printed and printed.endswith(f"stonecrop server {added}\n")
+    if not has_record:
+        assert "names none of its disks" in printed and printed.endswith(f"stonecrop server {added}\n")
+        return
+    assert "start command" not in printed
+    server.restart().client().head_bucket(Bucket="kept")
+    server.stop()
+    server.blank_disk(0)
+    server.start().client().head_bucket(Bucket="kept")
+    server.stop()
+    shutil.rmtree(added)
+    with pytest.raises(RuntimeError, match=f"had a store.*{added}") as refusal:
+        server.start()
+    subprocess.run(["sh", "-c", re.search("first run: (rm .*)", str(refusal.value))[1]], check=True)
+    assert server.start().client().list_buckets()["Buckets"] == []
 
 
 def test_a_copy_does_not_follow_a_copied_link_to_a_disk_of_the_original(make_server, tmp_path):

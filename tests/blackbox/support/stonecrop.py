@@ -92,6 +92,7 @@ class Server:
         self.admin_port = free_port()
         self.flags = list(flags)
         self.environment = {"STONECROP_ACCESS_KEY": ACCESS_KEY, "STONECROP_SECRET_KEY": SECRET_KEY}
+        self.environment["XDG_STATE_HOME"] = str(self.state_home)
         if system := os.environ.get("STONECROP_TEST_SYSTEM"):
             self.environment["STONECROP_TEST_SYSTEM"] = system
         self.environment.update(environment or {})
@@ -112,6 +113,11 @@ class Server:
     def endpoint(self):
         return f"http://{self.host}"
 
+    @property
+    def state_home(self):
+        """Where the server records its store. Empty directories get a new store only after this one is deleted."""
+        return self.root.absolute() / "state"
+
     def turn(self):
         """Nothing: the tests of a single server all ask the same. See `cluster.AllNodes`."""
 
@@ -127,7 +133,8 @@ class Server:
 
     def spawn(self):
         """Starts the process without waiting for it to serve."""
-        environment = {key: value for key, value in os.environ.items() if not key.startswith("STONECROP_")}
+        environment = {key: value for key, value in os.environ.items() if not key.startswith(("STONECROP_", "STATE_DIRECTORY"))}
+        environment["XDG_STATE_HOME"] = str(self.state_home)
         environment.update({key: value for key, value in self.environment.items() if value is not None})
         with open(self.log_path, "ab") as log, open(self.output_path, "ab") as output:
             self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=output, stderr=log, env=environment)

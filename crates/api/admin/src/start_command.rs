@@ -1,7 +1,7 @@
-//! Advises the operator to name all disks of a grown node in its start command.
+//! Advises the operator to name all disks of a grown node in its start command, if the node cannot record them.
 //!
-//! A node finds the disks that were added at run time through those that its command names. The loss of the named
-//! disks therefore stops the node, although the erasure code may tolerate it.
+//! Without a writable state directory, a node finds added disks only through those that its command names. The loss of
+//! the named disks then stops the node, although the erasure code may tolerate it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,10 +17,11 @@ pub(crate) fn of_own_node(state: &AdminState) -> Option<StartCommand> {
 
 /// Returns the advice for this node without the disk that has the full ID `removed`, which may still be open.
 pub(crate) fn after_removal(state: &AdminState, removed: &str) -> Option<StartCommand> {
+    let named_directories = state.named_directories.as_ref()?;
     let (node, topology) = (state.cluster.node(), state.cluster.topology());
     let (gone, others): (Vec<_>, Vec<_>) = topology.disks().iter().partition(|(id, _)| id.to_string() == removed);
     let working = others.into_iter().map(|(_, disk)| disk).filter(|disk| disk.node == node && disk.is_responsive());
-    let (named, omitted): (Vec<_>, Vec<_>) = working.partition(|disk| state.named_directories.contains(&disk.path));
+    let (named, omitted): (Vec<_>, Vec<_>) = working.partition(|disk| named_directories.contains(&disk.path));
     // A store without parity is usually about to get some.
     let tolerated = usize::from(topology.standard_table().profile().parity()).max(1);
     let is_fragile = !omitted.is_empty() && named.len() <= tolerated;
@@ -29,9 +30,10 @@ pub(crate) fn after_removal(state: &AdminState, removed: &str) -> Option<StartCo
     is_fragile.then(|| command(node.0, Some(named.len() as u64), directories))
 }
 
-/// Returns the advice for `node` after it has added the directory `added`. The command of another node is unknown.
+/// Returns the advice for `node` after it has added the directory `added`. Another node is assumed to be set
+/// up like this one, but its command is unknown.
 pub(crate) fn after_addition(state: &AdminState, node: u64, added: &Path) -> Option<StartCommand> {
-    if node == state.cluster.node().0 {
+    if node == state.cluster.node().0 || state.named_directories.is_none() {
         return of_own_node(state);
     }
     let mut directories = directories(state, node);

@@ -34,7 +34,7 @@ pub(crate) enum Error {
     EphemeralDisk { directory: PathBuf },
     #[error(
         "{path:?} has the store of an earlier start, and all configured disks are empty: list that directory in \
-         STONECROP_DISKS too, or delete it to create a new store"
+         STONECROP_DISKS too, or rename it to continue without its data"
     )]
     StoreLeftBehind { path: PathBuf },
     /// Settings conflict, or one lacks another that it requires.

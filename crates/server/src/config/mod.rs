@@ -28,9 +28,10 @@ mod minio_targets;
 mod nodes;
 mod observers;
 pub(crate) mod origins;
-mod packaged;
+pub(crate) mod packaged;
 pub(crate) mod ranges;
 mod root;
+mod state;
 mod targets;
 mod tls;
 mod variables;
@@ -113,6 +114,8 @@ pub(crate) struct Config {
     pub(crate) addresses: Addresses,
     /// The file to which the S3 URL is written.
     pub(crate) url_file: Option<PathBuf>,
+    /// The directories of the command. For a MinIO volume, `cluster` has their subdirectories.
+    named_directories: Vec<PathBuf>,
     pub(crate) cluster: ClusterConfig,
     pub(crate) volume: volume::VolumeConfig,
     pub(crate) store: StoreConfig,
@@ -149,11 +152,6 @@ impl Config {
         let mut responsive = config.cluster.disks.iter().filter(|disk| !files.watch(disk).is_missed());
         if let Some(directory) = responsive.find_map(|disk| crate::ephemeral::enclosing_directory(disk)) {
             return Err(Error::EphemeralDisk { directory });
-        }
-        if let Some(directory) =
-            environment().get(packaged::STATE_DIRECTORY).filter(|_| config.volume.drives.is_empty())
-        {
-            packaged::check(directory.as_ref(), &config.cluster.disks, files)?;
         }
         config.cluster.parity = minio.classes.standard_parity.filter(|_| config.cluster.profile.is_none());
         Ok(Self { minio, unknown_variables, ..config })
@@ -216,6 +214,7 @@ impl Settings {
         let keys = self.encryption.check()?;
         let url_file = self.basic.url_file.take();
         let addresses = self.basic.check(&mut cluster, files)?;
+        let named_directories = cluster.disks.clone();
         let volume = self.volume.check(&mut cluster, files)?;
         let has_cors_origins = self.clients.has_cors_origins();
         self.clients.check(&mut s3)?;
@@ -239,6 +238,7 @@ impl Settings {
             is_ephemeral: false,
             addresses,
             url_file,
+            named_directories,
             cluster,
             volume,
             store,

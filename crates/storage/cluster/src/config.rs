@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use disk::Maintenance;
+use env::Env;
 use jobs::Jobs;
 use meta_engine::MetaConfig;
 use placement::Profile;
@@ -14,6 +15,7 @@ use crate::copy::Provenance;
 use crate::error::{Error, Result};
 use crate::membership::role::Role;
 use crate::security::ClusterSecret;
+use crate::store_record::StoreRecord;
 
 /// Maximum number of shards of a profile that is derived from its parity. MinIO's erasure sets have the same limit.
 const DERIVED_SHARDS_MAX: u8 = 16;
@@ -92,6 +94,8 @@ pub struct ClusterConfig {
     pub disks: Vec<PathBuf>,
     /// The subdirectory that becomes the disk when an operator adds a directory. `None` uses the directory itself.
     pub subdirectory: Option<&'static str>,
+    /// The record of the store outside its disks. Without one, empty directories always count as new.
+    pub record: Option<StoreRecord>,
     /// The purpose for which the node is started.
     pub purpose: Purpose,
     /// The multi-node settings. `None` for a standalone node.
@@ -167,6 +171,7 @@ impl ClusterConfig {
         Self {
             disks,
             subdirectory: None,
+            record: None,
             purpose: Purpose::Serve,
             node: None,
             profile: None,
@@ -193,6 +198,17 @@ impl ClusterConfig {
             log_reread_period: Duration::from_secs(3600),
             absence_max: Duration::from_secs(15 * 60),
         }
+    }
+
+    /// Appends the recorded directories of the store to `disks` if those have all been lost or removed.
+    pub async fn follow_record(&mut self, env: &Env) {
+        let Some(record) = self.record.clone() else { return };
+        let (read_env, named) = (env.clone(), self.disks.clone());
+        let further = env.blocking(move || record.further_disks(&read_env, &named)).await;
+        if !further.is_empty() {
+            tracing::info!(directories = ?further, "the store is in the directories that were added to it");
+        }
+        self.disks.extend(further);
     }
 
     /// Returns the role of this node.

@@ -110,6 +110,9 @@ pub enum Error {
         /// The command that starts the existing store.
         command: String,
     },
+    /// The start would create or serve a second store.
+    #[error(transparent)]
+    SecondStore(#[from] crate::SecondStore),
     /// A directory to inspect does not belong to the cluster.
     #[error("{path:?} is not part of the cluster: specify the directories that the server was started with")]
     NotMember {

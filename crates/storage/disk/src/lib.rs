@@ -49,4 +49,4 @@ pub use record::{CHECKSUM_TABLE_OFFSET, payload_offset};
 pub use report::{
     Damage, DiskState, Finding, InventoryEntry, Recovery, ScrubCursor, ScrubStep, ShardEntry, Stats, Usage,
 };
-pub use superblock::{DiskIdentity, EXTENTS, Superblock};
+pub use superblock::{DiskIdentity, EXTENTS, SET_ASIDE_PREFIX, Superblock};

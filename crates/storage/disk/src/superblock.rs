@@ -15,6 +15,8 @@ const COPIES: [&str; 2] = ["superblock-0", "superblock-1"];
 const LOCK: &str = "lock";
 /// Directory of the extents inside the storage directory.
 pub const EXTENTS: &str = "extents";
+/// The start of the names of subdirectories that hold an earlier, unused store. They do not prevent formatting.
+pub const SET_ASIDE_PREFIX: &str = "unused-store";
 
 /// The identity of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +71,8 @@ impl Superblock {
 pub(crate) fn format(files: &dyn Files, path: &Path, identity: DiskIdentity) -> Result<()> {
     create_durably(files, path)?;
     let names = files.list(path).map_err(|error| Error::io("list", path, error))?;
-    let ours = |name: &str| COPIES.contains(&name) || [LOCK, EXTENTS].contains(&name);
+    let ours =
+        |name: &str| COPIES.contains(&name) || [LOCK, EXTENTS].contains(&name) || name.starts_with(SET_ASIDE_PREFIX);
     if let Some(name) = names.iter().find(|name| !ours(name)) {
         return Err(Error::NotEmpty { path: path.to_path_buf(), name: name.clone() });
     }

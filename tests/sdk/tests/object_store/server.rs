@@ -53,6 +53,7 @@ impl Server {
         command.arg("server").args(["--admin-address", "off", "--address"]).arg(format!("127.0.0.1:{port}"));
         command.args((1..=4).map(|number| directory.path().join(format!("disk{number}"))));
         command.env("STONECROP_ACCESS_KEY", ACCESS_KEY).env("STONECROP_SECRET_KEY", SECRET_KEY);
+        command.env("XDG_STATE_HOME", directory.path());
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let process = Process { child, _directory: directory };
         let clock = RealClock::new();

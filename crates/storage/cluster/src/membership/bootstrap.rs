@@ -4,12 +4,12 @@ use disk::Disk;
 use env::Env;
 use placement::{NodeId, Profile};
 
-use crate::config::{ClusterConfig, Entry, Purpose};
+use crate::config::{ClusterConfig, NodeConfig, Purpose};
 use crate::disks::opening::survey_all;
 use crate::disks::{Found, Site, format};
 use crate::error::{Error, Result};
 use crate::links::Links;
-use crate::membership::discovery::find_entry;
+use crate::membership::founding::identify;
 use crate::membership::join::JoinClient;
 use crate::membership::role::Role;
 use crate::security::{JoinToken, NodeFile, NodeKey, PublicKey, read_node_file, write_node_file};
@@ -62,9 +62,7 @@ pub(crate) async fn enter(env: &Env, config: &mut ClusterConfig, links: &Links) 
     if config.disks.is_empty() {
         return Err(Error::NoDisks);
     }
-    let mut sites = survey_all(env, config).await?;
-    find_entry(env, config, links, &sites).await?;
-    let identity = identify(env, config, links, &mut sites).await?;
+    let (sites, identity) = Box::pin(identify(env, config, links)).await?;
     let (node, wanted) = (identity.node, config.role());
     match identity.storage_key() {
         Some(_) if config.purpose != Purpose::Serve => Err(Error::NoMetadata { node }),
@@ -73,65 +71,53 @@ pub(crate) async fn enter(env: &Env, config: &mut ClusterConfig, links: &Links) 
     }
 }
 
-/// Determines this node's identity. Formats blank directories when the node creates or joins a cluster. After an
-/// interruption, the next start resumes from the state on the disks.
-///
-/// # Errors
-///
-/// An [`Error`] that tells the operator what to do.
-async fn identify(env: &Env, config: &ClusterConfig, links: &Links, sites: &mut Vec<Site>) -> Result<Identity> {
-    let known = sites.iter().find_map(|site| match &site.found {
+/// Returns the cluster of the disks in `sites`, and the directory of one of them.
+pub(super) fn cluster_of(sites: &[Site]) -> Option<(u128, std::path::PathBuf)> {
+    sites.iter().find_map(|site| match &site.found {
         Found::Disk(identity) => Some((identity.cluster_id, site.path.clone())),
         _ => None,
-    });
-    let entry = config.node.as_ref().map(|node| &node.entry);
-    match known {
-        Some((cluster_id, path)) => {
-            let file = node_file(env, sites, cluster_id).await?;
-            match entry {
-                // A single node has no node file, and `--init` makes it the first node of a cluster.
-                Some(Entry::Init) if config.purpose == Purpose::Serve && file.is_some() => {
-                    return Err(Error::AlreadyStarted { path });
-                }
-                Some(Entry::Join { token, .. }) if token.parse::<JoinToken>()?.cluster_id != cluster_id => {
-                    return Err(Error::WrongCluster { path });
-                }
-                _ => {}
-            }
-            let node = file.as_ref().map_or(BOOTSTRAP_NODE, |file| file.credentials.node);
-            Ok(Identity { cluster_id, node, file })
-        }
-        None if config.purpose != Purpose::Serve => Err(Error::NotMember { path: sites.swap_remove(0).path }),
-        None => match (&config.node, entry) {
-            (Some(_), Some(Entry::Member { .. })) => Err(Error::NeitherInitNorJoin),
-            (Some(node), Some(Entry::Join { seeds, token })) => {
-                let token: JoinToken = token.parse()?;
-                let key = NodeKey::generate(env);
-                refuse_unreadable(sites)?;
-                links.bind(&node.address).await?;
-                let client = JoinClient { token: &token, seeds, node, key };
-                let file = client.join(env, &links.levels).await?;
-                tracing::info!(node = file.credentials.node.0, "this node was admitted to the cluster");
-                format_all(env, config, sites, token.cluster_id, Some(file.clone())).await?;
-                Ok(Identity { cluster_id: token.cluster_id, node: file.credentials.node, file: Some(file) })
-            }
-            _ if config.role() == Role::Storage => Err(Error::StorageFirst),
-            _ => {
-                refuse_unreadable(sites)?;
-                let (look_env, blank) = (env.clone(), sites.clone());
-                env.blocking(move || refuse_lost_directory(&look_env, &blank)).await?;
-                let profile = initial_profile(config, sites.len())?;
-                if let Some(node) = &config.node {
-                    links.bind(&node.address).await?;
-                }
-                let cluster_id = env.random_u128();
-                let cluster = format!("{cluster_id:032x}");
-                tracing::info!(cluster, disks = sites.len(), %profile, "creating a new cluster");
-                format_all(env, config, sites, cluster_id, None).await?;
-                Ok(Identity { cluster_id, node: BOOTSTRAP_NODE, file: None })
-            }
-        },
+    })
+}
+
+/// Joins the cluster of `token` through `seeds`, and formats the blank `sites`.
+pub(super) async fn join(
+    env: &Env,
+    config: &ClusterConfig,
+    links: &Links,
+    sites: &mut Vec<Site>,
+    (node, seeds, token): (&NodeConfig, &[String], &JoinToken),
+) -> Result<Identity> {
+    let key = NodeKey::generate(env);
+    refuse_unreadable(sites)?;
+    links.bind(&node.address).await?;
+    let file = JoinClient { token, seeds, node, key }.join(env, &links.levels).await?;
+    tracing::info!(node = file.credentials.node.0, "this node was admitted to the cluster");
+    if let Some(record) = &config.record {
+        record.note_admission(env, token.cluster_id).await;
     }
+    format_all(env, config, sites, token.cluster_id, Some(file.clone())).await?;
+    Ok(Identity { cluster_id: token.cluster_id, node: file.credentials.node, file: Some(file) })
+}
+
+/// Formats the blank `sites` as the disks of a new cluster.
+pub(super) async fn create(
+    env: &Env,
+    config: &ClusterConfig,
+    links: &Links,
+    sites: &mut Vec<Site>,
+) -> Result<Identity> {
+    refuse_unreadable(sites)?;
+    let (look_env, blank) = (env.clone(), sites.clone());
+    env.blocking(move || refuse_lost_directory(&look_env, &blank)).await?;
+    let profile = initial_profile(config, sites.len())?;
+    if let Some(node) = &config.node {
+        links.bind(&node.address).await?;
+    }
+    let cluster_id = env.random_u128();
+    let cluster = format!("{cluster_id:032x}");
+    tracing::info!(cluster, disks = sites.len(), %profile, "creating a new cluster");
+    format_all(env, config, sites, cluster_id, None).await?;
+    Ok(Identity { cluster_id, node: BOOTSTRAP_NODE, file: None })
 }
 
 /// Returns the erasure coding profile for a new cluster. A cluster node may start with too few disks and wait for those
@@ -262,7 +248,7 @@ fn newer(first: NodeFile, other: NodeFile) -> NodeFile {
 }
 
 /// Reads the node file from the first disk that has one. [`Identity::refresh`] looks for a newer copy.
-async fn node_file(env: &Env, sites: &[Site], cluster_id: u128) -> Result<Option<NodeFile>> {
+pub(super) async fn node_file(env: &Env, sites: &[Site], cluster_id: u128) -> Result<Option<NodeFile>> {
     let is_disk = |site: &&Site| matches!(site.found, Found::Disk(_));
     let paths: Vec<_> = sites.iter().filter(is_disk).map(|site| site.path.clone()).collect();
     let read_env = env.clone();

@@ -6,6 +6,8 @@
 //! 4. Only the machine at the first address may create a cluster. It does so once every listed address has reported the
 //!    same blank machine in two consecutive rounds, and all those machines agree that it is the first.
 //! 5. Otherwise the machine retries indefinitely.
+//! 6. A blank machine that remembers a cluster never agrees to a new one. A single node with data takes part only as
+//!    the first machine, and its store becomes the cluster.
 //!
 //! A machine chooses a random ID at startup and never becomes blank again while it runs. All machines were therefore
 //! blank at one instant between the two rounds: no other cluster exists, and no other machine can create one. A first
@@ -15,6 +17,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use disk::Disk;
 use env::Env;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -22,12 +25,13 @@ use placement::NodeId;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::config::{ClusterConfig, Discovery, Entry, Purpose};
-use crate::disks::{Found, Site};
+use crate::config::{ClusterConfig, Discovery, Entry};
+use crate::disks::Site;
 use crate::error::Result;
 use crate::links::{Links, listen};
 use crate::membership::bootstrap::refuse_unreadable;
 use crate::membership::role::Role;
+use crate::membership::second_store::SecondStore;
 use crate::rpc::{
     Call, DoorFault, FeatureLevels, Handler, HandlerFuture, Method, Response, Server, Tls, call_stranger,
 };
@@ -185,29 +189,54 @@ pub(crate) async fn resolve(env: &Env, listed: &[String]) -> Vec<Vec<String>> {
     join_all(listed.iter().map(resolve)).await
 }
 
-/// Runs discovery if the machine is blank and configured for it. Then sets `config` to create or to join a cluster.
+/// What a machine has when it runs discovery.
+#[derive(Clone, Copy)]
+pub(super) enum Holding<'a> {
+    /// New directories.
+    Nothing,
+    /// Empty directories, and the record of a cluster, which causes this refusal to create one.
+    Record(&'a SecondStore),
+    /// The used store of a single node.
+    Store,
+}
+
+/// Runs discovery if the machine is configured for it, and sets `config` to create or to join a cluster. Returns
+/// `false` if the machine has given up: its recorded disks have returned, or it has a store and is not the first.
 ///
 /// # Errors
 ///
-/// [`Error`] when a directory cannot be read, or the address cannot be bound.
-pub(crate) async fn find_entry(env: &Env, config: &mut ClusterConfig, links: &Links, sites: &[Site]) -> Result<()> {
-    let is_blank = sites.iter().all(|site| !matches!(site.found, Found::Disk(_)));
-    let Some(node) = config.node.as_mut().filter(|_| is_blank && config.purpose == Purpose::Serve) else {
-        return Ok(());
-    };
-    let (Some(discovery), Entry::Member { .. }) = (&mut node.discovery, &node.entry) else { return Ok(()) };
+/// [`Error`](crate::Error) when a directory cannot be read, or the address cannot be bound.
+pub(super) async fn find_entry(
+    env: &Env,
+    config: &mut ClusterConfig,
+    links: &Links,
+    sites: &[Site],
+    holding: Holding<'_>,
+) -> Result<bool> {
+    let Some(node) = config.node.as_mut() else { return Ok(true) };
+    let (Some(discovery), Entry::Member { .. }) = (&mut node.discovery, &node.entry) else { return Ok(true) };
     refuse_unreadable(sites)?;
-    node.entry = discover(env, &links.levels, &node.address, node.role, discovery).await?;
-    Ok(())
+    let entry = discover(env, &links.levels, (&node.address, node.role), discovery, (sites, holding)).await?;
+    Ok(entry.map(|entry| node.entry = entry).is_some())
+}
+
+/// Returns whether the listed machines include a member of another cluster than `cluster_id`, and none of that one.
+pub(super) async fn meets_only_strangers(env: &Env, config: &ClusterConfig, links: &Links, cluster_id: u128) -> bool {
+    let Some(discovery) = config.node.as_ref().and_then(|node| node.discovery.as_ref()) else { return false };
+    let addresses = resolve(env, &discovery.listed).await.concat();
+    let met =
+        join_all(addresses.into_iter().map(|address| query(env, &links.levels, &discovery.secret, address))).await;
+    let members = Vec::from_iter(met.into_iter().flatten().map(|met| met.state).filter(|state| state.ids().is_none()));
+    !members.is_empty() && !members.contains(&Standing::Member { cluster_id })
 }
 
 async fn discover(
     env: &Env,
     levels: &Arc<FeatureLevels>,
-    address: &str,
-    role: Role,
+    (address, role): (&str, Role),
     discovery: &mut Discovery,
-) -> Result<Entry> {
+    (sites, holding): (&[Site], Holding<'_>),
+) -> Result<Option<Entry>> {
     let own = env.random_u128();
     let credentials = passing_credentials(env)?;
     let introduction = Arc::new(Introduction {
@@ -220,8 +249,17 @@ async fn discover(
     let listener = listen(env, address).await?;
     let stopping = watch::Sender::new(false);
     let listener = env.spawn.task("discovery", Box::pin(server.run(listener, stopping.subscribe())));
-    tracing::info!(machines = discovery.listed.join(" "), "storage directories are new: starting cluster discovery");
-    let entry = agree(env, levels, discovery, (own, role), &introduction).await;
+    let machines = discovery.listed.join(" ");
+    match holding {
+        Holding::Nothing => tracing::info!(machines, "storage directories are new: starting cluster discovery"),
+        Holding::Record(refusal) => tracing::warn!(machines, "waiting to join a running cluster, because {refusal}"),
+        Holding::Store => tracing::warn!(
+            machines,
+            "this machine has a store of its own, which becomes the cluster only if it is listed first and all other \
+             machines have empty directories"
+        ),
+    }
+    let entry = agree(env, levels, discovery, (own, role), &introduction, (sites, holding)).await;
     stopping.send_replace(true);
     listener.join().await?;
     Ok(entry)
@@ -234,32 +272,41 @@ async fn agree(
     discovery: &mut Discovery,
     (own, role): (u128, Role),
     introduction: &Introduction,
-) -> Entry {
+    (sites, holding): (&[Site], Holding<'_>),
+) -> Option<Entry> {
     let mut before = Vec::new();
     for round in 0_u32.. {
         let names = resolve(env, &discovery.listed).await;
         let query = |address: &String| query(env, levels, &discovery.secret, address.clone());
         let met = join_all(names.iter().map(|addresses| join_all(addresses.iter().map(query)))).await;
-        *introduction.state.lock() = Standing::blank(own, first_of(&met), role);
+        let first = match (holding, first_of(&met)) {
+            (Holding::Record(_), _) if has_disk(env, sites).await => return None,
+            (Holding::Record(_), _) => None,
+            (Holding::Store, Some(first)) if first != own => return None,
+            (_, first) => first,
+        };
+        *introduction.state.lock() = Standing::blank(own, first, role);
         match decide(own, &before, &met) {
-            Step::Begin => {
+            Step::Begin if first.is_some() => {
                 discovery.metadata_count = metadata_count(&met);
-                return Entry::Init;
+                return Some(Entry::Init);
             }
             Step::Join { cluster_id, fingerprint } => {
                 let token = JoinToken { cluster_id, fingerprint, secret: discovery.secret.admission(cluster_id) };
                 let members = names.iter().flatten().zip(met.iter().flatten());
                 let is_member = |met: &Option<Met>| matches!(met, Some(Met { state: Standing::Member { .. }, .. }));
                 let seeds = members.filter(|(_, met)| is_member(met)).map(|(address, _)| address.clone()).collect();
-                return Entry::Join { seeds, token: token.to_string() };
+                return Some(Entry::Join { seeds, token: token.to_string() });
             }
-            Step::QueryAgain => {}
+            Step::Begin | Step::QueryAgain => {}
         }
         if round % ROUNDS_OF_SILENCE == 2 {
             let is_silent = |met: &Vec<Option<Met>>| met.is_empty() || met.contains(&None);
             let silent = discovery.listed.iter().zip(&met).filter(|(_, met)| is_silent(met));
             let silent: Vec<&str> = silent.map(|(name, _)| name.as_str()).collect();
-            if silent.is_empty() {
+            if let Holding::Record(refusal) = holding {
+                tracing::warn!(silent = silent.join(" "), "waiting to join a running cluster, because {refusal}");
+            } else if silent.is_empty() {
                 tracing::info!(
                     "all machines have responded: waiting until they agree on the machine that creates the cluster"
                 );
@@ -274,6 +321,12 @@ async fn agree(
         env.clock.sleep(INTERVAL).await;
     }
     unreachable!("the discovery loop has no last round")
+}
+
+/// Returns whether one of the directories has a disk by now.
+async fn has_disk(env: &Env, sites: &[Site]) -> bool {
+    let (look_env, sites) = (env.clone(), sites.to_vec());
+    env.blocking(move || sites.iter().any(|site| Disk::inspect(&look_env, &site.path).is_ok())).await
 }
 
 /// Sends a discovery query to the machine at `address`. Returns `None` unless it responds and proves knowledge of the

@@ -215,7 +215,15 @@ impl JoinHandler {
             Some(twin) if !self.is_there(twin).await => Some(twin),
             _ => None,
         };
-        let enter = |nodes: &mut Nodes| Ok(enter(nodes, &request, gone));
+        // A node without disks is left over from an interrupted join, and has nothing to drain.
+        let leftover = gone.filter(|gone| fleet.all_disks().all(|(node, ..)| node != *gone));
+        let enter = |nodes: &mut Nodes| {
+            let entered = enter(nodes, &request, gone);
+            if let Some(record) = leftover.filter(|_| entered.is_ok()).and_then(|node| nodes.members.get_mut(&node.0)) {
+                record.leaving = true;
+            }
+            Ok(entered)
+        };
         let entered = documents::change(&self.consensus, NODES, enter).await?;
         let (node, nodes) = match entered {
             Ok(entered) => entered,

@@ -39,6 +39,7 @@ use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, copy_node_file, ent
 use crate::membership::certificate_renewal::{Issuer, Renewal};
 use crate::membership::nodes::{NODES, NodeRecord, Nodes};
 use crate::membership::role::Role;
+use crate::membership::second_store::SecondStore;
 use crate::metadata_access::{LocalCopy, MetadataAccess};
 use crate::paused_work::PausedWork;
 use crate::pools::Pools;
@@ -46,6 +47,7 @@ use crate::raft::RaftConsensus;
 use crate::raft::peer_restore::restore_from_peers;
 use crate::read_watermark::ReadWatermarks;
 use crate::rpc::Method;
+use crate::store_record::RecordKeeper;
 use crate::tables::TableKeeper;
 use crate::timekeeping::Keeper;
 use crate::topology::Publisher;
@@ -131,6 +133,11 @@ async fn start_consensus(
     let log = opened.clone();
     let own = env.blocking(move || Position::read(&log)).await?;
     let listening = match (&identity.file, &config.node) {
+        // The node would act as the first node, with the log of another.
+        (None, _) if config.purpose == Purpose::Serve && own.members.keys().any(|id| *id != identity.node.0) => {
+            let reason = "the metadata lists other nodes".to_owned();
+            return Err(SecondStore::NodeFileLost { path: config.disks[0].clone(), reason }.into());
+        }
         // A node that has waited for its disks is listening already.
         (Some(_), Some(_)) if links.server().is_some() => links.server(),
         (Some(file), Some(node)) if config.purpose == Purpose::Serve => {
@@ -380,6 +387,13 @@ impl Parts {
         if let Some(clock) = clock {
             cluster.tasks.draining_service("clock-file", |job, _| {
                 clock.run(job, cluster.publisher.clone(), cluster.stopping.subscribe())
+            });
+        }
+        if let Some(record) = self.config.record.clone() {
+            let own = (self.identity.cluster_id, self.node());
+            let keeper = RecordKeeper::begin(&self.env, record, own, &cluster.topology(), self.address()).await;
+            cluster.tasks.draining_service("store-record", |job, _| {
+                keeper.run(job, cluster.publisher.clone(), cluster.stopping.subscribe())
             });
         }
         self.begin_to_watch(&cluster, monitor, renewal, begins).await?;

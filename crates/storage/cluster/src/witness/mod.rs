@@ -35,6 +35,7 @@ mod relocation;
 mod restart;
 mod siblings;
 mod startup;
+mod stored;
 mod survey;
 mod voters;
 
@@ -42,8 +43,10 @@ pub(crate) use aside::{AsideCopy, delete_aside};
 pub(crate) use epoch::Place;
 pub(crate) use handle::Witnesses;
 pub use proof::Proof;
+pub(crate) use proof::quoted;
 pub(crate) use relocation::{is_beside_original, relocated_entries};
 pub(crate) use restart::Gain;
 pub(crate) use siblings::refuse_lost_directory;
 pub(crate) use startup::Local;
+pub(crate) use stored::Stored;
 pub(crate) use voters::{Position, PositionHandler, raise_vote};

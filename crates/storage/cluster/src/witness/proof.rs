@@ -83,7 +83,7 @@ impl Display for Proof {
 }
 
 /// Joins `paths`, each quoted for a shell.
-pub(super) fn quoted(paths: &[PathBuf], separator: &str) -> String {
+pub(crate) fn quoted(paths: &[PathBuf], separator: &str) -> String {
     let quote = |path: &PathBuf| {
         let text = path.to_string_lossy();
         shlex::try_quote(&text).map_or_else(|_| format!("{text:?}"), std::borrow::Cow::into_owned)

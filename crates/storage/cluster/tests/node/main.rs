@@ -14,6 +14,7 @@ mod old_copy;
 mod pools;
 mod removal;
 mod roles;
+mod second_stores;
 mod stalled;
 mod start;
 mod time;
