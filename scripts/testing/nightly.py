@@ -28,6 +28,7 @@ SWEEPS = [
     (100, "--seed 1 --risk"),
     (42, "--seed 1 --seconds 6 --storage"),
     (1, "--seed 1 --nodes 105 --storage"),
+    (1, "--seed 1 --first-starts 1"),
 ]
 # The exit code by which a script reports that it could not do its check.
 SKIPPED = 77

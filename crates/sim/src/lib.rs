@@ -5,8 +5,10 @@
 //!
 //! [`Careless`] starts and inspects a node on random subsets of its disks.
 //!
+//! [`FirstStarts`] cuts the power at every step of a first start and of a join.
+//!
 //! [`Simulation`] is a deterministic simulation. Nodes, clients, network and time run on one thread, so a seed
-//! reproduces a failure exactly. The other two use real threads, which interleave freely.
+//! reproduces a failure exactly. [`PowerCuts`] and [`Careless`] use real threads, which interleave freely.
 //!
 //! Invariant: the oracle uses only information that is visible to a client of the store.
 
@@ -22,5 +24,5 @@ mod writer;
 pub use careless::{Careless, Outcomes};
 pub use oracle::Violation;
 pub use power_cuts::{Counts, PowerCuts};
-pub use simulation::{ClassChanges, Report, Simulation};
+pub use simulation::{ClassChanges, FirstStarts, Report, Simulation};
 pub use writer::Writer;

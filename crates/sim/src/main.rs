@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use parking_lot::Mutex;
-use sim::{Careless, PowerCuts, Report, Simulation};
+use sim::{Careless, FirstStarts, PowerCuts, Report, Simulation};
 
 /// Run deterministic simulations with injected faults, and check the data for violations.
 #[derive(Parser)]
@@ -77,6 +77,11 @@ struct Arguments {
     /// Start and inspect one multithreaded node on random subsets of its disks, 16 times in each run.
     #[arg(long, conflicts_with_all = ["nodes", "past", "shadow", "sites", "tables", "promise", "trace", "cuts", "disks"])]
     careless: bool,
+    /// Cut the power at every Nth file operation of each kind of first start and join, and look for a second store.
+    ///
+    /// Only --seed and --log apply.
+    #[arg(long, value_name = "N", conflicts_with = "cuts")]
+    first_starts: Option<NonZero<u64>>,
     /// Set the number of disks of the node whose power cuts --cuts simulates. Ignored without --cuts.
     #[arg(long, default_value_t = 6)]
     disks: usize,
@@ -91,12 +96,15 @@ fn main() -> ExitCode {
     #[cfg(feature = "probes")]
     {
         arguments.bug.into_iter().for_each(env::Bug::inject);
-        env::Mishap::enable();
+        if arguments.first_starts.is_none() {
+            env::Mishap::enable();
+        }
     }
-    let is_well = match arguments.cuts {
-        Some(cuts) => cut_power(cuts, &arguments),
-        None if arguments.runs == 1 && arguments.careless => be_careless(arguments.seed),
-        None if arguments.runs == 1 => {
+    let is_well = match (arguments.cuts, arguments.first_starts) {
+        (Some(cuts), _) => cut_power(cuts, &arguments),
+        (_, Some(stride)) => interrupt_first_starts(FirstStarts { seed: arguments.seed, stride: stride.get() }),
+        _ if arguments.runs == 1 && arguments.careless => be_careless(arguments.seed),
+        _ if arguments.runs == 1 => {
             let Arguments { seed, nodes, seconds, past, shadow, sites, tables, promise, trace, .. } = arguments;
             let span = Duration::from_secs(seconds);
             let simulation = Simulation {
@@ -115,7 +123,7 @@ fn main() -> ExitCode {
             };
             print(&arguments, &simulation.run())
         }
-        None => sweep(&arguments),
+        _ => sweep(&arguments),
     };
     if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
@@ -223,6 +231,15 @@ fn be_careless(seed: u64) -> bool {
     match &outcome {
         Ok(outcomes) => println!("seed {seed}: {disk_count} disks, {outcomes:?}"),
         Err(error) => println!("VIOLATION with seed {seed}: {error:#}"),
+    }
+    outcome.is_ok()
+}
+
+fn interrupt_first_starts(sweep: FirstStarts) -> bool {
+    let outcome = sweep.run();
+    match &outcome {
+        Ok(cuts) => println!("{cuts} interrupted starts, 0 violations (seed {})", sweep.seed),
+        Err(violation) => println!("VIOLATION with --first-starts {} --seed {}: {violation}", sweep.stride, sweep.seed),
     }
     outcome.is_ok()
 }

@@ -1,5 +1,6 @@
 //! Short runs of the simulator.
 
+mod first_starts;
 mod power_cuts;
 mod promise;
 mod risk_order;
