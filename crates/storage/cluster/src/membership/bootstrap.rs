@@ -88,7 +88,6 @@ pub(super) async fn join(
     (node, seeds, token): (&NodeConfig, &[String], &JoinToken),
 ) -> Result<Identity> {
     let key = NodeKey::generate(env);
-    refuse_unreadable(sites)?;
     links.bind(&node.address).await?;
     let file = JoinClient { token, seeds, node, key }.join(env, &links.levels).await?;
     tracing::info!(node = file.credentials.node.0, "this node was admitted to the cluster");
@@ -106,7 +105,6 @@ pub(super) async fn create(
     links: &Links,
     sites: &mut Vec<Site>,
 ) -> Result<Identity> {
-    refuse_unreadable(sites)?;
     let (look_env, blank) = (env.clone(), sites.clone());
     env.blocking(move || refuse_lost_directory(&look_env, &blank)).await?;
     let profile = initial_profile(config, sites.len())?;

@@ -18,7 +18,7 @@ use crate::disks::opening::survey_all;
 use crate::disks::{Site, marker};
 use crate::error::{Error, Result};
 use crate::links::Links;
-use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, cluster_of, create, join, node_file};
+use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, cluster_of, create, join, node_file, refuse_unreadable};
 use crate::membership::discovery::{Holding, find_entry, meets_only_strangers};
 use crate::membership::give_way::{give_way, resume};
 use crate::membership::occupant::Occupant;
@@ -107,6 +107,7 @@ impl Start<'_> {
         if self.config.purpose != Purpose::Serve {
             return Err(Error::NotMember { path: sites.swap_remove(0).path });
         }
+        refuse_unreadable(sites)?;
         let remembered = self.remembered();
         let holding = remembered.as_ref().map_or(Holding::Nothing, Holding::Record);
         if !find_entry(self.env, self.config, self.links, sites, holding).await? {

@@ -17,8 +17,8 @@ use crate::witness::{Position, Stored};
 
 /// The prefixes of the documents that a server writes by itself, or for a login of the root user. Any other document
 /// shows that the store is in use.
-const OWN_DOCUMENTS: [&str; 7] =
-    ["agreed/", "cluster/", "node/", "iam/seal", "iam/stamp", "iam/token-salt", "iam/used/"];
+const OWN_DOCUMENTS: [&str; 9] =
+    ["agreed/", "cluster/", "intent-epoch/", "node/", "scrub/", "iam/seal", "iam/stamp", "iam/token-salt", "iam/used/"];
 
 /// More documents than an unused store has.
 const DOCUMENT_COUNT_MAX: usize = 256;
