@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::network::{ADMIN_URL, Network, S3_URL};
 use super::record::{Record, State};
 use super::survey::Surveyed;
-use super::{Adoption, discard, progress};
+use super::{Adoption, discard, parity, progress};
 use crate::stack::Stack;
 
 const FAILURE: &str = "the conversion of the MinIO volume has failed, and the next start resumes it";
@@ -82,6 +82,7 @@ impl Adoption {
                 None => self.survey_at_rest(stamp).await?,
             };
             self.check_copy(target.stack, &record, &surveyed).await?;
+            parity::raise(&self.config.cluster, &surveyed.survey, target.stack).await?;
             stamp = surveyed.stamp.clone();
             let imported = tokio::select! {
                 imported = self.import(&target, &surveyed) => imported,

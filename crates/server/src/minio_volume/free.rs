@@ -166,7 +166,10 @@ impl Freeing {
         ensure!(!self.adoption.sensor.has_changed(&record.stamp).await, "{WAITING}: repeat the command after that");
         ensure!(
             surveyed.survey.fingerprint == record.fingerprint,
-            "MinIO's files have changed since the conversion. Stop the server, and choose a state with {}",
+            "MinIO's files have changed since the conversion, or hold objects that release 0.8 did not convert. To get \
+             such objects, run `stonecrop import {}` against another server. Then stop this server, and choose a state \
+             with {}",
+            self.adoption.arguments(),
             Vec::from_iter(self.adoption.choices().iter().map(|(command, _)| format!("`{command}`"))).join(" or ")
         );
         let omission_count = record.omission_count.max(surveyed.survey.findings.omission_count());
@@ -273,7 +276,11 @@ pub(super) fn explain_loss(error: anyhow::Error) -> anyhow::Error {
 fn omitted(record: &Record) -> Vec<String> {
     let omissions = (0 < record.omission_count).then(|| {
         let items = count(record.omission_count, "omitted item");
-        format!("{items} (listed in {}/{} on each drive)", disks::SUBDIRECTORY, report::NAME)
+        format!(
+            "{items} (see `stonecrop minio-volume check`, and {}/{} on each drive)",
+            disks::SUBDIRECTORY,
+            report::NAME
+        )
     });
     let changes = record.is_diverged.then(|| "the changes that MinIO made after the conversion".to_owned());
     omissions.into_iter().chain(changes).collect()

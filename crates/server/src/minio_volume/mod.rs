@@ -23,6 +23,7 @@ mod free;
 mod inventory;
 mod keep;
 mod network;
+mod parity;
 mod presence;
 mod progress;
 mod record;

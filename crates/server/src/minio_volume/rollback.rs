@@ -10,7 +10,7 @@ use minio_volume::Stamp;
 
 use super::Adoption;
 use super::record::{Record, State};
-use super::stamp::{REST, WAITING, is_newer};
+use super::stamp::{WAITING, is_newer};
 
 const CHANGED: &str = "MinIO has changed the volume since its conversion";
 
@@ -24,7 +24,7 @@ impl Adoption {
         }
         let stamp = self.sensor.read().await;
         if serving(cluster)?.is_some_and(|record| is_newer(&stamp, &record.stamp)) {
-            let has_rested = REST <= self.sensor.age(&stamp);
+            let has_rested = Stamp::REST <= self.sensor.age(&stamp);
             self.compare(cluster, &stamp).await?;
             if has_rested { record_stamp(cluster, &stamp).await } else { self.pause_writes() }
         }

@@ -10,6 +10,7 @@ use minio_volume::Survey;
 use store::class::Profile;
 
 use super::disks::nearest_existing;
+use super::parity;
 
 const MIB: u64 = 1 << 20;
 
@@ -28,7 +29,7 @@ pub(super) struct Need {
 /// Returns the space that a new store with `config` needs for the surveyed volume. Blocks.
 pub(super) fn needs(files: &dyn Files, config: &ClusterConfig, survey: &Survey) -> anyhow::Result<Vec<Need>> {
     let disk_count = config.disks.len();
-    let profile = config.first_profile(&[disk_count])?;
+    let profile = parity::profile(config, survey)?;
     ensure!(profile.shards() <= disk_count, cluster::Error::TooFewDisks { profile, disks: disk_count });
     let mut systems = BTreeMap::new();
     for directory in config.disks.iter().map(|disk| nearest_existing(files, disk)) {

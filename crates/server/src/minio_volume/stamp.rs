@@ -17,28 +17,30 @@ use super::disks::is_of_minio;
 /// Interval between readings.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// The time without a change after which MinIO counts as stopped. It changes the stamp at least every 60 seconds.
-pub(super) const REST: Duration = Duration::from_secs(90);
-
-/// The explanation of a wait for that time.
+/// The explanation of a wait for the stamp to rest.
 pub(super) const WAITING: &str =
-    "MinIO has used the volume, and the server waits until MinIO has been stopped for 90 s";
+    "MinIO has used the volume, and the server waits until MinIO has been stopped for up to 90 s";
 
 /// The source of a volume's stamp.
 #[derive(Clone)]
 pub(super) struct Sensor {
     clock: Arc<dyn Clock>,
     read: Arc<dyn Fn() -> BoxFuture<'static, Stamp> + Send + Sync>,
+    needed_rest: Arc<dyn Fn() -> BoxFuture<'static, Duration> + Send + Sync>,
     has_seen_files: Arc<AtomicBool>,
 }
 
 impl Sensor {
     pub(super) fn of_drives(env: &Env, drives: &[PathBuf]) -> Self {
         let (env, drives, clock) = (env.clone(), drives.to_vec(), env.clock.clone());
+        let (own_env, own_drives) = (env.clone(), drives.clone());
         Self {
             clock,
+            needed_rest: Arc::new(move || {
+                on_responsive(own_env.clone(), own_drives.clone(), Stamp::needed_rest).boxed()
+            }),
             has_seen_files: Arc::default(),
-            read: Arc::new(move || read_responsive(env.clone(), drives.clone()).boxed()),
+            read: Arc::new(move || on_responsive(env.clone(), drives.clone(), Stamp::read_available).boxed()),
         }
     }
 
@@ -55,7 +57,7 @@ impl Sensor {
 
     /// Returns the time since the last change of `stamp`. It is wrong if the file server has another clock.
     pub(super) fn age(&self, stamp: &Stamp) -> Duration {
-        Duration::from_millis(stamp.0.last().map_or(0, |newest| self.clock.now().0.saturating_sub(newest / 1_000_000)))
+        stamp.age(self.clock.now())
     }
 
     /// Returns whether MinIO has run since the stamp `known`.
@@ -72,7 +74,7 @@ impl Sensor {
 
     /// Waits until MinIO counts as stopped, or its files are gone. `stamp` is a reading of the given `age`.
     pub(super) async fn rested(&self, mut stamp: Stamp, mut age: Duration) -> Stamp {
-        while age < REST && stamp != Stamp::default() {
+        while stamp != Stamp::default() && age < (self.needed_rest)().await {
             self.clock.sleep(PERIOD).await;
             let next = self.read().await;
             age = if is_newer(&next, &stamp) { Duration::ZERO } else { age + PERIOD };
@@ -87,12 +89,12 @@ pub(super) fn is_newer(stamp: &Stamp, known: &Stamp) -> bool {
     !stamp.0.is_subset(&known.0)
 }
 
-async fn read_responsive(env: Env, mut drives: Vec<PathBuf>) -> Stamp {
+async fn on_responsive<T: Send + 'static>(env: Env, mut drives: Vec<PathBuf>, read: fn(&[PathBuf]) -> T) -> T {
     let files = env.files.clone();
     env.blocking(move || {
         // Only the calls through `files` have a deadline.
         drives.retain(|drive| is_of_minio(files.as_ref(), drive));
-        Stamp::read_available(&drives)
+        read(&drives)
     })
     .await
 }
@@ -108,7 +110,12 @@ mod tests {
         let clock = Arc::new(ManualClock::new(UnixMillis(0)));
         let own = clock.clone();
         let read = move || Stamp(history(own.monotonic().as_secs()).iter().map(|time| time * 1_000_000_000).collect());
-        Sensor { clock, has_seen_files: Arc::default(), read: Arc::new(move || std::future::ready(read()).boxed()) }
+        Sensor {
+            clock,
+            has_seen_files: Arc::default(),
+            read: Arc::new(move || std::future::ready(read()).boxed()),
+            needed_rest: Arc::new(|| std::future::ready(Stamp::REST).boxed()),
+        }
     }
 
     #[tokio::test]

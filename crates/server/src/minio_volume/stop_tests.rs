@@ -202,6 +202,62 @@ fn a_sweep_of_plain_files_deletes_only_those_that_were_converted() {
     });
 }
 
+/// The real file system, on which a program writes to `history/late` just before it is moved or deleted.
+struct Racing(Arc<dyn Files>, AtomicI64, io::ErrorKind);
+
+impl Racing {
+    fn write(path: &Path) {
+        if path.ends_with("drive1/history/late") {
+            fs::write(path, "new").unwrap();
+        }
+    }
+}
+
+impl Files for Racing {
+    forward! { 0:
+        open(path: &Path, mode: OpenMode) -> Arc<dyn File>;
+        create_directories(path: &Path) -> ();
+        remove_directory(path: &Path) -> ();
+        sync_directory(path: &Path) -> ();
+        list(path: &Path) -> Vec<String>;
+        exists(path: &Path) -> bool;
+        space(path: &Path) -> Space;
+        directory_id(path: &Path) -> DirectoryId;
+        canonical(path: &Path) -> PathBuf;
+        try_lock(path: &Path) -> Option<Box<dyn FileLock>>;
+    }
+
+    fn rename(&self, source: &Path, target: &Path) -> io::Result<()> {
+        Self::write(source);
+        self.0.rename(source, target)
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        Self::write(path);
+        self.0.remove(path)
+    }
+
+    fn is_rotational(&self, _: &Path) -> Option<bool> {
+        None
+    }
+}
+
+#[test]
+fn a_sweep_keeps_a_plain_file_that_is_open_or_changes_after_its_check() {
+    let names = ["history/idle", "history/late", "history/open"];
+    let mut files = plain(&names.map(|name| (name, "old")));
+    files.extend(plain(&[(".minio.sys/format.json", PLAIN_FORMAT), (".stonecrop/lock", "")]));
+    let (_root, drives) = plant(&files);
+    let converted = Volume::open(&drives, None).unwrap().inventory(&BTreeSet::new(), |_| ControlFlow::Continue(()));
+    fs::write(drives[0].join(".stonecrop").join(inventory::FILE_NAME), converted.unwrap().encode()).unwrap();
+    raise(&whole(), &drives, "own").unwrap();
+    let _writer = fs::File::options().append(true).open(drives[0].join("history/open")).unwrap();
+    sweep(&Racing(Env::real().files, AtomicI64::new(0), io::ErrorKind::Other), &drives).unwrap();
+    assert_eq!(tree(&drives[0].join(".stonecrop-changed")), [("history/late".into(), b"new".to_vec())].into());
+    assert_eq!(drives[0].join("history/open").exists(), cfg!(target_os = "linux"));
+    assert!(!drives[0].join("history/idle").exists());
+}
+
 #[test]
 fn a_sweep_spares_other_drives_and_waits_for_its_own() {
     let files = golden("four");

@@ -47,7 +47,7 @@ impl Adoption {
         self.blocking(Self::refuse_converted).await?;
         self.blocking(|this| disks::check_writable(this.env.files.as_ref(), &this.config.cluster.disks)).await?;
         self.blocking(|this| this.check_drives(&this.open_volume()?)).await?;
-        let surveyed = self.survey_at_rest(self.sensor.read().await).await?;
+        let surveyed = self.survey_at_rest(Stamp::default()).await?;
         let survey = surveyed.survey.clone();
         let needs = self.blocking(move |this| space::needs(this.env.files.as_ref(), &this.config.cluster, &survey));
         let lacking = needs.await?.into_iter().filter(|need| need.available < need.needed);
@@ -99,7 +99,8 @@ impl Adoption {
     /// Surveys the volume while no MinIO uses it. Waits first if one has run since the stamp `known`.
     pub(super) async fn survey_at_rest(&self, mut known: Stamp) -> anyhow::Result<Surveyed> {
         let mut stamp = self.sensor.read().await;
-        let mut age = self.sensor.age(&stamp);
+        let has_other_clock = self.blocking(|this| Stamp::has_other_clock(this.drives())).await;
+        let mut age = if has_other_clock { Duration::ZERO } else { self.sensor.age(&stamp) };
         loop {
             if is_newer(&stamp, &known) {
                 known = self.reporting(|_| WAITING.to_owned(), self.sensor.rested(stamp, age)).await;

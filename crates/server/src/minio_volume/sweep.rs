@@ -2,6 +2,10 @@
 //!
 //! Invariant: a sweep follows no symbolic link, and enters no other file system, volume or disk. It can be repeated
 //! after any step.
+//!
+//! In the format `fs`, any program can write to a file while it is checked. A converted file is therefore first moved
+//! to [`ASIDE`], where no program opens it by name. It is deleted there only if it is still unchanged, and not open.
+//! It is never moved back, because that could replace a newer file.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -10,7 +14,7 @@ use admin_wire::minio_volume::FreeStatus;
 use anyhow::{Context, ensure};
 use cluster::holds_disk;
 use env::{FileKind, Files, UserFiles};
-use minio_volume::{CONVERTED, Inventory, SYSTEM_DIRECTORY, object_files};
+use minio_volume::{CONVERTED, Inventory, OpenFiles, SYSTEM_DIRECTORY, object_files};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
@@ -28,6 +32,9 @@ const SCRATCH: [&str; 7] = [
     "buckets/.tracker.bin",
     "ilm/deletion-journal.bin",
 ];
+
+/// The directory of a drive that holds plain files under their former paths, until they are deleted.
+const ASIDE: &str = ".stonecrop-changed";
 
 /// The depth of the longest key, which has 1,024 bytes, with its bucket and its directory of parts.
 const DEPTH_MAX: usize = 514;
@@ -47,6 +54,8 @@ struct Drive {
     path: PathBuf,
     /// The converted files of the format `fs`. There, an `xl.meta` is a user's file like any other.
     inventory: Option<Inventory>,
+    /// The files that were open before the first one was moved.
+    open: OpenFiles,
     system_directory: PathBuf,
     device: u64,
 }
@@ -88,6 +97,7 @@ impl Sweep<'_> {
         let drive = Drive {
             path: path.to_owned(),
             inventory: fence.is_plain.then(|| inventory::read(path)).transpose()?,
+            open: if fence.is_plain { OpenFiles::read() } else { OpenFiles::default() },
             system_directory: path.join(SYSTEM_DIRECTORY),
             device: UserFiles.stat(path)?.identity.0,
         };
@@ -97,9 +107,14 @@ impl Sweep<'_> {
         for (name, _) in entries {
             if name == SYSTEM_DIRECTORY || fence.buckets.iter().any(|bucket| name == bucket.as_str()) {
                 self.free_directory(&drive, &path.join(name), 1)?;
-            } else if name != SUBDIRECTORY && name != CONVERTED && name != "lost+found" {
+            } else if ![SUBDIRECTORY, CONVERTED, ASIDE, "lost+found"].iter().any(|own| name == *own) {
                 self.keep(&path.join(name));
             }
+        }
+        let aside = path.join(ASIDE);
+        if fence.is_plain && self.files.exists(&aside)? {
+            let moved = Drive { path: aside.clone(), open: OpenFiles::read(), ..drive };
+            self.free_directory(&moved, &aside, 0)?;
         }
         Ok(self.files.sync_directory(path)?)
     }
@@ -122,7 +137,8 @@ impl Sweep<'_> {
             match kind {
                 // Keys are UTF-8, so the conversion has not read any other directory.
                 FileKind::Directory if name.to_str().is_some() => self.free_directory(drive, &entry, depth + 1)?,
-                FileKind::File if drive.is_scratch(&entry) || drive.is_converted(&entry)? => self.delete(&entry)?,
+                FileKind::File if drive.is_scratch(&entry) => self.delete(&entry)?,
+                FileKind::File if drive.is_converted(&entry)? => self.free_plain(drive, &entry)?,
                 _ if path == drive.system_directory && name == fence::FILE_NAME => {}
                 _ => self.keep(&entry),
             }
@@ -134,6 +150,20 @@ impl Sweep<'_> {
             _ => Err(error),
         });
         removed.with_context(|| format!("cannot delete {path:?}"))
+    }
+
+    /// Moves a converted file aside, or deletes one that is there.
+    fn free_plain(&self, drive: &Drive, path: &Path) -> anyhow::Result<()> {
+        if drive.is_aside() {
+            return self.delete(path);
+        }
+        let target = drive.path.join(ASIDE).join(path.strip_prefix(&drive.path)?);
+        if self.files.exists(&target)? {
+            self.keep(path);
+            return Ok(());
+        }
+        self.files.create_directories(target.parent().unwrap_or(&target))?;
+        self.files.rename(path, &target).with_context(|| format!("cannot move {path:?}"))
     }
 
     /// Returns whether `path` is a drive of another MinIO, or a disk of Stonecrop.
@@ -166,7 +196,12 @@ impl Drive {
 
     fn is_converted(&self, path: &Path) -> anyhow::Result<bool> {
         let Some(inventory) = &self.inventory else { return Ok(false) };
-        Ok(inventory.contains(&self.path, path)?)
+        Ok(!self.open.contains(path) && inventory.contains(&self.path, path)?)
+    }
+
+    /// Returns whether `path` is the drive's directory [`ASIDE`].
+    fn is_aside(&self) -> bool {
+        !self.system_directory.starts_with(&self.path)
     }
 
     fn is_scratch(&self, path: &Path) -> bool {

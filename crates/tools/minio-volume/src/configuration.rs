@@ -26,6 +26,8 @@ const SERVICES: [(&str, &str); 7] = [
 ];
 /// The settings that enable a service whose `enable` is empty.
 const ADDRESSES: [&str; 5] = ["config_url", "endpoint", "endpoints", "server_addr", "url"];
+/// MinIO's default parity for sets of eight or more drives.
+const DEFAULT_PARITY_MAX: usize = 4;
 
 /// The root credentials, as `ACCESS_KEY:SECRET_KEY`.
 #[derive(Clone)]
@@ -50,6 +52,16 @@ impl Volume {
             Err(Error::Unreadable { .. }) => Ok(Some(Value::Null)),
             read => Ok(read?.map(|bytes| decode(name, &bytes, &self.static_keys, self.root.as_ref())).transpose()?),
         }
+    }
+
+    /// Returns the parity of the class `STANDARD` in `config.json`, or else MinIO's default for the smallest set.
+    pub(crate) fn default_parity(&self) -> Result<usize> {
+        let configuration = self.system_json("config/config.json")?.unwrap_or_default();
+        let mut settings = configuration["storage_class"]["_"].as_array().into_iter().flatten();
+        let standard = settings.find(|pair| pair["key"] == "standard");
+        let stored = standard.and_then(|pair| pair["value"].as_str()?.strip_prefix("EC:")?.parse().ok());
+        let highest = self.drives.sets.iter().map(|set| set.drive_count / 2).min().unwrap_or_default();
+        Ok(stored.unwrap_or(DEFAULT_PARITY_MAX).min(highest))
     }
 }
 

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 
 use crate::static_key::binary;
-use crate::{Finding, FindingKind, Result, SYSTEM_DIRECTORY, Volume, configuration};
+use crate::{Finding, FindingKind, Result, SYSTEM_DIRECTORY, Volume, configuration, revocations};
 
 const FOLDER: &str = "config/iam/";
 
@@ -54,6 +54,7 @@ impl Volume {
 impl Identities {
     /// Reshapes `objects`, whose names are relative to [`FOLDER`].
     fn new(mut objects: BTreeMap<String, Value>, findings: Vec<Finding>) -> Self {
+        revocations::apply(&mut objects);
         let mut table = |prefix, suffix, reshape: fn(&Value) -> Option<Value>| {
             let mut table = Table::new();
             objects.retain(|path, object| {
@@ -172,11 +173,16 @@ fn user(object: &Value) -> Option<Value> {
     Some(json!({"secretKey": credentials["secretKey"].as_str()?, "status": status}))
 }
 
-/// Reshapes a service account. Its policy is only in the claims of its session token, which is a JWT.
+/// Returns the claims of a service account's session token, which is a JWT.
+pub(crate) fn claims(account: &Value) -> Option<Value> {
+    let token = account["credentials"]["sessionToken"].as_str()?;
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()
+}
+
+/// Reshapes a service account. Its policy is only in its claims.
 fn service_account(object: &Value) -> Option<Value> {
     let text = |name: &str| object["credentials"][name].as_str();
-    let claims = URL_SAFE_NO_PAD.decode(text("sessionToken")?.split('.').nth(1)?).ok()?;
-    let claims: Value = serde_json::from_slice(&claims).ok()?;
+    let claims = claims(object)?;
     let policy = match claims["sa-policy"].as_str()? {
         "inherited-policy" => Value::Null,
         "embedded-policy" => Value::Object(serde_json::from_slice(&binary::<Vec<u8>>(&claims["sessionPolicy"])?).ok()?),

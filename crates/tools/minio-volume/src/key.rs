@@ -14,6 +14,7 @@ use crate::{Finding, FindingKind, KeyError, Result, StaticKey, Version};
 const NO_KEY: &str = "its key is missing: set MINIO_KMS_SECRET_KEY as MinIO had it, or to its MINIO_KMS_MASTER_KEY as \
                       NAME:BASE64. With KES, import from a running MinIO";
 const PURGED: &str = "its deletion was not yet replicated; the copy lacks it, so an older version can be current";
+const TIED: &str = "equally many drives have different tags, locks or headers; the copy has the stricter lock";
 /// The prefix of the tags that S3 reserves and MinIO accepts.
 const RESERVED_TAG: &str = "aws:";
 /// The ID of a delete marker that replaces versions without any record.
@@ -102,15 +103,15 @@ impl Key {
     fn decode(&mut self, candidate: Candidate, static_keys: &[StaticKey]) -> Result<Option<Version>> {
         let id = candidate.write.id.clone();
         let changes = Vec::from_iter(candidate.user.iter().filter_map(|(name, value)| header_change(name, value)));
+        let is_tied = candidate.verdict == Verdict::Tied;
         let (kind, reason) = match candidate.verdict {
             Verdict::Lost | Verdict::Leftover => (FindingKind::Lost, "too few drives have an intact record"),
-            Verdict::Tied => (FindingKind::Tied, "equally many drives have different tags, locks or headers"),
             // A restored version has local shards.
-            Verdict::Agreed if candidate.is_tiered() && !candidate.has_shards() => {
+            _ if candidate.is_tiered() && !candidate.has_shards() => {
                 (FindingKind::Tiered, "the data is in a remote tier")
             }
-            Verdict::Agreed if !candidate.has_shards() => (FindingKind::Lost, TOO_FEW_SHARDS),
-            Verdict::Agreed => match Version::new(&self.bucket, &self.name, candidate, static_keys) {
+            _ if !candidate.has_shards() => (FindingKind::Lost, TOO_FEW_SHARDS),
+            Verdict::Tied | Verdict::Agreed => match Version::new(&self.bucket, &self.name, candidate, static_keys) {
                 // MinIO also runs without the key of some objects, so that key may no longer exist.
                 Err(Fault::Key(KeyError::Missing { .. } | KeyError::Wrong { .. })) => {
                     (FindingKind::Undecodable, NO_KEY)
@@ -119,6 +120,9 @@ impl Key {
                 Err(Fault::CustomerKey) => (FindingKind::CustomerKey, "only the client has the key"),
                 Err(Fault::Undecodable(reason)) => (FindingKind::Undecodable, reason),
                 Ok(mut version) => {
+                    if is_tied {
+                        self.report_version(FindingKind::Tied, &id, TIED);
+                    }
                     for (name, _) in version.tags.extract_if(.., |(name, _)| name.starts_with(RESERVED_TAG)) {
                         self.report_version(
                             FindingKind::Difference,

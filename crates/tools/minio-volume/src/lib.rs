@@ -10,6 +10,7 @@
 
 mod drives;
 mod inventory;
+mod machine;
 mod root;
 mod stamp;
 mod survey;
@@ -35,6 +36,7 @@ mod static_key;
 mod bucket;
 mod configuration;
 mod identities;
+mod revocations;
 
 mod error;
 mod files;
@@ -55,6 +57,7 @@ pub use identities::Identities;
 pub use inventory::Inventory;
 pub use key::Key;
 pub use keys::Keys;
+pub use machine::OpenFiles;
 pub use root::is_bucket_name;
 pub use stamp::Stamp;
 pub use static_key::{KeyError, StaticKey};

@@ -22,6 +22,10 @@ pub struct Survey {
     pub size: u64,
     /// The sum of the sizes of the bodies of at most 16 KiB.
     pub small_size: u64,
+    /// The highest number of parity shards that the storage class of a version has.
+    pub parity: usize,
+    /// The number of parity shards that MinIO gives a new version, unless a variable sets it.
+    pub default_parity: usize,
     /// The findings of the drives, buckets, keys and identities.
     pub findings: Findings,
 }
@@ -49,7 +53,7 @@ impl Volume {
     ///
     /// [`Error::Cancelled`] if `observe` breaks, and any error that refuses the volume.
     pub fn survey(&self, mut observe: impl FnMut(&Survey, &[Finding]) -> ControlFlow<()>) -> Result<Survey> {
-        let mut survey = Survey::default();
+        let mut survey = Survey { default_parity: self.default_parity()?, ..Survey::default() };
         let mut fingerprint = Fingerprint::default();
         let mut report = |survey: &mut Survey, findings: &[Finding]| {
             survey.findings.extend(findings.iter().cloned());
@@ -104,6 +108,7 @@ impl Volume {
 impl Survey {
     fn count(&mut self, version: &Version) {
         self.version_count += 1;
+        self.parity = version.source.as_ref().map_or(0, |source| source.class_parity).max(self.parity);
         self.size = self.size.saturating_add(version.size);
         if version.size <= SMALL_SIZE_MAX {
             self.small_size += version.size;

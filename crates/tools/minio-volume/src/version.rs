@@ -44,6 +44,8 @@ pub(crate) struct Source {
     pub(crate) layout: Layout,
     pub(crate) shards: Vec<Shard>,
     pub(crate) content: Content,
+    /// The parity of the version's storage class. MinIO adds more while drives are offline.
+    pub(crate) class_parity: usize,
 }
 
 impl Version {
@@ -61,6 +63,9 @@ impl Version {
         let part_sizes = Vec::from_iter(layout.parts.iter().map(|part| part.size));
         let stored = Stored { bucket, key, etag: &etag, size, system: &system, part_sizes: &part_sizes };
         let content = Content::new(&stored, static_keys)?;
+        let upgrade = system.get("erasure-upgraded").and_then(|text| str::from_utf8(text).ok()?.split_once("->"));
+        let parity = layout.geometry.parity_count();
+        let class_parity = upgrade.and_then(|(before, _)| before.parse().ok()).unwrap_or(parity).min(parity);
         Ok(Self {
             id: write.id,
             modified_nanos: write.modified_nanos,
@@ -71,7 +76,7 @@ impl Version {
             tags,
             is_encrypted: content.encryption.is_some(),
             checksum: content.checksum.clone(),
-            source: Some(Arc::new(Source { directory: path_of(bucket, key), layout, shards, content })),
+            source: Some(Arc::new(Source { directory: path_of(bucket, key), layout, shards, content, class_parity })),
         })
     }
 

@@ -6,6 +6,7 @@ mod accounting;
 mod changes;
 mod histories;
 mod plain;
+mod quorums;
 mod refusals;
 mod votes;
 mod writer;

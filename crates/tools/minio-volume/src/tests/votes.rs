@@ -59,13 +59,17 @@ fn no_changed_or_truncated_byte_of_one_copy_changes_the_result() {
 }
 
 #[test]
-fn the_majority_decides_tags_and_a_tie_is_an_omission() {
+fn the_majority_decides_tags_and_a_tie_keeps_the_version() {
     let plain = &Put::new(1, 1, "body");
     let tagged = &Put { user: vec![("X-Amz-Tagging", b"b=x+y%2B&a=")], ..plain.clone() };
     let tags = |count| changed(&[plain], count, &[tagged]).open().key("bucket", "key").unwrap().versions.remove(0).tags;
     assert_eq!(tags(3), [("a".into(), String::new()), ("b".into(), "x y+".into())]);
     assert_eq!(tags(1), []);
-    changed(&[plain], 2, &[tagged]).check(&[], &[Tied]);
+    changed(&[plain], 2, &[tagged]).check(&["body"], &[Tied]);
+    assert_eq!(tags(2), tags(3));
+    let held = &Put { user: vec![("X-Amz-Object-Lock-Legal-Hold", b"ON")], ..plain.clone() };
+    let versions = changed(&[held], 2, &[plain]).open().key("bucket", "key").unwrap().versions;
+    assert_eq!(versions[0].headers["x-amz-object-lock-legal-hold"], "ON");
     let replicated = &Put { user: vec![("X-Amz-Replication-Status", b"COMPLETED")], ..plain.clone() };
     changed(&[plain], 2, &[replicated]).check(&["body"], &[]);
 }

@@ -31,6 +31,8 @@ pub(super) struct Put {
     /// The parts 1, 3, 5 and so on.
     pub(super) parts: Vec<Vec<u8>>,
     pub(super) is_inline: bool,
+    /// The index of the first drive's shard, if it does not follow from `time`. MinIO derives it from the key.
+    pub(super) rotation: Option<usize>,
     pub(super) user: Vec<(&'static str, &'static [u8])>,
     pub(super) system: Vec<(&'static str, &'static [u8])>,
     /// The offset of a flipped bit, by the indices of part, block and shard.
@@ -66,7 +68,10 @@ impl Put {
             ("EcBSize", integer(BLOCK_SIZE)),
             // MinIO writes this misleading index when it replaces the metadata of an object.
             ("EcIndex", integer(drive % count + 1)),
-            ("EcDist", array((0..count).map(|place| integer((place + self.time) % count + 1)))),
+            (
+                "EcDist",
+                array((0..count).map(|place| integer((place + self.rotation.unwrap_or(self.time)) % count + 1))),
+            ),
             ("PartNums", array((0..self.parts.len()).map(|index| integer(2 * index + 1)))),
             ("PartSizes", array(self.parts.iter().map(|part| integer(part.len())))),
             ("Size", integer(self.parts.concat().len())),
@@ -145,7 +150,7 @@ impl Deployment {
             let mut records = [integer(3), integer(3), integer(history.len())].concat();
             let mut inline = Vec::new();
             for put in history.iter().rev() {
-                let shard = (drive + put.time) % self.codec.geometry().shard_count();
+                let shard = (drive + put.rotation.unwrap_or(put.time)) % self.codec.geometry().shard_count();
                 records.extend([binary(b""), binary(&put.record(self.codec.geometry(), drive))].concat());
                 for part in 0..put.parts.len() {
                     let file = put.part_file(&self.codec, part, shard);
