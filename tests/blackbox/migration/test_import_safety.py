@@ -203,14 +203,16 @@ def test_a_later_legal_hold_is_noticed_without_verify(old, new):
     assert new.client().get_object_tagging(**name)["TagSet"] == [{"Key": "a", "Value": "b"}]
 
 
-def test_an_exact_import_names_the_tags_and_locks_that_it_replaces(old, new):
+def test_an_exact_import_replaces_the_tags_and_locks_of_clients_only_on_request(old, new):
     name, words = {"Bucket": "exhibits", "Key": "key"}, ["import", f"{old.endpoint}/exhibits", "--exact", "--verify"]
     old.client().create_bucket(Bucket="exhibits", ObjectLockEnabledForBucket=True)
     old.client().put_object(**name)
     assert "replaced" not in run(new, *words)
     new.client().put_object_legal_hold(**name, LegalHold={"Status": "ON"})
     new.client().put_object_tagging(**name, Tagging={"TagSet": [{"Key": "case", "Value": "7"}]})
-    printed = run(new, *words)
+    assert "--allow-changed-target" in run(new, *words, code=1)
+    assert new.client().head_object(**name)["ObjectLockLegalHoldStatus"] == "ON"
+    printed = run(new, *words, "--allow-changed-target")
     for detail, former in (("tagging", "case=7"), ("legal-hold", "ON")):
         assert re.search(f"s3://exhibits/key: replaced the {detail} of the version from .*, which was {former}", printed), printed
     assert "replaced" not in run(new, *words)
@@ -291,7 +293,7 @@ def test_an_import_after_the_switch_undoes_no_change_of_the_clients(old, new, ol
     assert set(versions(new.client(), old_bucket)) == {"deleted", "kept"}
 
 
-def test_an_import_names_what_it_adds_to_a_target_in_use(admin, old, new, old_bucket, tmp_path):
+def test_a_repeated_import_restores_deleted_buckets_settings_and_keys_only_on_request(admin, old, new, old_bucket, tmp_path):
     other, user = f"{old_bucket}-2", f"u-{old_bucket}"[:20]
     old.client().create_bucket(Bucket=other)
     old.client().put_bucket_tagging(Bucket=old_bucket, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
@@ -302,11 +304,82 @@ def test_an_import_names_what_it_adds_to_a_target_in_use(admin, old, new, old_bu
     new.client().delete_bucket(Bucket=other)
     new.client().delete_bucket_tagging(Bucket=old_bucket)
     admin.delete_access_key(UserName=user, AccessKeyId=user)
-    printed = run(new, *words)
+    for flags in ([], ["--exact", "--yes", "--allow-empty-source"]):
+        differences = imported(new, old, *words[2:], *flags, code=1)[0]
+        assert set(differences) == {f"s3://{other}", f"s3://{old_bucket}?tagging", f"key {user}"}
+        assert all("--allow-changed-target" in text for text in differences.values())
+    printed = run(new, *words, "--allow-changed-target")
     admin.delete_access_key(UserName=user, AccessKeyId=user)
     old.client().delete_bucket(Bucket=other)
     for subject in (f"s3://{other}", f"s3://{old_bucket}?tagging", f"key {user}"):
         assert f"added {subject} to the target" in printed
+
+
+def test_an_exact_import_follows_a_setting_until_the_target_changes_it(old, new, old_bucket):
+    def tag(server, value):
+        server.client().put_bucket_tagging(Bucket=old_bucket, Tagging={"TagSet": [{"Key": "a", "Value": value}]})
+
+    old.client().put_object(Bucket=old_bucket, Key="key")
+    for server, value, code in ((old, "first", 0), (old, "second", 0), (new, "local", 1)):
+        tag(server, value)
+        imported(new, old, "--bucket", old_bucket, "--exact", code=code)
+        assert new.client().get_bucket_tagging(Bucket=old_bucket)["TagSet"] == [{"Key": "a", "Value": value}]
+
+
+def test_a_bucket_that_was_deleted_and_created_again_is_not_filled(old, new, old_bucket):
+    old.client().put_object(Bucket=old_bucket, Key="key")
+    imported(new, old, "--bucket", old_bucket)
+    new.client().delete_object(Bucket=old_bucket, Key="key")
+    new.client().delete_bucket(Bucket=old_bucket)
+    new.client().create_bucket(Bucket=old_bucket)
+    assert "--allow-changed-target" in run(new, "import", f"{old.endpoint}/{old_bucket}", code=1)
+    assert imported(new, old, "--bucket", old_bucket, "--allow-changed-target")[1]["copied"] == 1
+
+
+@pytest.mark.skipif(bool(MINIO), reason="the source's users are created through IAM")
+@pytest.mark.parametrize("action", ["GetObjectRetention", "GetObjectLegalHold", "GetObjectVersionTagging"])
+def test_a_migration_fails_if_its_key_may_not_read_locks_or_tags(old, new, action):
+    bucket = f"without-{action.lower()}"
+    old.client().create_bucket(Bucket=bucket, ObjectLockEnabledForBucket=True)
+    old.client().put_object(Bucket=bucket, Key="key", Tagging="a=b", ObjectLockLegalHoldStatus="ON")
+    users = boto3.client("iam", REGION, endpoint_url=old.endpoint, aws_access_key_id=ACCESS_KEY, aws_secret_access_key=SECRET_KEY)
+    users.create_user(UserName=bucket)
+    users.put_user_policy(UserName=bucket, PolicyName="own", PolicyDocument=json.dumps(policy(EVERYTHING, statement("Deny", f"s3:{action}"))))
+    key = users.create_access_key(UserName=bucket)["AccessKey"]
+    source = {"STONECROP_SOURCE_ACCESS_KEY": key["AccessKeyId"], "STONECROP_SOURCE_SECRET_KEY": key["SecretAccessKey"]}
+    for words in (["admin", "bucket", "shadow", bucket, "--from"], ["import"]):
+        assert f"s3:{action}" in run(new, *words, f"{old.endpoint}/{bucket}", code=1, **source)
+    assert not versions(new.client(), bucket)
+
+
+@pytest.mark.skipif(bool(MINIO), reason="the proxy does not relay chunked responses")
+def test_a_retention_is_kept_although_it_has_expired_by_the_local_clock(old, new):
+    def backdate(request):
+        status, headers, content = request.forward()
+        if "x-amz-object-lock-mode" in headers:
+            headers["x-amz-object-lock-retain-until-date"] = "2001-01-01T00:00:00Z"
+        return status, headers, content
+
+    old.client().create_bucket(Bucket="expired", ObjectLockEnabledForBucket=True)
+    sizes = {"small": 1, "large": 17 << 20}
+    for key, size in sizes.items():
+        old.client().put_object(Bucket="expired", Key=key, Body=bytes(size), ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate="2100-01-01")
+    with Gateway(old) as source:
+        source.rule = backdate
+        imported(new, source, "--bucket", "expired")
+    assert all(new.client().head_object(Bucket="expired", Key=key)["ObjectLockRetainUntilDate"].year == 2001 for key in sizes)
+
+
+def test_silo_confirms_the_members_of_its_exported_groups(admin, old, new, old_bucket, take, tmp_path):
+    files = iam({}, {"former": None, "member": None}, {"silo": ("", ["former", "member"])}, {})
+    files["iam-assets/groups.json"]["silo"]["revokedBefore"] = "0001-01-01T00:00:00Z"
+    (tmp_path / "iam.zip").write_bytes(archive(files))
+    words = ["--bucket", old_bucket, "--iam", tmp_path / "iam.zip"]
+    assert "only a running Silo" in run(new, "import", old.endpoint, *words, code=1)
+    with Gateway(old) as source:
+        source.rule = lambda it: (200, {}, b'{"members": ["member"]}') if it.path.endswith("/group?group=silo") else None
+        imported(new, source, *words)
+    assert [user["UserName"] for user in admin.get_group(GroupName="silo")["Users"]] == ["member"]
 
 
 @pytest.mark.skipif(bool(MINIO), reason="MinIO has no ACLs and no annotations")

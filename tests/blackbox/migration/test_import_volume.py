@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import os
 import tarfile
 
 import pytest
@@ -131,9 +132,20 @@ def test_a_minio_that_starts_fails_the_import(target, tmp_path):
     with Gateway(target) as gateway:
         gateway.rule = lambda _: (volume.root / "drive1/.minio.sys/tmp/started").mkdir(exist_ok=True)
         assert "stop MinIO" in volume.run(target, "--endpoint", gateway.endpoint, code=1)
+    for path in volume.root.glob("drive1/.minio.sys/tmp/**/"):
+        os.utime(path, (1, 1))
     (row,) = volume.differences(target, code=1)
     assert "vault/secret" in row["subject"]
     assert [is_marker for _, is_marker in history(target.client(), "vault", "secret")] == [False, True]
+
+
+def test_nothing_is_imported_beside_an_idle_minio(target, tmp_path):
+    volume = Volume("single", tmp_path)
+    (volume.root / "drive1/.minio.sys/tmp").touch()
+    process = start(target, "import", *volume.drives, **volume.variables)
+    assert "to confirm that MinIO is stopped" in process.stderr.readline()
+    (volume.root / "drive1/.minio.sys/tmp/heartbeat").touch()
+    assert "stop MinIO" in process.communicate()[1] and not target.client().list_buckets()["Buckets"]
 
 
 def test_mistakes_are_refused_before_any_write(target, tmp_path):

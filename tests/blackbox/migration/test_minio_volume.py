@@ -16,6 +16,7 @@ import urllib.request
 import pytest
 from botocore.exceptions import ClientError
 
+from support import migration
 from support.stonecrop import ROOT, Server, binary, s3_client, wait_until
 
 
@@ -277,6 +278,26 @@ def test_minio_pauses_writes_and_its_changes_stop_the_next_start(unpack):
     volume.set_stamp(seconds_ago=0)
     message = volume.refusal()
     assert "keep minio" in message and "keep stonecrop" in message
+
+
+def test_no_conversion_starts_until_minio_has_rested(unpack):
+    volume = unpack("single")
+    volume.set_stamp(seconds_ago=0)
+    volume.spawn()
+    wait_until(lambda: "waits until MinIO has been stopped" in volume.log(), what="the wait")
+    assert volume.health("cluster") == 503 and not (volume.disks[0] / ".stonecrop").exists()
+
+
+def test_the_store_gets_the_parity_of_the_volume_and_an_import_restores_nothing(unpack):
+    volume = unpack("four")
+    volume.environment["MINIO_STORAGE_CLASS_STANDARD"] = "EC:1"
+    volume.start().check_objects()
+    assert "2+2" in volume.admin("class", "list").stdout
+    volume.client().delete_object(Bucket="plain", Key="a0")
+    assert volume.admin("user", "delete", "alice", "--yes").returncode == 0
+    keys = {"AWS_ACCESS_KEY_ID": "root", "AWS_SECRET_ACCESS_KEY": "rootsecret"}
+    printed = migration.run(volume, "import", *volume.disks, "--yes", code=1, **keys)
+    assert "the user was deleted" in printed and "a0" not in volume.keys()
 
 
 @pytest.mark.parametrize("place", [".", ".stonecrop"])

@@ -80,9 +80,14 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Returns the time that the retention of a new version must outlast, if the clock shows `now`.
-    pub(crate) fn retention_floor(&self, now: env::UnixMillis) -> env::UnixMillis {
-        if self.is_internal { env::UnixMillis(0) } else { now }
+    /// Returns the time that the retention of a new version must outlast, if the clock shows `now`. A replica keeps an
+    /// expired retention, because the clock may be ahead.
+    pub(crate) fn retention_floor(&self, headers: &http::HeaderMap, now: env::UnixMillis) -> env::UnixMillis {
+        if self.is_internal || headers.contains_key(s3_wire::replica::REPLICATION_REQUEST) {
+            env::UnixMillis(0)
+        } else {
+            now
+        }
     }
 
     /// Returns the region that clients must sign for and create buckets in. `None` allows any region.

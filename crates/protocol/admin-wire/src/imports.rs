@@ -18,6 +18,9 @@ pub struct IdentityImport {
     /// Whether to only compare the identity with the existing one, without creating it.
     #[serde(default)]
     pub dry_run: bool,
+    /// Whether to create an identity that was deleted after an earlier import. Otherwise the request is refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restore: bool,
 }
 
 /// An identity to import. Policies and groups are referenced by name and must already exist.

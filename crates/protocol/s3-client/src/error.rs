@@ -53,6 +53,14 @@ pub enum Error {
         /// The failure of the tagging request.
         reason: String,
     },
+    /// The caller may not read an attribute that a copy must keep. Grant the permission.
+    #[error("the copy would lack the {attribute}: the source's access key needs the permission {action}")]
+    Withheld {
+        /// The name of the attribute.
+        attribute: &'static str,
+        /// The IAM action that reads it.
+        action: &'static str,
+    },
     /// The request timed out because the server made no progress. It may be retried.
     #[error("timed out waiting for the server")]
     Silent,

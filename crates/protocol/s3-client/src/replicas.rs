@@ -4,27 +4,32 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use env::UnixMillis;
-use http::{HeaderMap, Method};
+use http::header::RANGE;
+use http::{HeaderMap, HeaderValue, Method};
 use s3_wire::replica::{REPLICATION_REQUEST, SOURCE_ETAG, SOURCE_MTIME, SOURCE_VERSION_ID};
 use s3_wire::timestamp;
 use s3_wire::uri::encode;
+use s3_wire::xml::Element;
 
 use crate::service::{bucket_path, document, header, object_path, text};
 use crate::sign::Call;
-use crate::{Description, Object, ObjectName, Result, Service};
+use crate::{Description, Error, Object, ObjectName, Result, Service};
 
 /// The storage classes that are portable between stores. Others refer to one store's tiers and archives.
 const STORAGE_CLASSES: [&str; 5] =
     ["REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"];
+/// The subresource and the root element of each lock.
+const RETENTION: [&str; 2] = ["retention", "Retention"];
+const LEGAL_HOLD: [&str; 2] = ["legal-hold", "LegalHold"];
 
 /// The attributes of a version other than its data, its timestamp and its ETag.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Details {
     /// `Content-Type` and similar headers, and the user metadata.
     pub attributes: HeaderMap,
     /// The object tags.
     pub tags: BTreeMap<String, String>,
-    /// The mode and retain-until date of an unexpired retention.
+    /// The mode and retain-until date of the retention.
     pub retention: Option<(String, UnixMillis)>,
     /// Whether the version has a legal hold.
     pub is_held: bool,
@@ -35,7 +40,7 @@ pub struct Details {
 }
 
 impl Details {
-    /// Returns the attributes that the version `found` has at the time `now`.
+    /// Returns the attributes that the version `found` has. A retention that ends by `now` is left out.
     ///
     /// # Errors
     ///
@@ -78,6 +83,17 @@ impl Details {
         headers.extend(self.attributes.clone());
         Ok(headers)
     }
+
+    /// Returns the headers that start the upload of a replica, whose retention may have expired.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Details::headers`].
+    pub fn replica_headers(&self) -> Result<HeaderMap> {
+        let mut headers = self.headers()?;
+        headers.extend(header_map([(REPLICATION_REQUEST, self.retention.as_ref().map(|_| "true".to_owned()))])?);
+        Ok(headers)
+    }
 }
 
 impl Object {
@@ -101,7 +117,8 @@ impl Object {
 }
 
 impl Service {
-    /// Returns the attributes of the version that `found` describes. Requests its tags if it has any.
+    /// Returns the attributes that the response `found` shows. Requests the tags if it shows any. A store omits the tags
+    /// and locks that the caller may not read. An expired retention is kept, because this machine's clock may be ahead.
     ///
     /// # Errors
     ///
@@ -109,9 +126,61 @@ impl Service {
     pub async fn details(&self, name: ObjectName<'_>, found: &Description) -> Result<Details> {
         let mut tags = BTreeMap::new();
         if found.headers.get("x-amz-tagging-count").is_some_and(|count| count != "0") {
-            tags = self.read_tags(name).await?;
+            tags = self.read_tags(name).await.map_err(withheld("tags", "s3:GetObjectTagging"))?;
         }
-        Details::new(found, tags, self.pool.env().clock.now())
+        Details::new(found, tags, UnixMillis(0))
+    }
+
+    /// Returns the attributes like [`Service::details`], but never without tags that the version has.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::require_tags`].
+    pub async fn details_with_tags(&self, name: ObjectName<'_>, found: &Description) -> Result<Details> {
+        let mut details = self.details(name, found).await?;
+        // MinIO shows the number of tags to every reader.
+        let is_minio = found.headers.get("server").is_some_and(|server| server.as_bytes().starts_with(b"MinIO"));
+        if details.tags.is_empty() && !is_minio {
+            details.tags = self.require_tags(name).await?;
+        }
+        Ok(details)
+    }
+
+    /// Returns the tags of a version. A service that does not support tags has none.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Withheld`], and those of [`Service::buckets`].
+    pub async fn require_tags(&self, name: ObjectName<'_>) -> Result<BTreeMap<String, String>> {
+        // A store that ignores the subresource would send the whole object.
+        let headers = HeaderMap::from_iter([(RANGE, HeaderValue::from_static("bytes=0-65535"))]);
+        let response = match self.subresource(Method::GET, name, "tagging", headers, String::new()).await {
+            Err(error) if error.has_code(&["NotImplemented", "MethodNotAllowed", "InvalidRange", "NoSuchTagSet"]) => {
+                return Ok(BTreeMap::new());
+            }
+            response => response.map_err(withheld("tags", "s3:GetObjectTagging or s3:GetObjectVersionTagging"))?,
+        };
+        let tagging = Element::parse(response.body(), "Tagging").ok();
+        let sets = tagging.iter().flat_map(|tagging| tagging.children("TagSet"));
+        Ok(sets.flat_map(|set| set.children("Tag")).map(|tag| (text(tag, "Key"), text(tag, "Value"))).collect())
+    }
+
+    /// Requests each lock that `details` lacks, for a version in a bucket with object lock.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Withheld`], and those of [`Service::buckets`].
+    pub async fn require_locks(&self, name: ObjectName<'_>, details: &mut Details) -> Result<()> {
+        if details.retention.is_none() {
+            let found = lock_document(self, name, RETENTION).await;
+            let found = found.map_err(withheld("retention", "s3:GetObjectRetention"))?;
+            details.retention = found.and_then(|found| Some((text(&found, "Mode"), retained_until(&found)?)));
+        }
+        if !details.is_held {
+            let found = lock_document(self, name, LEGAL_HOLD).await;
+            details.is_held = found.map_err(withheld("legal hold", "s3:GetObjectLegalHold"))?.is_some_and(is_on);
+        }
+        Ok(())
     }
 
     /// Returns whether a legal hold or a retention period protects a version. Unlike [`Service::details`], this fails
@@ -121,11 +190,11 @@ impl Service {
     ///
     /// Same as [`Service::buckets`].
     pub async fn is_locked(&self, name: ObjectName<'_>) -> Result<bool> {
-        if lock_field(self, name, ["legal-hold", "LegalHold", "Status"]).await? == "ON" {
+        if lock_document(self, name, LEGAL_HOLD).await?.is_some_and(is_on) {
             return Ok(true);
         }
-        let until = lock_field(self, name, ["retention", "Retention", "RetainUntilDate"]).await?;
-        Ok(Some(self.pool.env().clock.now()) < timestamp::parse_any(&until))
+        let until = lock_document(self, name, RETENTION).await?.and_then(|found| retained_until(&found));
+        Ok(Some(self.pool.env().clock.now()) < until)
     }
 
     /// Sets the `tagging`, `retention` or `legal-hold` of a version.
@@ -190,17 +259,31 @@ impl Service {
     }
 }
 
-/// Reads one field of a version's retention or legal hold. Returns an empty string if the version has no such lock,
-/// or does not exist.
-async fn lock_field(
+/// Reads a version's retention or legal hold. Returns `None` if the version has no such lock, or does not exist, or
+/// if its bucket has no object lock.
+async fn lock_document(
     service: &Service,
     name: ObjectName<'_>,
-    [detail, root, field]: [&'static str; 3],
-) -> Result<String> {
+    [detail, root]: [&'static str; 2],
+) -> Result<Option<Element>> {
     match service.pool.request(&Call::new(Method::GET, detail_path(name, detail))).await {
-        Err(error) if error.is_not_found() || error.has_code(&["NoSuchObjectLockConfiguration"]) => Ok(String::new()),
-        response => Ok(text(&document(response?.body(), root, detail)?, field)),
+        Err(error) if error.is_not_found() => Ok(None),
+        Err(error) if error.has_code(&["NoSuchObjectLockConfiguration", "InvalidRequest"]) => Ok(None),
+        response => document(response?.body(), root, detail).map(Some),
     }
+}
+
+fn is_on(hold: Element) -> bool {
+    text(&hold, "Status") == "ON"
+}
+
+fn retained_until(retention: &Element) -> Option<UnixMillis> {
+    timestamp::parse_any(&text(retention, "RetainUntilDate"))
+}
+
+/// Returns a function that explains a denial to read `attribute`.
+fn withheld(attribute: &'static str, action: &'static str) -> impl FnOnce(Error) -> Error {
+    move |error| if error.has_code(&["AccessDenied"]) { Error::Withheld { attribute, action } } else { error }
 }
 
 pub(crate) fn detail_path(name: ObjectName<'_>, detail: &str) -> String {

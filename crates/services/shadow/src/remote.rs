@@ -30,6 +30,8 @@ pub(crate) struct RemoteBucket {
     pub(crate) service: Service,
     pub(crate) name: String,
     pub(crate) is_versioned: bool,
+    /// Whether the shadow bucket has object lock, as it does if the source has.
+    pub(crate) has_lock: bool,
     /// The default encryption of the shadow bucket.
     pub(crate) protection: Option<Protection>,
 }
@@ -66,7 +68,10 @@ impl SourceBucket for RemoteBucket {
             if found.size != asked.end - asked.start || Some(&found.etag) != etag.as_ref() {
                 return Err(Error::MigrationSource("an object's size or ETag differs from the listing".to_owned()));
             }
-            let details = in_time(&self.env, self.service.details(name, &found)).await?;
+            let mut details = in_time(&self.env, self.service.details_with_tags(name, &found)).await?;
+            if self.has_lock {
+                in_time(&self.env, self.service.require_locks(name, &mut details)).await?;
+            }
             let mut request = self.put_request(&details);
             if found.has_restricting_kms() && matches!(request.protection, Some(Protection::S3)) {
                 // SSE-S3 would admit anonymous readers of a public bucket.
@@ -85,6 +90,23 @@ impl SourceBucket for RemoteBucket {
 }
 
 impl RemoteBucket {
+    /// Fails if the bucket cannot be listed, or if the tags or locks of its first key cannot be read.
+    pub(crate) async fn check(&self) -> Result<()> {
+        let page = self.histories(&ListRequest { limit: 1, ..ListRequest::default() }).await?;
+        let Some(History { key, versions }) = page.histories.first() else { return Ok(()) };
+        let Some(version) = versions.iter().find(|version| version.etag.is_some()) else { return Ok(()) };
+        let name = ObjectName { bucket: &self.name, key, version: version.id.as_deref() };
+        let reading = async {
+            if self.has_lock {
+                self.service.require_locks(name, &mut Details::default()).await?;
+            }
+            self.service.require_tags(name).await
+        };
+        // Any other failure concerns only this key, and is reported when it is copied.
+        let checked = async { reading.await.err().filter(is_withheld).map_or(Ok(()), Err) };
+        in_time(&self.env, checked).await
+    }
+
     async fn page(&self, range: KeyRange, limit: usize) -> Result<HistoryPage> {
         let mut listing = Histories::new(&self.service, &self.name, range);
         let (mut page, mut count) = (HistoryPage::default(), 0);
@@ -156,6 +178,10 @@ pub(crate) async fn in_time<T>(env: &Env, response: impl Future<Output = s3_clie
         response = response => response.map_err(failure),
         () = env.clock.sleep(TIMEOUT) => Err(failure(s3_client::Error::Silent)),
     }
+}
+
+fn is_withheld(error: &s3_client::Error) -> bool {
+    matches!(error, s3_client::Error::Withheld { .. })
 }
 
 fn range(request: &ListRequest) -> KeyRange {

@@ -11,6 +11,8 @@ use crate::bucket::{Bucket, Buckets, ConfigurationKind};
 use crate::error::Result;
 
 const KIND: ConfigurationKind = ConfigurationKind::new(55).expect("not zero");
+/// A mark that differs from all totals.
+const OUTDATED: &[u8] = b"outdated";
 
 impl Buckets<'_> {
     /// Marks the bucket's present totals as the result of an import. An existing mark stays, because an import removes
@@ -28,7 +30,7 @@ impl Buckets<'_> {
         self.set_configuration(bucket, KIND, Some(mark)).await
     }
 
-    /// Returns whether the bucket's import mark differs from its totals. Returns `None` if the bucket has objects and
+    /// Returns whether the bucket's import mark differs from its totals, or the imported bucket was replaced. Returns `None` if the bucket has objects and
     /// no mark.
     ///
     /// # Errors
@@ -38,6 +40,7 @@ impl Buckets<'_> {
         let present = self.present_mark(bucket).await?;
         Ok(match self.configuration(bucket, KIND).await? {
             Some(mark) => Some(mark != present),
+            None if self.replaces_import(bucket).await? => Some(true),
             None => present.iter().all(|byte| *byte == 0).then_some(false),
         })
     }
@@ -48,8 +51,22 @@ impl Buckets<'_> {
     ///
     /// Those of [`Buckets::set_configuration`].
     pub async fn unmark_imported(self, bucket: &Bucket) -> Result<()> {
+        self.adopt_import_record(bucket).await?;
         if self.configuration(bucket, KIND).await?.is_some() {
             self.set_configuration(bucket, KIND, None).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes the import mark differ, if the bucket has one. Call it after a change of tags or locks, which leaves the
+    /// totals unchanged.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Buckets::set_configuration`].
+    pub async fn outdate_import_mark(self, bucket: &Bucket) -> Result<()> {
+        if self.configuration(bucket, KIND).await?.is_some_and(|mark| mark != OUTDATED) {
+            self.set_configuration(bucket, KIND, Some(OUTDATED.to_vec())).await?;
         }
         Ok(())
     }

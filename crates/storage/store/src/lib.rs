@@ -67,6 +67,7 @@ mod bucket_visit;
 mod budget;
 mod hedge;
 mod import_mark;
+mod import_record;
 mod keys;
 mod latency;
 mod layout;

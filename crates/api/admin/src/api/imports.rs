@@ -12,7 +12,8 @@ use super::{AdminState, ApiResult, Sent};
 use crate::permission::Caller;
 use crate::refused::Refused;
 
-/// Imports a policy, group, user or access key from another object store, unless its name already exists.
+/// Imports a policy, group, user or access key from another object store, unless its name exists, or was deleted
+/// after an earlier import.
 #[utoipa::path(
     post,
     path = request::import_identity::PATH,
@@ -23,7 +24,7 @@ use crate::refused::Refused;
 pub(crate) async fn import_identity(
     State(state): State<AdminState>,
     caller: Caller,
-    Sent(IdentityImport { name, identity, dry_run }): Sent<IdentityImport>,
+    Sent(IdentityImport { name, identity, dry_run, restore }): Sent<IdentityImport>,
 ) -> ApiResult<Imported> {
     let status = |disabled| if disabled { Status::Disabled } else { Status::Enabled };
     let identity = match identity {
@@ -45,11 +46,25 @@ pub(crate) async fn import_identity(
         Resolver::new(state.directory.clone()).targets(Intent::Import(name.clone(), identity.clone())).await?;
     let synonyms = &synonyms(&name, &identity);
     caller.authorize(AdminRule { synonyms, ..Action::AdminImportIAM.into() }, &targets)?;
-    let compared = match dry_run {
-        true => state.directory.compare_foreign(name, identity).await,
-        false => state.directory.import(name, identity).await,
+    let kind = match identity {
+        ForeignIdentity::Policy(_) => "policy",
+        ForeignIdentity::Group(..) => "group",
+        ForeignIdentity::User { .. } => "user",
+        ForeignIdentity::Key { .. } => "key",
+    };
+    let records = state.store.buckets();
+    let is_recorded = records.was_identity_imported(kind, &name).await?;
+    let may_create = restore || !is_recorded;
+    let compared = match dry_run || !may_create {
+        true => state.directory.compare_foreign(name.clone(), identity).await,
+        false => state.directory.import(name.clone(), identity).await,
     };
     let found = match compared {
+        Ok(None) if !may_create => {
+            return Err(Refused::invalid(format!(
+                "the {kind} was deleted after an earlier import: `import --allow-changed-target` restores it"
+            )));
+        }
         Ok(None) => Presence::Missing,
         Ok(Some(true)) => Presence::Same,
         Ok(Some(false)) => Presence::Different,
@@ -58,6 +73,9 @@ pub(crate) async fn import_identity(
         }
         Err(error) => return Err(error.into()),
     };
+    if !dry_run && !is_recorded && found != Presence::Different {
+        records.record_identity_import(kind, &name).await?;
+    }
     Ok(Json(Imported { found }))
 }
 

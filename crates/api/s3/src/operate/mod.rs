@@ -221,6 +221,7 @@ handlers! {
     ForkBucket => fork::fork_bucket,
     RemoveBucket => fork::remove_bucket,
     MarkImport => import::mark_import,
+    FindImport => import::find_import,
     DiffBucket => changes::diff_bucket,
     ReadChanges => events::read_changes,
     RestoreBucket => changes::restore_bucket,

@@ -110,6 +110,7 @@ pub(super) async fn put_object_retention(frontend: &Context, mut request: Reques
     let governance = governance(frontend, &request, request.key())?;
     let (bucket, key) = (request.found(), request.key());
     frontend.store.object_settings().set_retention(bucket, key, version, retention, governance).await?;
+    frontend.store.buckets().outdate_import_mark(bucket).await?;
     Ok(response::empty(StatusCode::OK))
 }
 
@@ -132,6 +133,7 @@ pub(super) async fn put_object_legal_hold(frontend: &Context, mut request: Reque
     require_lock(&request)?;
     let hold: LegalHold = status.and_then(lock::parse_hold).ok_or(ErrorCode::MalformedXml)?;
     frontend.store.object_settings().set_legal_hold(request.found(), request.key(), version, hold).await?;
+    frontend.store.buckets().outdate_import_mark(request.found()).await?;
     Ok(response::empty(StatusCode::OK))
 }
 

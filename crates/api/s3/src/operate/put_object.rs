@@ -25,7 +25,8 @@ use crate::request::{Request, storage_class};
 pub(super) async fn put_object(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
     let mut append = append(&request.headers)?;
     let customer_key = encryption::customer_key(&request.headers)?;
-    let lock = lock::requested(&request.headers, frontend.config.retention_floor(frontend.env.clock.now()))?;
+    let lock =
+        lock::requested(&request.headers, frontend.config.retention_floor(&request.headers, frontend.env.clock.now()))?;
     let expected = expected_body(&request)?;
     check_digest(&request, &lock, &expected)?;
     let mut put = PutRequest {

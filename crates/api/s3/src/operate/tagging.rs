@@ -58,6 +58,7 @@ async fn set(
         version => version,
     };
     frontend.store.object_settings().set_tags(bucket, key, version, tags).await?;
+    frontend.store.buckets().outdate_import_mark(bucket).await?;
     let mut response = response::empty(status);
     response::set_version(response.headers_mut(), version);
     Ok(response)

@@ -27,7 +27,10 @@ pub(super) async fn create_multipart_upload(frontend: &Permitted<'_>, mut reques
         tags: tagging::requested(&request.headers)?,
         acl: acl::of_new_object(frontend, &mut request).await?,
         protection: kms::protection(frontend, &request)?,
-        lock: lock::requested(&request.headers, frontend.config.retention_floor(frontend.env.clock.now()))?,
+        lock: lock::requested(
+            &request.headers,
+            frontend.config.retention_floor(&request.headers, frontend.env.clock.now()),
+        )?,
         checksum,
     };
     frontend.store.classes().check_offered(request.found(), create.storage_class.as_deref()).await?;

@@ -5,7 +5,7 @@ use http::Method;
 use super::parameter::{Parameter, Text, missing};
 use super::{Expiry, Limit, Request, Route, Seconds, parameters, unknown};
 use crate::events::FeedPage;
-use crate::snapshots::{ChangePage, ImportMark, KeyUsagePage, Snapshot, SnapshotList};
+use crate::snapshots::{ChangePage, FoundImport, ImportMark, KeyUsagePage, Snapshot, SnapshotList};
 use crate::uri::Query;
 use crate::{Error, Result};
 
@@ -135,6 +135,16 @@ parameters! {
     MarkImport = POST "import" -> ImportMark {
         /// The action.
         step: ImportStep = "step",
+        /// The setting whose digest the step `record` stores.
+        setting: Option<String> = "setting",
+        /// That digest.
+        digest: Option<String> = "digest",
+    }
+
+    /// Tells whether a bucket, which may be deleted, was the target of an import.
+    FindImport = GET "import" -> FoundImport {
+        /// The name of the bucket.
+        bucket: String = "bucket",
     }
 
     /// Lists the encryption keys that the buckets of the service need.
@@ -268,12 +278,17 @@ pub enum ImportStep {
     Force,
     /// Sets the mark.
     End,
+    /// Records that the bucket is the target of an import, and the digest of a setting if one is given.
+    Record,
 }
 
 impl Text for ImportStep {
     fn decode(name: &'static str, text: &str) -> Result<Self> {
-        let found = [Self::Check, Self::Begin, Self::Force, Self::End].into_iter().find(|step| step.encode() == text);
-        found.ok_or_else(|| Error::invalid_argument("The value must be 'check', 'begin', 'force' or 'end'", name, text))
+        let steps = [Self::Check, Self::Begin, Self::Force, Self::End, Self::Record];
+        let found = steps.into_iter().find(|step| step.encode() == text);
+        found.ok_or_else(|| {
+            Error::invalid_argument("The value must be 'check', 'begin', 'force', 'end' or 'record'", name, text)
+        })
     }
 
     fn encode(&self) -> String {

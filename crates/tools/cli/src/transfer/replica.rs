@@ -15,10 +15,11 @@ const ENCRYPTION: &str = "x-amz-server-side-encryption";
 
 impl Mover {
     /// Copies `version` from the bucket `from` to the bucket `to`, if the key's newest version in `to` still matches
-    /// `below`.
+    /// `below`. `has_lock` tells whether `from` has object lock.
     pub(crate) async fn replicate(
         &self,
-        [from, to]: [&Remote; 2],
+        (from, has_lock): (&Remote, bool),
+        to: &Remote,
         version: &Object,
         below: Option<&Object>,
     ) -> Result<()> {
@@ -34,8 +35,12 @@ impl Mover {
         if (description.size, &description.etag) != (version.size, &version.etag) {
             return Err(Error::Changed { name: source.shown() });
         }
-        let details = source.service.details(source.name(), &description).await;
-        let mut headers = details.and_then(|details| details.headers()).map_err(source.error())?;
+        let mut details =
+            source.service.details_with_tags(source.name(), &description).await.map_err(source.error())?;
+        if has_lock {
+            source.service.require_locks(source.name(), &mut details).await.map_err(source.error())?;
+        }
+        let mut headers = details.replica_headers().map_err(source.error())?;
         if description.has_restricting_kms() {
             // SSE-S3 would admit anonymous readers of a public bucket. The source's key does not exist in the target,
             // so the copy gets the KMS key of the bucket's default, or else the managed key.

@@ -95,10 +95,11 @@ const CONFIGURATIONS: [(&str, [Option<Operation>; 3]); 24] = {
 };
 
 /// The extensions that address the service.
-static SERVICE_EXTENSIONS: [(Route, Operation); 5] = [
+static SERVICE_EXTENSIONS: [(Route, Operation); 6] = [
     (replication::HELLO, Operation::GreetPeer),
     (replication::ListSites::ROUTE, Operation::ListSites),
     (snapshots::ListKeyUsage::ROUTE, Operation::ListKeyUsage),
+    (snapshots::FindImport::ROUTE, Operation::FindImport),
     (replication::ChangeSite::ROUTE, Operation::ChangeSite),
     (replication::CLUSTER, Operation::AskCluster),
 ];

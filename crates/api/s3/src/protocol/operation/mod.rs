@@ -203,6 +203,7 @@ operations! {
     ForkBucket: ForkBucket, Policy, NameOnly, Accelerated, Resource("BUCKET_FORK");
     RemoveBucket: RemoveBucket, Policy, NameOnly, Accelerated, Resource("BUCKET_REMOVE");
     MarkImport: PutBucketTagging, Policy, NameOnly, Accelerated, Resource("BUCKET_IMPORT");
+    FindImport: ListAllMyBuckets, Policy, NameOnly, Accelerated, Resource("IMPORTS");
     DiffBucket: ListBucketVersions, Policy, NameOnly, Accelerated, Resource("BUCKET_DIFF");
     ReadChanges: ReadChanges, Policy, NameOnly, Accelerated, Resource("BUCKET_CHANGES");
     RestoreBucket: RestoreBucket, Policy, NameOnly, Accelerated, Resource("BUCKET_RESTORE");
@@ -226,7 +227,7 @@ mod tests {
                 let lists = ["ListObjects", "ListObjectsV2", "ListObjectVersions"];
                 let of_object = name.contains("Object") && !lists.contains(&name);
                 let expected = match name {
-                    "ListBuckets" => ActionResource::Other,
+                    "ListBuckets" | "FindImport" => ActionResource::Other,
                     "GetObjectLockConfiguration" | "PutObjectLockConfiguration" => ActionResource::Bucket,
                     "UploadPart" | "UploadPartCopy" | "GetPart" | "ListParts" => ActionResource::Object,
                     _ if of_object || name.ends_with("MultipartUpload") => ActionResource::Object,

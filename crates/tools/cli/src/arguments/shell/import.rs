@@ -51,10 +51,10 @@ pub(crate) struct ImportArguments {
     /// Allow --exact to delete all versions in a target bucket whose source bucket is empty.
     #[arg(long, requires = "exact")]
     allow_empty_source: bool,
-    /// Import into a bucket whose objects have changed since the last import.
+    /// Undo the changes that were made in the target since the last import.
     ///
-    /// This restores the objects that clients have permanently deleted there. With --exact, it also deletes those that
-    /// they have written.
+    /// This restores the buckets, objects, settings and identities that were deleted there. With --exact, it also deletes
+    /// the objects that clients have written, and replaces their tags, locks and settings.
     #[arg(long)]
     allow_changed_target: bool,
     /// Import only buckets, their settings and identities, without objects.

@@ -45,7 +45,7 @@ impl Shell {
         let MigrationSource { url, bucket, keys, region, addressing, profile } = self.migration_source(from)?;
         options.buckets.extend(bucket);
         let endpoint = self.services.endpoint(&Alias { url: url.clone(), keys, region, addressing, profile })?;
-        let source = ServiceSource(Remote::new(Service::new(&self.env, endpoint), format!("{url}/"), ""));
+        let source = ServiceSource::new(Remote::new(Service::new(&self.env, endpoint), format!("{url}/"), ""));
         let import = self.prepare_import(Box::new(source), &url, options)?;
         if url == import.target.service.endpoint().to_string() {
             return Err(Error::Usage(
@@ -78,10 +78,13 @@ impl Shell {
             self.confirm_converted(&drives).await?;
         }
         let stamp = self.stamp(&drives).await?;
+        let check = async || if self.stamp(&drives).await? == stamp { Ok(()) } else { Err(Error::VolumeInUse) };
+        if options.mode == Mode::Act {
+            self.wait_for_rest(&drives, &stamp).await?;
+        }
         let source = VolumeSource::open(&self.env, volume.clone(), root_user).await?;
         let import = self.prepare_import(Box::new(source), "MinIO's volume", options)?;
         import.report.surveyed(&self.env.blocking(move || volume.findings()).await?)?;
-        let check = async || if self.stamp(&drives).await? == stamp { Ok(()) } else { Err(Error::VolumeInUse) };
         let watch = async {
             loop {
                 check().await?;
@@ -93,7 +96,26 @@ impl Shell {
         Ok(import)
     }
 
-    /// Warns about a volume that a server has converted, because the target may be that server's store.
+    /// Waits until MinIO counts as stopped. Fails if it changes `stamp` meanwhile.
+    async fn wait_for_rest(&self, drives: &[PathBuf], stamp: &Stamp) -> Result<()> {
+        let paths = drives.to_vec();
+        let reading = self.env.blocking(move || (Stamp::needed_rest(&paths), Stamp::has_other_clock(&paths)));
+        let (needed, has_other_clock) = reading.await;
+        let age = if has_other_clock { Duration::ZERO } else { stamp.age(self.env.clock.now()) };
+        let seconds = if *stamp == Stamp::default() { 0 } else { needed.saturating_sub(age).as_secs() };
+        if 0 < seconds {
+            self.output.notice(&format!("waiting {seconds} s to confirm that MinIO is stopped"));
+        }
+        for _ in 0..seconds {
+            self.env.clock.sleep(Duration::from_secs(1)).await;
+            if self.stamp(drives).await? != *stamp {
+                return Err(Error::VolumeInUse);
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns about a volume that a server has converted. A conversion by release 0.8 has left no records of an import.
     async fn confirm_converted(&self, drives: &[PathBuf]) -> Result<()> {
         let marks = Vec::from_iter(drives.iter().map(|drive| drive.join(CONVERTED)));
         let files = self.env.files.clone();
@@ -101,8 +123,8 @@ impl Shell {
             return Ok(());
         }
         self.output.notice(
-            "a server has already converted this volume. An import into its store restores the objects, users and \
-             access keys that were deleted since. With --bucket, it restores no users and no access keys",
+            "a server has already converted this volume. If that was release 0.8, an import into its store restores \
+             the objects, users and access keys that were deleted since",
         );
         self.consent.confirm("Import the volume again?")
     }

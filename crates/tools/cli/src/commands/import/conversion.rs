@@ -149,7 +149,8 @@ fn options(scope: Scope) -> ImportOptions {
         with_objects: scope == Scope::Everything,
         is_exact: false,
         allows_empty_source: false,
-        allows_changed_target: false,
+        // No client has used the target.
+        allows_changed_target: true,
         verifies: true,
         follow: None,
         rate: None,

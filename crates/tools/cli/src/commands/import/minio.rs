@@ -1,9 +1,10 @@
 //! Imports identities with their secrets, and quotas. Only MinIO's exports contain them. Both are set through the admin
 //! API.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use admin_wire::buckets::{BucketQuota, NewQuota};
@@ -12,12 +13,14 @@ use admin_wire::{Refusal, Request, request};
 use env::UserFiles;
 use http::StatusCode;
 use s3_client::Service;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::Import;
 use super::objects::Pair;
 use super::report::Kind;
 use super::source::Export;
+use super::switch::CHANGED_SETTING;
 use crate::commands::minio_export::{self, Archive, Identities, Remark};
 use crate::{Error, Result};
 
@@ -36,13 +39,19 @@ pub(super) struct Exports {
     is_given: bool,
 }
 
+/// The response to `mc admin group info`.
+#[derive(Deserialize)]
+struct GroupDescription {
+    members: Option<BTreeSet<String>>,
+}
+
 impl Exports {
     /// Reads the MinIO export files that the user gave, and fetches the other exports if the source is MinIO.
     pub(super) async fn gather(import: &Import) -> Result<Self> {
         let Import { options, source, .. } = import;
         let bucket = options.buckets.first().map(String::as_str);
         let is_minio = source.is_minio(bucket).await?;
-        let iam = match &options.iam {
+        let mut iam = match &options.iam {
             Some(path) => Some(read(path)?),
             None if is_minio && bucket.is_none() => source.export(import, Export::Identities).await?,
             None => None,
@@ -52,6 +61,9 @@ impl Exports {
             None if is_minio => source.export(import, Export::Buckets).await?,
             None => None,
         };
+        if let Some(iam) = &mut iam {
+            correct_members(import, iam).await?;
+        }
         let caller = source.root_user();
         let identities =
             iam.map(|iam| Identities::read(&iam, caller.as_deref())).transpose().map_err(unusable("the IAM export"))?;
@@ -69,7 +81,37 @@ impl Exports {
     }
 }
 
+/// Asks Silo for the members of its groups. Its export also has the memberships of former users of the same name.
+async fn correct_members(import: &Import, iam: &mut Archive) -> Result<()> {
+    let mut members = BTreeMap::new();
+    for group in iam.groups_of_silo().map_err(unusable("the IAM export"))? {
+        let place = format!("the group {}", s3_client::printable(&group));
+        let refused = |reason: String| Error::Refused {
+            place: place.clone(),
+            message: format!("only a running Silo tells which of its exported members are revoked: {reason}"),
+        };
+        let source = import.source.remote("").ok_or_else(|| refused("import without --iam".to_owned()))?;
+        let response = source.service.minio_admin(("GET", "group"), &[("group", &group)], Vec::new()).await;
+        let response = response.map_err(|error| refused(error.summary()))?;
+        let found: GroupDescription = serde_json::from_slice(&response).map_err(|error| refused(error.to_string()))?;
+        members.insert(group, found.members.unwrap_or_default());
+    }
+    iam.retain_members(&members).map_err(unusable("the IAM export"))
+}
+
 impl Import {
+    /// Reports the buckets that MinIO exports but does not list, because the access key may not read them.
+    pub(super) fn report_unlisted_buckets(&self, exports: &Exports, pairs: &[Arc<Pair>]) -> Result<()> {
+        let is_complete = self.options.buckets.is_empty() && !exports.is_given;
+        let Some(archive) = exports.buckets.as_ref().filter(|_| is_complete) else { return Ok(()) };
+        let mut listed = self.refused.lock().clone();
+        listed.extend(pairs.iter().map(|pair| pair.target.bucket.clone()));
+        archive.buckets().difference(&listed).try_for_each(|bucket| {
+            let subject = self.target.with_bucket(bucket).shown();
+            self.report.row(Kind::Missing, &subject, "the migration source hides the bucket from this access key")
+        })
+    }
+
     /// Creates each identity whose dependencies are identical in the source and the target.
     pub(super) async fn import_identities(&self, exports: &Exports, is_in_use: bool) -> Result<()> {
         let Some(Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
@@ -80,8 +122,13 @@ impl Import {
             let (subject, needs) = describe(name, identity);
             let lacking = needs.iter().find(|needed| !present.contains(*needed));
             let dry_run = !self.acts() || lacking.is_some();
-            let sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run };
-            let found = call_admin(self, admin, request::import_identity(&sent)).await?.map(|Imported { found }| found);
+            let mut sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run, restore: false };
+            let mut found = call_admin(self, admin, request::import_identity(&sent)).await?;
+            if found.is_err() && self.options.allows_changed_target && !self.report.is_conversion() {
+                sent.restore = true;
+                found = call_admin(self, admin, request::import_identity(&sent)).await?;
+            }
+            let found = found.map(|Imported { found }| found);
             if let (Some(lacking), Ok(Presence::Missing) | Err(_)) = (lacking, &found) {
                 self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is not imported"))?;
                 continue;
@@ -154,16 +201,23 @@ impl Import {
             && self.acts()
             && (quota.bytes.is_none() || self.options.is_exact)
         {
+            if quota.bytes != bytes && !self.may_change(pair, "quota", &quota_values(quota.bytes)) {
+                return self.report.row(Kind::Differs, &subject, CHANGED_SETTING);
+            }
             found =
                 call_admin(self, admin, request::set_bucket_quota(bucket, &NewQuota { bytes, objects: quota.objects }))
                     .await?;
         }
         match found.map(|found| found.quota.bytes) {
-            Ok(found) if found == bytes => Ok(()),
+            Ok(found) if found == bytes => self.record_setting(pair, "quota", &quota_values(bytes)).await,
             Ok(Some(_)) => self.report.row(Kind::Differs, &subject, "the target's quota is left unchanged"),
             Ok(None) | Err(_) => self.report.row(Kind::Missing, &subject, "the setting"),
         }
     }
+}
+
+fn quota_values(bytes: Option<u64>) -> Vec<String> {
+    bytes.iter().map(u64::to_string).collect()
 }
 
 /// Returns the label of an identity in the import report, and the labels of the identities that it depends on.

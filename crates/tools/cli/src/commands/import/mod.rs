@@ -4,7 +4,7 @@
 //! compares the listings of two buckets, `plan` computes the changes for one key, and `verify` compares the properties
 //! that listings omit. `settings` copies bucket configurations, and `minio` imports the data that only MinIO's exports
 //! contain. Each remaining difference is a row of the `report`, and so is each of the `omissions`. `switch` protects a
-//! bucket that clients already use.
+//! target that clients already use.
 //!
 //! The `source` is an S3 service or a MinIO volume. An import starts in `command`, or for a server in `conversion`.
 
@@ -61,7 +61,7 @@ pub(crate) struct ImportOptions {
     pub(crate) is_exact: bool,
     /// Whether `--exact` may empty a target bucket because the source bucket is empty.
     pub(crate) allows_empty_source: bool,
-    /// Whether objects are changed in a bucket that something else has changed since the last import.
+    /// Whether the import may undo the changes that something else has made in the target since the last import.
     pub(crate) allows_changed_target: bool,
     /// Whether the content, metadata and tags of versions are compared after the import. Object locks are always
     /// compared.
@@ -97,6 +97,7 @@ impl Import {
         let exports = Exports::gather(self).await?;
         let pairs = self.prepare(&exports).await?;
         self.report_extra_buckets(&pairs).await?;
+        self.report_unlisted_buckets(&exports, &pairs)?;
         self.import_identities(&exports, pairs.iter().any(|pair| pair.existed)).await?;
         self.report_extra_keys(&exports).await?;
         if let Some(interval) = self.options.follow {

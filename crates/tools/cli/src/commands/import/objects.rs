@@ -3,6 +3,7 @@
 //! No record says that a version was omitted. Each pass that finds it missing tests it again, so a resumed import
 //! reaches the same result as an uninterrupted one.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -37,6 +38,8 @@ pub(super) struct Pair {
     pub(super) existed: bool,
     /// Whether the target's objects may be marked as the result of an import.
     pub(super) knowledge: Mutex<Knowledge>,
+    /// The digests of the target's settings as imports have left them, by name.
+    pub(super) digests: parking_lot::Mutex<BTreeMap<String, String>>,
     /// The search for ACLs and annotations, if the source can have them.
     pub(super) omissions: Option<Omissions>,
 }

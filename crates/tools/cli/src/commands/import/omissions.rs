@@ -78,9 +78,11 @@ impl Omissions {
             Ok(Some(_)) => {}
             Ok(None) => is_unavailable.store(true, Relaxed),
             Err(error) if error.is_not_found() => {}
-            Err(error) if is_available.load(Relaxed) => {
+            Err(error) if is_available.load(Relaxed) || error.has_code(&["AccessDenied"]) => {
                 let text = format!("cannot read the {name} of {whose}: {}", error.summary());
                 report.row(Kind::Missing, &subject(), &text)?;
+                // One row suffices for a key that lacks the permission in the whole bucket.
+                is_unavailable.fetch_or(!is_available.load(Relaxed), Relaxed);
             }
             Err(error) => {
                 if !is_unavailable.swap(true, Relaxed) {

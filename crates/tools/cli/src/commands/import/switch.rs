@@ -1,13 +1,23 @@
 //! Keeps an import from undoing the changes that clients have made since their switch to the target (decision 0115).
+//!
+//! A mark shows whether the objects of a bucket have changed. The target also records the name of each imported bucket,
+//! and a digest of each setting as the import has left it. The admin API does the same for identities.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use s3_wire::extension::snapshots::{ImportStep, MarkImport};
+use s3_client::{Checksum, ChecksumKind};
+use s3_wire::extension::snapshots::{FindImport, ImportStep, MarkImport};
 use s3_wire::snapshots::ImportMark;
 
 use super::objects::Pair;
 use super::{Import, is_lasting};
+use crate::services::place::Remote;
 use crate::{Error, Result};
+
+/// The detail of a setting that [`Import::may_change`] protects.
+pub(super) const CHANGED_SETTING: &str =
+    "the setting was changed in the target after an earlier import: --allow-changed-target permits a change";
 
 const RISK: &str = "If clients have switched to it, an import restores what they have deleted, and --exact deletes \
                     what they have written";
@@ -29,12 +39,12 @@ impl Import {
     pub(super) async fn begin_changes(&self, pair: &Pair) -> Result<()> {
         // The lock makes concurrent tasks wait for the first request, after which the mark is gone.
         let mut knowledge = pair.knowledge.lock().await;
-        if self.report.is_conversion() || *knowledge == Knowledge::Changing {
+        if *knowledge == Knowledge::Changing {
             return Ok(());
         }
         let (place, is_allowed) = (pair.target.shown(), self.options.allows_changed_target);
         let obstacle = match send(pair, if is_allowed { ImportStep::Force } else { ImportStep::Begin }).await {
-            Ok(ImportMark { checked: true }) => None,
+            Ok(ImportMark { checked: true, .. }) => None,
             Ok(_) | Err(s3_client::Error::NotStonecrop) => {
                 Some("it has objects, and no record of a finished import".to_owned())
             }
@@ -57,7 +67,7 @@ impl Import {
 
     /// Warns in a dry run if [`Self::begin_changes`] would refuse the bucket.
     pub(super) async fn predict_refusal(&self, pair: &Pair) {
-        if self.report.is_conversion() || self.options.allows_changed_target || !pair.exists {
+        if self.options.allows_changed_target || !pair.exists {
             return;
         }
         // A target that cannot answer would not refuse the import either.
@@ -70,7 +80,43 @@ impl Import {
         }
     }
 
-    /// Names an item that the import has added to a target in use. No mark tells whether a user had removed it there.
+    /// Fails if the absent bucket `target` was deleted after an earlier import.
+    pub(super) async fn refuse_deleted_bucket(&self, target: &Remote) -> Result<()> {
+        if self.options.allows_changed_target {
+            return Ok(());
+        }
+        match target.service.call("", &FindImport { bucket: target.bucket.clone() }).await {
+            Ok(found) if found.imported => {
+                let message = "it was deleted after an earlier import: --allow-changed-target restores it".to_owned();
+                Err(Error::Refused { place: target.shown(), message })
+            }
+            Err(error) if !is_unsupported(&error) => Err(target.error()(error)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Records the import in the bucket `target`. Returns the recorded digests of its settings.
+    pub(super) async fn record_bucket(&self, target: &Remote) -> Result<BTreeMap<String, String>> {
+        if self.acts() { record(target, None).await } else { Ok(BTreeMap::new()) }
+    }
+
+    /// Returns whether the import may write the setting `name`, which has the values `found` in the target.
+    pub(super) fn may_change(&self, pair: &Pair, name: &str, found: &[String]) -> bool {
+        self.options.allows_changed_target || pair.digests.lock().get(name).is_none_or(|known| *known == digest(found))
+    }
+
+    /// Records that the import leaves the setting `name` with the values `found`.
+    pub(super) async fn record_setting(&self, pair: &Pair, name: &str, found: &[String]) -> Result<()> {
+        let digest = digest(found);
+        let is_known = pair.digests.lock().get(name) == Some(&digest);
+        if self.acts() && !is_known {
+            record(&pair.target, Some((name.to_owned(), digest.clone()))).await?;
+            pair.digests.lock().insert(name.to_owned(), digest);
+        }
+        Ok(())
+    }
+
+    /// Names an item that the import has added to a target in use. Imports of release 0.8 have left no records.
     pub(super) fn note_addition(&self, subject: &str) {
         let advice = "If it was removed there on purpose, remove it again";
         self.report.notice_once(format!("added {} to the target. {advice}", s3_client::printable(subject)));
@@ -78,7 +124,7 @@ impl Import {
 
     /// Marks the present state of the target buckets as the result of an import, where it is known to be one.
     pub(super) async fn end_changes(&self, pairs: &[Arc<Pair>]) {
-        if self.report.is_conversion() || !self.acts() {
+        if !self.acts() {
             return;
         }
         for pair in pairs {
@@ -102,5 +148,22 @@ impl Pair {
 }
 
 async fn send(pair: &Pair, step: ImportStep) -> s3_client::Result<ImportMark> {
-    pair.target.service.call(&pair.target.bucket, &MarkImport { step }).await
+    pair.target.service.call(&pair.target.bucket, &MarkImport { step, setting: None, digest: None }).await
+}
+
+async fn record(target: &Remote, setting: Option<(String, String)>) -> Result<BTreeMap<String, String>> {
+    let (setting, digest) = setting.unzip();
+    match target.service.call(&target.bucket, &MarkImport { step: ImportStep::Record, setting, digest }).await {
+        Err(error) if is_unsupported(&error) => Ok(BTreeMap::new()),
+        recorded => recorded.map(|mark| mark.settings).map_err(target.error()),
+    }
+}
+
+/// Returns whether the target keeps no records for this caller. The import then names what it adds.
+fn is_unsupported(error: &s3_client::Error) -> bool {
+    is_lasting(error) || matches!(error, s3_client::Error::NotStonecrop)
+}
+
+fn digest(values: &[String]) -> String {
+    Checksum::of(ChecksumKind::Crc64Nvme, values.join("\n").as_bytes()).encode()
 }

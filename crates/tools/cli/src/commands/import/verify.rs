@@ -45,8 +45,11 @@ impl Import {
         if their_sum != our_sum && self.report.is_conversion() {
             return Err(StaleTarget { subject: target.shown() }.into());
         }
-        // A retention can expire between the two reads.
-        theirs.retention.take_if(|(_, until)| ours.retention.is_none() && *until <= self.env.clock.now());
+        // A retention that the source has got after the copy cannot be set once it has expired.
+        let now = self.env.clock.now();
+        if [&theirs, &ours].iter().all(|side| side.retention.as_ref().is_none_or(|(_, until)| *until <= now)) {
+            theirs.retention.clone_from(&ours.retention);
+        }
         if !self.options.verifies {
             theirs = Details { retention: theirs.retention, is_held: theirs.is_held, ..ours.clone() };
         }
@@ -65,7 +68,7 @@ impl Import {
                 (name, document) if self.options.is_exact && self.acts() => {
                     self.begin_changes(pair).await?;
                     target.service.set_detail(target.name(), name, document).await.map_err(target.error())?;
-                    // A client may have set the former value. The import mark does not show that.
+                    // In a bucket without a mark, a client may have set the former value.
                     if let Some(former) = former {
                         let text = format!("{}: replaced the {name} of {version}, which was {former}", target.shown());
                         self.report.notice(&printable(&text));
@@ -85,7 +88,7 @@ impl Import {
         let Remote { service, .. } = version;
         if self.options.verifies {
             let (sum, found) = read_object(version).await?;
-            return Ok((Some(sum), service.details(version.name(), &found).await.map_err(version.error())?));
+            return Ok((Some(sum), service.details_with_tags(version.name(), &found).await.map_err(version.error())?));
         }
         let mut found = service.head(version.name()).await.map_err(version.error())?;
         let locks = found.headers.iter().filter(|(name, _)| name.as_str().starts_with("x-amz-object-lock-"));

@@ -59,13 +59,8 @@ impl VolumeKey {
         Self { listed: list(&bucket, &key, 0), bucket, key, surveyed_count }
     }
 
-    /// Returns the attributes with which a version is written. A conversion keeps expired retentions too, because it
-    /// is never repeated, and the clock may be ahead.
-    fn written_details(&self, import: &Import, index: usize) -> Result<Details> {
-        self.details(index, if import.report.is_conversion() { UnixMillis(0) } else { import.env.clock.now() })
-    }
-
-    fn details(&self, index: usize, now: UnixMillis) -> Result<Details> {
+    /// Returns the attributes of a version. They include an expired retention, because the clock may be ahead.
+    fn details(&self, index: usize) -> Result<Details> {
         let version = &self.key.versions[index];
         let invalid = || minio_volume::Error::Unreadable { reason: "the metadata is not valid in HTTP headers" };
         let mut headers = HeaderMap::new();
@@ -76,7 +71,7 @@ impl VolumeKey {
         }
         let found =
             Description { size: version.size, modified: version.modified(), etag: version.etag.clone(), headers };
-        let details = Details::new(&found, version.tags.iter().cloned().collect(), now);
+        let details = Details::new(&found, version.tags.iter().cloned().collect(), UnixMillis(0));
         // A plain version must not get a default of SSE-KMS, which anonymous clients cannot read.
         let is_encrypted = version.is_encrypted || self.bucket.has_default_encryption;
         Ok(Details { is_encrypted, ..details.map_err(|_| invalid())? })
@@ -103,7 +98,7 @@ impl VolumeKey {
 
     /// Fails as a copy of the version would, but writes nothing.
     async fn rehearse(&self, import: &Import, index: usize, target: &Remote) -> Result<()> {
-        let details = self.written_details(import, index)?;
+        let details = self.details(index)?;
         let mut headers = details.headers().map_err(target.error())?;
         import.mover.checksum(self.open(index, None).await).await?;
         // Only the target of a conversion is known to validate the headers first, and then to observe the condition.
@@ -149,14 +144,14 @@ impl SourceKey for VolumeKey {
             }
             // A verification reads the body again, and then reports its repairs.
             let body = self.open(index, (!import.options.verifies).then(|| import.report.clone())).await;
-            let headers = self.written_details(import, index)?.headers().map_err(target.error())?;
+            let headers = self.details(index)?.replica_headers().map_err(target.error())?;
             import.mover.send_sequence(body, &target, headers, commit).await
         })
     }
 
     fn read<'a>(&'a self, import: &'a Import, index: usize) -> Reading<'a, (Option<Checksum>, Details)> {
         Box::pin(async move {
-            let details = self.details(index, import.env.clock.now())?;
+            let details = self.details(index)?;
             if !import.options.verifies {
                 return Ok((None, details));
             }

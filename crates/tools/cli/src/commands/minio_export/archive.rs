@@ -1,12 +1,13 @@
 //! [`Archive`]: the files of a MinIO export, unpacked in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
 use rawzip::{CompressionMethod, ZipArchive};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use super::{Error, Result};
 
@@ -15,6 +16,8 @@ pub(crate) struct Archive {
     /// The content of each file, keyed by `folder/name`.
     files: BTreeMap<String, Vec<u8>>,
 }
+
+const GROUPS: &str = "iam-assets/groups.json";
 
 /// A bucket quota. Newer MinIO releases use the field `size`.
 #[derive(Default, Deserialize)]
@@ -64,6 +67,45 @@ impl Archive {
     /// Returns whether the archive contains any file of `bucket`.
     pub(crate) fn has_bucket(&self, bucket: &str) -> bool {
         self.files.keys().any(|name| name.split('/').next() == Some(bucket))
+    }
+
+    /// Returns the buckets of which the archive contains a file.
+    pub(crate) fn buckets(&self) -> BTreeSet<String> {
+        self.files.keys().filter_map(|name| Some(name.split_once('/')?.0.to_owned())).collect()
+    }
+
+    /// Returns the groups with members that Silo, a fork of MinIO, has exported.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::Malformed`] if the file of the groups is invalid.
+    pub(crate) fn groups_of_silo(&self) -> Result<Vec<String>> {
+        let is_of_silo = |group: &Value| ["revokedBefore", "memberGrants"].iter().any(|it| group.get(it).is_some());
+        let groups = self.groups()?.into_iter();
+        Ok(groups.filter(|(_, it)| is_of_silo(it) && it["members"].get(0).is_some()).map(|(name, _)| name).collect())
+    }
+
+    /// Removes the other members from the groups in `members`.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Self::groups_of_silo`].
+    pub(crate) fn retain_members(&mut self, members: &BTreeMap<String, BTreeSet<String>>) -> Result<()> {
+        if members.is_empty() {
+            return Ok(());
+        }
+        let mut groups = self.groups()?;
+        for (name, kept) in members {
+            if let Some(Value::Array(all)) = groups.get_mut(name).and_then(|group| group.get_mut("members")) {
+                all.retain(|member| member.as_str().is_some_and(|member| kept.contains(member)));
+            }
+        }
+        self.files.insert(GROUPS.to_owned(), Value::from_iter(groups).to_string().into_bytes());
+        Ok(())
+    }
+
+    fn groups(&self) -> Result<BTreeMap<String, Value>> {
+        Ok(self.json::<Option<_>>(GROUPS)?.flatten().unwrap_or_default())
     }
 
     /// Returns an exported file of a bucket, such as `policy.json`. Text is converted to UTF-8.

@@ -1,0 +1,119 @@
+//! The records of the buckets, settings and identities that imports have brought to this store.
+//!
+//! A record outlives its subject, so a later import can tell an item that was deleted here from one that is new.
+
+use std::collections::BTreeMap;
+
+use meta::command::{DocumentState, SetDocument};
+use meta::{BucketId, Command, View, query};
+use serde::{Deserialize, Serialize};
+
+use crate::bucket::{Bucket, Buckets};
+use crate::error::Result;
+
+/// The number of settings that a record keeps. It exceeds the number that an import copies.
+const SETTING_COUNT_MAX: usize = 32;
+
+/// The record of a bucket name in one account.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Record {
+    /// The bucket that had the name when it was imported.
+    id: BucketId,
+    /// The digests of its settings, which only the client interprets.
+    settings: BTreeMap<String, String>,
+}
+
+impl Buckets<'_> {
+    /// Records that `bucket` is the target of an import, and the name and the digest of a `setting`. Returns the digests
+    /// of all its settings. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read or changed.
+    pub async fn record_import(
+        self,
+        bucket: &Bucket,
+        setting: Option<(String, String)>,
+    ) -> Result<BTreeMap<String, String>> {
+        let found = self.import_record(&bucket.owner, &bucket.name).await?;
+        let mut record = found.clone().unwrap_or(Record { id: bucket.id, settings: BTreeMap::new() });
+        record.settings.extend(setting);
+        if found.as_ref() != Some(&record) && record.settings.len() <= SETTING_COUNT_MAX {
+            self.write_import_record(bucket, &record).await?;
+        }
+        Ok(record.settings)
+    }
+
+    /// Returns whether the account `owner` has had a bucket of this `name` as the target of an import.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn was_imported(self, owner: &str, name: &str) -> Result<bool> {
+        Ok(self.import_record(owner, name).await?.is_some())
+    }
+
+    /// Records that the identity `name` of the given `kind` was imported. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be changed.
+    pub async fn record_identity_import(self, kind: &str, name: &str) -> Result<()> {
+        self.write_import_document(identity_document(kind, name), b"{}".to_vec()).await
+    }
+
+    /// Returns whether [`Buckets::record_identity_import`] has recorded an identity.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn was_identity_imported(self, kind: &str, name: &str) -> Result<bool> {
+        Ok(self.import_document(identity_document(kind, name)).await?.is_some())
+    }
+
+    /// Returns whether an imported bucket was deleted, and `bucket` has taken its name.
+    pub(crate) async fn replaces_import(self, bucket: &Bucket) -> Result<bool> {
+        Ok(self.import_record(&bucket.owner, &bucket.name).await?.is_some_and(|record| record.id != bucket.id))
+    }
+
+    /// Makes `bucket` the subject of the record of its name.
+    pub(crate) async fn adopt_import_record(self, bucket: &Bucket) -> Result<()> {
+        match self.import_record(&bucket.owner, &bucket.name).await? {
+            Some(record) if record.id != bucket.id => {
+                self.write_import_record(bucket, &Record { id: bucket.id, ..record }).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// An undecodable record counts as that of another bucket.
+    async fn import_record(self, owner: &str, name: &str) -> Result<Option<Record>> {
+        let unknown = Record { id: BucketId(u64::MAX), settings: BTreeMap::new() };
+        let found = self.import_document(bucket_document(owner, name)).await?;
+        Ok(found.map(|value| serde_json::from_slice(&value).unwrap_or(unknown)))
+    }
+
+    async fn write_import_record(self, bucket: &Bucket, record: &Record) -> Result<()> {
+        let value = serde_json::to_vec(record).expect("a record consists of strings and a number");
+        self.write_import_document(bucket_document(&bucket.owner, &bucket.name), value).await
+    }
+
+    async fn import_document(self, name: String) -> Result<Option<Vec<u8>>> {
+        self.metadata.query(move |view: &dyn View| Ok(query::document(view, &name)?.map(|it| it.value.to_vec()))).await
+    }
+
+    async fn write_import_document(self, name: String, value: Vec<u8>) -> Result<()> {
+        let command = SetDocument { name, expected: DocumentState::Any, value: Some(value) };
+        self.metadata.propose(Command::SetDocument(command)).await?;
+        Ok(())
+    }
+}
+
+fn bucket_document(owner: &str, name: &str) -> String {
+    format!("imports/bucket/{owner}/{name}")
+}
+
+/// Names that differ only in case are one name.
+fn identity_document(kind: &str, name: &str) -> String {
+    format!("imports/{kind}/{}", name.to_ascii_lowercase())
+}
