@@ -131,8 +131,14 @@ def test_a_bucket_policy_gives_users_nothing_that_it_denies_to_anonymous_callers
     ):
         take({"reader": [statement("Allow", "s3:ListBucket")]}, bucket_policy=statements, code=0)
         assert not is_allowed(client_of(new, "reader").get_object, Bucket=old_bucket, Key="secret/key")
-    take({"reader": [statement("Allow", "s3:ListBucket")]}, bucket_policy=[read("Allow", **when("StringLike", "aws:Referer", "", "http://a/*"))], code=0)
-    statuses = [urllib3.request("GET", f"{new.endpoint}/{old_bucket}/secret/key", headers=sent).status for sent in ({}, {"Referer": "http://b/"})]
+    take(
+        {"reader": [statement("Allow", "s3:ListBucket")]},
+        bucket_policy=[read("Allow", **when("StringLike", "aws:Referer", "", "http://a/*"))],
+        code=0,
+    )
+    statuses = [
+        urllib3.request("GET", f"{new.endpoint}/{old_bucket}/secret/key", headers=sent).status for sent in ({}, {"Referer": "http://b/"})
+    ]
     assert statuses == [200, 403]
 
 
@@ -344,7 +350,9 @@ def test_a_migration_fails_if_its_key_may_not_read_locks_or_tags(old, new, actio
     old.client().put_object(Bucket=bucket, Key="key", Tagging="a=b", ObjectLockLegalHoldStatus="ON")
     users = boto3.client("iam", REGION, endpoint_url=old.endpoint, aws_access_key_id=ACCESS_KEY, aws_secret_access_key=SECRET_KEY)
     users.create_user(UserName=bucket)
-    users.put_user_policy(UserName=bucket, PolicyName="own", PolicyDocument=json.dumps(policy(EVERYTHING, statement("Deny", f"s3:{action}"))))
+    users.put_user_policy(
+        UserName=bucket, PolicyName="own", PolicyDocument=json.dumps(policy(EVERYTHING, statement("Deny", f"s3:{action}")))
+    )
     key = users.create_access_key(UserName=bucket)["AccessKey"]
     source = {"STONECROP_SOURCE_ACCESS_KEY": key["AccessKeyId"], "STONECROP_SOURCE_SECRET_KEY": key["SecretAccessKey"]}
     for words in (["admin", "bucket", "shadow", bucket, "--from"], ["import"]):
@@ -363,7 +371,9 @@ def test_a_retention_is_kept_although_it_has_expired_by_the_local_clock(old, new
     old.client().create_bucket(Bucket="expired", ObjectLockEnabledForBucket=True)
     sizes = {"small": 1, "large": 17 << 20}
     for key, size in sizes.items():
-        old.client().put_object(Bucket="expired", Key=key, Body=bytes(size), ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate="2100-01-01")
+        old.client().put_object(
+            Bucket="expired", Key=key, Body=bytes(size), ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate="2100-01-01"
+        )
     with Gateway(old) as source:
         source.rule = backdate
         imported(new, source, "--bucket", "expired")

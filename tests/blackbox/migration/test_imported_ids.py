@@ -139,7 +139,9 @@ def test_a_denial_in_minios_dialect_covers_every_spelling_of_a_copy_source(new):
     s3.put_bucket_policy(Bucket="spelled", Policy=json.dumps(policy(allow, deny) | {"Dialect": "MinIO"}))
     own = s3.list_object_versions(Bucket="spelled", MaxKeys=1)["NextVersionIdMarker"]
     for version in (second, own, f"%{ord(second[0]):X}{second[1:]}"):
-        assert error_response(nobody.copy_object, **name, CopySource=f"spelled/{KEY}?versionId={version}")["Error"]["Code"] == "AccessDenied"
+        assert (
+            error_response(nobody.copy_object, **name, CopySource=f"spelled/{KEY}?versionId={version}")["Error"]["Code"] == "AccessDenied"
+        )
     nobody.copy_object(**name, CopySource=f"spelled/{KEY}?versionId={first}")
 
 

@@ -16,6 +16,7 @@ VOLUMES = ROOT / "tests/minio-volumes"
 @pytest.fixture
 def on_volume(make_server):
     """Makes a stopped server on a golden volume. `served` has what MinIO served from it."""
+
     def make(name):
         server = make_server(environment={"STONECROP_ACCESS_KEY": "root", "STONECROP_SECRET_KEY": "rootsecret"})
         with tarfile.open(VOLUMES / f"{name}.tar.gz") as archive:
@@ -25,13 +26,20 @@ def on_volume(make_server):
         if key := server.served.get("static_key"):
             server.environment["MINIO_KMS_SECRET_KEY"] = key
         return server
+
     return make
 
 
 def spawn(server, *words):
     environment = server.environment | {"HOME": str(server.root), "STONECROP_ADMIN_URL": f"http://127.0.0.1:{server.admin_port}"}
-    return subprocess.Popen([binary(), "minio-volume", *words], env=environment, text=True,
-                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    return subprocess.Popen(
+        [binary(), "minio-volume", *words],
+        env=environment,
+        text=True,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
 
 
 def run(server, *words, code=0):

@@ -82,7 +82,7 @@ impl Adoption {
                 None => self.survey_at_rest(stamp).await?,
             };
             self.check_copy(target.stack, &record, &surveyed).await?;
-            parity::raise(&self.config.cluster, &surveyed.survey, target.stack).await?;
+            parity::raise(self.env.clock.as_ref(), &self.config.cluster, &surveyed.survey, target.stack).await?;
             stamp = surveyed.stamp.clone();
             let imported = tokio::select! {
                 imported = self.import(&target, &surveyed) => imported,

@@ -1,11 +1,18 @@
 //! Gives the store of a conversion at least the parity of its volume.
 
+use std::time::Duration;
+
 use anyhow::Context;
 use cluster::{ClusterConfig, profile_with_parity};
+use env::Clock;
 use minio_volume::Survey;
 use store::class::{ClassRequest, Consent, DiskRequest, Profile, StorageClass};
 
 use crate::stack::Stack;
+
+/// The interval and the number of the checks for the metadata mirrors that a higher parity needs.
+const PERIOD: Duration = Duration::from_millis(100);
+const CHECK_COUNT: u32 = 300;
 
 /// Returns the erasure code of the copy. Only `--erasure` can give it less parity than the volume has.
 pub(super) fn profile(config: &ClusterConfig, survey: &Survey) -> anyhow::Result<Profile> {
@@ -20,7 +27,12 @@ pub(super) fn profile(config: &ClusterConfig, survey: &Survey) -> anyhow::Result
 }
 
 /// Raises the parity of the store to that of [`profile`]. Call it before each attempt to copy the volume.
-pub(super) async fn raise(config: &ClusterConfig, survey: &Survey, stack: &Stack) -> anyhow::Result<()> {
+pub(super) async fn raise(
+    clock: &dyn Clock,
+    config: &ClusterConfig,
+    survey: &Survey,
+    stack: &Stack,
+) -> anyhow::Result<()> {
     let wanted = profile(config, survey)?;
     if stack.cluster.topology().standard_table().profile().parity() < wanted.parity() {
         let request = ClassRequest::Disks(DiskRequest { profile: Some(wanted), ..DiskRequest::default() });
@@ -28,6 +40,13 @@ pub(super) async fn raise(config: &ClusterConfig, survey: &Survey, stack: &Stack
         let set = classes.set(StorageClass::Standard, &request, Consent::Absent).await;
         set.with_context(|| format!("cannot give the store the erasure code {wanted}"))?;
         tracing::info!(profile = %wanted, "the store has the parity of the MinIO volume");
+        // The health status reports the mirrors that are still missing after that time.
+        for _ in 0..CHECK_COUNT {
+            clock.sleep(PERIOD).await;
+            if stack.cluster.health().is_mirrored() {
+                break;
+            }
+        }
     }
     Ok(())
 }

@@ -72,9 +72,14 @@ impl Sensor {
         }
     }
 
+    /// Returns whether a MinIO that has left `stamp` of the given `age` may still be running.
+    pub(super) async fn must_wait(&self, stamp: &Stamp, age: Duration) -> bool {
+        *stamp != Stamp::default() && age < (self.needed_rest)().await
+    }
+
     /// Waits until MinIO counts as stopped, or its files are gone. `stamp` is a reading of the given `age`.
     pub(super) async fn rested(&self, mut stamp: Stamp, mut age: Duration) -> Stamp {
-        while stamp != Stamp::default() && age < (self.needed_rest)().await {
+        while self.must_wait(&stamp, age).await {
             self.clock.sleep(PERIOD).await;
             let next = self.read().await;
             age = if is_newer(&next, &stamp) { Duration::ZERO } else { age + PERIOD };

@@ -103,6 +103,9 @@ impl Adoption {
         let mut age = if has_other_clock { Duration::ZERO } else { self.sensor.age(&stamp) };
         loop {
             if is_newer(&stamp, &known) {
+                if self.sensor.must_wait(&stamp, age).await {
+                    tracing::warn!("the conversion is delayed: {WAITING}");
+                }
                 known = self.reporting(|_| WAITING.to_owned(), self.sensor.rested(stamp, age)).await;
             }
             let surveyed = self.survey(known.clone()).await;
