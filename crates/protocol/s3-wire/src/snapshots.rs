@@ -39,10 +39,20 @@ pub struct UnfinishedRun {
 }
 
 /// The response to a request about the mark of an import.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ImportMark {
     /// Whether a check has found a mark, or no objects.
     pub checked: bool,
+    /// The digest of each setting as an import has last left it. Only the step `record` returns them.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub settings: std::collections::BTreeMap<String, String>,
+}
+
+/// The response to the question whether a bucket was imported.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct FoundImport {
+    /// Whether the caller's account has had a bucket of this name as the target of an import.
+    pub imported: bool,
 }
 
 /// A snapshot.

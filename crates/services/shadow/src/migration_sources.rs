@@ -14,7 +14,6 @@ use parking_lot::Mutex;
 use s3_client::{ETags, Endpoint, Service};
 use store::Store;
 use store::bucket::{Bucket, BucketId, BucketLock, ConfigurationKind, NewBucket, SNAPSHOT_SEPARATOR, Versioning};
-use store::list::ListRequest;
 use store::shadow::{Connector, Source, SourceBucket};
 
 use crate::error::{Error, Result, failure};
@@ -67,7 +66,7 @@ impl MigrationSources {
         let service = self.open(&source, found.as_ref().map_or_else(|| "new".to_owned(), Bucket::fingerprint)).await?;
         let (is_versioned, has_lock) = in_time(&self.env, service.versioning_and_lock(&source.bucket)).await?;
         source.is_versioned = is_versioned;
-        self.remote(service, &source, None).histories(&ListRequest { limit: 1, ..ListRequest::default() }).await?;
+        RemoteBucket { has_lock, ..self.remote(service, &source, None) }.check().await?;
         let bucket = match found {
             Some(bucket) => bucket,
             None => store.buckets().create(NewBucket::new(name, Account::root().canonical_id())).await?,
@@ -83,7 +82,7 @@ impl MigrationSources {
 
     fn remote(&self, service: Service, source: &Source, protection: Option<Protection>) -> RemoteBucket {
         let (env, name, is_versioned) = (self.env.clone(), source.bucket.clone(), source.is_versioned);
-        RemoteBucket { env, service, name, is_versioned, protection }
+        RemoteBucket { env, service, name, is_versioned, has_lock: false, protection }
     }
 
     async fn service(&self, bucket: &Bucket, source: &Source) -> store::Result<Service> {
@@ -130,7 +129,8 @@ impl Connector for MigrationSources {
     ) -> BoxFuture<'a, store::Result<Arc<dyn SourceBucket>>> {
         Box::pin(async move {
             let (service, protection) = (self.service(bucket, source).await?, protection(store, bucket).await?);
-            Ok(Arc::new(self.remote(service, source, protection)) as Arc<dyn SourceBucket>)
+            let remote = RemoteBucket { has_lock: bucket.lock.is_some(), ..self.remote(service, source, protection) };
+            Ok(Arc::new(remote) as Arc<dyn SourceBucket>)
         })
     }
 }

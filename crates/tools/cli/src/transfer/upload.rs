@@ -246,7 +246,7 @@ impl Mover {
 /// Returns the header that gives an upload the tags of `source`.
 async fn tags_of(source: &Remote) -> s3_client::Result<HeaderMap> {
     let found = source.service.head(source.name()).await?;
-    let tags = source.service.details(source.name(), &found).await?.headers()?.remove("x-amz-tagging");
+    let tags = source.service.details_with_tags(source.name(), &found).await?.headers()?.remove("x-amz-tagging");
     Ok(tags.into_iter().map(|tags| (http::HeaderName::from_static("x-amz-tagging"), tags)).collect())
 }
 

@@ -13,7 +13,7 @@ use super::objects::Pair;
 use super::omissions::Omissions;
 use super::report::Kind;
 use super::rules::Rules;
-use super::switch::Knowledge;
+use super::switch::{CHANGED_SETTING, Knowledge};
 use super::{Import, default_key, is_lasting};
 use crate::commands::minio_export::{self, complete_denials, with_minio_dialect};
 use crate::{Error, Result};
@@ -75,6 +75,9 @@ impl Import {
         let target = self.target.with_bucket(name);
         let (is_versioned, has_lock) = self.source.open_bucket(&self.report, name).await?;
         let exists = target.service.has_bucket(name).await.map_err(target.error())?;
+        if !exists {
+            self.refuse_deleted_bucket(&target).await?;
+        }
         match (exists, self.acts()) {
             (true, _) if self.options.with_objects => self.refuse_metadata_tables(&target, is_versioned).await?,
             (true, _) => {}
@@ -84,6 +87,7 @@ impl Import {
         // MinIO has no ACLs and no annotations.
         let omissions = self.source.remote(name).filter(|_| !exports.is_minio).map(Omissions::new);
         let pair = Pair {
+            digests: self.record_bucket(&target).await?.into(),
             target,
             is_versioned,
             has_lock,
@@ -228,7 +232,11 @@ impl Import {
         // this store.
         let may_set = self.acts() && setting.name != "replication" && (found.is_empty() || may_extend || may_replace);
         let mut reported = Vec::new();
-        if may_set && (found != wanted || !absent(present.as_deref()).is_empty()) {
+        let is_written = may_set && (found != wanted || !absent(present.as_deref()).is_empty());
+        if is_written && !self.may_change(pair, setting.name, &found) {
+            return Ok(Some((Kind::Differs, CHANGED_SETTING.to_owned())));
+        }
+        if is_written {
             if let Some(rules) = &rules {
                 let held = held.unwrap_or_else(|| vec![false; rules.texts().count()]);
                 reported = self.set_rules(pair, setting, rules, held).await?;
@@ -240,6 +248,9 @@ impl Import {
             if pair.existed && before != found && !may_replace {
                 self.note_addition(&setting.subject(pair));
             }
+        }
+        if is_written || found == wanted {
+            self.record_setting(pair, setting.name, &found).await?;
         }
         for rule in absent(present.as_deref()) {
             if !found.is_empty() && !reported.contains(&rule) {
