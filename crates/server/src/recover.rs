@@ -52,7 +52,7 @@ async fn recover(env: &env::Env, arguments: &RecoverArguments) -> anyhow::Result
         }
         if !arguments.yes {
             let (id, (term, index)) = (log_state.node.0, log_state.newest);
-            terminal::confirm_if_attended(&format!(
+            terminal::confirm_on_terminal(&format!(
                 "Make node {id} the only voter, and lose all writes after Raft term {term}, index {index}?"
             ))?;
         }

@@ -573,7 +573,7 @@ pub(crate) fn stack_config(config: &Config, resources: Resources) -> StackConfig
 /// Asks a person whether startup may add directories to a store without parity. The warning is already logged.
 fn confirm_at_start() -> bool {
     logging::flush();
-    cli::terminal::confirm_if_attended(&format!("{NO_PARITY_WARNING} Add the new directories?")).is_ok()
+    cli::terminal::confirm_on_terminal(&format!("{NO_PARITY_WARNING} Add the new directories?")).is_ok()
 }
 
 /// Persists the last use of access keys periodically and at shutdown.

@@ -150,7 +150,7 @@ pub(crate) struct RecoverArguments {
     #[arg(long, value_name = "ID", requires = "take_over")]
     pub(crate) accept_metadata: Option<String>,
 
-    /// Do not prompt before --take-over. The prompt appears only in an interactive shell.
+    /// Do not prompt before --take-over. The prompt appears only on a terminal.
     #[arg(long, short)]
     pub(crate) yes: bool,
 

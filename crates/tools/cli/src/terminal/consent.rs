@@ -53,6 +53,6 @@ impl Consent {
 /// # Errors
 ///
 /// Fails if the user does not agree.
-pub fn confirm_if_attended(question: &str) -> anyhow::Result<()> {
+pub fn confirm_on_terminal(question: &str) -> anyhow::Result<()> {
     Ok(Consent::on_terminal(false).confirm(question)?)
 }

@@ -21,7 +21,7 @@ use s3_client::{printable, printable_json};
 use serde::Serialize;
 use serde_json::Value;
 
-pub use consent::confirm_if_attended;
+pub use consent::confirm_on_terminal;
 pub use quantity::span;
 
 pub(crate) use consent::Consent;

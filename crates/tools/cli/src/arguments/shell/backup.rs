@@ -31,7 +31,7 @@ pub(crate) enum BackupCommand {
     Verify(In<VerifyArguments>),
     /// Delete the backups (restore points) that no retention rule keeps, and the data that only they reference.
     ///
-    /// In an interactive shell, the command asks first. It deletes nothing if a point that would remain is damaged. In
+    /// On a terminal, the command asks first. It deletes nothing if a point that would remain is damaged. In
     /// a versioned bucket, the deleted files remain as noncurrent versions.
     Prune(In<Confirmed<PruneArguments>>),
     /// Restore some or all buckets from a backup repository. Only missing or empty buckets are filled.

@@ -24,7 +24,7 @@ pub(crate) enum HistoryCommand {
     Fork(With<ForkArguments>),
     /// Apply the changes of a fork (a writable copy of a bucket), including deletions, to a related bucket.
     ///
-    /// The changes since the fork was created or last merged are applied key by key. In an interactive shell, the
+    /// The changes since the fork was created or last merged are applied key by key. On a terminal, the
     /// command asks first. The previous state of the target is kept for 7 days, and `restore --undo` returns to it.
     Merge(With<Confirmed<MergeArguments>>),
     /// Print the change feed of a bucket: the changes to its objects, in order.
