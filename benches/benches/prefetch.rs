@@ -1,4 +1,4 @@
-//! Benchmarks scattered PUTs with and without prefetching (decision 0047).
+//! Benchmarks scattered PUTs with and without prefetching (decision 0014).
 //!
 //! Each log entry has 64 commands, as with 64 clients. Every run ends with a flush, which is part of its time. The
 //! optional argument is the number of objects that the bucket has at the start.

@@ -1,4 +1,4 @@
-//! Corrects the default erasure code of a new cluster once it has three nodes (decision 0075).
+//! Corrects the default erasure code of a new cluster once it has three nodes (decision 0073).
 //!
 //! The node that creates a cluster chooses the code before it knows the disks of the others. If that code does not
 //! tolerate the loss of a node, this task replaces it. A cluster-wide value holds the chosen code until then. A cluster

@@ -4,7 +4,7 @@
 //! sizes that measurements showed to be useful. `--memory` scales all budgets by the same factor. Under that limit or
 //! the control group's, the buffers and caches then shrink until they fit beside the memory for requests.
 //!
-//! The memory for bodies follows the hardware (decision 0096). Transfers get as much of it as keeps the cores and disks
+//! The memory for bodies follows the hardware (decision 0004). Transfers get as much of it as keeps the cores and disks
 //! busy, and the rest buffers slow uploads. The store derives its windows and shard sizes from the former.
 //!
 //! Without `--memory`, the read cache may grow until the server uses a quarter of the machine's memory. Other stores

@@ -1,4 +1,4 @@
-//! The server of a storage node, which has no identities, no keys and no S3 front end (decision 0123).
+//! The server of a storage node, which has no identities, no keys and no S3 front end (decision 0121).
 
 use std::sync::Arc;
 

@@ -16,7 +16,7 @@ follows three other reads, and a second of further reads per 128 MiB. The exit s
 not depend on the goal. With --other, a second table shows whether the difference between the builds exceeds the noise.
 
 The profiles emulate hard disks, network latency and other conditions, and have their own rows and goals. They need root.
-docs/internals/hardware-profiles.md describes them.
+docs/internals/benchmarks.md describes them.
 
 Any other peer is a name and a command that starts it in the foreground. No namespace is created in that case. In the
 command, {host} and {port} are the listen address, {directories} are the fresh data directories, {directory} is their

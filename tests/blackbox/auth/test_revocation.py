@@ -1,4 +1,4 @@
-"""Every entrance, crossed with every restriction and revocation, on two nodes (decision 0085). entrances.py has the columns."""
+"""Every entrance, crossed with every restriction and revocation, on two nodes (decision 0025). entrances.py has the columns."""
 
 import contextlib
 import json

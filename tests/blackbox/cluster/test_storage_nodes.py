@@ -1,4 +1,4 @@
-"""Nodes with the role `storage` keep shards for three metadata nodes, and serve no clients (decision 0123)."""
+"""Nodes with the role `storage` keep shards for three metadata nodes, and serve no clients (decision 0121)."""
 
 import json
 import re

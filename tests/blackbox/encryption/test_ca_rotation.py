@@ -1,4 +1,4 @@
-"""`stonecrop admin rotate-ca` (decision 0089)."""
+"""`stonecrop admin rotate-ca` (decision 0005)."""
 
 import http.client
 import json

@@ -1,4 +1,4 @@
-"""`--replace-lost-key` deletes access keys only when the root secret is lost (decision 0040)."""
+"""`--replace-lost-key` deletes access keys only when the root secret is lost (decision 0007)."""
 
 import random
 import re

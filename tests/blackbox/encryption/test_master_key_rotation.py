@@ -1,4 +1,4 @@
-"""`stonecrop admin rotate-master-key` (decision 0088)."""
+"""`stonecrop admin rotate-master-key` (decision 0007)."""
 
 import base64
 import json

@@ -1,4 +1,4 @@
-"""`stonecrop admin rotate-root-secret` (decision 0040)."""
+"""`stonecrop admin rotate-root-secret` (decision 0007)."""
 
 import hashlib
 import hmac

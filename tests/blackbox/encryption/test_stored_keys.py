@@ -1,4 +1,4 @@
-"""The master key, named keys and the root credentials are never lost, replaced or revived silently (decision 0035)."""
+"""The master key, named keys and the root credentials are never lost, replaced or revived silently (decision 0007)."""
 
 import json
 import random

@@ -1,4 +1,4 @@
-"""`stonecrop admin apply` (decision 0102). The crate `provision` tests the rules for pruning."""
+"""`stonecrop admin apply` (decision 0086). The crate `provision` tests the rules for pruning."""
 
 import json
 

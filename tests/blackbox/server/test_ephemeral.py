@@ -1,4 +1,4 @@
-"""`stonecrop server --ephemeral` cleans up after itself, and touches nothing else (decision 0064)."""
+"""`stonecrop server --ephemeral` cleans up after itself, and touches nothing else (decision 0041)."""
 
 import fcntl
 import json

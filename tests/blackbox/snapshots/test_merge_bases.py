@@ -305,7 +305,7 @@ class History:
                 model.update({key: self.snapshots[target][parameters["to"]][key] for key in keys})
             else:
                 expected = {key: self.merge(target, key, source[key], parameters["conflicts"]) for key in keys}
-            # An object that the attempt's undo snapshot lacks is not replaced (decision 0038, rule 10).
+            # An object that the attempt's undo snapshot lacks is not replaced (decision 0019, rule 2).
             skipped = [key for key in keys if saved and before[key][0] not in (None, saved[key][0], model[key][0])]
             model.update({key: before[key] for key in skipped})
             assert [it["key"] for it in page["changes"] if it["outcome"] == "skipped"] == skipped

@@ -1,4 +1,4 @@
-"""Restores and merges lose no object that a client writes between two of their requests (decision 0038, rule 10)."""
+"""Restores and merges lose no object that a client writes between two of their requests (decision 0019, rule 2)."""
 
 import itertools
 import random

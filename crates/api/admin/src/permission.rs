@@ -1,4 +1,4 @@
-//! [`Permission`]: the requirement of a route, and its check against the policies of the [`Caller`] (decision 0052).
+//! [`Permission`]: the requirement of a route, and its check against the policies of the [`Caller`] (decision 0025).
 
 use std::fmt;
 use std::sync::Arc;

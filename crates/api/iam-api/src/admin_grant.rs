@@ -1,4 +1,4 @@
-//! [`AdminGrant`]: the admin actions that permit an IAM request in place of its `iam:` action (decision 0052).
+//! [`AdminGrant`]: the admin actions that permit an IAM request in place of its `iam:` action (decision 0025).
 //!
 //! Each request maps to the action that MinIO checks for the same effect. MinIO has no roles, permissions boundaries,
 //! tags or renaming, so no admin action permits those.

@@ -68,7 +68,7 @@ impl IamApi {
     ///
     /// The error that AWS returns for the same failure.
     pub fn respond(&self, request: Request, trail: Trail) -> BoxFuture<'_, Result<String>> {
-        // Boxing the future makes the actions compile in this crate instead of in the caller's (decision 0034).
+        // Boxing the future makes the actions compile in this crate instead of in the caller's (decision 0001).
         Box::pin(self.run(request, trail))
     }
 

@@ -1,6 +1,6 @@
 //! Log events as lines of JSON. Every request has one, so the encoder writes straight into one buffer.
 //!
-//! The encoder is in this crate because release builds optimise the server's crate only at level 1 (decision 0034).
+//! The encoder is in this crate because release builds optimise the server's crate only at level 1 (decision 0001).
 
 use std::fmt;
 

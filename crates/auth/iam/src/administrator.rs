@@ -1,4 +1,4 @@
-//! [`Administrator`]: authorizes the requests of the admin API and of MinIO's admin protocol (decision 0084).
+//! [`Administrator`]: authorizes the requests of the admin API and of MinIO's admin protocol (decision 0025).
 
 use std::collections::BTreeMap;
 

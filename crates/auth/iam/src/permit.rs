@@ -1,4 +1,4 @@
-//! [`authorize`] turns a caller's intended [`Effect`] into a [`Permit`], which opens [`Guarded`] state (decision 0083).
+//! [`authorize`] turns a caller's intended [`Effect`] into a [`Permit`], which opens [`Guarded`] state (decision 0025).
 
 use crate::condition::NoContext;
 use crate::evaluate::{

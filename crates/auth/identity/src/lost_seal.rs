@@ -1,4 +1,4 @@
-//! Replaces the seal (the wrapped sealing key) after the root secret was lost (decision 0040).
+//! Replaces the seal (the wrapped sealing key) after the root secret was lost (decision 0007).
 //!
 //! The secrets of access keys can no longer be decrypted, so the keys are deleted. All other identity data is kept.
 

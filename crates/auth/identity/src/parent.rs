@@ -1,4 +1,4 @@
-//! [`Parent`]: the link from a session to the credentials that have started it (decision 0085).
+//! [`Parent`]: the link from a session to the credentials that have started it (decision 0025).
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Applies the identities of a plan to a running store, in one transaction with their claims (decision 0102).
+//! Applies the identities of a plan to a running store, in one transaction with their claims (decision 0086).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

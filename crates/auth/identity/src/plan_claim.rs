@@ -1,4 +1,4 @@
-//! [`Claim`]: the record of one entry of the plans that were applied to a running store (decision 0102).
+//! [`Claim`]: the record of one entry of the plans that were applied to a running store (decision 0086).
 
 use std::collections::BTreeSet;
 

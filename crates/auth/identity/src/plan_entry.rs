@@ -1,4 +1,4 @@
-//! [`Entry`]: an identity that an applied plan can claim and prune (decision 0102).
+//! [`Entry`]: an identity that an applied plan can claim and prune (decision 0086).
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Rotation of the root secret on running nodes (decision 0040).
+//! Rotation of the root secret on running nodes (decision 0007).
 //!
 //! The seal (the wrapped sealing key) determines which root secret is valid. A node adopts only a secret that unwraps
 //! it.

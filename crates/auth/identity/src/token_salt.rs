@@ -1,4 +1,4 @@
-//! [`TokenSalt`]: the replaceable input to the keys of all sealed tokens (decision 0085).
+//! [`TokenSalt`]: the replaceable input to the keys of all sealed tokens (decision 0025).
 
 use meta::InMemory;
 use meta::level::FeatureLevel;

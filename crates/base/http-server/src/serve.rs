@@ -88,7 +88,7 @@ pub fn serve(
     limits: Limits,
     shutdown: CancellationToken,
 ) -> BoxFuture<'_, ()> {
-    // Boxing makes the connection code compile in this crate, at its own optimisation level (decision 0034).
+    // Boxing makes the connection code compile in this crate, at its own optimisation level (decision 0001).
     Box::pin(accept(env, listener, acceptor, router, limits, shutdown))
 }
 

@@ -1,4 +1,4 @@
-//! The runtime for background work: schedules jobs, catches their panics, and keeps their status (decision 0077).
+//! The runtime for background work: schedules jobs, catches their panics, and keeps their status (decision 0009).
 //!
 //! A node has one registry, [`Jobs`]. Each owner of background work takes a [`Group`] from it, starts its jobs there,
 //! and stops the group at its own step of the shutdown. A periodic job is a [`Schedule`] and a function that performs

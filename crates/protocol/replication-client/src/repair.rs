@@ -1,4 +1,4 @@
-//! Finds the versions that a bucket cannot read, and repairs them from a good copy (decision 0036).
+//! Finds the versions that a bucket cannot read, and repairs them from a good copy (decision 0028).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! A cluster's reports about its unreadable versions (decision 0036).
+//! A cluster's reports about its unreadable versions (decision 0028).
 
 use serde::{Deserialize, Serialize};
 

@@ -59,7 +59,7 @@ pub const KINDS: [(u8, &str); 21] = [
 /// The settings that start work for the bucket. Release 0.7 ignores them in a backup or an [`Offer`].
 pub const SERVICES: [u8; 4] = [NOTIFICATIONS, INVENTORIES, TABLE_MAINTENANCE, METADATA_TABLES];
 
-/// All other kinds of bucket configuration, each with the reason why no copy of the bucket has it (decision 0114).
+/// All other kinds of bucket configuration, each with the reason why no copy of the bucket has it (decision 0028).
 pub const LOCAL_KINDS: [(u8, &str); 8] = [
     (22, "it is compiled from the lifecycle rules"),
     (40, "a migration ends, and has the credentials of its source"),

@@ -106,7 +106,7 @@ impl Pool {
     /// [`Error::Refused`] if the status is not a success, and connection errors.
     pub(crate) fn request<'a>(&'a self, call: &'a Call) -> BoxFuture<'a, Result<Response<Bytes>>> {
         // Boxing the future makes this crate compile the request code, instead of each crate that calls it (decision
-        // 0034).
+        // 0001).
         Box::pin(async move {
             let (mut call, mut attempts) = (Cow::Borrowed(call), Attempts::new(self.successes()));
             loop {

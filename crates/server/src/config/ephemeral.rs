@@ -1,4 +1,4 @@
-//! The settings of `stonecrop server --ephemeral`, which come from a subset of the flags (decision 0064).
+//! The settings of `stonecrop server --ephemeral`, which come from a subset of the flags (decision 0041).
 
 use std::path::PathBuf;
 

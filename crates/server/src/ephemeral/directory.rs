@@ -1,4 +1,4 @@
-//! [`TemporaryDirectory`]: creates and deletes the directories of ephemeral servers (decision 0064).
+//! [`TemporaryDirectory`]: creates and deletes the directories of ephemeral servers (decision 0041).
 
 #![expect(clippy::disallowed_methods, reason = "`Files` has no methods for owners, links and trees")]
 

@@ -1,4 +1,4 @@
-//! `stonecrop server --ephemeral`: a server for tests, whose data ends with the process (decision 0064).
+//! `stonecrop server --ephemeral`: a server for tests, whose data ends with the process (decision 0041).
 //!
 //! The store is in a temporary [`directory`], and is accessed through [`files`]. A watchdog thread ends the process. It
 //! does not depend on the runtime, so neither a stalled request nor a blocked log prevents the exit.

@@ -1,4 +1,4 @@
-//! Tests of writes through a node that lacks acknowledged changes (decision 0094).
+//! Tests of writes through a node that lacks acknowledged changes (decision 0092).
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! [`FairQueue`]: starts the requests of competing keys in round-robin order (decision 0091).
+//! [`FairQueue`]: starts the requests of competing keys in round-robin order (decision 0063).
 //!
 //! A round is one pass of a runtime thread over its ready tasks and sockets. Each key starts a fixed number of requests
 //! per round. Its backlog thus waits here, and not in the run queue ahead of other keys. No request waits for a timer

@@ -1,4 +1,4 @@
-//! Admission control for S3 requests: rate limits, and fair queuing between access keys (decisions 0063 and 0091).
+//! Admission control for S3 requests: rate limits, and fair queuing between access keys (decision 0063).
 //!
 //! Each request obtains a [`Ticket`] from the node's [`Gate`], and passes its body through a [`Pacer`]. [`stored`]
 //! keeps the limits in the metadata. The server runs [`Gate::run`], hands changed limits to the [`Limiter`], and

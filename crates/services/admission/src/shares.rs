@@ -1,4 +1,4 @@
-//! [`Shares`]: a semaphore of which no account can take all units (decision 0090).
+//! [`Shares`]: a semaphore of which no account can take all units (decision 0063).
 //!
 //! An account may hold three quarters of the units that the other accounts leave, or else the last unit. Waiting
 //! accounts are served round robin, and a waiter that does not fit delays no other.

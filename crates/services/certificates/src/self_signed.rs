@@ -1,4 +1,4 @@
-//! [`SelfSigned`]: the certificate of `--tls-self-signed`, which every storage directory keeps (decision 0101).
+//! [`SelfSigned`]: the certificate of `--tls-self-signed`, which every storage directory keeps (decision 0024).
 //!
 //! The listeners need a certificate before the disks are open, but only a formatted disk may get files. A new
 //! certificate is therefore served from memory, and stored when the node has started.

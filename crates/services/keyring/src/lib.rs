@@ -1,7 +1,7 @@
 //! [`Keyring`]: finds the master key and the root credentials at the start, and keeps them on every disk.
 //!
 //! The metadata records a fingerprint of each secret. A start uses only a copy with that fingerprint. It generates a
-//! secret only if the store never had one. Decision 0035 states the complete rule.
+//! secret only if the store never had one. Decision 0007 states the rule.
 //! [`MasterKeys`] takes over once the master key has been rotated.
 
 mod credentials;

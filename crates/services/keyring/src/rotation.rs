@@ -1,4 +1,4 @@
-//! Rotates the root secret on running nodes. Decision 0040 states the rule.
+//! Rotates the root secret on running nodes. Decision 0007 states the rule.
 
 use std::sync::Arc;
 

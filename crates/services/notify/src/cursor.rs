@@ -1,4 +1,4 @@
-//! [`Cursors`]: chooses the next events of a target, so that a failing event delays only its own key (decision 0113).
+//! [`Cursors`]: chooses the next events of a target, so that a failing event delays only its own key (decision 0026).
 //!
 //! 1. The *first* cursor visits each event once. If an event fails, the cursor holds its key, and moves on.
 //! 2. A cursor skips the events of the keys that it holds. They stay in the queue, so each key keeps its order.

@@ -17,7 +17,7 @@
 //! 6. A bucket entry or a rate limit is first recorded as started, with a stamp that detects changes. After a crash,
 //!    a missing entry is created only if the stamp is unchanged.
 //!
-//! These rules hold at startup. [`Plan::apply`] changes a running store by the rules of decision 0102.
+//! These rules hold at startup. [`Plan::apply`] changes a running store by the rules of decision 0086.
 
 mod apply;
 mod buckets;

@@ -18,7 +18,7 @@
 //! Invariants:
 //!
 //! * A link replaces or removes only data that it has written itself, unless an operator has requested a takeover.
-//! * A copy of a store contacts no site (decision 0076).
+//! * A copy of a store contacts no site (decision 0072).
 //! * A source that is older than the data it has already sent sends nothing (decision 0028).
 //! * A pair drops only versions that a client has replaced or deleted, or that it has preserved as conflicts (decision
 //!   0033).

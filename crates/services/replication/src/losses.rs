@@ -1,4 +1,4 @@
-//! [`Losses`]: the object bodies that a source cannot read. The target keeps its copies of them (decision 0036).
+//! [`Losses`]: the object bodies that a source cannot read. The target keeps its copies of them (decision 0028).
 //!
 //! Renaming an object reads no data, so it succeeds for a lost object. The only good copy then has the old name.
 //! Appending reads no data either, so that copy may have only the first parts of the lost body.

@@ -63,7 +63,7 @@ impl Sites {
     /// Runs replication until the future is dropped. Each loop is a part of the job of `handle`.
     pub fn run(self: Arc<Self>, handle: JobHandle) -> BoxFuture<'static, ()> {
         // Boxing the future makes this crate compile the replication rounds, instead of each crate that calls it
-        // (decision 0034).
+        // (decision 0001).
         Box::pin(self.schedule(handle))
     }
 

@@ -7,7 +7,7 @@
 //!
 //! A [`Transfer`] restores or merges tables from a related bucket (decision 0069).
 //! `maintenance` expires snapshots, and deletes the files that no metadata references.
-//! `metadata_tables` publishes the objects of a bucket and their changes as tables (decision 0070).
+//! `metadata_tables` publishes the objects of a bucket and their changes as tables (decision 0067).
 //!
 //! This crate knows nothing of signatures or policies. An operation reaches its attempt only with an
 //! [`iam::Permit`] of the [`Caller`].

@@ -1,4 +1,4 @@
-//! Staged tables in default locations: their records, and the files of those that are never committed (decision 0103).
+//! Staged tables in default locations: their records, and the files of those that are never committed.
 //!
 //! Staging writes a record, and the commit deletes it. Maintenance purges a folder only if all of this holds:
 //!

@@ -1,4 +1,4 @@
-//! Keeps the UUIDs in a warehouse distinct, because policies name tables by them (decision 0104).
+//! Keeps the UUIDs in a warehouse distinct, because policies name tables by them (decision 0067).
 //!
 //! A client states the UUID when it commits a staged table or registers one. That UUID is compared with those of all
 //! claims, and with those that staged tables have reserved. The commit of such a table needs no comparison.

@@ -1,4 +1,4 @@
-//! The log of the locations whose claims were removed (decision 0103).
+//! The log of the locations whose claims were removed (decision 0067, rule 5).
 //!
 //! An attempt that claims a folder has found no claim there. That condition also holds if another table has come,
 //! deleted files and gone meanwhile. The log reveals this to the attempts on overlapping folders, and to no others.
@@ -7,7 +7,7 @@
 //! is safe too: any new entry of the log fails it, and its own removals end the epoch.
 //!
 //! The log also orders the attempts that assign one UUID, because their listings of the claims are no conditions
-//! (decision 0104).
+//! (decision 0067).
 
 use store::change::Condition;
 

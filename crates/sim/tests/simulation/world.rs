@@ -99,7 +99,7 @@ fn nightly_pairs_lose_and_revive_nothing_in_return_passes() {
     // Skip every third seed, which uses one-way replication. The nightly sweep has 60 seeds.
     for seed in (1..=11).filter(|seed| seed % 3 != 0) {
         let (output, text) = simulate(&["--seed", &seed.to_string(), "--seconds", "30", "--sites", "--trace"]);
-        // Count the runs in which a return pass (decision 0037) has ended: the replication status has this error only
+        // Count the runs in which a return pass (decision 0033) has ended: the replication status has this error only
         // then.
         returned += usize::from(text.contains("versions have failed; the first is"));
         if !output.status.success() {

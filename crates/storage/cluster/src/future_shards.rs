@@ -1,4 +1,4 @@
-//! [`FutureShards`]: shards whose intent epoch the metadata has not reached (decision 0076).
+//! [`FutureShards`]: shards whose intent epoch the metadata has not reached (decision 0072).
 //!
 //! A write takes its intent epoch from committed metadata. A shard with a higher epoch than a later linearizable read
 //! therefore proves that the metadata has lost changes. A document records the shards that have been reported, so that

@@ -1,4 +1,4 @@
-//! The garbage in each extent, and the amount from which it is worth compacting (decision 0081).
+//! The garbage in each extent, and the amount from which it is worth compacting (decision 0003).
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! [`Schedule`]: the order in which a disk's reads start, and how many run at once. It does no I/O.
 //!
 //! Most devices get their reads in the order of arrival, and many at once. A hard disk gets them in sweeps of ascending
-//! position (C-SCAN), and a large read runs alone. See `docs/decisions/0095-disk-scheduling.md`.
+//! position (C-SCAN), and a large read runs alone. See `docs/decisions/0003-disk-io.md`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Frees the space of a deleted extent in small steps, so that other I/O proceeds between them.
 //!
-//! A file system can delay all syncs while it discards the blocks of a large file. The rules and the measurements are
-//! in `docs/decisions/0060-extents-are-freed-in-steps.md`.
+//! A file system can delay all syncs while it discards the blocks of a large file. The reasons are
+//! in `docs/decisions/0003-disk-io.md`.
 
 use std::io;
 use std::time::Duration;

@@ -14,7 +14,7 @@
 //! * Keys are zeroized on drop and never appear in formatted output.
 //!
 //! This crate is independent of objects, requests and disks. See `docs/formats/encryption.md` and
-//! `docs/decisions/0007-encryption.md`.
+//! `docs/decisions/0007-encryption-and-keys.md`.
 
 mod chunk;
 mod cipher;

@@ -16,7 +16,7 @@ pub type BlockChecksum = [u8; 16];
 pub enum BlockHash {
     /// Version 1 of the format, which all releases read.
     Blake3,
-    /// Version 2 of the format, which takes a tenth of the time (`docs/decisions/0057-xxh3-block-checksums.md`).
+    /// Version 2 of the format, which takes a tenth of the time (`docs/decisions/0004-data-path.md`).
     Xxh3,
 }
 

@@ -1,4 +1,4 @@
-//! The names of buckets that were deleted while they had snapshots (decision 0021).
+//! The names of buckets that were deleted while they had snapshots (decision 0019).
 //!
 //! Such a bucket remains, empty and inaccessible, until its last snapshot is deleted. It is renamed to
 //! `deleted_NAME_ID`. No bucket can be created with such a name, because S3 allows no underscore. The original name is

@@ -1,4 +1,4 @@
-//! [`Excerpt`]: the few records that a node without the metadata keeps in memory (decision 0123).
+//! [`Excerpt`]: the few records that a node without the metadata keeps in memory (decision 0121).
 //!
 //! Invariant: a lookup of any other record fails. If it reported absence, the orphan search would delete every shard.
 

@@ -1,4 +1,4 @@
-//! Chooses profiles under which a cluster serves reads and writes without any one node (decision 0075).
+//! Chooses profiles under which a cluster serves reads and writes without any one node (decision 0073).
 //!
 //! The functions take `disk_counts`, which has the number of disks of each node. It is 0 for a node that stores
 //! only metadata.

@@ -1,4 +1,4 @@
-//! The import mark: the totals that a bucket had when an import last ended (decision 0115).
+//! The import mark: the totals that a bucket had when an import last ended (decision 0022).
 //!
 //! Other totals show that something else has changed the bucket since, as clients do after their switch. Another
 //! import would undo these changes.

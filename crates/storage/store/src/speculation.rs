@@ -1,7 +1,7 @@
 //! [`Speculation`]: runs a request on this node's state, which may be stale, and validates its reads afterwards.
 //!
 //! The speculation is a task-local value. `Metadata` consults it for every read and every proposal, so an operation
-//! needs no list of the records on which it depends. Decision 0094 has the rule.
+//! needs no list of the records on which it depends. Decision 0092 has the rule.
 
 use std::ops::Bound;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Refuses a run against a cluster that has replaced the saved one and was not restored yet (decision 0029).
+//! Refuses a run against a cluster that has replaced the saved one and was not restored yet (decision 0028).
 //!
 //! The point of such a run would become the newest one. A restore would choose it, and pruning would prefer it.
 

@@ -6,7 +6,7 @@
 //! repository, `prune` deletes old points and unreferenced packs, and `restore` fills a bucket with the reconciler of
 //! `replication-client`.
 //!
-//! Invariants (decision 0029): files are immutable, and a point is written after all files that it refers to. A run
+//! Invariants (decision 0028): files are immutable, and a point is written after all files that it refers to. A run
 //! deletes no file. A restore replaces no object. This crate is only a client and does not depend on server internals.
 //! Format: `docs/formats/backup.md`.
 

@@ -1,6 +1,6 @@
 //! Restores a bucket. The bucket is a read-only replica of the repository until its digest matches the backup's.
 //!
-//! A bucket that already has objects keeps them. Only the versions that it cannot read are repaired (decision 0036).
+//! A bucket that already has objects keeps them. Only the versions that it cannot read are repaired (decision 0028).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;

@@ -150,7 +150,7 @@ pub struct Report {
 ///
 /// The first failure of any request ends the whole load.
 pub fn run<'a>(env: &'a Env, endpoint: &'a Endpoint, load: &'a Load) -> BoxFuture<'a, Result<Report>> {
-    // Boxing the future makes this crate compile the load generator, at its own optimisation level (decision 0034).
+    // Boxing the future makes this crate compile the load generator, at its own optimisation level (decision 0001).
     Box::pin(measure(env, endpoint, load))
 }
 

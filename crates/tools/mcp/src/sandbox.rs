@@ -1,4 +1,4 @@
-//! [`Sandbox`]: the fork that stands in for one bucket and receives all writes (decision 0066).
+//! [`Sandbox`]: the fork that stands in for one bucket and receives all writes (decision 0030).
 
 use futures_util::future::LocalBoxFuture;
 use s3_client::{ObjectName, Service, shell_word};

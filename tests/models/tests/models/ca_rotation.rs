@@ -1,4 +1,4 @@
-//! The rotation of the certificate authority (decision 0089), in seeded random histories.
+//! The rotation of the certificate authority (decision 0005), in seeded random histories.
 //!
 //! Nodes crash, join and leave, disks go away and return, and a recovery drops the last step. A CA is a number, and
 //! credentials are the step counter for which they were issued. The unit tests of `cluster`'s `Authorities` cover

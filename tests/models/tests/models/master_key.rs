@@ -1,4 +1,4 @@
-//! Rotations of the master key (decision 0088), in seeded random histories.
+//! Rotations of the master key (decision 0007), in seeded random histories.
 //!
 //! Two commands and the resuming job run concurrently with writes, crashes, joins and absent disks. A key is a number.
 //! It opens the keys that were listed when it was appended, which the tests of `KeyHistory` check.

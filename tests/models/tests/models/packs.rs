@@ -1,4 +1,4 @@
-//! Models the garbage collection of metadata packs whose live frames are too many to list (I28, decision 0044).
+//! Models the garbage collection of metadata packs whose live frames are too many to list (I28, decision 0014).
 //!
 //! | step | implementation |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! One write that is authorized on a lagging node's state (decision 0094).
+//! One write that is authorized on a lagging node's state (decision 0092).
 //!
 //! Two records, such as an access key and a bucket policy, must both allow the write. They change at any time, and may
 //! return to an earlier value. The request reads the first record twice. A proposal may get no response, and is then

@@ -33,7 +33,7 @@ enum Record {
 struct Bucket {
     files: Files,
     record: Record,
-    /// The count in the log of vacated locations (decision 0103).
+    /// The count in the log of vacated locations (decision 0067).
     vacated_count: u8,
 }
 

@@ -1,6 +1,6 @@
 //! [`Authorizer`] and its [`Backend`], which code outside `authorize` reaches only with a permit.
 //!
-//! The other methods are the lookups that must precede authorization (decision 0083).
+//! The other methods are the lookups that must precede authorization (decision 0025).
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! The use of KMS keys. A reader must be authenticated, and no policy of the caller may deny the `kms:` action.
 //!
-//! No request needs an `Allow` of such an action (decision 0084).
+//! No request needs an `Allow` of such an action (decision 0025).
 
 use encryption::{KeyName, KeyUse, Method, Protection};
 use iam::condition::{ConditionKey, Context, Values};

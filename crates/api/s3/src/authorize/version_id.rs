@@ -1,5 +1,5 @@
 //! Version IDs in requests and responses. Operations work with the store's own IDs, and clients and policies see the
-//! imported ID of a version that has one (decision 0053).
+//! imported ID of a version that has one (decision 0022).
 
 use http::HeaderName;
 use meta::record::ImportedId;

@@ -1,4 +1,4 @@
-//! [`Attempt`]: serves a small write on this node's state, and repeats it if that state was stale (decision 0094).
+//! [`Attempt`]: serves a small write on this node's state, and repeats it if that state was stale (decision 0092).
 
 use axum::body::Body;
 use http::header::TRANSFER_ENCODING;

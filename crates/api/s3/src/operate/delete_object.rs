@@ -45,7 +45,7 @@ pub(super) async fn delete_object(frontend: &Permitted<'_>, request: Request) ->
     Ok(response)
 }
 
-/// Returns whether the client has asked to keep the files of tables (decision 0117).
+/// Returns whether the client has asked to keep the files of tables (decision 0067).
 fn keeps_tables(headers: &HeaderMap) -> Result<bool> {
     match single(headers, KEEP_TABLES)? {
         None => Ok(false),

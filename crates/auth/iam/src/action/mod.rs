@@ -444,7 +444,7 @@ impl Action {
     }
 
     /// Returns whether S3 requests obey a `Deny` of this action, but need no `Allow`. A `NotAction` does not deny it,
-    /// because that element lists only the actions that its author had to allow (decision 0084).
+    /// because that element lists only the actions that its author had to allow (decision 0025).
     pub(crate) fn is_deny_only(self) -> bool {
         use Action as A;
         self.is_of_kms()

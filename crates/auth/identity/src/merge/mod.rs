@@ -1,4 +1,4 @@
-//! [`Merge`]: the three-way merge of a source's identity documents into those of a site (decision 0087).
+//! [`Merge`]: the three-way merge of a source's identity documents into those of a site (decision 0030).
 //!
 //! The base is the set of hashes in the site's receipt. A document that the site has changed stays. If the source has
 //! changed it too, it is *contested*: that change may be a revocation, so the source's users and roles that depend

@@ -1,4 +1,4 @@
-//! Translates an admin request into the IAM requests with the same effect, so that their denials apply (decision 0084).
+//! Translates an admin request into the IAM requests with the same effect, so that their denials apply (decision 0025).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! A pool of reusable buffers that are aligned for direct I/O.
 //!
 //! Buffers are cut from an arena of huge pages, so they are contiguous in physical memory and cost no page faults
-//! (`docs/decisions/0056-buffers-in-huge-pages.md`). They are meant for transfers. A cache must copy the bytes that it
+//! (`docs/decisions/0003-disk-io.md`). They are meant for transfers. A cache must copy the bytes that it
 //! keeps, or it would use up the arena.
 
 mod arena;

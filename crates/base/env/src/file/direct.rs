@@ -1,7 +1,7 @@
 //! Direct I/O: files that bypass the kernel's page cache (`O_DIRECT`).
 //!
 //! Object data is written once, has our own checksums and is rarely read soon. Caching it costs a copy and the cache's
-//! bookkeeping, and evicts other pages (`docs/decisions/0003-direct-io.md`).
+//! bookkeeping, and evicts other pages (`docs/decisions/0003-disk-io.md`).
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, IoSlice};

@@ -1,4 +1,4 @@
-//! The calls that differ between operating systems (decision 0100).
+//! The calls that differ between operating systems (decision 0001).
 //!
 //! `linux` holds every Linux-only call of the workspace, including the reads of `/proc` and `/sys`. `portable` serves
 //! macOS. It is also compiled on Linux, where tests select it with `STONECROP_TEST_SYSTEM=portable`.

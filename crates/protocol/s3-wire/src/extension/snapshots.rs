@@ -131,7 +131,7 @@ parameters! {
         limit: Option<Limit> = "max-keys",
     }
 
-    /// Checks, sets or removes the mark that an import leaves in its target (decision 0115).
+    /// Checks, sets or removes the mark that an import leaves in its target (decision 0022).
     MarkImport = POST "import" -> ImportMark {
         /// The action.
         step: ImportStep = "step",

@@ -1,4 +1,4 @@
-//! [`MasterKeys`]: finds a node's master keys, and keeps them in step with their history (decision 0088).
+//! [`MasterKeys`]: finds a node's master keys, and keeps them in step with their history (decision 0007).
 
 mod calls;
 mod rotation;

@@ -1,4 +1,4 @@
-//! Applies a plan to a running store (decision 0102).
+//! Applies a plan to a running store (decision 0086).
 //!
 //! `identity` changes the identities in one transaction. `survey` compares the other entries with the store and writes
 //! nothing. `step` carries out its result.

@@ -1,4 +1,4 @@
-//! Applies plans to the running store, between manual changes and restarts (decision 0102).
+//! Applies plans to the running store, between manual changes and restarts (decision 0086).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! [`Mark`]: the record of a merge base that does not fit into the stored state of a pair (decision 0112).
+//! [`Mark`]: the record of a merge base that does not fit into the stored state of a pair (decision 0033).
 //!
 //! A mark is the receipt of the removal of a version that cannot exist. Like every receipt, it lasts until the next
 //! pass writes to its bucket.

@@ -6,7 +6,7 @@
 //! * `round` alternates the direction of the passes, and validates the base.
 //! * `conflicts` preserves the versions that lose a merge.
 //! * `buckets` provides one interface to both sides, and `status` reports their replication status.
-//! * `retention` applies a bucket's default retention to the versions that it receives (decision 0037).
+//! * `retention` applies a bucket's default retention to the versions that it receives (decision 0033).
 //! * `order` positions null versions among the versions of the other side.
 //! * `restore` checks the partner before a bucket is restored.
 //! * `failures` collects the versions that a pass has not delivered. `marks` records the bases of further ones.

@@ -1,4 +1,4 @@
-//! Places a null version below the later versions that the other side has written (decision 0037).
+//! Places a null version below the later versions that the other side has written (decision 0033).
 //!
 //! A null version has no id. Its side places it just below the version that displaced it, which may be far above its
 //! own date. Versions of the other side from that interval would count as older, and lifecycle rules would delete them

@@ -5,7 +5,7 @@
 //! changed since its last pass, or where the target changed before the base and so may have undone that pass's writes.
 //! Set digests verify that no other name differs. The target records a *receipt* for each version that a pass writes.
 //!
-//! A *return pass* runs opposite to a pass that has too many failures to complete (decision 0037), and diffs against
+//! A *return pass* runs opposite to a pass that has too many failures to complete (decision 0033), and diffs against
 //! that pass's snapshot. For names that the pass has not written, the previous base still applies. If the return pass
 //! also has too many failures, a second run [carries](Pass::carrying) those bases over to its own return pass.
 

@@ -1,4 +1,4 @@
-//! Repairs the versions that one side of a pair cannot read from the other side (decision 0036).
+//! Repairs the versions that one side of a pair cannot read from the other side (decision 0028).
 
 use replication_client::{Failed, ReadabilityStatus, Remedy, Repair};
 use replication_wire::protocol::{FencingToken, SnapshotPin, Swap, Write};

@@ -1,4 +1,4 @@
-//! [`Defaults`]: gives a version that is new to a bucket the default retention of that bucket (decision 0037).
+//! [`Defaults`]: gives a version that is new to a bucket the default retention of that bucket (decision 0033).
 //!
 //! The next pass sees the retention as a change of the target, and copies it to the source.
 

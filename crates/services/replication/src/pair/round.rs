@@ -3,7 +3,7 @@
 //! A pass may be interrupted at any point. It is persisted before it changes anything, and repeated until it completes.
 //!
 //! A pass with too many failures never completes. Its target then runs a return pass, whose snapshot becomes the base
-//! (decision 0037). The pair's document marks a return pass by storing a [`masked`] name of the open snapshot. A return
+//! (decision 0033). The pair's document marks a return pass by storing a [`masked`] name of the open snapshot. A return
 //! pass with too many failures becomes the open pass, and gets a return pass of its own.
 
 use env::Bug;

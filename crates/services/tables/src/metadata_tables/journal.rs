@@ -107,7 +107,7 @@ async fn find_start(update: &Update<'_>, cursor: Option<Position>) -> Result<Pos
 }
 
 /// Returns the position after which this site's changes are new to a journal that another site has written. That
-/// site's changes are in this feed too, because they arrived while the bucket was its replica (decision 0118).
+/// site's changes are in this feed too, because they arrived while the bucket was its replica (decision 0067).
 async fn find_start_after_other_site(update: &Update<'_>, cursor: Position) -> Result<Position> {
     let created = Position::parse(&update.start).unwrap_or_default();
     if created < cursor && update.catalog.store.records().describe(update.source).await?.binding.is_some() {

@@ -1,4 +1,4 @@
-//! Metadata tables: a bucket's changes and objects as Iceberg tables, as in Amazon S3 Metadata (decision 0070).
+//! Metadata tables: a bucket's changes and objects as Iceberg tables, as in Amazon S3 Metadata (decision 0067).
 //!
 //! A request stores a `configuration` and creates the tables in the account's warehouse. On the leader, `schedule`
 //! then updates the `journal` from the change feed and the `inventory` from snapshots. Both encode `rows`, and commit

@@ -1,4 +1,4 @@
-//! [`GuardedAttempt`]: an attempt that an operation can use only with a permit (decision 0083).
+//! [`GuardedAttempt`]: an attempt that an operation can use only with a permit (decision 0025).
 
 use iam::{Action, Permit};
 use iceberg::{Identifier, Kind};

@@ -1,4 +1,4 @@
-//! Keeps the files in unclaimed default locations guarded while a restore or a merge changes them (decision 0105).
+//! Keeps the files in unclaimed default locations guarded while a restore or a merge changes them.
 //!
 //! Without a claim, the marker `.dropped` names the table that may reach these files. Without a marker, that is the
 //! table from whose name the folder was derived. A marker is therefore written before the first file, and deleted after

@@ -73,7 +73,7 @@ pub(super) fn run(
     let mode =
         [Mode::OneWay, Mode::Versioned, Mode::LastWriterWins][usize::try_from(simulation.seed % 3).expect("below 3")];
     // The number of failed versions that a pass of two-way replication tolerates. With more, it needs a return pass in
-    // the opposite direction (decision 0037).
+    // the opposite direction (decision 0033).
     let failures_max = [0, 1000, 0, 1, 2][usize::try_from(simulation.seed / 3 % 5).expect("below 5")];
     let (mut machines, mut classes) = (Vec::new(), Vec::new());
     for side in [HOME, SITE] {

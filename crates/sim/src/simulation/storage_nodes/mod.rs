@@ -1,4 +1,4 @@
-//! Runs clients and faults on a cluster with storage nodes, and then one ordeal for the rules of decision 0123.
+//! Runs clients and faults on a cluster with storage nodes, and then one ordeal for the rules of decision 0121.
 //!
 //! Clients and the operator use only the metadata nodes. The nemesis harms all machines.
 

@@ -1,4 +1,4 @@
-//! The events that follow the random faults. Each tests some rules of decision 0123.
+//! The events that follow the random faults. Each tests some rules of decision 0121.
 
 use std::sync::Arc;
 use std::time::Duration;

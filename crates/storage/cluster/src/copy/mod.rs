@@ -1,5 +1,5 @@
 //! [`CopyCheck`]: determines whether this store is a copy of another, with which it shares its tiers and sites
-//! (decision 0076).
+//! (decision 0072).
 //!
 //! Each disk records the `stamp` of its directory. A node that finds other stamps at its start, and no matching one,
 //! sets the `mark`. It records the new stamps only afterwards, so that a crash cannot lose the finding.

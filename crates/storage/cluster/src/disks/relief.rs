@@ -1,7 +1,7 @@
 //! [`Relief`]: gives a new disk a mirror while the node cannot follow the log, because its mirrors are full.
 //!
 //! A disk normally joins through a change of the roster, which such a node cannot commit. Here the disk becomes a
-//! witness and a mirror first, and enters the roster once the node has caught up (decision 0082). Nothing is deleted.
+//! witness and a mirror first, and enters the roster once the node has caught up (decision 0045). Nothing is deleted.
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,5 @@
 //! Renews this node's certificate: at every start, long before it expires, and at each step of a rotation of the
-//! certificate authority. The nodes drive a rotation together, without a coordinator (decision 0089).
+//! certificate authority. The nodes drive a rotation together, without a coordinator (decision 0005).
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! [`Role`]: what a node stores (decisions 0121 and 0123).
+//! [`Role`]: what a node stores (decision 0121).
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! [`Backlog`]: the committed entries that await apply. The metadata engine prefetches their pages (decision 0047).
+//! [`Backlog`]: the committed entries that await apply. The metadata engine prefetches their pages (decision 0014).
 
 use std::sync::Arc;
 

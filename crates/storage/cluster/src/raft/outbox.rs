@@ -1,4 +1,4 @@
-//! [`Outbox`]: delays and combines the requests to a follower for which no client waits (decision 0093).
+//! [`Outbox`]: delays and combines the requests to a follower for which no client waits.
 //!
 //! A call with its sync costs a follower as much CPU time as several commands. No commit waits for a learner, and only
 //! a read needs the commit index. A delay affects only speed, because Raft tolerates any delay in the network.

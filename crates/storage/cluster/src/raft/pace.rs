@@ -1,4 +1,4 @@
-//! Decides from measured latencies how many operations may be in flight (decision 0093).
+//! Decides from measured latencies how many operations may be in flight (decision 0092).
 //!
 //! Concurrent operations hide the latency of links and disks, but make batches smaller. The latencies are minima, so a
 //! node that is slow for lack of CPU time keeps one operation in flight, and its batches grow.

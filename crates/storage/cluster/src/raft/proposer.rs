@@ -5,7 +5,7 @@
 //! commands that the log's clock would allow too early.
 //!
 //! The leader also refuses a small PUT whose guard does not hold. Its body may lack the encryption that the bucket now
-//! requires, and the log would store it on every node (decision 0094). The check must see every change of a default
+//! requires, and the log would store it on every node (decision 0092). The check must see every change of a default
 //! encryption that precedes the PUT in the log, so the leader first waits until those are applied.
 
 use std::sync::Arc;

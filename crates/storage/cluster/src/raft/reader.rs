@@ -4,7 +4,7 @@
 //! read must see. The read then waits until this node has applied that entry.
 //!
 //! A voter confirms a leader if it has granted no higher vote, which it knows without I/O. A follower sends its vote
-//! with its request, so the leader needs no further call if the two are a quorum (decision 0093).
+//! with its request, so the leader needs no further call if the two are a quorum (decision 0092).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

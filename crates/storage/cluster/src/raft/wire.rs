@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::types::{LogId, Types, Vote};
 use crate::rpc::{Peers, Response};
 
-/// The feature level from which all nodes support the calls of decisions 0092 and 0093.
+/// The feature level from which all nodes support the calls of decision 0092.
 const PIPELINED_FROM: FeatureLevel = 8;
 
 /// Returns whether the cluster has the feature level [`PIPELINED_FROM`].

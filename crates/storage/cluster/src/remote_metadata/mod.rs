@@ -1,4 +1,4 @@
-//! The metadata of a storage node, which the metadata nodes keep for it (decision 0123).
+//! The metadata of a storage node, which the metadata nodes keep for it (decision 0121).
 //!
 //! `state` holds the cluster state and checks each refresh. `client` makes the calls of `message`, and `service`
 //! responds to them. `history` records on the disks which history of the metadata the node follows.

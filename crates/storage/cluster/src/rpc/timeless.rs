@@ -1,9 +1,9 @@
 //! Certificate verifiers that ignore the validity period.
 //!
-//! Every member stores the key of the certificate authority on its disks (`docs/decisions/0005`). Expiry therefore adds
-//! no protection: anyone with a disk can issue a new certificate. A removed node is rejected by its node ID instead. If
-//! expiry were enforced, a cluster that was off for longer than the certificate lifetime could never form again, and a
-//! wrong clock would lock a node out.
+//! Every member stores the key of the certificate authority on its disks
+//! (`docs/decisions/0005-certificate-authority.md`). Expiry therefore adds no protection: anyone with a disk can issue
+//! a new certificate. A removed node is rejected by its node ID instead. If expiry were enforced, a cluster that was
+//! off for longer than the certificate lifetime could never form again, and a wrong clock would lock a node out.
 
 use std::sync::Arc;
 

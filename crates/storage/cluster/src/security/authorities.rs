@@ -1,4 +1,4 @@
-//! [`Authorities`]: the document with the cluster's CA and the state of its rotation (decision 0089). No I/O.
+//! [`Authorities`]: the document with the cluster's CA and the state of its rotation (decision 0005). No I/O.
 //!
 //! Invariant: every member is at the document's step or one before it, and adjacent steps accept each other.
 

@@ -1,4 +1,4 @@
-//! The start of a storage node, which has no metadata of its own (decision 0123).
+//! The start of a storage node, which has no metadata of its own (decision 0121).
 
 use std::path::PathBuf;
 use std::sync::Arc;

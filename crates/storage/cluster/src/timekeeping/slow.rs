@@ -1,4 +1,4 @@
-//! Holds lifecycle rules after a single machine has dated objects with a clock that was far behind (decision 0110).
+//! Holds lifecycle rules after a single machine has dated objects with a clock that was far behind (decision 0008).
 //!
 //! 1. Until the kernel first reports a synchronized clock, the process records the earliest boot time that the clock
 //!    has implied when it dated an object. The first synchronized reading shows how far that clock was behind.

@@ -1,4 +1,4 @@
-//! Tests the roles `metadata` and `storage` (decisions 0121 and 0123).
+//! Tests the roles `metadata` and `storage` (decision 0121).
 
 use std::fs;
 use std::path::Path;

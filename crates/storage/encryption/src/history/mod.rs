@@ -1,4 +1,4 @@
-//! [`KeyHistory`]: the list of a store's master keys, in which each key opens the earlier ones (decision 0088).
+//! [`KeyHistory`]: the list of a store's master keys, in which each key opens the earlier ones (decision 0007).
 
 use std::collections::BTreeMap;
 

@@ -61,7 +61,7 @@ impl Kernel {
     /// Throughput in GiB/s of data at 8+4, with shards of 64 KiB (in cache) and 1 MiB (memory-bound), on one core of an
     /// Intel Xeon (Sapphire Rapids): SSSE3 5.8 and 6.0, AVX2 11.2 and 10.1, AVX2+GFNI 21.6 and 15.2, and
     /// AVX-512+GFNI 33.7 and 15.5. `reed-solomon-erasure` with SIMD reached 4.7 and 3.7 in the same run
-    /// (`docs/internals/component-benchmarks.md`). NEON is tested under emulation and has not been measured.
+    /// (`docs/internals/benchmarks.md`). NEON is tested under emulation and has not been measured.
     pub fn available() -> Vec<Self> {
         let portable = [(true, "scalar", scalar::multiply as Multiply)];
         let all = portable.into_iter().chain(vector_kernels());

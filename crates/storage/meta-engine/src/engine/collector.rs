@@ -1,6 +1,6 @@
 //! [`Collector`]: incremental garbage collection of packs. It marks the live pages, then copies them out of sparse
-//! packs. Flushes run between its steps (decision 0020). If the live pages are too many to list, it estimates the live
-//! size of each pack, and moves the pages in one [`Pass`] (decision 0044).
+//! packs. Flushes run between its steps (decision 0014). If the live pages are too many to list, it estimates the live
+//! size of each pack, and moves the pages in one [`Pass`] (decision 0014).
 //!
 //! A flush derives its trees from the previous ones, so a page that was dead when marking started stays dead. Packs
 //! written during a collection are left to the next one.

@@ -1,5 +1,4 @@
-//! Compaction of the metadata on request and on an idle node: a flush, and garbage collections until little is gained
-//! (decision 0081).
+//! Compaction of the metadata on request and on an idle node: a flush, and garbage collections until little is gained.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

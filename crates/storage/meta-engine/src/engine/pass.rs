@@ -1,4 +1,4 @@
-//! [`Pass`]: moves the live frames of many packs in one traversal of the trees, by key ranges (decision 0044).
+//! [`Pass`]: moves the live frames of many packs in one traversal of the trees, by key ranges (decision 0014).
 //!
 //! A pass deletes nothing, so a flaw in it can only waste space.
 

@@ -1,4 +1,4 @@
-//! Tests the cost and the space of a garbage collection whose live frames are too many to list (decision 0044).
+//! Tests the cost and the space of a garbage collection whose live frames are too many to list (decision 0014).
 
 use std::path::Path;
 use std::sync::Arc;

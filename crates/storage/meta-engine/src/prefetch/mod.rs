@@ -1,4 +1,4 @@
-//! Prefetching: other threads read the pages that a sequential reader will soon need (decision 0047).
+//! Prefetching: other threads read the pages that a sequential reader will soon need (decision 0014).
 //!
 //! The reader is apply or a flush. It reports each step to its [`Lookahead`]. While its reads wait for a disk, the
 //! lookahead turns the next steps into jobs, and the threads of the [`Prefetcher`] run them. A job's only effect is

@@ -1,7 +1,7 @@
 //! The owner index: the bucket names and the snapshot counts of each owner, and the limits on snapshots.
 //!
 //! The limit is a dynamic threshold: an owner may have [`SHARE_FACTOR`] times as many snapshots as the cluster has
-//! left. Each owner thus leaves some to the others (decision 0090).
+//! left. Each owner thus leaves some to the others (decision 0063).
 
 use std::collections::BTreeMap;
 

@@ -129,7 +129,7 @@ fn take_place(draft: &mut Draft<'_>, key: &Key<'_>, command: &ReceiveVersion) ->
 }
 
 /// Makes the later versions of a bucket sort above the received position `place`. A position from the future advances
-/// only the ids of that bucket (decision 0111).
+/// only the ids of that bucket (decision 0008).
 fn issue_above(draft: &mut Draft<'_>, (id, bucket): (BucketId, &BucketRecord), place: Hlc) {
     let is_near = place.millis().0 <= draft.date().millis().0.saturating_add(FOLLOWED_MILLIS_MAX);
     if is_near || draft.view().level() < level::ID_LEADS {

@@ -3,7 +3,7 @@
 //! Both commands change the write index, from which the rewriter derives the home pool of each write. A transition
 //! also sets `transitioned_to` in the object's record. The version id, timestamp and digest stay the same.
 //!
-//! A write has one class, but any number of records can reference it (decision 0109):
+//! A write has one class, but any number of records can reference it (decision 0018):
 //!
 //! 1. A transition gives the record its class at once. A write only ever moves to a colder class.
 //! 2. The write follows at once, unless a copy may reference it, or a fork may have inherited it.

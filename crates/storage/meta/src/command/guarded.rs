@@ -1,6 +1,6 @@
 //! [`Guarded`]: a command that takes effect only if the records that its proposer has read are unchanged.
 //!
-//! This is the validation phase of optimistic concurrency control (Kung and Robinson, 1981). See decision 0094.
+//! This is the validation phase of optimistic concurrency control (Kung and Robinson, 1981). See decision 0092.
 
 use std::collections::BTreeMap;
 

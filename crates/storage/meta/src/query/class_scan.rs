@@ -12,7 +12,7 @@ use crate::record::{BucketRecord, Hlc, PartRecord, StorageClass, VersionRecord, 
 use crate::view::{TreeId, View, decode};
 
 /// One pass over the records of one state, which yields each reference to a write with the class of its record. A write
-/// may move to the warmest class that a finished scan has yielded for it (decision 0109).
+/// may move to the warmest class that a finished scan has yielded for it (decision 0018).
 ///
 /// The scan omits the unlocked snapshots of deleted buckets, and of buckets with transitions. Their data follows the
 /// objects that still share it. Annotations and the parts of unfinished uploads count as `STANDARD`.

@@ -1,4 +1,4 @@
-//! Translates between versions and their imported ids (decision 0053). No query depends on the number of versions.
+//! Translates between versions and their imported ids (decision 0022). No query depends on the number of versions.
 
 use super::scan;
 use crate::error::Result;

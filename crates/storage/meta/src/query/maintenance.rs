@@ -1,4 +1,4 @@
-//! The queries through which repair, audits and the orphan search read manifests (decisions 0122 and 0123).
+//! The queries through which repair, audits and the orphan search read manifests (decisions 0039 and 0121).
 //!
 //! A storage node sends them to a metadata node. Each answer comes from one state. The queries follow no forwards,
 //! because shards carry the id of their layout.

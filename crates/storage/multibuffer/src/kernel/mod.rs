@@ -40,7 +40,7 @@ pub struct Kernel {
     algorithm: Algorithm,
     name: &'static str,
     lane_count: usize,
-    /// The relative time of one pass over all lanes (`docs/internals/component-benchmarks.md`).
+    /// The relative time of one pass over all lanes (`docs/internals/benchmarks.md`).
     cost: usize,
     compress: Compress,
 }

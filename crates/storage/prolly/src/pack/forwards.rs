@@ -1,4 +1,4 @@
-//! Address forwarding, which empties packs without changing the address of any frame (decision 0020).
+//! Address forwarding, which empties packs without changing the address of any frame (decision 0014).
 //!
 //! Giving a page a new address means rewriting all its ancestors, in every snapshot that shares it. Instead, the pack
 //! that receives moved frames lists their original addresses, and reads are forwarded. A frame keeps its first address

@@ -1,4 +1,4 @@
-//! Tests the garbage collection of trees whose live frames are too many to list (decision 0044).
+//! Tests the garbage collection of trees whose live frames are too many to list (decision 0014).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

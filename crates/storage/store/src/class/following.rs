@@ -1,4 +1,4 @@
-//! Counts the data that will follow its objects into a class that is not defined yet (decision 0109).
+//! Counts the data that will follow its objects into a class that is not defined yet (decision 0018).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Finds the lifecycle transitions that could lower the fault tolerance of locked data (decision 0087).
+//! Finds the lifecycle transitions that could lower the fault tolerance of locked data (decision 0030).
 
 use std::collections::BTreeSet;
 

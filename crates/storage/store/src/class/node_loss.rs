@@ -1,4 +1,4 @@
-//! Finds a profile for a cluster whose class `STANDARD` cannot be read or written without some node (decision 0075).
+//! Finds a profile for a cluster whose class `STANDARD` cannot be read or written without some node (decision 0073).
 
 use placement::Profile;
 

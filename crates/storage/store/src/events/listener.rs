@@ -1,4 +1,4 @@
-//! [`Listener`]: follows the events of one bucket for as long as a client stays connected (decision 0049).
+//! [`Listener`]: follows the events of one bucket for as long as a client stays connected (decision 0026).
 //!
 //! The listeners of a bucket share one queue in the metadata. Each keeps its own position, and renews the queue.
 

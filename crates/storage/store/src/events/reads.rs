@@ -1,4 +1,4 @@
-//! Events for reads (decision 0049). A read never waits for its event: the node buffers it, and proposes it later.
+//! Events for reads (decision 0026). A read never waits for its event: the node buffers it, and proposes it later.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The latency of each disk as this node measures it, including the network (decision 0079).
+//! The latency of each disk as this node measures it, including the network (decision 0045).
 //!
 //! [`stopwatch`] times a call, [`window`] keeps the last samples of a disk, and [`ranking`] compares the disks of a
 //! stripe. Requests do not wait for a slow disk, so probes measure it. A probe is a call in a task of its own.

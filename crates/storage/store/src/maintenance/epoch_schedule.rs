@@ -1,4 +1,4 @@
-//! [`EpochSchedule`]: when the leader advances the intent epoch (decision 0077).
+//! [`EpochSchedule`]: when the leader advances the intent epoch (decision 0009).
 //!
 //! A process advances the epoch once per period of its own running time. Its first advance comes earlier if a stored
 //! [`EpochStart`] shows that the epoch is a whole period old. The clock only schedules the advance. An advance that is

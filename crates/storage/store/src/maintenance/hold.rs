@@ -1,4 +1,4 @@
-//! [`CollectionHold`]: stops the deletion of data while the metadata may be outdated (decision 0076).
+//! [`CollectionHold`]: stops the deletion of data while the metadata may be outdated (decision 0072).
 //!
 //! Each job that deletes data because of the metadata's content asks the hold first. A [`cluster::Doubt`] sets it. This
 //! module raises a doubt for a shard whose intent epoch the metadata has not reached. That evidence expires as the

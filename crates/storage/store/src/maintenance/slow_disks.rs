@@ -1,4 +1,4 @@
-//! Warns about disks that stay much slower than comparable disks (decision 0079).
+//! Warns about disks that stay much slower than comparable disks.
 //!
 //! Each node judges all disks by its own measurements. It compares a disk with those of the same kind on the same
 //! node, which share its load and its distance. The health status has the warnings of all nodes.

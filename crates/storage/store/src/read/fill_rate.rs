@@ -1,7 +1,7 @@
 //! [`FillRate`]: a token bucket that limits how fast data enters the read cache.
 //!
 //! Copying a shard into fresh memory can take twice the CPU time of reading and sending it. Without a limit, the second
-//! pass over a large data set is therefore much slower than the first (`docs/decisions/0016-cache-of-shards.md`).
+//! pass over a large data set is therefore much slower than the first (`docs/decisions/0003-disk-io.md`).
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Finds the versions of a bucket that cannot be read, a bounded page at a time (decision 0036).
+//! Finds the versions of a bucket that cannot be read, a bounded page at a time (decision 0028).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

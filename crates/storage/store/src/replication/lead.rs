@@ -1,4 +1,4 @@
-//! Refuses received version ids that are too far ahead of this cluster's clock (decisions 0037 and 0111).
+//! Refuses received version ids that are too far ahead of this cluster's clock (decision 0008).
 //!
 //! Below feature level 8, the log's clock advances to every id that it receives, and never goes back. It issues the ids
 //! of all buckets.

@@ -143,7 +143,7 @@ impl Records<'_> {
 }
 
 /// Returns whether the two-way replication of `bucket` has pinned `snapshot`. Such a snapshot does not expire, because
-/// a merge without it cannot tell deleted versions from new ones (decision 0112).
+/// a merge without it cannot tell deleted versions from new ones (decision 0033).
 pub(crate) fn is_merge_base(bucket: &BucketRecord, snapshot: &BucketRecord) -> bool {
     let Some(binding) = bucket.binding.filter(|_| bucket.site.is_some() && !bucket.is_deleted()) else { return false };
     let holder = FencingToken { source: binding.source, round: binding.round }.holder();

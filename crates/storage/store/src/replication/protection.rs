@@ -1,4 +1,4 @@
-//! The encryption of a version in its canonical record and in its copies (decision 0087).
+//! The encryption of a version in its canonical record and in its copies (decision 0030).
 
 use encryption::{Envelope, KeyUse, MANAGED_KEY, Method, Protection};
 use meta::View;

@@ -1,4 +1,4 @@
-//! Repairs the lost data of a version in place, from the bytes of a good copy (decision 0036).
+//! Repairs the lost data of a version in place, from the bytes of a good copy (decision 0028).
 //!
 //! Encryption, compression and encoding are deterministic, so the same bytes give the shards, or the objects at a
 //! tier, that were lost. The bytes are first stored as a temporary write, because their checksum is known only at their

@@ -1,4 +1,4 @@
-//! [`Scans`]: reports whether a bucket is readable, at a cost that does not depend on its size (decision 0036).
+//! [`Scans`]: reports whether a bucket is readable, at a cost that does not depend on its size.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Chooses the shards to read, and the shard writes to wait for, by the latency of their disks (decision 0079).
+//! Chooses the shards to read, and the shard writes to wait for, by the latency of their disks (decision 0045).
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! [`Ancestry`]: the common ancestor snapshots of both sides of a merge, which provide its bases (decision 0038).
+//! [`Ancestry`]: the common ancestor snapshots of both sides of a merge, which provide its bases (decision 0019).
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -1,4 +1,4 @@
-//! [`Journal`]: the document that records a bucket's restores and merges between requests (decision 0038).
+//! [`Journal`]: the document that records a bucket's restores and merges between requests (decision 0019).
 //!
 //! It stores the runs, from which `--undo` chooses its snapshot, and the merge bases of each fork.
 

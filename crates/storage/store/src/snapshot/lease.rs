@@ -1,5 +1,5 @@
 //! A lease in the [`Journal`] serializes the requests that change or copy the keys of a bucket together with their
-//! merge bases: the pages of restores and merges, and the creation of forks (decision 0106).
+//! merge bases: the pages of restores and merges, and the creation of forks (decision 0019).
 //!
 //! The holder renews the lease periodically. A waiting request takes over a lease that it has seen unchanged for
 //! [`EXPIRY`] on its own monotonic clock, so the clocks of the nodes need not agree.

@@ -1,4 +1,4 @@
-//! The merge bases that outlive their fork, because two other buckets are merged through them (decision 0106).
+//! The merge bases that outlive their fork, because two other buckets are merged through them (decision 0019).
 //!
 //! The deletion of a fork keeps these snapshots, which then expire like all snapshots of a deleted bucket. The snapshot
 //! scheduler postpones that expiry for as long as a merge of two existing buckets would use the snapshot.

@@ -2,7 +2,7 @@
 //!
 //! A selection that contains a whole location leaves it to the catalog (decision 0069). A selection that would change a
 //! part of a location, or of the records, is refused. The catalog also maintains the markers of dropped tables. All
-//! other keys are ordinary, including the files of staged and dropped tables (decision 0105).
+//! other keys are ordinary, including the files of staged and dropped tables (decision 0069).
 
 use std::collections::BTreeSet;
 

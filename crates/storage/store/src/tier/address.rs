@@ -1,4 +1,4 @@
-//! Recognizes that the URL which an operator gives for a class is a new address of one of its tiers (decision 0107).
+//! Recognizes that the URL which an operator gives for a class is a new address of one of its tiers (decision 0018).
 //!
 //! A tier gets the new URL only if both conditions hold. Otherwise its data is copied there, like that of any pool.
 //!

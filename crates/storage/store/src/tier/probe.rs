@@ -1,4 +1,4 @@
-//! [`Probe`]: checks periodically that a tier still delivers its data (decision 0108).
+//! [`Probe`]: checks periodically that a tier still delivers its data (decision 0018).
 //!
 //! One probe repeats the last read that has failed, compares the next range of the write index with a listing, and
 //! authenticates one random chunk of that range. It stays at its range while it fails, so a fault of only some objects

@@ -42,7 +42,7 @@ impl Store {
             return Ok(None);
         }
         // Do not share the shards of an unreadable object with another bucket: a move there would end with the deletion
-        // of a replica's good copy (decision 0036).
+        // of a replica's good copy.
         if source.bucket.id != bucket.id && self.lacks_shards(source, &found.record).await? {
             return Ok(None);
         }

@@ -1,4 +1,4 @@
-//! Chooses the shard size of a new write from the disks of its pool and the node's memory (decision 0096).
+//! Chooses the shard size of a new write from the disks of its pool and the node's memory (decision 0004).
 //!
 //! Each manifest records its shard size, so the writes of one pool may differ, and nodes need not agree.
 

@@ -1,4 +1,4 @@
-//! Deletions reach only the disks of their stripes, and scans in short calls miss nothing (decision 0122).
+//! Deletions reach only the disks of their stripes, and scans in short calls miss nothing (decision 0039).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

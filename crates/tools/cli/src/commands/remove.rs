@@ -53,7 +53,7 @@ pub(crate) enum Removal {
     Uploads,
 }
 
-/// The treatment of the files of a bucket's Iceberg tables (decision 0117).
+/// The treatment of the files of a bucket's Iceberg tables (decision 0067).
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum TableFiles {
     /// They are kept while the catalog has their table.

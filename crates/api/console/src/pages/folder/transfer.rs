@@ -1,4 +1,4 @@
-//! Renames, moves and copies the selected objects and folders. Decision 0062 has the rules that prevent data loss.
+//! Renames, moves and copies the selected objects and folders. Decision 0024 has the rules that prevent data loss.
 
 use std::time::Duration;
 

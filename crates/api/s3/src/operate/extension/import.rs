@@ -1,4 +1,4 @@
-//! The requests with which `stonecrop import` detects that clients have switched to a bucket (decision 0115).
+//! The requests with which `stonecrop import` detects that clients have switched to a bucket (decision 0022).
 
 use s3_wire::extension::Request as _;
 use s3_wire::extension::snapshots::{FindImport, ImportStep, MarkImport};

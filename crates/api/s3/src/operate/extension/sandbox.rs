@@ -1,4 +1,4 @@
-//! Keeps the fork of an MCP sandbox within the current restrictions of its origin (decision 0087).
+//! Keeps the fork of an MCP sandbox within the current restrictions of its origin (decision 0030).
 
 use bucket_config::Tags;
 use iam::Action;

@@ -1,4 +1,4 @@
-//! ListenBucketNotification: a response that stays open, and carries the events of a bucket (decision 0049).
+//! ListenBucketNotification: a response that stays open, and carries the events of a bucket (decision 0026).
 
 use std::sync::Arc;
 use std::time::Duration;

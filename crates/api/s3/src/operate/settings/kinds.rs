@@ -1,4 +1,4 @@
-//! [`HANDLING`]: how a restore and a replica treat each kind of bucket setting (decision 0114).
+//! [`HANDLING`]: how a restore and a replica treat each kind of bucket setting (decision 0028).
 
 use bucket_config::inventory::Inventories;
 use bucket_config::{

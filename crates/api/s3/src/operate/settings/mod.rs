@@ -1,4 +1,4 @@
-//! Copies the settings of a bucket from a replication source or a backup (decision 0114).
+//! Copies the settings of a bucket from a replication source or a backup (decision 0028).
 
 pub(super) mod backup;
 pub(super) mod inherited;

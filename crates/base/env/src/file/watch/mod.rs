@@ -1,4 +1,4 @@
-//! Deadlines for the calls to storage directories (`docs/decisions/0078-disk-deadlines.md`).
+//! Deadlines for the calls to storage directories (`docs/decisions/0045-full-and-slow-disks.md`).
 //!
 //! A system call cannot be cancelled, so a thread that waits for a hung disk is given up. The [`Watchdog`] counts the
 //! age of the oldest call on each disk (`device`). By default, a call runs on a helper thread (`helper`), and its

@@ -1,4 +1,4 @@
-//! The Parquet reader (apache/parquet-format). It holds one page of each needed column at a time. Decision 0031
+//! The Parquet reader (apache/parquet-format). It holds one page of each needed column at a time. Decision 0027
 //! explains why it uses no library.
 //!
 //! `thrift` parses the footer, which contains the `schema`. `pages` fetches and decompresses pages. `column` reads

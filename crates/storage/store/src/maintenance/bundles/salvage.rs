@@ -1,4 +1,4 @@
-//! Protects the readable members of a bundle that has an unreadable stripe (decision 0080).
+//! Protects the readable members of a bundle that has an unreadable stripe (decision 0048).
 //!
 //! Such a stripe cannot get parity again, and the bundle cannot be rewritten while a lost member is live. Each readable
 //! member of the stripe therefore returns to the mirrored metadata, where it waits to be packed again. The lost members

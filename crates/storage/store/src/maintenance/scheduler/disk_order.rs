@@ -1,4 +1,4 @@
-//! Sorts the stripes of a page into the order in which their sources lie on hard disks (decision 0097).
+//! Sorts the stripes of a page into the order in which their sources lie on hard disks (decision 0009).
 //!
 //! The pages follow the time of the writes, and so do the extents. Within a page, concurrent uploads have interleaved
 //! their stripes. They have done so alike on all disks, so the position of one source stands for the whole stripe.

@@ -1,4 +1,4 @@
-//! The repair scheduler: runs all repairs, rebuilds and moves of a node in the order of risk (decision 0080).
+//! The repair scheduler: runs all repairs, rebuilds and moves of a node in the order of risk (decision 0009).
 //!
 //! A [`search`] reads one source of work page by page, and returns the stripes of one [`Rank`]. Each pair of a rank and
 //! a source is a [`lane`], which keeps its position. [`schedule`] serves the first lane that has work. [`outlook`]

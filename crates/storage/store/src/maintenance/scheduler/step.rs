@@ -1,4 +1,4 @@
-//! Steps: the stripes that a lane starts together, and whose shards share a sync on a hard disk (decision 0097).
+//! Steps: the stripes that a lane starts together, and whose shards share a sync on a hard disk (decision 0009).
 //!
 //! A lane has up to two steps in progress, so that one reads while the other writes.
 

@@ -1,4 +1,4 @@
-//! [`WarmestClasses`]: finds the writes that are warmer than all their records (decision 0109).
+//! [`WarmestClasses`]: finds the writes that are warmer than all their records (decision 0018).
 //!
 //! A pass sorts pairs of a write id and a class. The first pair of each write then has its warmest class.
 

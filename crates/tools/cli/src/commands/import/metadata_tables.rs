@@ -1,4 +1,4 @@
-//! Keeps an import from replacing the target's own metadata tables (decision 0118).
+//! Keeps an import from replacing the target's own metadata tables.
 //!
 //! The warehouse of an account has the same name in every store, and so have the tables of a bucket.
 

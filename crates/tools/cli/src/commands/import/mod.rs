@@ -1,4 +1,4 @@
-//! `stonecrop import`: migrates the buckets, settings, versions and identities of another store (decision 0023).
+//! `stonecrop import`: migrates the buckets, settings, versions and identities of another store (decision 0022).
 //!
 //! An import keeps no record of its progress. Each run compares both stores and does the remaining work. `objects`
 //! compares the listings of two buckets, `plan` computes the changes for one key, and `verify` compares the properties

@@ -1,4 +1,4 @@
-//! Keeps an import from undoing the changes that clients have made since their switch to the target (decision 0115).
+//! Keeps an import from undoing the changes that clients have made since their switch to the target (decision 0022).
 //!
 //! A mark shows whether the objects of a bucket have changed. The target also records the name of each imported bucket,
 //! and a digest of each setting as the import has left it. The admin API does the same for identities.
