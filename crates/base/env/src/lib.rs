@@ -37,9 +37,9 @@ pub use probe::{Bug, CoveragePoint, DeletedWrites, Mishap};
 pub use process::{ProcessUsage, memory_allowed, memory_installed};
 pub use read_ahead::{ReadAhead, ReadAheadPool};
 pub use size::size_text;
-pub use system::drive_vendor;
 #[cfg(target_os = "linux")]
 pub use system::linux;
+pub use system::{drive_vendor, file_system_type, open_files, other_process_names};
 pub use task::{
     DeferredWork, DeferringSpawn, Pace, Priority, RealSpawn, SimSpawn, Spawn, Task, TaskFailed, Work, Worker,
 };

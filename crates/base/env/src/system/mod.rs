@@ -31,6 +31,21 @@ pub fn drive_vendor(files: &dyn Files, drive: &str) -> String {
     current().drive_vendor(files, drive).unwrap_or_default()
 }
 
+/// Returns the type of the file system that holds `path`, such as `ext4`, if it is known. Blocks.
+pub fn file_system_type(path: &Path) -> Option<String> {
+    current().file_system_type(path)
+}
+
+/// Returns the device and the inode of each file that a visible process has open. Blocks.
+pub fn open_files() -> Vec<(u64, u64)> {
+    current().open_files()
+}
+
+/// Returns the names of all other processes of the machine, or `None` if some may be hidden. Blocks.
+pub fn other_process_names() -> Option<Vec<String>> {
+    current().other_process_names()
+}
+
 /// An operating system. A method with a default is an optional facility, and the default reports its absence.
 pub(crate) trait System: Sync {
     /// Makes the contents and the length of `file` durable.
@@ -91,6 +106,21 @@ pub(crate) trait System: Sync {
 
     /// Implements [`drive_vendor`].
     fn drive_vendor(&self, _files: &dyn Files, _drive: &str) -> Option<String> {
+        None
+    }
+
+    /// Implements [`file_system_type`].
+    fn file_system_type(&self, _path: &Path) -> Option<String> {
+        None
+    }
+
+    /// Implements [`open_files`].
+    fn open_files(&self) -> Vec<(u64, u64)> {
+        Vec::new()
+    }
+
+    /// Implements [`other_process_names`].
+    fn other_process_names(&self) -> Option<Vec<String>> {
         None
     }
 

@@ -5,6 +5,7 @@ mod detach;
 mod drives;
 mod memory;
 mod mounts;
+mod others;
 mod process;
 mod rotational;
 #[cfg(target_env = "gnu")]
@@ -117,6 +118,18 @@ impl System for Linux {
     fn drive_vendor(&self, files: &dyn Files, drive: &str) -> Option<String> {
         let file = files.open(&Path::new("/sys/block").join(drive).join("device/vendor"), OpenMode::Read).ok()?;
         Some(String::from_utf8_lossy(&file.read_at(0, VENDOR_SIZE).ok()?).into_owned())
+    }
+
+    fn file_system_type(&self, path: &Path) -> Option<String> {
+        mounts::file_system_type(path)
+    }
+
+    fn open_files(&self) -> Vec<(u64, u64)> {
+        others::open_files()
+    }
+
+    fn other_process_names(&self) -> Option<Vec<String>> {
+        others::process_names()
     }
 
     fn mount_depth(&self, path: &Path) -> usize {

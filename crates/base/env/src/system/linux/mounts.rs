@@ -27,6 +27,11 @@ pub(super) fn drives(path: &Path) -> Vec<String> {
     own.or_else(|| drives::of_device(source_device(path)?)).unwrap_or_default()
 }
 
+pub(super) fn file_system_type(path: &Path) -> Option<String> {
+    let (mounts, id) = mount_of(path)?;
+    mount_fields(&mounts, id)?.into_iter().skip_while(|field| *field != "-").nth(1).map(str::to_owned)
+}
+
 pub(super) fn mount_depth(path: &Path) -> usize {
     let root = mount_of(path).and_then(|(mounts, id)| Some((*mount_fields(&mounts, id)?.get(3)?).to_owned()));
     root.map_or(0, |root| root.split_terminator('/').filter(|name| !name.is_empty()).count())
@@ -78,6 +83,12 @@ fn mounted_device(mounts: &str, id: u64) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_path_has_the_type_of_its_mount() {
+        assert_eq!(file_system_type(Path::new("/proc/self")).as_deref(), Some("proc"));
+        assert_eq!(file_system_type(Path::new("/proc/missing")), None);
+    }
 
     #[test]
     fn subvolumes_have_the_device_of_their_file_system() {
