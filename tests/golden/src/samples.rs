@@ -36,9 +36,9 @@ impl Samples {
     ///
     /// Panics if the value does not round-trip.
     pub fn add_postcard<T: Serialize + DeserializeOwned>(&mut self, level: u16, name: &str, value: &T) {
-        let bytes = postcard::to_stdvec(value).expect("it can be written");
+        let bytes = postcard::to_vec(value).expect("it can be written");
         let read: T = postcard::from_bytes(&bytes).unwrap_or_else(|error| panic!("{name} cannot be read: {error}"));
-        assert_eq!(postcard::to_stdvec(&read).expect("it can be written"), bytes, "{name} is read as something else");
+        assert_eq!(postcard::to_vec(&read).expect("it can be written"), bytes, "{name} is read as something else");
         self.add(level, name, bytes);
     }
 

@@ -45,7 +45,7 @@ impl Certificate {
             return Err(invalid("the certificate file contains no certificate"));
         }
         let key = read_key(key)?;
-        let checked = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        let checked = CertifiedKey::from_der(chain, key, &crate::crypto_provider());
         Self::of(checked.map_err(|error| match error {
             rustls::Error::InconsistentKeys(_) => invalid("the private key does not match the certificate"),
             error => invalid(format!("the certificate and private key cannot be used: {error}")),
@@ -138,7 +138,7 @@ impl Certificates {
     ///
     /// Fails if `clients` has no trust anchor, or if the system provides no random numbers.
     pub fn config(self: Arc<Self>, clock: Arc<dyn Clock>, clients: Option<&Roots>) -> io::Result<Arc<ServerConfig>> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crate::crypto_provider());
         let builder = ServerConfig::builder_with_details(provider.clone(), Arc::new(Time(clock)));
         let versions = builder.with_safe_default_protocol_versions().expect("ring has the suites of TLS 1.2 and 1.3");
         let greeting = match clients {

@@ -48,7 +48,7 @@ impl Proxies {
         if url.is_empty() || is_loopback(lookup_name(server.host().unwrap_or_default())) || self.exempts(server)? {
             return Ok(None);
         }
-        let found = Matcher::builder().all(url).build().intercept(server);
+        let found = Matcher::builder().all(url).build_lossy().intercept(server);
         let is_usable = |url: &Uri| {
             [Some("http"), server.scheme_str()].contains(&url.scheme_str())
                 && !url.to_string().contains('@')
@@ -67,7 +67,7 @@ impl Proxies {
         let port = format!(":{}", address_of(server)?.1);
         let entries = self.exceptions.split([',', ' ']).map(|entry| entry.strip_suffix(&port).unwrap_or(entry));
         let hosts = Vec::from_iter(entries.map(|entry| entry.trim_start_matches("*.").trim_matches(['[', ']'])));
-        let matcher = Matcher::builder().all("http://proxy").no(hosts.join(",")).build();
+        let matcher = Matcher::builder().all("http://proxy").no(hosts.join(",")).build_lossy();
         Ok(hosts.contains(&"*") || matcher.intercept(server).is_none())
     }
 }

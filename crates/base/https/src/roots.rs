@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 
 use env::Clock;
-use rustls::crypto::ring;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
@@ -64,7 +63,7 @@ impl Roots {
 
     /// Builds a client configuration for TLS 1.2 and 1.3 that checks certificate validity against `clock`.
     pub fn config(&self, clock: Arc<dyn Clock>) -> ClientConfig {
-        let provider = ring::default_provider();
+        let provider = crate::crypto_provider();
         let algorithms = provider.signature_verification_algorithms;
         let Self { anchors, certificates: named, accepts_any } = self.clone();
         let verifier = ServerVerifier { anchors, named, accepts_any, algorithms };

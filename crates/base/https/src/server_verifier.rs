@@ -109,7 +109,7 @@ mod tests {
         let (named, other) = (certificate(), certificate());
         let mut anchors = RootCertStore::empty();
         anchors.add(named.clone()).unwrap();
-        let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+        let algorithms = crate::crypto_provider().signature_verification_algorithms;
         let verifier = ServerVerifier {
             anchors: Arc::new(anchors),
             named: [named.clone()].into(),

@@ -23,7 +23,7 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
 
 /// Encodes a replication message whose payload is the concatenation of `payload`.
 pub fn encode_with(value: &impl Serialize, payload: &[Bytes]) -> Vec<u8> {
-    let mut message = postcard::to_stdvec(&(VERSION, value)).expect("messages are plain values");
+    let mut message = postcard::to_vec(&(VERSION, value)).expect("messages are plain values");
     payload.iter().for_each(|piece| message.extend_from_slice(piece));
     let checksum = blake3::hash(&message);
     message.extend_from_slice(&checksum.as_bytes()[..CHECKSUM_SIZE]);

@@ -204,7 +204,7 @@ impl Record {
 
     /// Returns a hash of the client-visible fields, for a compare-and-swap.
     pub fn stamp(&self) -> [u8; 16] {
-        let encoded = postcard::to_stdvec(&self.hashed()).expect("records are plain values");
+        let encoded = postcard::to_vec(&self.hashed()).expect("records are plain values");
         *blake3::hash(&encoded).as_bytes().first_chunk().expect("hashes have 32 bytes")
     }
 

@@ -87,7 +87,7 @@ impl SetDigest {
             self.skipped = self.skipped.wrapping_add(factor);
             return;
         }
-        let encoded = postcard::to_stdvec(&record.hashed()).expect("records are plain values");
+        let encoded = postcard::to_vec(&record.hashed()).expect("records are plain values");
         let mut hash = [[0; 2]; 1024];
         blake3::Hasher::new_derive_key(CONTEXT).update(&encoded).finalize_xof().fill(hash.as_flattened_mut());
         for (lane, hash) in self.lanes.as_flattened_mut().iter_mut().zip(&hash) {

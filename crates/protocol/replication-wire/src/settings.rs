@@ -231,6 +231,6 @@ impl Comparison {
 }
 
 fn stamp(value: &impl Serialize) -> [u8; 16] {
-    let encoded = postcard::to_stdvec(value).expect("settings are plain values");
+    let encoded = postcard::to_vec(value).expect("settings are plain values");
     *blake3::hash(&encoded).as_bytes().first_chunk().expect("hashes have 32 bytes")
 }

@@ -23,7 +23,7 @@ fn authority_and_server() -> (String, TlsAcceptor) {
     let issuer = Issuer::from_params(&parameters, &key);
     let server_key = KeyPair::generate().unwrap();
     let server = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().signed_by(&server_key, &issuer).unwrap();
-    let config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(Arc::new(https::crypto_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

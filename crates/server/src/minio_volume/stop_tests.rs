@@ -377,7 +377,7 @@ fn no_part_of_a_larger_store_is_set_aside() {
     let (_root, drives) = plant(&files);
     let disks = Vec::from_iter(drives.iter().map(|drive| drive.join(".stonecrop")));
     let list = (1_u8, vec![(300_u128, disks[1].to_str().unwrap().as_bytes().to_vec())]);
-    fs::write(disks[0].join("added-disks"), postcard::to_stdvec(&list).unwrap()).unwrap();
+    fs::write(disks[0].join("added-disks"), postcard::to_vec(&list).unwrap()).unwrap();
     assert!(keep::minio(&whole(), &drives[..1]).unwrap_err().to_string().contains("also has the disk"));
     fs::write(disks[0].join("node"), "").unwrap();
     assert!(keep::minio(&whole(), &drives).unwrap_err().to_string().contains("node of a cluster"));

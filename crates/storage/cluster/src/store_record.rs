@@ -169,7 +169,7 @@ impl Content {
 
     fn encode(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
-        bytes.extend(postcard::to_stdvec(&(VERSION, self)).expect("plain values always encode"));
+        bytes.extend(postcard::to_vec(&(VERSION, self)).expect("plain values always encode"));
         let hash = blake3::derive_key(CONTEXT, &bytes);
         bytes.extend_from_slice(&hash);
         bytes

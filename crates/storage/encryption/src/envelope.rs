@@ -84,8 +84,7 @@ impl Envelope {
 
     /// Encodes the envelope for storage in the object's record.
     pub fn encode(&self) -> Vec<u8> {
-        let start = vec![VERSION];
-        postcard::to_extend(self, start).expect("an envelope can always be encoded")
+        postcard::to_vec(&(VERSION, self)).expect("an envelope can always be encoded")
     }
 
     /// Decodes the output of [`Envelope::encode`].

@@ -25,7 +25,7 @@ pub struct KeyActivity {
 impl KeySample {
     /// Encodes the sample as `docs/formats/encryption.md` specifies.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(&(VERSION, self)).expect("plain values always encode")
+        postcard::to_vec(&(VERSION, self)).expect("plain values always encode")
     }
 
     /// Decodes a sample. Returns `None` for another version and for malformed bytes.

@@ -168,7 +168,7 @@ impl PackStorage for MirroredPacks {
     }
 
     fn read_cached(&self, pack: PackId, offset: u64, length: usize) -> Option<Bytes> {
-        if self.skipped_reads.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
+        if self.skipped_reads.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
             return None;
         }
         // Opening a file can wait for a disk. So can the holder of the lock, while it closes a deleted file.

@@ -84,7 +84,7 @@ impl RootRecord {
             membership: self.membership.clone(),
             packs: self.packs.iter().map(|(id, pack)| (id.0, pack.length, pack.digest)).collect(),
         };
-        let mut body = postcard::to_stdvec(&body).expect("root records always encode");
+        let mut body = postcard::to_vec(&body).expect("root records always encode");
         if !self.forwards.is_empty() {
             assert!(level::LASTING_ADDRESSES <= self.level, "an older release would not find the pages");
             let lists: ForwardFields = self
@@ -92,7 +92,7 @@ impl RootRecord {
                 .iter()
                 .map(|FrameRef { address, hash_start }| (address.pack.0, address.offset, address.length, *hash_start))
                 .collect();
-            body.extend(postcard::to_stdvec(&lists).expect("numbers always encode"));
+            body.extend(postcard::to_vec(&lists).expect("numbers always encode"));
         }
         let length = u32::try_from(body.len()).expect("a pack list is far below 4 GiB");
         let mut bytes = Vec::with_capacity(HEADER_SIZE + body.len() + HASH_SIZE);

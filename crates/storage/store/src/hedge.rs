@@ -24,13 +24,13 @@ impl HedgeBudget {
     /// Adds the tokens for `shards` regular reads or writes.
     pub(crate) fn earn(&self, shards: usize) {
         let earned = |tokens: u64| Some((tokens + shards as u64).min(TOKENS_MAX));
-        let _before = self.tokens.fetch_update(Ordering::Relaxed, Ordering::Relaxed, earned);
+        let _before = self.tokens.try_update(Ordering::Relaxed, Ordering::Relaxed, earned);
     }
 
     /// Takes the tokens for `shards` hedged reads or writes. Returns `false` if there are too few.
     pub(crate) fn spend(&self, shards: usize) -> bool {
         let spent = |tokens: u64| tokens.checked_sub(shards as u64 * PRICE);
-        self.tokens.fetch_update(Ordering::Relaxed, Ordering::Relaxed, spent).is_ok()
+        self.tokens.try_update(Ordering::Relaxed, Ordering::Relaxed, spent).is_ok()
     }
 }
 

@@ -21,7 +21,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves `page` until the future is dropped. Without a listener, it only waits.
 pub(crate) async fn serve(env: &Env, listener: Option<Box<dyn Listener>>, page: &dyn Fn() -> String) -> Infallible {
-    let Some(mut listener) = listener else { return pending().await };
+    let Some(mut listener) = listener else { pending::<Infallible>().await };
     let mut connections = FuturesUnordered::new();
     loop {
         tokio::select! {

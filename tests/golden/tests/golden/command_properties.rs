@@ -212,8 +212,8 @@ fn every_command_has_the_expected_properties() {
 fn a_command_with_a_cause_can_be_encoded_and_keeps_its_properties() {
     for (name, mut plain) in samples() {
         let mut caused @ Command::Caused(_) = with_cause(&plain) else { continue };
-        let encoded = postcard::to_stdvec(&caused).unwrap();
-        assert_eq!(postcard::to_stdvec(&with_cause(&caused)).unwrap(), encoded, "{name} gets a second cause");
+        let encoded = postcard::to_vec(&caused).unwrap();
+        assert_eq!(postcard::to_vec(&with_cause(&caused)).unwrap(), encoded, "{name} gets a second cause");
         assert_eq!(caused.level(), plain.level().max(meta::level::EVENTS), "{name}");
         let properties = |command: &Command| (command.adds(), command.is_replayable(), command.sets_document());
         assert_eq!(properties(&caused), properties(&plain), "{name}");

@@ -359,7 +359,7 @@ pub(crate) fn commands() -> Vec<(String, Command)> {
 /// Returns the number of command variants at feature level `level`.
 pub(crate) fn variant_count(level: u16) -> usize {
     let known = commands().into_iter().filter(|(_, command)| command.level() <= level);
-    known.map(|(_, command)| postcard::to_stdvec(&command).unwrap()[0]).collect::<BTreeSet<_>>().len()
+    known.map(|(_, command)| postcard::to_vec(&command).unwrap()[0]).collect::<BTreeSet<_>>().len()
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn counted_commands_are_written_as_ever_and_keep_their_properties() {
     let mut samples = Samples::new("counted-commands");
     for (name, mut plain) in crate::commands::commands() {
         let mut counted @ Command::Counted(_) = plain.clone().counted_from(COUNTS) else { continue };
-        let decoded: Command = postcard::from_bytes(&postcard::to_stdvec(&counted).unwrap()).unwrap();
+        let decoded: Command = postcard::from_bytes(&postcard::to_vec(&counted).unwrap()).unwrap();
         assert_eq!(decoded, counted, "{name}");
         assert_eq!(counted.clone().counted_from(COUNTS), counted, "{name} is counted twice");
         assert_eq!(counted.clone().caused_by(Some(&cause(Transfer::Body))), counted, "{name}");

@@ -25,7 +25,9 @@ const PART_SIZE: usize = 5 * 1024 * 1024;
 
 async fn connect() -> (Server, AmazonS3) {
     // The client requires a crypto provider, even for plain HTTP. Only the first call installs it.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    #[expect(deprecated, reason = "the server uses the same provider")]
+    let provider = rustls::crypto::ring::default_provider();
+    drop(provider.install_default());
     let server = Server::start().await.unwrap();
     let store = open(&server, server.bucket());
     request_bucket(&store, http::Method::PUT).await;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::Keys;
 use s3_wire::xml::Element;
 
@@ -54,7 +54,7 @@ pub(crate) fn show(request: &PageRequest) -> Response {
     FORM.write(request, &token, Page::new(request, "Log in").render(body))
 }
 
-fn form(token: &str, way: &str, [name, secret, submit]: [&str; 3]) -> Markup {
+fn form(token: &str, way: &str, [name, secret, submit]: [&str; 3]) -> Html {
     html! {
         form method="post" {
             input type="hidden" name="token" value=(token);

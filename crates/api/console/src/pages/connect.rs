@@ -3,7 +3,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::shell_word;
 use s3_wire::xml::Element;
 
@@ -75,7 +75,7 @@ pub(super) fn reveal(request: &PageRequest, key: [&str; 2], bucket: &str, next: 
     })
 }
 
-fn settings(request: &PageRequest, [access_key, secret_key]: [&str; 2], bucket: &str) -> Markup {
+fn settings(request: &PageRequest, [access_key, secret_key]: [&str; 2], bucket: &str) -> Html {
     let (endpoint, region) = (request.s3_url(), &request.console.config.region);
     let values: [(&str, &str); 4] = [
         ("ENDPOINT_URL", &endpoint),

@@ -5,7 +5,7 @@ use admin_wire::cluster::{Capacity, Overview};
 use admin_wire::request;
 use axum::response::Response;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{number, size};
 
 use super::bucket::list;
@@ -46,7 +46,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn connect() -> Markup {
+fn connect() -> Html {
     html! {
         section.card.split {
             div {
@@ -58,7 +58,7 @@ fn connect() -> Markup {
     }
 }
 
-fn space(request: &PageRequest, cluster: &Overview, capacity: Capacity, growth: Option<Growth>) -> Markup {
+fn space(request: &PageRequest, cluster: &Overview, capacity: Capacity, growth: Option<Growth>) -> Html {
     let Capacity { used, available, incomplete_uploads } = capacity;
     let all = used.saturating_add(available);
     let is_partial = cluster.disks.iter().any(|disk| 0 < disk.slots && disk.space.is_none());
@@ -100,7 +100,7 @@ fn forecast(Growth { measured_seconds, bytes_per_day, days_until_full }: Growth)
     ))
 }
 
-fn requests(ClusterRequests { hour, minutes, nodes, silent }: &ClusterRequests) -> Markup {
+fn requests(ClusterRequests { hour, minutes, nodes, silent }: &ClusterRequests) -> Html {
     let below = |value: fn(&Requests) -> f64, tone: &str, note: String| {
         html! {
             (chart(&minutes.iter().map(value).collect::<Vec<_>>(), tone)) (hint(&note))
@@ -124,7 +124,7 @@ fn requests(ClusterRequests { hour, minutes, nodes, silent }: &ClusterRequests) 
 }
 
 /// Renders a bar chart with one bar per minute, newest on the right. Minutes without a value show a stub.
-fn chart(values: &[f64], tone: &str) -> Markup {
+fn chart(values: &[f64], tone: &str) -> Html {
     let highest = values.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
     let bars = values.iter().rev().zip((0..60).rev()).filter(|(value, _)| 0.0 < **value);
     let path: String =

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::xml::Writer;
 
 use crate::api::{Call, Xml};
@@ -11,7 +11,7 @@ use crate::page_request::PageRequest;
 use crate::view::{card, form, hint, pairs};
 
 /// Renders an editor for the tags that `call` fetches.
-pub(super) async fn editor(request: &PageRequest, call: Call<'_>) -> Markup {
+pub(super) async fn editor(request: &PageRequest, call: Call<'_>) -> Html {
     let document = match optional(call.xml("Tagging").await) {
         Ok(document) => document.unwrap_or_default(),
         Err(failure) if failure.is_denied() => return html! {},

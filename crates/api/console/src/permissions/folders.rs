@@ -2,7 +2,7 @@
 
 use admin_wire::console::{GrantedFolder, GrantedFolders, granted_folders};
 use admin_wire::request;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::api::Api;
 use crate::failure::{Failure, Result};
@@ -16,7 +16,7 @@ fn address(GrantedFolder { bucket, prefix }: &GrantedFolder) -> String {
     url("objects", &[("bucket", bucket), ("prefix", folder), ("search", rest)])
 }
 
-fn link(folder: &GrantedFolder) -> Markup {
+fn link(folder: &GrantedFolder) -> Html {
     html! {
         a.entry href=(address(folder)) {
             @if folder.prefix.is_empty() { (Icon::BUCKET) (folder.bucket) }
@@ -25,7 +25,7 @@ fn link(folder: &GrantedFolder) -> Markup {
     }
 }
 
-fn links(folders: &[GrantedFolder]) -> Markup {
+fn links(folders: &[GrantedFolder]) -> Html {
     html! { @for link in fitting(folders.iter().map(link), ROWS_SIZE_MAX / 2) { (link) } }
 }
 
@@ -44,12 +44,12 @@ pub(crate) async fn start_page(api: Api<'_>) -> Result<Option<String>> {
 
 impl PageRequest {
     /// Renders links to the buckets and folders that the user's policies name.
-    pub(crate) async fn folder_links(&self) -> Result<Markup> {
+    pub(crate) async fn folder_links(&self) -> Result<Html> {
         Ok(links(&self.api().admin(granted_folders("")).await?.folders))
     }
 
     /// Renders the replacement for a listing that was denied, with links to the user's folders in this bucket.
-    pub(crate) async fn denied_listing(&self, denial: &Failure) -> Result<Markup> {
+    pub(crate) async fn denied_listing(&self, denial: &Failure) -> Result<Html> {
         let mut folders = self.api().admin(granted_folders(self.required("bucket")?)).await?.folders;
         folders.retain(|folder| address(folder) != self.here());
         Ok(html! {

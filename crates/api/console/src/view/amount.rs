@@ -1,6 +1,6 @@
 //! [`Unit`]: form fields for rates and durations. They accept fractions, so that saving a form rounds no setting.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::failure::{Failure, Result};
 
@@ -12,7 +12,7 @@ impl Unit {
     pub(crate) const MIB: Self = Self(1_048_576.0);
     pub(crate) const HOUR: Self = Self(3600.0);
 
-    pub(crate) fn field(self, label: &str, name: &str, amount: Option<u64>) -> Markup {
+    pub(crate) fn field(self, label: &str, name: &str, amount: Option<u64>) -> Html {
         let value = amount.map(|amount| self.text(amount));
         html! { label { (label) input type="number" min="0" step="any" name=(name) value=[value]; } }
     }

@@ -1,6 +1,6 @@
 //! [`Icon`]: line icons on a 24 by 24 grid, hidden from screen readers.
 
-use maud::{Markup, Render, html};
+use maud::{Output, ToHtml, html};
 
 /// The extensions and the icon of images, videos, audio, archives, tables, code and documents.
 const FILE_TYPES: [(&str, &str); 7] = [
@@ -52,8 +52,8 @@ impl Icon {
     }
 }
 
-impl Render for Icon {
-    fn render(&self) -> Markup {
-        html! { svg.icon viewBox="0 0 24 24" aria-hidden="true" { path d=(self.0) {} } }
+impl ToHtml for Icon {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(html! { svg.icon viewBox="0 0 24 24" aria-hidden="true" { path d=(self.0) {} } });
     }
 }

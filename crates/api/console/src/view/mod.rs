@@ -7,7 +7,7 @@ mod page;
 pub(crate) mod table;
 pub(crate) mod text;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::uri::encode;
 
 use crate::api::Parameters;
@@ -42,26 +42,26 @@ impl Tone {
         }
     }
 
-    pub(crate) fn badge(self, word: &str) -> Markup {
+    pub(crate) fn badge(self, word: &str) -> Html {
         html! { span.badge.(self.class()) { (word) } }
     }
 }
 
-pub(crate) fn card(title: &str, body: Markup) -> Markup {
+pub(crate) fn card(title: &str, body: Html) -> Html {
     html! { section.card { h2 { (title) } (body) } }
 }
 
 /// Renders a large number for a card with the class `figures`.
-pub(crate) fn figure(title: &str, value: &str, below: Markup) -> Markup {
+pub(crate) fn figure(title: &str, value: &str, below: Html) -> Html {
     html! { .figure { h2 { (title) } strong { (value) } (below) } }
 }
 
-pub(crate) fn hint(text: &str) -> Markup {
+pub(crate) fn hint(text: &str) -> Html {
     html! { p.hint { (self::text::short(text, 1000)) } }
 }
 
 /// Renders name-value pairs, or the sentence `empty` if there are none.
-pub(crate) fn pairs(pairs: Parameters<'_>, empty: &str) -> Markup {
+pub(crate) fn pairs(pairs: Parameters<'_>, empty: &str) -> Html {
     html! {
         @if pairs.is_empty() { (hint(empty)) }
         @else {
@@ -71,7 +71,7 @@ pub(crate) fn pairs(pairs: Parameters<'_>, empty: &str) -> Markup {
 }
 
 /// Renders a text block with a copy button.
-pub(crate) fn snippet(title: &str, content: &str) -> Markup {
+pub(crate) fn snippet(title: &str, content: &str) -> Html {
     html! {
         figure.snippet {
             figcaption { (title) button type="button" data-copy aria-label={ "Copy: " (title) } { "Copy" } }

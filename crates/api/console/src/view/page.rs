@@ -1,7 +1,7 @@
 //! [`Page`]: the layout around the content, with the menu, the heading and the notice about the last change.
 
-use axum::response::{Html, IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use axum::response::{IntoResponse, Response};
+use maud::{DOCTYPE, Html, html};
 
 use super::text::{cut, short};
 use super::{Icon, form};
@@ -45,8 +45,8 @@ const OPERATIONS: [Entry; 7] = [
 pub(crate) struct Page<'a> {
     request: &'a PageRequest,
     title: &'a str,
-    tools: Markup,
-    tabs: Markup,
+    tools: Html,
+    tabs: Html,
 }
 
 impl<'a> Page<'a> {
@@ -55,16 +55,16 @@ impl<'a> Page<'a> {
     }
 
     /// Sets the buttons beside the heading.
-    pub(crate) fn tools(self, tools: Markup) -> Self {
+    pub(crate) fn tools(self, tools: Html) -> Self {
         Self { tools, ..self }
     }
 
     /// Sets the tabs below the heading.
-    pub(crate) fn tabs(self, tabs: Markup) -> Self {
+    pub(crate) fn tabs(self, tabs: Html) -> Self {
         Self { tabs, ..self }
     }
 
-    pub(crate) fn render(self, content: Markup) -> Response {
+    pub(crate) fn render(self, content: Html) -> Response {
         let session = self.request.session.as_deref();
         let notice = session.filter(|_| !self.request.is_scripted()).and_then(|session| session.notice.lock().take());
         let page = html! {
@@ -87,10 +87,10 @@ impl<'a> Page<'a> {
                 }
             }
         };
-        Html(page.into_string()).into_response()
+        axum::response::Html(page.into_string()).into_response()
     }
 
-    fn menu(&self, session: &Session) -> Markup {
+    fn menu(&self, session: &Session) -> Html {
         let links = |heading: Option<&str>, entries: &[Entry]| {
             let entries: Vec<_> = entries.iter().filter(|(.., pages)| self.request.may_open(pages[0])).collect();
             html! {
@@ -114,7 +114,7 @@ impl<'a> Page<'a> {
     }
 }
 
-fn head(title: &str) -> Markup {
+fn head(title: &str) -> Html {
     html! {
         head {
             meta charset="utf-8";
@@ -128,7 +128,7 @@ fn head(title: &str) -> Markup {
 }
 
 /// Renders the dialog in which the script shows the prompts of [`PageRequest::confirm`].
-fn confirmation() -> Markup {
+fn confirmation() -> Html {
     html! {
         dialog id="confirm" aria-labelledby="question" {
             form method="dialog" {

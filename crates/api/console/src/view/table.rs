@@ -1,6 +1,6 @@
 //! Tables and pagination.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::uri::encode;
 
 use super::url;
@@ -25,9 +25,9 @@ pub(crate) enum Column {
 }
 
 /// Returns the leading `rows` that fit into `size_max` bytes. The first row is always included.
-pub(crate) fn fitting(rows: impl IntoIterator<Item = Markup>, size_max: usize) -> Vec<Markup> {
+pub(crate) fn fitting(rows: impl IntoIterator<Item = Html>, size_max: usize) -> Vec<Html> {
     let mut size = 0;
-    let fits = |row: &Markup| {
+    let fits = |row: &Html| {
         size += row.0.len();
         size <= size_max.max(row.0.len())
     };
@@ -35,14 +35,14 @@ pub(crate) fn fitting(rows: impl IntoIterator<Item = Markup>, size_max: usize) -
 }
 
 /// Renders a table, or the sentence `empty` if there are no rows. Each of `rows` holds the cells of one row.
-pub(crate) fn table(columns: &[Column], rows: &[Markup], empty: &str) -> Markup {
+pub(crate) fn table(columns: &[Column], rows: &[Html], empty: &str) -> Html {
     html! {
         @if rows.is_empty() { p.empty { (empty) } }
         @else { table { (head(columns)) tbody { @for row in rows { tr { (row) } } } } }
     }
 }
 
-pub(crate) fn head(columns: &[Column]) -> Markup {
+pub(crate) fn head(columns: &[Column]) -> Html {
     html! {
         thead { tr {
             @for column in columns {
@@ -78,12 +78,12 @@ fn position_url(request: &PageRequest, trail: &[&str], after: &str) -> String {
 }
 
 /// Renders links to the first and the previous page and, if `last` is given, to the page after it.
-pub(crate) fn pager(request: &PageRequest, last: Option<&str>) -> Markup {
+pub(crate) fn pager(request: &PageRequest, last: Option<&str>) -> Html {
     labelled_pager(request, last, "Next page")
 }
 
 /// Renders a [`pager`] whose link to the next page has the text `label`.
-pub(crate) fn labelled_pager(request: &PageRequest, last: Option<&str>, label: &str) -> Markup {
+pub(crate) fn labelled_pager(request: &PageRequest, last: Option<&str>, label: &str) -> Html {
     let earlier = request.query.pairs().iter().filter(|(name, _)| name == "back");
     let own = format!(".{}", request.parameter("after"));
     let trail: Vec<&str> = earlier.map(|(_, position)| position.as_str()).chain([own.as_str()]).collect();
@@ -106,8 +106,8 @@ pub(crate) fn paged<T>(
     request: &PageRequest,
     all: &[T],
     size_max: usize,
-    row: impl Fn(&T) -> Markup,
-) -> (Vec<Markup>, Markup) {
+    row: impl Fn(&T) -> Html,
+) -> (Vec<Html>, Html) {
     let start = request.parameter("after").parse().unwrap_or(0).min(all.len());
     let rows = fitting(all[start..].iter().map(row), size_max);
     let next = Some(start + rows.len()).filter(|end| *end < all.len()).map(|end| end.to_string());

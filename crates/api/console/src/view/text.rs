@@ -1,17 +1,17 @@
 //! Formats names, timestamps and durations for display.
 
 use env::UnixMillis;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, printable};
 use s3_wire::timestamp;
 
 /// Renders a user-supplied name. Invisible characters are escaped, and its text direction is isolated.
-pub(crate) fn name(text: &str) -> Markup {
+pub(crate) fn name(text: &str) -> Html {
     html! { bdi { (printable(text)) } }
 }
 
 /// Renders a user-supplied name like [`name`], truncated to about `size_max` bytes.
-pub(crate) fn short(text: &str, size_max: usize) -> Markup {
+pub(crate) fn short(text: &str, size_max: usize) -> Html {
     html! { bdi { (cut(text, size_max)) } }
 }
 
@@ -32,13 +32,13 @@ pub(crate) fn lines(text: &str) -> String {
 }
 
 /// Renders a timestamp, given in milliseconds since 1970, in UTC. The script converts it to the browser's time zone.
-pub(crate) fn time_tag(millis: u64) -> Markup {
+pub(crate) fn time_tag(millis: u64) -> Html {
     let text = timestamp::iso_8601_seconds(UnixMillis(millis));
     html! { time datetime=(text) { (format!("{:.16}", text.replace('T', " "))) " UTC" } }
 }
 
 /// Renders a timestamp from an S3 or IAM response, or a dash if it cannot be parsed.
-pub(crate) fn date(text: &str) -> Markup {
+pub(crate) fn date(text: &str) -> Html {
     let parsed = timestamp::parse_any(text).or_else(|| timestamp::parse_http_date(text));
     parsed.map_or_else(|| html! { "–" }, |parsed| time_tag(parsed.0))
 }

@@ -54,7 +54,7 @@ fn read(env: &Env, disk: &Path) -> Option<DirectoryStamp> {
 }
 
 fn encode(stamp: DirectoryStamp) -> Vec<u8> {
-    postcard::to_stdvec(&(VERSION, stamp.inode, stamp.created)).expect("plain values can be encoded")
+    postcard::to_vec(&(VERSION, stamp.inode, stamp.created)).expect("plain values can be encoded")
 }
 
 fn decode(bytes: &[u8]) -> Option<DirectoryStamp> {

@@ -26,11 +26,7 @@ type List = Vec<(DiskId, Vec<u8>)>;
 fn encode(roster: &Roster) -> Vec<u8> {
     let added = roster.disks.iter().filter(|(_, entry)| entry.is_added && !entry.state.is_removed());
     let list: List = added.map(|(id, entry)| (*id, entry.path.as_os_str().as_bytes().to_vec())).collect();
-    if list.is_empty() {
-        Vec::new()
-    } else {
-        postcard::to_stdvec(&(VERSION, list)).expect("plain values can be encoded")
-    }
+    if list.is_empty() { Vec::new() } else { postcard::to_vec(&(VERSION, list)).expect("plain values can be encoded") }
 }
 
 /// Returns the list on `disk`. A file that is unreadable or has another version counts as empty. Blocks.

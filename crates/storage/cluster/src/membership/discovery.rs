@@ -120,7 +120,7 @@ impl Handler for Introduction {
 }
 
 fn prove(secret: &ClusterSecret, nonce: &[u8; 32], fingerprint: &[u8; 32], state: &Standing) -> [u8; 32] {
-    let state = postcard::to_stdvec(state).expect("plain values always encode");
+    let state = postcard::to_vec(state).expect("plain values always encode");
     secret.prove(nonce, fingerprint, &state)
 }
 

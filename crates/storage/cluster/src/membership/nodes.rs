@@ -139,7 +139,7 @@ impl Document for Nodes {
         if roles.is_empty() {
             return encode(self);
         }
-        postcard::to_stdvec(&(WITH_ROLES, self, roles)).expect("plain values always encode")
+        postcard::to_vec(&(WITH_ROLES, self, roles)).expect("plain values always encode")
     }
 
     fn decode(bytes: &[u8]) -> Result<Self> {
@@ -184,7 +184,7 @@ impl Document for Agreed {
 
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
     let mut bytes = vec![VERSION];
-    bytes.extend(postcard::to_stdvec(value).expect("plain values always encode"));
+    bytes.extend(postcard::to_vec(value).expect("plain values always encode"));
     bytes
 }
 

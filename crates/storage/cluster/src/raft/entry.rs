@@ -1,5 +1,6 @@
 //! The payloads of Raft log entries and their encoding (`docs/formats/raft-entries.md`).
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,6 +14,11 @@ use openraft::type_config::alias::DefaultEntryOf;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::types::{LeaderId, LogId, Membership, StoredMembership, Types};
+
+/// Why a stored value cannot be decoded.
+pub(crate) type DecodeError = postcard::DeserializerError<postcard::UnexpectedEnd, Infallible>;
+/// Why a value cannot be encoded.
+pub(crate) type EncodeError = postcard::SerializerError<Infallible, Infallible>;
 
 /// An openraft log entry.
 pub(crate) type Entry = DefaultEntryOf<Types>;
@@ -89,7 +95,7 @@ impl Batch {
         self.content.commands.iter().all(|command| command.level() <= highest)
     }
 
-    fn decode(payload: Bytes) -> Result<Self, postcard::Error> {
+    fn decode(payload: Bytes) -> Result<Self, DecodeError> {
         let (mut content, rest): (BatchContent, _) = postcard::take_from_bytes(&payload)?;
         content.confirmed = if rest.is_empty() { None } else { Some(postcard::from_bytes(rest)?) };
         Ok(Self::of(payload, content))
@@ -114,8 +120,9 @@ impl BatchContent {
 }
 
 /// Appends the encoding of `integers` to `payload`.
-fn append(integers: &impl Serialize, payload: Vec<u8>) -> Vec<u8> {
-    postcard::to_extend(integers, payload).expect("integers always encode")
+fn append(integers: &impl Serialize, mut payload: Vec<u8>) -> Vec<u8> {
+    postcard::to_extend(integers, &mut payload).expect("integers always encode");
+    payload
 }
 
 impl Serialize for Batch {
@@ -144,11 +151,11 @@ impl std::fmt::Display for Batch {
 }
 
 /// Converts an openraft entry to its stored form.
-pub(crate) fn encode(entry: &Entry) -> Result<LogEntry, postcard::Error> {
+pub(crate) fn encode(entry: &Entry) -> Result<LogEntry, EncodeError> {
     let (kind, payload) = match &entry.payload {
         EntryPayload::Blank => (KIND_BLANK, Bytes::new()),
         EntryPayload::Normal(batch) => (KIND_BATCH, batch.payload.clone()),
-        EntryPayload::Membership(membership) => (KIND_MEMBERSHIP, postcard::to_stdvec(membership)?.into()),
+        EntryPayload::Membership(membership) => (KIND_MEMBERSHIP, postcard::to_vec(membership)?.into()),
     };
     Ok(LogEntry { id: log_id(&entry.log_id), kind, payload })
 }
@@ -182,7 +189,7 @@ pub(crate) fn unreached_level(entry: &LogEntry, highest: FeatureLevel) -> Option
 
 /// Decodes a stored log entry, the output of [`encode`], for a release that supports feature level `highest`. Returns
 /// `None` for an entry that needs a later release.
-pub(crate) fn decode(entry: LogEntry, highest: FeatureLevel) -> Result<Option<Entry>, postcard::Error> {
+pub(crate) fn decode(entry: LogEntry, highest: FeatureLevel) -> Result<Option<Entry>, DecodeError> {
     let payload = match entry.kind {
         KIND_BLANK => EntryPayload::Blank,
         KIND_BATCH => match Batch::decode(entry.payload)? {
@@ -196,12 +203,12 @@ pub(crate) fn decode(entry: LogEntry, highest: FeatureLevel) -> Result<Option<En
 }
 
 /// Encodes the membership as the state machine stores it.
-pub(crate) fn encode_membership(membership: &StoredMembership) -> Result<Bytes, postcard::Error> {
-    Ok(postcard::to_stdvec(membership)?.into())
+pub(crate) fn encode_membership(membership: &StoredMembership) -> Result<Bytes, EncodeError> {
+    Ok(postcard::to_vec(membership)?.into())
 }
 
 /// Decodes the Raft membership from the output of [`encode_membership`].
-pub(crate) fn decode_membership(bytes: &[u8]) -> Result<StoredMembership, postcard::Error> {
+pub(crate) fn decode_membership(bytes: &[u8]) -> Result<StoredMembership, DecodeError> {
     postcard::from_bytes(bytes)
 }
 
@@ -225,7 +232,7 @@ mod tests {
     use super::*;
 
     fn batch(time: u64, commands: Vec<Command>) -> Batch {
-        let encode = |command| (postcard::to_stdvec(&command).unwrap(), command);
+        let encode = |command| (postcard::to_vec(&command).unwrap(), command);
         Batch::new(
             UnixMillis(time),
             commands.into_iter().map(encode).map(|(bytes, command)| (command, bytes)).collect(),
@@ -243,8 +250,7 @@ mod tests {
     fn joined_commands_equal_the_encoding_of_the_whole() {
         for (time, repeat) in [(0, 0), (127, 1), (128, 100), (1_700_000_000_000, 200), (u64::MAX, 1)] {
             let commands: Vec<Command> = (0..repeat).flat_map(|_| commands()).collect();
-            let whole =
-                postcard::to_stdvec(&BatchContent { time, commands: commands.clone(), confirmed: None }).unwrap();
+            let whole = postcard::to_vec(&BatchContent { time, commands: commands.clone(), confirmed: None }).unwrap();
             assert_eq!(batch(time, commands).payload, whole);
         }
     }
@@ -272,7 +278,7 @@ mod tests {
     #[test]
     fn what_has_certainly_passed_stands_behind_the_commands() {
         let (command, time) = (commands().remove(0), UnixMillis(1_700_000_000_000));
-        let encoded = postcard::to_stdvec(&command).unwrap();
+        let encoded = postcard::to_vec(&command).unwrap();
         let batch = Batch::confirmed(time, UnixMillis(300), vec![(command.clone(), encoded)]);
         assert_eq!(batch.payload[..], [0x80, 0xd0, 0x95, 0xff, 0xbc, 0x31, 1, 1, 0xac, 2, 0xac, 2]);
         let read = Batch::decode(batch.payload.clone()).unwrap();

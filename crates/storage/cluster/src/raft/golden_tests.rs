@@ -30,7 +30,7 @@ fn membership() -> Membership {
 }
 
 fn encoded(command: Command) -> Vec<(Command, Vec<u8>)> {
-    let encoded = postcard::to_stdvec(&command).unwrap();
+    let encoded = postcard::to_vec(&command).unwrap();
     vec![(command, encoded)]
 }
 
@@ -111,7 +111,7 @@ fn header() -> SnapshotHeader {
     let trees = vec![([1_u8; 9], vec![2_u8; 5])];
     let header =
         (300_u64, meta_engine::LogId { term: 3, node: 1, index: 300 }, Some(vec![1_u8]), [4_u8; 32], [5_u8; 32], trees);
-    postcard::from_bytes(&postcard::to_stdvec(&header).unwrap()).expect("a header has these fields")
+    postcard::from_bytes(&postcard::to_vec(&header).unwrap()).expect("a header has these fields")
 }
 
 #[test]

@@ -199,7 +199,7 @@ impl RaftLogStorage<Types> for LogStore {
         if is_own_victory || Bug::VotesForgotten.is_injected() {
             return Ok(());
         }
-        let encoded = postcard::to_stdvec(vote).map_err(io::Error::other)?;
+        let encoded = postcard::to_vec(vote).map_err(io::Error::other)?;
         let start = self.env.clock.monotonic();
         let _guard = self.heartbeats.syncs_vote.set();
         self.log.save_vote(encoded.into()).await.map_err(failure)?;
@@ -271,7 +271,7 @@ fn decode(stored: meta_engine::LogEntry, highest: FeatureLevel) -> io::Result<En
 }
 
 /// Returns the vote in `log`, without I/O. The node has granted no higher vote.
-pub(super) fn stored_vote(log: &MetaLog) -> postcard::Result<Option<Vote>> {
+pub(super) fn stored_vote(log: &MetaLog) -> Result<Option<Vote>, entry::DecodeError> {
     log.vote().map(|bytes| postcard::from_bytes(&bytes)).transpose()
 }
 

@@ -118,7 +118,7 @@ pub(crate) fn kept_vote(opened: &Opened) -> Result<Option<Vote>> {
 ///
 /// [`Error::Meta`] when no mirror is writable.
 pub(crate) async fn keep_vote(opened: &Opened, vote: Vote) -> Result<()> {
-    Ok(opened.log.save_vote(postcard::to_stdvec(&vote).map_err(unreadable)?.into()).await?)
+    Ok(opened.log.save_vote(postcard::to_vec(&vote).map_err(unreadable)?.into()).await?)
 }
 
 /// Appends a membership entry to the Raft log, in the term of `vote`. Durable on return.
@@ -141,6 +141,6 @@ pub(crate) async fn append_membership(opened: &Opened, vote: Vote, membership: M
     Ok(written.await.unwrap_or(Err(meta_engine::Error::Unavailable))?)
 }
 
-fn unreadable(error: postcard::Error) -> Error {
+fn unreadable(error: impl std::fmt::Display) -> Error {
     Error::Consensus { reason: format!("cannot decode the Raft log: {error}") }
 }

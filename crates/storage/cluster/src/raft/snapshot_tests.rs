@@ -60,7 +60,7 @@ impl PageSource for Road {
 /// Returns the snapshot's header after a round trip through its wire encoding.
 fn sent(snapshot: &StateSnapshot) -> SnapshotHeader {
     let StateSnapshot::Header(header) = snapshot else { panic!("what is built can be sent") };
-    postcard::from_bytes(&postcard::to_stdvec(header).unwrap()).unwrap()
+    postcard::from_bytes(&postcard::to_vec(header).unwrap()).unwrap()
 }
 
 #[tokio::test]

@@ -93,7 +93,7 @@ impl History {
     }
 
     fn encode(self, node: NodeId) -> Vec<u8> {
-        let mut bytes = postcard::to_stdvec(&(MAGIC, VERSION, self, node)).expect("plain values always encode");
+        let mut bytes = postcard::to_vec(&(MAGIC, VERSION, self, node)).expect("plain values always encode");
         bytes.extend(blake3::derive_key(CONTEXT, &bytes));
         bytes
     }

@@ -25,7 +25,7 @@ pub(super) enum Reply {
 }
 
 pub(super) fn encode(value: &impl Serialize) -> Bytes {
-    postcard::to_stdvec(value).expect("plain values always encode").into()
+    postcard::to_vec(value).expect("plain values always encode").into()
 }
 
 pub(super) fn decode<T: DeserializeOwned>(body: &[u8]) -> meta::Result<T> {

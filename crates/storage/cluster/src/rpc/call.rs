@@ -398,7 +398,7 @@ impl Response {
 }
 
 fn encode(head: &impl Serialize) -> Bytes {
-    postcard::to_stdvec(head).expect("message heads are plain values, which always encode").into()
+    postcard::to_vec(head).expect("message heads are plain values, which always encode").into()
 }
 
 /// The result of a [`Handler`]. `None` rejects the call as malformed.

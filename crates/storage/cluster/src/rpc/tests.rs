@@ -96,7 +96,7 @@ async fn a_call_reaches_its_handler_with_the_caller_s_identity_and_comes_back() 
     for _ in 0..3 {
         let response = peers.call(NodeId(2), call(Method::ShardRead)).await.unwrap();
         let (from, head): (NodeId, Vec<u8>) = response.parse(NodeId(2)).unwrap();
-        assert_eq!((from, head), (NodeId(1), postcard::to_stdvec(&"question").unwrap()));
+        assert_eq!((from, head), (NodeId(1), postcard::to_vec(&"question").unwrap()));
         assert_eq!(response.body.concat().len(), 6 + (1 << 20));
     }
     running.stop().await;

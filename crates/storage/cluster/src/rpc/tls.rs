@@ -70,7 +70,7 @@ impl Revocations {
 
 impl Endpoints {
     fn new(env: &Env, credentials: &NodeCredentials) -> Result<Self> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let time = Arc::new(Time(env.clock.clone()));
         let certificate = Arc::new(SingleCertAndKey::from(certified(&provider, credentials)?));
         let mut roots = RootCertStore::empty();
@@ -196,7 +196,7 @@ pub(crate) async fn connect_as_stranger(
     expected: Option<[u8; 32]>,
     stream: Box<dyn Stream>,
 ) -> std::io::Result<(client::TlsStream<Box<dyn Stream>>, [u8; 32])> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(crypto_provider());
     let verifier = ByFingerprint { expected: expected.map(|one| vec![one]), provider: provider.clone() };
     let verifier = Arc::new(Timeless(Arc::new(verifier)));
     let config = ClientConfig::builder_with_details(provider, Arc::new(Time(env.clock.clone())))
@@ -311,4 +311,10 @@ impl ServerCertVerifier for ByFingerprint {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.provider.signature_verification_algorithms.supported_schemes()
     }
+}
+
+/// Returns the cryptographic algorithms of TLS connections.
+#[expect(deprecated, reason = "the provider with post-quantum algorithms would add a second, large C library")]
+fn crypto_provider() -> CryptoProvider {
+    ring::default_provider()
 }

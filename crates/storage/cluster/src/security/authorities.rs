@@ -244,7 +244,7 @@ impl Document for Authorities {
     fn encode(&self) -> Vec<u8> {
         match self.stage.counter {
             0 => self.stage.signer.clone(),
-            _ => postcard::to_stdvec(&(VERSION, self)).expect("plain values always encode"),
+            _ => postcard::to_vec(&(VERSION, self)).expect("plain values always encode"),
         }
     }
 

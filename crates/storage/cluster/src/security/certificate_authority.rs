@@ -92,7 +92,7 @@ impl CertificateAuthority {
     /// Encodes the CA, including its private key, for a metadata document.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let stored = Stored { version: VERSION, key: self.key.pkcs8().to_vec(), certificate: self.certificate.clone() };
-        postcard::to_stdvec(&stored).expect("plain values always encode")
+        postcard::to_vec(&stored).expect("plain values always encode")
     }
 
     /// Decodes the certificate authority from the output of [`CertificateAuthority::encode`].

@@ -85,9 +85,9 @@ fn encode(content: &NodeFile) -> Vec<u8> {
     };
     let mut bytes = MAGIC.to_vec();
     let encoded = match content.storage_key {
-        Some(key) => postcard::to_stdvec(&(STORAGE_VERSION, body, trust, key)),
-        None if trust.has_rotated() => postcard::to_stdvec(&(VERSION, body, trust)),
-        None => postcard::to_stdvec(&(FIRST_VERSION, body)),
+        Some(key) => postcard::to_vec(&(STORAGE_VERSION, body, trust, key)),
+        None if trust.has_rotated() => postcard::to_vec(&(VERSION, body, trust)),
+        None => postcard::to_vec(&(FIRST_VERSION, body)),
     };
     bytes.extend(encoded.expect("plain values always encode"));
     let hash = blake3::derive_key(CONTEXT, &bytes);

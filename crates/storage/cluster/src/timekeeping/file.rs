@@ -49,7 +49,7 @@ fn write_one(env: &Env, disk: &Path, content: (u64, Reading)) -> io::Result<()> 
 fn encode(content: (u64, Reading)) -> Vec<u8> {
     let mut bytes = MAGIC.to_vec();
     bytes.push(VERSION);
-    bytes.extend(postcard::to_stdvec(&content).expect("plain values always encode"));
+    bytes.extend(postcard::to_vec(&content).expect("plain values always encode"));
     let hash = blake3::derive_key(CONTEXT, &bytes);
     bytes.extend_from_slice(&hash);
     bytes

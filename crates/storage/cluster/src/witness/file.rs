@@ -26,7 +26,7 @@ struct Stored {
 }
 
 fn encode(sequence: u64, ledger: &Ledger) -> Vec<u8> {
-    let body = postcard::to_stdvec(&(VERSION, sequence, ledger)).expect("plain values can be encoded");
+    let body = postcard::to_vec(&(VERSION, sequence, ledger)).expect("plain values can be encoded");
     let length = u32::try_from(body.len()).expect("a ledger is shorter than 4 GiB");
     [&MAGIC[..], &crc_fast::crc32_iscsi(&body).to_le_bytes(), &length.to_le_bytes(), &body].concat()
 }

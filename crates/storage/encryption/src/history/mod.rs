@@ -127,7 +127,7 @@ impl KeyHistory {
 
     /// Encodes the history for storage in the metadata.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![VERSION]).expect("a history can always be encoded")
+        postcard::to_vec(&(VERSION, self)).expect("a history can always be encoded")
     }
 
     /// Decodes the output of [`KeyHistory::encode`].

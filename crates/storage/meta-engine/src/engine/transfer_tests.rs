@@ -56,7 +56,7 @@ impl Road {
 impl PageSource for Road {
     fn pages(&self, request: PageRequest) -> PagesFuture<'_> {
         Box::pin(async move {
-            let left = self.requests_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
+            let left = self.requests_left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
             left.map_err(|_| meta::Error::Stopping)?;
             let response = self.to.serve(request.clone()).await?;
             self.bytes.fetch_add((request.wants.len() + response.len()) as u64, Ordering::SeqCst);

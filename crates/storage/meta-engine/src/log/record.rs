@@ -100,7 +100,7 @@ impl Records {
 
     /// Appends a control record to `out`.
     pub(super) fn encode_control(self, stamp: Stamp, control: &Control, out: &mut Vec<u8>) {
-        let payload = postcard::to_stdvec(control).expect("control records always encode");
+        let payload = postcard::to_vec(control).expect("control records always encode");
         self.encode(stamp, [TYPE_CONTROL, 0], LogId::default(), &payload, out);
     }
 

@@ -104,7 +104,7 @@ impl Window {
 
     /// Returns whether a probe is due. If so, no other is due until [`Window::schedule_probe`].
     pub(super) fn claim_probe(&self, now: Duration) -> bool {
-        self.probe_due.fetch_update(Relaxed, Relaxed, |due| (due <= micros(now)).then_some(NEVER)).is_ok()
+        self.probe_due.try_update(Relaxed, Relaxed, |due| (due <= micros(now)).then_some(NEVER)).is_ok()
     }
 
     pub(super) fn schedule_probe(&self, due: Duration) {

@@ -154,7 +154,7 @@ impl Maintenance {
                 let maintenance = maintenance?;
                 let query: Question = postcard::from_bytes(&query).ok()?;
                 let report = maintenance.obey(query).await;
-                Some(postcard::to_stdvec(&report).expect("reports are plain values, which always encode"))
+                Some(postcard::to_vec(&report).expect("reports are plain values, which always encode"))
             }
             .boxed()
         };
@@ -186,13 +186,13 @@ impl Maintenance {
 
     /// Sends a query about background work to all nodes, including this one.
     async fn query_all(&self, query: Question) -> Vec<NodeWork> {
-        let asked = postcard::to_stdvec(&query).expect("queries are plain values, which always encode");
+        let asked = postcard::to_vec(&query).expect("queries are plain values, which always encode");
         let queries = self.shared.store.cluster().queries(Topic::Work);
         let mut responses = match query {
             Question::Report => queries.query_reports(&asked).await,
             Question::Heal | Question::Scrub => queries.query_others(&asked).await,
         };
-        let own = postcard::to_stdvec(&self.obey(query).await).expect("reports are plain values");
+        let own = postcard::to_vec(&self.obey(query).await).expect("reports are plain values");
         responses.insert(self.shared.store.cluster().node(), Ok(own));
         let parsed = responses.into_iter().map(|(node, response)| {
             let report = response.and_then(|bytes| {

@@ -71,7 +71,7 @@ pub struct VersionCursor {
 impl VersionCursor {
     /// Encodes the cursor as the bytes that a client sends back to continue the scan.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("plain values always encode")
+        postcard::to_vec(self).expect("plain values always encode")
     }
 
     /// Decodes a cursor. Returns `None` for bytes that [`VersionCursor::encode`] does not produce.

@@ -143,7 +143,7 @@ impl Maintenance {
     /// Registers the handler for other nodes' queries about slow disks.
     pub(super) fn share_slow_disks(&self) {
         let slow_disks = self.shared.slow_disks.clone();
-        let respond = move |_| std::future::ready(postcard::to_stdvec(&*slow_disks.0.lock()).ok()).boxed();
+        let respond = move |_| std::future::ready(postcard::to_vec(&*slow_disks.0.lock()).ok()).boxed();
         self.shared.store.cluster().queries(Topic::SlowDisks).respond(Arc::new(respond));
     }
 

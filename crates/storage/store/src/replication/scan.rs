@@ -70,7 +70,7 @@ impl Records<'_> {
         if !matches!(own, Readability::Inspecting) || self.store.is_leader() {
             return Ok(own);
         }
-        let request = postcard::to_stdvec(&bucket.id.0).expect("an integer always encodes");
+        let request = postcard::to_vec(&bucket.id.0).expect("an integer always encodes");
         let responses = self.store.cluster().queries(Topic::Readability).query_reports(&request).await;
         let decode = |bytes: Vec<u8>| postcard::from_bytes::<Option<Readability>>(&bytes).ok().flatten();
         Ok(responses.into_values().flatten().find_map(decode).unwrap_or(own))
@@ -80,7 +80,7 @@ impl Records<'_> {
     pub(crate) async fn report_readability(self, request: &[u8]) -> Option<Vec<u8>> {
         let id = BucketId(postcard::from_bytes(request).ok()?);
         let found = if self.store.is_leader() { self.advance_scan_of(id).await.ok() } else { None };
-        postcard::to_stdvec(&found).ok()
+        postcard::to_vec(&found).ok()
     }
 
     async fn advance_scan_of(self, id: BucketId) -> Result<Readability> {

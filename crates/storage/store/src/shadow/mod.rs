@@ -156,7 +156,7 @@ impl Shadows<'_> {
 }
 
 fn encode(document: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(&(VERSION, document)).expect("strings and numbers can be encoded")
+    postcard::to_vec(&(VERSION, document)).expect("strings and numbers can be encoded")
 }
 
 #[cfg(test)]

@@ -87,7 +87,7 @@ impl Journal {
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![VERSION]).expect("a journal can always be encoded")
+        postcard::to_vec(&(VERSION, self)).expect("a journal can always be encoded")
     }
 
     /// Invalidates the merge bases if an undo snapshot shows a restore or a merge by a release without a journal.

@@ -109,7 +109,7 @@ fn live(view: &dyn View, layouts: BTreeSet<WriteId>) -> meta::Result<Vec<LiveWri
 }
 
 fn encode(chunks: &Chunks) -> Vec<u8> {
-    postcard::to_stdvec(&(VERSION, chunks)).expect("plain values always encode")
+    postcard::to_vec(&(VERSION, chunks)).expect("plain values always encode")
 }
 
 fn decode(bytes: &[u8]) -> Option<Chunks> {

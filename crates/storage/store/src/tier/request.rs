@@ -62,7 +62,7 @@ impl TierRequest {
     /// Returns the settings of a pool, in which the credentials are encrypted.
     pub(super) fn seal(&self, key: &TierKey) -> Result<TierPool> {
         let url = self.canonical_url()?;
-        let credentials = postcard::to_stdvec(&(&self.region, &self.access_key, &self.secret_key));
+        let credentials = postcard::to_vec(&(&self.region, &self.access_key, &self.secret_key));
         let sealed_secret = key.seal(&credentials.expect("strings can always be encoded"), &url);
         Ok(TierPool { url, sealed_secret })
     }

@@ -83,7 +83,7 @@ fn token_id(bucket: BucketId, token: &str) -> WriteId {
 }
 
 fn digest_of(value: &impl Serialize) -> u128 {
-    let encoded = postcard::to_stdvec(value).expect("strings and numbers can be encoded");
+    let encoded = postcard::to_vec(value).expect("strings and numbers can be encoded");
     let digest = blake3::hash(&encoded);
     let (first, _) = digest.as_bytes().split_first_chunk::<16>().expect("a digest has 32 bytes");
     u128::from_be_bytes(*first)

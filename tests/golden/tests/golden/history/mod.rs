@@ -44,8 +44,8 @@ struct Entry {
 
 impl Entry {
     fn encode(&self) -> Vec<u8> {
-        let mut payload = postcard::to_stdvec(&(self.time.0, &self.commands)).unwrap();
-        payload.extend(self.confirmed.iter().flat_map(|confirmed| postcard::to_stdvec(&confirmed.0).unwrap()));
+        let mut payload = postcard::to_vec(&(self.time.0, &self.commands)).unwrap();
+        payload.extend(self.confirmed.iter().flat_map(|confirmed| postcard::to_vec(&confirmed.0).unwrap()));
         payload
     }
 
@@ -87,8 +87,8 @@ impl Replica {
 
     fn note(&mut self, commands: &[Command], outcomes: &[Outcome]) {
         for (command, outcome) in commands.iter().zip(outcomes) {
-            self.answers.update(&postcard::to_stdvec(outcome).unwrap());
-            let variant = postcard::to_stdvec(command).unwrap()[0];
+            self.answers.update(&postcard::to_vec(outcome).unwrap());
+            let variant = postcard::to_vec(command).unwrap()[0];
             *self.successes.entry(variant).or_default() += usize::from(outcome.is_ok());
         }
         let before = self.commands;
@@ -125,7 +125,7 @@ fn record(level: u16) {
         while replica.commands < COMMAND_COUNT {
             let entry = writer.entry(&*replica.engine.view());
             let payload = entry.encode();
-            log.extend(postcard::to_stdvec(&payload).unwrap());
+            log.extend(postcard::to_vec(&payload).unwrap());
             replica.apply(&Entry::decode(&payload));
         }
         let successes = replica.successes.clone();

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use http::Method;
 use iam::Policy;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::configuration::anonymous;
 use s3_client::hex_md5;
 use s3_wire::xml::Writer;
@@ -63,7 +63,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-async fn blocks(request: &PageRequest) -> Result<Markup> {
+async fn blocks(request: &PageRequest) -> Result<Html> {
     let set = settings::read(request, "publicAccessBlock", BLOCK).await?;
     Ok(html! {
         @for (name, label) in BLOCKS { (form::checkbox(label, name, set.at(name) == "true")) }

@@ -3,7 +3,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::size;
 use s3_wire::extension::snapshots::{Diff, ExpireSnapshot, LockSnapshot, Selection};
 use s3_wire::extension::{Expiry, Limit, Seconds};
@@ -79,7 +79,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn chooser(request: &PageRequest, later: &[Snapshot]) -> Markup {
+fn chooser(request: &PageRequest, later: &[Snapshot]) -> Html {
     html! {
         form.row {
             (form::hidden(&["bucket", "snapshot", "key"].map(|name| (name, request.parameter(name)))))
@@ -93,7 +93,7 @@ fn chooser(request: &PageRequest, later: &[Snapshot]) -> Markup {
     }
 }
 
-fn row([before, after]: [&str; 2], change: &Change) -> Markup {
+fn row([before, after]: [&str; 2], change: &Change) -> Html {
     let (tone, word, bucket) = match change.change {
         ChangeKind::Added => (Tone::Good, "Added", after),
         ChangeKind::Replaced => (Tone::Fair, "Changed", before),
@@ -108,7 +108,7 @@ fn row([before, after]: [&str; 2], change: &Change) -> Markup {
     }
 }
 
-fn tools(request: &PageRequest) -> Markup {
+fn tools(request: &PageRequest) -> Html {
     let lock = form::number("Lock period in days", "period", "30");
     let expiry = form::number("Days until deletion (empty for no expiry)", "period", "");
     html! {

@@ -4,7 +4,7 @@
 use axum::response::Response;
 use http::Method;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::printable;
 use s3_wire::xml::{Element, Writer};
 
@@ -73,7 +73,7 @@ impl Document {
 }
 
 /// Renders a link to each of these settings that the user may read and that has an effect, with its state.
-pub(super) async fn list(request: &PageRequest) -> Result<Markup> {
+pub(super) async fn list(request: &PageRequest) -> Result<Html> {
     let (bucket, mut links) = (("bucket", request.required("bucket")?), Vec::new());
     for document in &ALL {
         let has_effect = match document.subresource {

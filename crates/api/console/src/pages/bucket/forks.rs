@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::extension::RELATED_TO;
 use s3_wire::extension::snapshots::{Fork, RemoveBucket};
 use s3_wire::snapshots::SnapshotList;
@@ -66,7 +66,7 @@ fn forked_at(list: &SnapshotList) -> Option<&str> {
     base.map(|snapshot| snapshot.taken.as_str())
 }
 
-async fn item(request: &PageRequest, relative: &Element, own_fork_time: Option<&str>) -> Markup {
+async fn item(request: &PageRequest, relative: &Element, own_fork_time: Option<&str>) -> Html {
     let (bucket, name, created) = (request.parameter("bucket"), relative.at("Name"), relative.at("CreationDate"));
     let base = format!("{name}{}{}", super::AT, time::FORKED);
     let is_fork = request.api().bucket(Method::HEAD, &base).run().await.is_ok();
@@ -91,7 +91,7 @@ async fn item(request: &PageRequest, relative: &Element, own_fork_time: Option<&
     }
 }
 
-fn creator(request: &PageRequest, list: &SnapshotList) -> Markup {
+fn creator(request: &PageRequest, list: &SnapshotList) -> Html {
     let snapshots = &list.snapshots[..list.snapshots.len().min(SOURCES_MAX)];
     let fields = html! {
         (form::required("Name of the fork", "name", ""))

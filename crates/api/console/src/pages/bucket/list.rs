@@ -6,7 +6,7 @@ use admin_wire::request;
 use axum::response::Response;
 use http::Method;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, number, size};
 use s3_wire::xml::Element;
 
@@ -28,7 +28,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 /// Renders a page of at most `limit` buckets. Sizes come from the admin API, so only operators see them.
-pub(crate) async fn table_of(request: &PageRequest, limit: usize) -> Result<Markup> {
+pub(crate) async fn table_of(request: &PageRequest, limit: usize) -> Result<Html> {
     if request.may(Action::AdminDataUsageInfo) {
         with_usage(request, limit).await
     } else {
@@ -36,7 +36,7 @@ pub(crate) async fn table_of(request: &PageRequest, limit: usize) -> Result<Mark
     }
 }
 
-async fn with_usage(request: &PageRequest, limit: usize) -> Result<Markup> {
+async fn with_usage(request: &PageRequest, limit: usize) -> Result<Html> {
     let prefix = request.parameter("search").to_owned();
     let page = BucketSelection { prefix, after: request.given("after"), limit: Some(limit + 1) };
     let Buckets { buckets } = request.api().admin(request::list_buckets(&page)).await?;
@@ -58,7 +58,7 @@ pub(crate) fn uploads_text(uploads: Option<IncompleteUploads>) -> Option<String>
     Some(format!("{} in {}", size(uploads.bytes), count(uploads.count, "incomplete upload")))
 }
 
-fn row(ListedBucket { bucket, usage, quota, public, fork, incomplete_uploads, .. }: &ListedBucket) -> Markup {
+fn row(ListedBucket { bucket, usage, quota, public, fork, incomplete_uploads, .. }: &ListedBucket) -> Html {
     let limit = |used: u64, most: u64, text: String| {
         html! {
             .quota { progress value=(used) max=(most.max(1)) aria-label="Quota used" {} (text) }
@@ -81,11 +81,11 @@ fn row(ListedBucket { bucket, usage, quota, public, fork, incomplete_uploads, ..
     }
 }
 
-fn link(bucket: &str) -> Markup {
+fn link(bucket: &str) -> Html {
     html! { a.entry href=(url("objects", &[("bucket", bucket)])) { (Icon::BUCKET) (bucket) } }
 }
 
-async fn with_names(request: &PageRequest, limit: usize) -> Result<Markup> {
+async fn with_names(request: &PageRequest, limit: usize) -> Result<Html> {
     let limit = limit.to_string();
     let page = [
         ("prefix", request.parameter("search")),
@@ -112,7 +112,7 @@ async fn with_names(request: &PageRequest, limit: usize) -> Result<Markup> {
     Ok(html! { (table(&columns, &rows, NONE)) (pager(request, Some(listed.at("ContinuationToken")))) })
 }
 
-pub(crate) fn creator(request: &PageRequest) -> Markup {
+pub(crate) fn creator(request: &PageRequest) -> Html {
     let fields = html! {
         (form::required("Bucket name", "bucket", ""))
         (hint("3 to 63 lowercase letters, digits, dots and hyphens."))

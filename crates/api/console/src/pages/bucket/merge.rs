@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::response::Response;
 use catalog_client::Name;
 use http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{Operation, Totals, count, number, size};
 use s3_wire::extension::snapshots::{Merge, Selection, Winner};
 use s3_wire::snapshots::{CatalogEntry, Change, ChangeKind, Outcome, Side};
@@ -71,7 +71,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 /// The parameter `after` is a dot and a key, or the number of listed catalog entries. These precede all keys.
-async fn preview(request: &PageRequest) -> Result<Markup> {
+async fn preview(request: &PageRequest) -> Result<Html> {
     let position = request.parameter("after");
     let (key, offset) = (position.strip_prefix('.').unwrap_or_default(), position.parse::<usize>().unwrap_or(0));
     let (mut listed, mut earlier) = (Vec::new(), 0..offset);
@@ -139,7 +139,7 @@ fn conflict_text(pages: &Totals) -> String {
     )
 }
 
-fn row(request: &PageRequest, change: &Change) -> Markup {
+fn row(request: &PageRequest, change: &Change) -> Html {
     let (tone, word) = match (change.outcome, change.change) {
         (Some(Outcome::Conflict), _) => (Tone::Bad, "Conflict"),
         (Some(Outcome::Kept | Outcome::Skipped), _) => (Tone::Plain, "Keep"),
@@ -167,7 +167,7 @@ fn row(request: &PageRequest, change: &Change) -> Markup {
 }
 
 /// The key and the size of an entry's record mean nothing to users.
-fn entry_row(request: &PageRequest, change: &Change, entry: &CatalogEntry, result: Markup) -> Markup {
+fn entry_row(request: &PageRequest, change: &Change, entry: &CatalogEntry, result: Html) -> Html {
     let name = Name(entry.name.clone()).to_string();
     let (page, parameter) = if entry.kind == "namespace" { ("tables", "namespace") } else { (&*entry.kind, "name") };
     html! {

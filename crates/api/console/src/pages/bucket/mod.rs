@@ -14,7 +14,7 @@ pub(super) mod settings;
 mod share;
 pub(super) mod time;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use replication_wire::protocol::SnapshotPin;
 
 use crate::page_request::PageRequest;
@@ -75,7 +75,7 @@ pub(super) fn page(request: &PageRequest) -> Page<'_> {
 }
 
 /// Renders breadcrumb links to the bucket and to the nearest parent folders of `path`.
-pub(super) fn crumbs(bucket: &str, path: &str) -> Markup {
+pub(super) fn crumbs(bucket: &str, path: &str) -> Html {
     let ends: Vec<usize> = path.match_indices('/').map(|(at, _)| at).collect();
     let shown = (CRUMBS_SIZE_MAX / path.len().max(1)).clamp(1, CRUMBS_MAX);
     let pinned = bucket.rsplit_once(AT).filter(|(_, name)| SnapshotPin::is_name(name));
@@ -95,7 +95,7 @@ pub(super) fn crumbs(bucket: &str, path: &str) -> Markup {
     }
 }
 
-fn openness(is_public: Option<bool>) -> Markup {
+fn openness(is_public: Option<bool>) -> Html {
     match is_public {
         Some(true) => Tone::Fair.badge("Public"),
         Some(false) => Tone::Plain.badge("Private"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{Operation, Run, Service, Totals, count};
 use s3_wire::extension::snapshots::{Merge, Restore, Selection, Step};
 use s3_wire::snapshots::{Change, UnfinishedRun};
@@ -123,7 +123,7 @@ pub(crate) fn options(request: &PageRequest) -> Step {
     Step { allows_unreadable: is_set("unreadable"), allows_unencrypted: is_set("unencrypted"), ..Step::default() }
 }
 
-pub(crate) fn unencrypted_checkbox(request: &PageRequest) -> Markup {
+pub(crate) fn unencrypted_checkbox(request: &PageRequest) -> Html {
     let label = "Allow unencrypted objects despite a default encryption";
     form::checkbox(label, "unencrypted", options(request).allows_unencrypted)
 }
@@ -187,7 +187,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 /// Renders the user's runs in progress, the failure of the last one, and the runs that the server lists as unfinished.
-pub(super) fn notices(request: &PageRequest, unfinished: &[UnfinishedRun]) -> Result<Markup> {
+pub(super) fn notices(request: &PageRequest, unfinished: &[UnfinishedRun]) -> Result<Html> {
     let own = own_runs(request)?;
     let last_failed = own.last().filter(|run| run.has_unreported_failure());
     Ok(html! {
@@ -206,7 +206,7 @@ pub(super) fn notices(request: &PageRequest, unfinished: &[UnfinishedRun]) -> Re
 /// The number of unfinished runs that a page lists. Each has two links with a key.
 const UNFINISHED_MAX: usize = 5;
 
-fn unfinished_notice(bucket: &str, UnfinishedRun { to, from, prefix, key, table, undo }: &UnfinishedRun) -> Markup {
+fn unfinished_notice(bucket: &str, UnfinishedRun { to, from, prefix, key, table, undo }: &UnfinishedRun) -> Html {
     let table = table.as_ref().map(|levels| catalog_client::Name(levels.clone()).to_string());
     let key = key.as_deref().unwrap_or_default();
     let restore = |to: &str| match &table {

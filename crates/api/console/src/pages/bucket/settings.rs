@@ -6,7 +6,7 @@ use admin_wire::request;
 use axum::response::Response;
 use http::Method;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, size};
 use s3_wire::xml::{Element, Writer};
 
@@ -94,7 +94,7 @@ impl Choice {
         write(request, self.subresource, document).await
     }
 
-    pub(super) async fn card(&self, request: &PageRequest) -> Markup {
+    pub(super) async fn card(&self, request: &PageRequest) -> Html {
         let fields = |word: String| {
             html! {
                 (form::hidden(&[("setting", self.subresource)]))
@@ -119,7 +119,7 @@ pub(super) async fn write(request: &PageRequest, subresource: &str, document: Wr
 }
 
 /// Renders the form of a setting, or the error from reading it. A setting that the user may not read has no card.
-pub(super) fn card(request: &PageRequest, title: &str, fields: Result<Markup>) -> Markup {
+pub(super) fn card(request: &PageRequest, title: &str, fields: Result<Html>) -> Html {
     if fields.as_ref().is_err_and(Failure::is_denied) {
         return html! {};
     }
@@ -167,7 +167,7 @@ pub(crate) async fn choose(request: &PageRequest) -> Result<Response> {
     choice.ok_or_else(|| missing("setting"))?.set(request, request.required("choice")?).await
 }
 
-async fn quota(request: &PageRequest) -> Result<Markup> {
+async fn quota(request: &PageRequest) -> Result<Html> {
     let BucketQuota { quota, usage, .. } =
         request.api().admin(request::bucket_quota(request.required("bucket")?)).await?;
     let (bytes, objects) = (size(usage.bytes), count(usage.objects, "object"));
@@ -193,7 +193,7 @@ pub(crate) async fn limit(request: &PageRequest) -> Result<Response> {
     request.done("The quota was saved.")
 }
 
-async fn encryption(request: &PageRequest) -> Result<Markup> {
+async fn encryption(request: &PageRequest) -> Result<Html> {
     let set = read(request, "encryption", ENCRYPTION).await?;
     let kinds =
         [("", "No default encryption"), ("AES256", "Server-managed key (SSE-S3)"), ("aws:kms", "Named key (SSE-KMS)")];
@@ -230,7 +230,7 @@ pub(crate) async fn encrypt(request: &PageRequest) -> Result<Response> {
     write(request, "encryption", document).await
 }
 
-async fn retention(request: &PageRequest) -> Result<Markup> {
+async fn retention(request: &PageRequest) -> Result<Html> {
     let set = read(request, "object-lock", LOCK).await?;
     let unit = if set.at("Rule/*/Years").is_empty() { "Days" } else { "Years" };
     Ok(html! {

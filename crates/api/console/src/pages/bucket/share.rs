@@ -5,7 +5,7 @@
 
 use axum::response::Response;
 use http::{Method, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::configuration::anonymous::{self, Openness};
 use s3_client::configuration::exposure;
 use s3_client::{hex_md5, shell_word};
@@ -145,7 +145,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 /// Renders links to the shared folders of a bucket, if it has any.
-pub(super) fn list(bucket: &str, policy: &Value) -> Markup {
+pub(super) fn list(bucket: &str, policy: &Value) -> Html {
     let opened = anonymous::opened(policy);
     let links = opened.iter().map(|(prefix, _)| {
         let name = if prefix.is_empty() { "The whole bucket" } else { prefix };
@@ -159,7 +159,7 @@ pub(super) fn list(bucket: &str, policy: &Value) -> Markup {
     html! { @if !links.is_empty() { (card("Shared folders", content)) } }
 }
 
-async fn unshared(folder: &Folder<'_>) -> Result<Markup> {
+async fn unshared(folder: &Folder<'_>) -> Result<Html> {
     let (request, is_exposed) = (folder.request, folder.is_exposed().await?);
     let fields = html! {
         (form::checkbox(&format!("Add a download page for browsers to the folder, as {PAGE_NAME}"), "page", true))
@@ -184,7 +184,7 @@ async fn unshared(folder: &Folder<'_>) -> Result<Markup> {
     })
 }
 
-async fn shared(folder: &Folder<'_>, actions: &[&str]) -> Result<Markup> {
+async fn shared(folder: &Folder<'_>, actions: &[&str]) -> Result<Html> {
     let Folder { request, bucket, prefix, .. } = *folder;
     let (is_listable, has_page) = (folder.is_listable().await?, folder.has_page(folder.anonymous()).await);
     let refused = if is_listable { folder.refused_key().await? } else { None };

@@ -1,7 +1,7 @@
 //! The snapshot timeline of a bucket, newest first.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use replication_wire::protocol::SnapshotPin;
 use s3_wire::extension::snapshots::{ListSnapshots, ScheduleSnapshots, TakeSnapshot};
 use s3_wire::snapshots::{Snapshot, SnapshotList, UNDO};
@@ -71,7 +71,7 @@ fn find_by_age<'a>(request: &PageRequest, snapshots: &'a [Snapshot]) -> Result<O
     Ok(snapshots.find(|snapshot| timestamp::parse_any(&snapshot.taken).is_some_and(|taken| taken.0 <= time)))
 }
 
-fn age_form(request: &PageRequest, oldest: Option<&Snapshot>) -> Markup {
+fn age_form(request: &PageRequest, oldest: Option<&Snapshot>) -> Html {
     let Some(oldest) = oldest else {
         return hint(
             "A restore needs a snapshot from that time, and this bucket has none. With versioning, each object's page \
@@ -91,7 +91,7 @@ fn age_form(request: &PageRequest, oldest: Option<&Snapshot>) -> Markup {
     }
 }
 
-fn schedule_form(request: &PageRequest, rules: Option<&str>) -> Markup {
+fn schedule_form(request: &PageRequest, rules: Option<&str>) -> Html {
     if !request.may_submit("schedule") {
         return hint(rules.unwrap_or("No snapshots are scheduled."));
     }
@@ -129,14 +129,14 @@ pub(crate) fn label(snapshot: &Snapshot) -> String {
 }
 
 /// Renders a choice between the current state and `snapshots`. Its value is the full name of the snapshot.
-pub(super) fn select(title: &str, name: &str, chosen: &str, snapshots: &[Snapshot]) -> Markup {
+pub(super) fn select(title: &str, name: &str, chosen: &str, snapshots: &[Snapshot]) -> Html {
     let texts = Vec::from_iter(snapshots.iter().map(label));
     let options = snapshots.iter().zip(&texts).map(|(snapshot, text)| (snapshot.bucket.as_str(), text.as_str()));
     form::select(title, name, chosen, &Vec::from_iter([("", "Now")].into_iter().chain(options)))
 }
 
 /// Renders one snapshot of the timeline. `undo` names the snapshot from before the last restore or merge.
-fn point(bucket: &str, snapshot: &Snapshot, undo: Option<&str>) -> Markup {
+fn point(bucket: &str, snapshot: &Snapshot, undo: Option<&str>) -> Html {
     let kind = match snapshot.kind.as_str() {
         _ if SnapshotPin::is_name(&snapshot.name) => "pinned",
         UNDO if undo == Some(&snapshot.name) => "latest undo",
@@ -154,7 +154,7 @@ fn point(bucket: &str, snapshot: &Snapshot, undo: Option<&str>) -> Markup {
     }
 }
 
-pub(super) fn dates(snapshot: &Snapshot) -> Markup {
+pub(super) fn dates(snapshot: &Snapshot) -> Html {
     html! {
         p.hint {
             "Taken " (date(&snapshot.taken))

@@ -1,7 +1,7 @@
 //! The tables of the busiest and the throttled access keys.
 
 use admin_wire::limits::{ActiveKey, ActiveKeys, LimitScope};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{limits, nodes};
 use crate::page_request::PageRequest;
@@ -15,7 +15,7 @@ const THROTTLED: [Column; 4] =
 const LEGEND: &str = "Rejected requests were over a limit. Paced bytes waited for a bandwidth limit. Queued requests \
                       waited so that other keys got their share of a node.";
 
-pub(super) fn cards(request: &PageRequest, active: &ActiveKeys) -> Markup {
+pub(super) fn cards(request: &PageRequest, active: &ActiveKeys) -> Html {
     let busiest = Vec::from_iter(active.busiest.iter().map(|key| {
         html! {
             (caller(request, key))
@@ -42,7 +42,7 @@ pub(super) fn cards(request: &PageRequest, active: &ActiveKeys) -> Markup {
     }
 }
 
-fn caller(request: &PageRequest, key: &ActiveKey) -> Markup {
+fn caller(request: &PageRequest, key: &ActiveKey) -> Html {
     html! {
         td {
             @if key.exists { (limits::link(request, &LimitScope::Key, &key.key)) } @else { (short(&key.key, 128)) }

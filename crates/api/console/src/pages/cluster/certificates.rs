@@ -3,7 +3,7 @@
 use admin_wire::activity::{Certificate, Certificates};
 use admin_wire::request;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::failure::Result;
 use crate::page_request::PageRequest;
@@ -32,7 +32,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(Certificate { names, renewal_due, expires, acme, generated }: &Certificate, now: u64) -> Markup {
+fn row(Certificate { names, renewal_due, expires, acme, generated }: &Certificate, now: u64) -> Html {
     let tone = if now < *renewal_due { Tone::Good } else { Tone::Fair };
     html! {
         td { (short(&names.join(", "), 500)) }

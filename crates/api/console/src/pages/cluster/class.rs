@@ -8,7 +8,7 @@ use admin_wire::cluster::{DiskState, Overview};
 use admin_wire::query::ChangeOptions;
 use admin_wire::request;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, size};
 
 use super::classes;
@@ -67,7 +67,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 /// Renders, for each number of parity shards, the most economical erasure code that fits on the disks of the class.
-fn choices(class: &str, cluster: &Overview, medium: &Medium) -> Markup {
+fn choices(class: &str, cluster: &Overview, medium: &Medium) -> Html {
     let stores_shards = |id| cluster.nodes.iter().any(|node| node.id == id && node.stores_shards());
     let usable = cluster.disks.iter().filter(|disk| disk.state == DiskState::In && stores_shards(disk.node));
     let disks = usable.filter(|disk| medium.disk_kind.is_none() || disk.kind == medium.disk_kind).count() as u64;
@@ -95,7 +95,7 @@ fn choices(class: &str, cluster: &Overview, medium: &Medium) -> Markup {
     card(&format!("Choices for {}", count(disks, "disk")), content)
 }
 
-fn disk_form(request: &PageRequest, cluster: &Overview, medium: &Medium) -> Markup {
+fn disk_form(request: &PageRequest, cluster: &Overview, medium: &Medium) -> Html {
     let proposed = Some(request.parameter("erasure")).filter(|erasure| !erasure.is_empty());
     let erasure = proposed.or(medium.erasure.as_deref()).unwrap_or(&cluster.profile);
     let kinds: BTreeSet<&str> = cluster.disks.iter().filter_map(|disk| disk.kind.as_deref()).collect();
@@ -112,7 +112,7 @@ fn disk_form(request: &PageRequest, cluster: &Overview, medium: &Medium) -> Mark
     form::post(request, fields)
 }
 
-fn tier_form(request: &PageRequest, medium: &Medium) -> Markup {
+fn tier_form(request: &PageRequest, medium: &Medium) -> Html {
     let fields = html! {
         (form::required("Bucket URL", "url", medium.tier.as_deref().unwrap_or_default()))
         (hint("An S3 bucket and an optional prefix, such as https://s3.example.com/cold/stonecrop."))

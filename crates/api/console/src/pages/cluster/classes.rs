@@ -3,7 +3,7 @@
 use admin_wire::classes::{CLASS_NAMES, Class, Pool, Rewrite, RewriteRate, Suggestion};
 use admin_wire::request;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{number, size};
 
 use super::class;
@@ -31,7 +31,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     if seen.needs_count() && !request.is_scripted() {
         seen = request.api().admin(request::count_pools()).await?;
     }
-    let rows: Vec<Markup> = seen
+    let rows: Vec<Html> = seen
         .classes
         .iter()
         .map(|class| class_row(request, class))
@@ -62,7 +62,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn class_row(request: &PageRequest, class: &Class) -> Markup {
+fn class_row(request: &PageRequest, class: &Class) -> Html {
     html! {
         td {
             @if request.may_open("class") { a href=(class::link(&class.name, "")) { (class.name) } }
@@ -73,7 +73,7 @@ fn class_row(request: &PageRequest, class: &Class) -> Markup {
     }
 }
 
-fn pool_row(pool: &Pool) -> Markup {
+fn pool_row(pool: &Pool) -> Html {
     html! {
         td { (pool.class) small { "Former pool, " (pool.state) } }
         (cells(pool, pool.bytes))
@@ -81,7 +81,7 @@ fn pool_row(pool: &Pool) -> Markup {
     }
 }
 
-fn cells(pool: &Pool, bytes: u64) -> Markup {
+fn cells(pool: &Pool, bytes: u64) -> Html {
     html! {
         td { (short(&pool.medium.to_string(), 120)) }
         td.number { (size(bytes)) }
@@ -97,7 +97,7 @@ fn cells(pool: &Pool, bytes: u64) -> Markup {
 }
 
 /// Renders the suggested erasure code, with its command and a link to the form that applies it.
-pub(super) fn suggestion(request: &PageRequest, suggestion: &Suggestion) -> Markup {
+pub(super) fn suggestion(request: &PageRequest, suggestion: &Suggestion) -> Html {
     let Suggestion { erasure, command, adds_node_tolerance } = suggestion;
     html! {
         p.notice.plain {
@@ -111,13 +111,13 @@ pub(super) fn suggestion(request: &PageRequest, suggestion: &Suggestion) -> Mark
 }
 
 /// Renders a line about the rewrite that links to this page, if any work is left.
-pub(super) fn progress_line(rewrite: &Rewrite) -> Option<Markup> {
+pub(super) fn progress_line(rewrite: &Rewrite) -> Option<Html> {
     rewrite
         .has_work()
         .then(|| html! { p { a href=(LINK) { "Rewrite" } ": " (short(&rewrite.summary(size, span), 500)) } })
 }
 
-fn rewrite(request: &PageRequest, rewrite: &Rewrite) -> Markup {
+fn rewrite(request: &PageRequest, rewrite: &Rewrite) -> Html {
     let state = match rewrite {
         Rewrite { finished: true, .. } => Tone::Good.badge("Finished"),
         Rewrite { stuck: true, .. } => Tone::Bad.badge("Objects are unreadable"),

@@ -4,7 +4,7 @@ use admin_wire::cluster::{Disk, DiskState, NodeState, Overview};
 use admin_wire::disks::{ChangedDisk, Directory, DiskLabel, NewDisk};
 use admin_wire::request;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{disk_health, grid, nodes};
 use crate::failure::{Failure, Result};
@@ -27,7 +27,7 @@ pub(super) fn state(disk: &Disk) -> (Tone, &str) {
     }
 }
 
-pub(super) fn directory_field() -> Markup {
+pub(super) fn directory_field() -> Html {
     html! {
         (form::required("Directory of the new disk", "directory", ""))
         (hint("An empty directory on this node, such as /mnt/disk7."))
@@ -57,7 +57,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     Ok(Page::new(request, &format!("Disk {id:.8}")).render(html! { .stack id="disk" data-live { (content) } }))
 }
 
-fn details(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Markup {
+fn details(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Html {
     let (tone, word) = state(disk);
     html! {
         section.card {
@@ -81,7 +81,7 @@ fn details(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Markup {
     }
 }
 
-fn steps(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Markup {
+fn steps(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Html {
     let is_node_down = cluster.nodes.iter().any(|node| node.id == disk.node && node.state == NodeState::Down);
     if is_node_down && 0 < disk.slots {
         return html! {

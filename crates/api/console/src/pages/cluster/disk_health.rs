@@ -2,13 +2,13 @@
 
 use admin_wire::cluster::Disk;
 use admin_wire::disks::DiskSpace;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, size};
 
 use crate::view::hint;
 use crate::view::text::{short, time_tag};
 
-fn bar(DiskSpace { used, free }: DiskSpace) -> Markup {
+fn bar(DiskSpace { used, free }: DiskSpace) -> Html {
     html! { progress value=(used) max=(used.saturating_add(free).max(1)) aria-label="Used space" {} }
 }
 
@@ -21,7 +21,7 @@ fn division(disk: &Disk) -> String {
 }
 
 /// Renders the lines of a disk's tile in the grid.
-pub(super) fn tile(disk: &Disk) -> Markup {
+pub(super) fn tile(disk: &Disk) -> Html {
     html! {
         @if let Some(space) = disk.space { small { (size(space.used)) " used" br; (size(space.free)) " free" } }
         @if let Some(errors) = disk.errors.filter(|errors| 0 < errors.total()) {
@@ -31,7 +31,7 @@ pub(super) fn tile(disk: &Disk) -> Markup {
 }
 
 /// Renders table cells with the used space, the free space, the errors and the last event.
-pub(super) fn cells(disk: &Disk) -> Markup {
+pub(super) fn cells(disk: &Disk) -> Html {
     html! {
         td.number {
             @if let Some(space) = disk.space { (size(space.used)) small { (size(space.free)) " free" } small { (division(disk)) } }
@@ -46,7 +46,7 @@ pub(super) fn cells(disk: &Disk) -> Markup {
 }
 
 /// Renders the space and the errors as entries of a description list.
-pub(super) fn details(disk: &Disk) -> Markup {
+pub(super) fn details(disk: &Disk) -> Html {
     html! {
         dt { "Space" }
         dd {
@@ -66,7 +66,7 @@ pub(super) fn details(disk: &Disk) -> Markup {
     }
 }
 
-pub(super) fn events(disk: &Disk) -> Markup {
+pub(super) fn events(disk: &Disk) -> Html {
     html! {
         @if disk.errors.is_none() {
             (hint("The disk's node has not recorded errors or events yet. An unfinished upgrade delays the recording."))

@@ -2,7 +2,7 @@
 
 use admin_wire::cluster::{Disk, DiskState, Node, NodeState, Overview};
 use admin_wire::work::Progress;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, size};
 
 use super::{classes, disk, disk_health, nodes};
@@ -12,7 +12,7 @@ use crate::view::table::{ROWS_SIZE_MAX, fitting};
 use crate::view::text::{short, span};
 
 /// Renders the grid of nodes and disks. If not all nodes fit on the overview page, unhealthy nodes come first.
-pub(crate) fn draw(request: &PageRequest, cluster: &Overview) -> Markup {
+pub(crate) fn draw(request: &PageRequest, cluster: &Overview) -> Html {
     let mut nodes: Vec<&Node> = cluster.nodes.iter().collect();
     let fit = |nodes: &[&Node]| fitting(nodes.iter().map(|node| row(cluster, node)), ROWS_SIZE_MAX);
     let mut rows = fit(&nodes);
@@ -35,7 +35,7 @@ pub(super) fn disks_of<'a>(cluster: &'a Overview, node: &Node) -> Vec<&'a Disk> 
     disks
 }
 
-pub(super) fn row(cluster: &Overview, node: &Node) -> Markup {
+pub(super) fn row(cluster: &Overview, node: &Node) -> Html {
     let disks = disks_of(cluster, node);
     html! {
         .node {
@@ -67,7 +67,7 @@ fn name<'a>(disk: &'a Disk, all: &[&Disk]) -> &'a str {
 }
 
 /// Renders the state of background work, and the suggested erasure code.
-pub(super) fn work(request: &PageRequest, cluster: &Overview) -> Markup {
+pub(super) fn work(request: &PageRequest, cluster: &Overview) -> Html {
     let progress = progress(cluster);
     html! {
         @match &cluster.heal_obstacle {
@@ -82,7 +82,7 @@ pub(super) fn work(request: &PageRequest, cluster: &Overview) -> Markup {
 }
 
 /// Renders a line for each of repair, rebalancing and the rewrite that has work left.
-pub(super) fn progress(cluster: &Overview) -> Markup {
+pub(super) fn progress(cluster: &Overview) -> Html {
     let rebuilding = if cluster.is_repair_blocked_by_loss() { 0 } else { cluster.slots_rebuilding };
     let lines = [
         line(cluster, "Repair", &cluster.heal, rebuilding),
@@ -95,7 +95,7 @@ pub(super) fn progress(cluster: &Overview) -> Markup {
 
 /// Renders the progress line of repair or rebalancing, or `None` if no work remains. The bar shows the share of
 /// placement slots that are not `waiting` for this work.
-fn line(cluster: &Overview, title: &str, progress: &Progress, waiting: u64) -> Option<Markup> {
+fn line(cluster: &Overview, title: &str, progress: &Progress, waiting: u64) -> Option<Html> {
     let slots: u64 = cluster.disks.iter().map(|disk| disk.slots).sum();
     let is_idle = waiting == 0 && !progress.paused && progress.left.is_some_and(|left| left.shards == 0);
     (!is_idle).then(|| {

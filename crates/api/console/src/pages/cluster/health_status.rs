@@ -3,14 +3,14 @@
 use admin_wire::classes::Rewrite;
 use admin_wire::cluster::{Disk, DiskState, NodeState, Overview, VerdictState};
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{class, classes, disk, nodes, work};
 use crate::page_request::PageRequest;
 use crate::view::text::short;
 use crate::view::{Icon, Tone};
 
-pub(crate) fn banner(request: &PageRequest, cluster: &Overview) -> Markup {
+pub(crate) fn banner(request: &PageRequest, cluster: &Overview) -> Html {
     let Some(verdict) = &cluster.verdict else { return html! {} };
     let (tone, icon) = match verdict.state {
         VerdictState::Healthy => (Tone::Good, Icon::SHIELD),
@@ -43,7 +43,7 @@ pub(crate) fn is_available(cluster: &Overview) -> bool {
 }
 
 /// Renders a button for the most urgent operator action.
-fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) -> Markup {
+fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) -> Html {
     let link = |label: &str, to: &str| html! { a.button href=(to) { (label) } };
     let change = |needed, label: &str, to: &str| {
         if request.may(needed) { link(label, to) } else { link("View disks", "/console/nodes") }

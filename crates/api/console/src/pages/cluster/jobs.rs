@@ -3,7 +3,7 @@
 use admin_wire::jobs::{ClusterJobs, Job};
 use admin_wire::request;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::failure::Result;
 use crate::page_request::PageRequest;
@@ -30,7 +30,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(job: &Job) -> Markup {
+fn row(job: &Job) -> Html {
     let tone = match (job.failing, job.failures) {
         (true, _) => Tone::Bad,
         (false, 0) => Tone::Plain,

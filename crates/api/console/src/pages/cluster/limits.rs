@@ -4,7 +4,7 @@ use admin_wire::limits::{LimitScope, RateLimit, RateLimitChange, RateLimits};
 use admin_wire::request;
 use axum::response::Response;
 use env::size_text;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::count;
 
 use super::active_keys;
@@ -36,7 +36,7 @@ pub(crate) async fn list(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(request: &PageRequest, limit: &RateLimit) -> Markup {
+fn row(request: &PageRequest, limit: &RateLimit) -> Html {
     let scope = limit.scope.as_str();
     let rates = |requests: Option<u64>, bytes: Option<u64>| {
         html! {
@@ -62,13 +62,13 @@ fn row(request: &PageRequest, limit: &RateLimit) -> Markup {
 }
 
 /// Renders the name of a subject, as a link to its form if the user may change limits.
-pub(super) fn link(request: &PageRequest, scope: &LimitScope, name: &str) -> Markup {
+pub(super) fn link(request: &PageRequest, scope: &LimitScope, name: &str) -> Html {
     let (target, name) = (url("limit", &[("scope", scope.as_str()), ("name", name)]), short(name, 64));
     html! { @if request.may_open("limit") { a href=(target) { (name) } } @else { (name) } }
 }
 
 /// Renders the owner of an access key.
-pub(super) fn owner(account: &str, user: Option<&str>) -> Markup {
+pub(super) fn owner(account: &str, user: Option<&str>) -> Html {
     html! { (short(user.unwrap_or("root user"), 64)) ", account " (short(account, 64)) }
 }
 
@@ -99,7 +99,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     Ok(page.render(html! { section.card { (form::post(request, fields)) } }))
 }
 
-fn rate_fields(limit: Option<&RateLimit>) -> Markup {
+fn rate_fields(limit: Option<&RateLimit>) -> Html {
     let [reads, writes, read_bytes, write_bytes] =
         limit.map_or([None; 4], |it| [it.read_requests, it.write_requests, it.read_bytes, it.write_bytes]);
     let text = |rate: Option<u64>| rate.map(|rate| rate.to_string()).unwrap_or_default();

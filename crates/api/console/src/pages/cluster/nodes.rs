@@ -4,7 +4,7 @@ use admin_wire::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview,
 use admin_wire::request;
 use admin_wire::work::SilentNode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{shell_word, size};
 
 use super::{classes, disk, disk_health, grid, health_status};
@@ -29,7 +29,7 @@ pub(super) fn link(node: u64) -> String {
     format!("/console/node?node={node}")
 }
 
-pub(super) fn badge(cluster: &Overview, node: &Node) -> Markup {
+pub(super) fn badge(cluster: &Overview, node: &Node) -> Html {
     let tone = match node.state {
         NodeState::Up if node.metadata.is_some_and(|metadata| metadata.stalled) => return Tone::Bad.badge("stalled"),
         // Failure detection takes several seconds to declare a node down.
@@ -51,7 +51,7 @@ pub(crate) fn coverage(included: usize, silent: &[SilentNode]) -> String {
 }
 
 /// Renders a notice about the nodes whose requests are missing from the page, if there are any.
-pub(crate) fn omitted(silent: &[SilentNode]) -> Markup {
+pub(crate) fn omitted(silent: &[SilentNode]) -> Html {
     let numbers = silent.iter().map(|silent| silent.node.to_string()).collect::<Vec<_>>().join(", ");
     html! {
         @if !silent.is_empty() {
@@ -128,7 +128,7 @@ async fn safety(request: &PageRequest, id: &str) -> Result<Safety> {
     request.api().admin(request::safe_to_stop(id)).await
 }
 
-fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Markup {
+fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Html {
     let safety = match safety {
         Ok(Safety { safe: true, .. }) => "Yes: clients are not affected".to_owned(),
         Ok(Safety { reasons, .. }) => format!("No: {}", reasons.join("; ")),
@@ -161,7 +161,7 @@ fn details(cluster: &Overview, node: &Node, safety: Result<Safety>) -> Markup {
     }
 }
 
-fn row(own: &Disk) -> Markup {
+fn row(own: &Disk) -> Html {
     let (tone, state) = disk::state(own);
     html! {
         td {

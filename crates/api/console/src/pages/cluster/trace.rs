@@ -6,7 +6,7 @@ use admin_wire::request;
 use admin_wire::trace::{TracedRequest, interleave};
 use axum::response::Response;
 use env::UnixMillis;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, size};
 use s3_wire::timestamp;
 
@@ -67,7 +67,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(node: u64, request: &TracedRequest) -> Markup {
+fn row(node: u64, request: &TracedRequest) -> Html {
     let (tone, status) = match request.status {
         Some(status @ ..400) => (Tone::Good, status.to_string()),
         Some(status @ ..500) => (Tone::Fair, status.to_string()),

@@ -9,7 +9,7 @@ use admin_wire::work::{
 };
 use axum::response::Response;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, number, size};
 
 use super::{disk, grid, health_status};
@@ -23,7 +23,7 @@ use crate::view::{Page, Tone, card, form, hint};
 const COLUMNS: [Column; 4] =
     [Column::Text("Disk"), Column::Extra("Last pass"), Column::Text("Next pass"), Column::Number("Awaiting repair")];
 
-pub(super) fn button(request: &PageRequest, order: &str, label: &str) -> Markup {
+pub(super) fn button(request: &PageRequest, order: &str, label: &str) -> Html {
     let needed = if order.ends_with("-rebalancing") { Action::AdminRebalance } else { Action::AdminHeal };
     html! { @if request.may(needed) { (form::action(request, "order", label, &[("order", order)])) } }
 }
@@ -67,7 +67,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn small_objects(SmallObjects { packed_bytes, waiting_bytes, dead_bytes, unbundled, .. }: SmallObjects) -> Markup {
+fn small_objects(SmallObjects { packed_bytes, waiting_bytes, dead_bytes, unbundled, .. }: SmallObjects) -> Html {
     html! {
         dl {
             dt { "In bundles" } dd { (size(packed_bytes)) }
@@ -82,7 +82,7 @@ fn small_objects(SmallObjects { packed_bytes, waiting_bytes, dead_bytes, unbundl
 }
 
 /// Renders one kind of shard work, for which `slots` placement slots are waiting.
-fn progress(title: &str, work: ShardWork, seconds_left: Option<u64>, slots: u64, nodes: &[NodeWork]) -> Markup {
+fn progress(title: &str, work: ShardWork, seconds_left: Option<u64>, slots: u64, nodes: &[NodeWork]) -> Html {
     let ShardWork { done, rate, left } = work;
     let uncounted = why_uncounted(nodes.iter().filter(|node| node.report.is_none()).count());
     html! {
@@ -94,7 +94,7 @@ fn progress(title: &str, work: ShardWork, seconds_left: Option<u64>, slots: u64,
     }
 }
 
-fn repair(request: &PageRequest, heal: &HealStatus) -> Markup {
+fn repair(request: &PageRequest, heal: &HealStatus) -> Html {
     let is_lost = heal.unreadable.as_ref().is_some_and(|objects| objects.lost);
     let rebuilding = if is_lost { 0 } else { heal.slots_rebuilding };
     let estimate = heal.seconds_left.filter(|_| !heal.stopped);
@@ -130,9 +130,7 @@ fn repair(request: &PageRequest, heal: &HealStatus) -> Markup {
     }
 }
 
-fn unreadable(
-    Unreadable { lost, count: total, truncated, overestimated, objects, absent_disks }: &Unreadable,
-) -> Markup {
+fn unreadable(Unreadable { lost, count: total, truncated, overestimated, objects, absent_disks }: &Unreadable) -> Html {
     html! {
         p.notice.bad {
             @match (*truncated, *overestimated) {
@@ -153,7 +151,7 @@ fn unreadable(
     }
 }
 
-fn rebalance(request: &PageRequest, status: &RebalanceStatus) -> Markup {
+fn rebalance(request: &PageRequest, status: &RebalanceStatus) -> Html {
     let state = match (status.paused, status.slots_moving) {
         (true, _) => Tone::Bad.badge("Paused"),
         (false, 0) => Tone::Good.badge("Balanced"),
@@ -170,7 +168,7 @@ fn rebalance(request: &PageRequest, status: &RebalanceStatus) -> Markup {
     }
 }
 
-fn scrub(request: &PageRequest, status: &ScrubStatus) -> Markup {
+fn scrub(request: &PageRequest, status: &ScrubStatus) -> Html {
     let row = |DiskScrub { node, scrub }: &DiskScrub| {
         html! {
             td { a href=(disk::link(&scrub.disk)) { (short(&scrub.path, 60)) } small { "Node " (node) } }

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::number;
 
 use super::entries::{self, ROWS_MAX};
@@ -21,10 +21,10 @@ const SORTED_MAX: usize = 1000;
 
 /// One page of the listing.
 struct Rows {
-    rows: Vec<Markup>,
+    rows: Vec<Html>,
     /// The parameter `after` of the next page.
     next: Option<String>,
-    notice: Markup,
+    notice: Html,
 }
 
 pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
@@ -108,7 +108,7 @@ async fn sorted(request: &PageRequest, order: Order) -> Result<Rows> {
     Ok(Rows { rows, next, notice })
 }
 
-fn links(request: &PageRequest) -> Markup {
+fn links(request: &PageRequest) -> Html {
     let [bucket, prefix] = super::scope(request);
     let (deleted, label) =
         if request.parameter("deleted").is_empty() { ("yes", "Show deleted") } else { ("", "Hide deleted") };
@@ -128,7 +128,7 @@ fn links(request: &PageRequest) -> Markup {
     }
 }
 
-fn tools(request: &PageRequest) -> Markup {
+fn tools(request: &PageRequest) -> Html {
     html! {
         (form::dialog(request, "folder", ["New folder", "Create"], form::required("Folder name", "name", "")))
         label.button { "Upload a folder" input.unseen type="file" webkitdirectory; }
@@ -137,7 +137,7 @@ fn tools(request: &PageRequest) -> Markup {
 }
 
 /// Renders the upload progress panel, which `upload.js` updates.
-fn progress() -> Markup {
+fn progress() -> Html {
     html! {
         script type="module" src=(assets::url("upload.js")) {}
         link rel="modulepreload" href=(assets::url("transfer.js"));

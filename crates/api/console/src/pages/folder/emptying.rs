@@ -6,7 +6,7 @@
 use axum::response::Response;
 use futures_util::future::join_all;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::count;
 use s3_wire::table_files::CATALOG_PREFIX;
 
@@ -21,7 +21,7 @@ use crate::view::{form, hint};
 /// Number of versions that one step lists.
 const STEP_SIZE: &str = "256";
 
-pub(crate) fn fields() -> Markup {
+pub(crate) fn fields() -> Html {
     html! {
         (hint("All objects and their older versions are deleted permanently. Snapshots and forks keep their copies."))
         (form::required("Name of the bucket to empty", "typed", ""))

@@ -1,6 +1,6 @@
 //! The table of a listing or a search result, with the buttons for its selection.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::size;
 use s3_wire::uri::encode;
 
@@ -16,14 +16,14 @@ pub(super) const ROWS_MAX: usize = 100;
 const LINKS_COUNT: usize = 14;
 
 /// Returns the rows of the leading `entries` that fit on a page.
-pub(super) fn rows(request: &PageRequest, entries: &[Entry]) -> Vec<Markup> {
+pub(super) fn rows(request: &PageRequest, entries: &[Entry]) -> Vec<Html> {
     let size = |name| encode(request.parameter(name)).to_string().len();
     let size_max = ROWS_SIZE_MAX.saturating_sub(LINKS_COUNT * (size("prefix") + size("search")) + 3 * size("after"));
     fitting(entries.iter().take(ROWS_MAX).enumerate().map(|(index, entry)| row(request, index, entry)), size_max)
 }
 
 /// Renders `rows` as a form, or the sentence `empty` if there are none.
-pub(super) fn table(request: &PageRequest, headings: &Markup, rows: &[Markup], empty: &str) -> Markup {
+pub(super) fn table(request: &PageRequest, headings: &Html, rows: &[Html], empty: &str) -> Html {
     if rows.is_empty() {
         return html! { p.empty { (empty) } };
     }
@@ -52,7 +52,7 @@ pub(super) fn table(request: &PageRequest, headings: &Markup, rows: &[Markup], e
     )
 }
 
-fn row(request: &PageRequest, index: usize, Entry { kind, key, size: bytes, modified, .. }: &Entry) -> Markup {
+fn row(request: &PageRequest, index: usize, Entry { kind, key, size: bytes, modified, .. }: &Entry) -> Html {
     let [bucket, deleted, sort] = ["bucket", "deleted", "sort"].map(|name| (name, request.parameter(name)));
     let name = key.strip_prefix(super::prefix(request)).filter(|name| !name.trim().is_empty());
     let (icon, field, link) = match kind {

@@ -1,6 +1,6 @@
 //! [`Order`]: the sort order of a listing, and the column headings that change it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::api::listing::{Entry, Kind};
 use crate::page_request::PageRequest;
@@ -40,7 +40,7 @@ impl Order {
     }
 
     /// Renders the headings. The first click shows the largest or the newest objects first.
-    pub(super) fn headings(self, request: &PageRequest) -> Markup {
+    pub(super) fn headings(self, request: &PageRequest) -> Html {
         let kept = ["bucket", "prefix", "search", "deleted"].map(|name| (name, request.parameter(name)));
         let direction = if self.is_descending { "descending" } else { "ascending" };
         html! {

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::count;
 use s3_wire::timestamp;
 use s3_wire::uri::Query;
@@ -84,7 +84,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-async fn results(request: &PageRequest, filter: &Filter<'_>) -> Result<Markup> {
+async fn results(request: &PageRequest, filter: &Filter<'_>) -> Result<Html> {
     let clock = &request.console.env.clock;
     let deadline = clock.monotonic() + TIME_MAX;
     // A listing with tags costs about as much as a HEAD of each object.
@@ -120,7 +120,7 @@ async fn results(request: &PageRequest, filter: &Filter<'_>) -> Result<Markup> {
     })
 }
 
-fn fields(request: &PageRequest) -> Markup {
+fn fields(request: &PageRequest) -> Html {
     let value = |name| request.parameter(name);
     html! {
         form {

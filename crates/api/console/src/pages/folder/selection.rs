@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::count;
 use s3_wire::uri::{decode, encode};
 
@@ -77,7 +77,7 @@ impl Selection {
     }
 
     /// Renders the hidden fields that pass the selection to the next form.
-    pub(super) fn fields(&self) -> Markup {
+    pub(super) fn fields(&self) -> Html {
         html! {
             @for Item { key, is_folder } in &self.0 {
                 input type="hidden" name=(if *is_folder { "folder" } else { "object" }) value=(encode(key));

@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::response::Response;
 use futures_util::FutureExt;
 use http::{Method, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::uri::{encode, encode_path};
 use s3_wire::{is_valid_bucket_name, timestamp};
 
@@ -100,7 +100,7 @@ fn folder_prefix(typed: &str) -> Result<String> {
     Ok(names.flat_map(|name| [name, "/"]).collect())
 }
 
-async fn destination_fields(request: &PageRequest, mode: Mode) -> Result<Markup> {
+async fn destination_fields(request: &PageRequest, mode: Mode) -> Result<Html> {
     let list = request.api().bucket(Method::GET, "").with(&[("max-buckets", "100")]);
     let buckets = permitted(list.xml("ListAllMyBucketsResult").await)?;
     let names = buckets.as_ref().map(|all| all.texts("Buckets/Bucket/Name")).unwrap_or_default();
@@ -116,7 +116,7 @@ async fn destination_fields(request: &PageRequest, mode: Mode) -> Result<Markup>
     })
 }
 
-fn ask(request: &PageRequest, selection: &Selection, label: &str, fields: Markup) -> Response {
+fn ask(request: &PageRequest, selection: &Selection, label: &str, fields: Html) -> Response {
     let content = html! {
         @if let [item] = &selection.0[..] { p { (short(&item.key, 200)) } }
         (selection.fields())

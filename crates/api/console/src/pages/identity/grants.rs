@@ -1,7 +1,7 @@
 //! The policies of a user, group or role, both attached and inline.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Holder, policies};
 use crate::api::Xml;
@@ -11,7 +11,7 @@ use crate::pages::missing;
 use crate::view::text::name;
 use crate::view::{self, Icon, Tone, form, url};
 
-pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
+pub(super) async fn card(request: &PageRequest) -> Result<Html> {
     let holder = Holder::of(request);
     let attached = holder.call(request, "ListAttached_Policies", &[]).await?;
     let inline = holder.call(request, "List_Policies", &[]).await?;

@@ -1,7 +1,7 @@
 //! The pages for groups and their members.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::xml::Element;
 
 use super::{GROUP, Holder, USER, grants, page_of};
@@ -30,7 +30,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 /// Renders the groups of a user or the users of a group: the entries of kind `other` in `listed`.
-pub(super) async fn memberships(request: &PageRequest, other: Holder, listed: &Element) -> Result<Markup> {
+pub(super) async fn memberships(request: &PageRequest, other: Holder, listed: &Element) -> Result<Html> {
     let field = other.field(request).await?;
     Ok(html! {
         @for name in listed.texts(&format!("*/*/member/{}", other.parameter)) {

@@ -1,7 +1,7 @@
 //! Access key management. A user's page shows that user's keys, and the keys page shows those of the logged-in user.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::shell_word;
 use s3_wire::xml::Element;
 
@@ -47,7 +47,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
+pub(super) async fn card(request: &PageRequest) -> Result<Html> {
     let (listed, mut rows) = (list(request).await?, Vec::new());
     for key in listed.all("*/*/member") {
         let used = request.api().iam("GetAccessKeyLastUsed", &[("AccessKeyId", key.at("AccessKeyId"))]).await;
@@ -72,7 +72,7 @@ pub(super) async fn card(request: &PageRequest) -> Result<Markup> {
     ))
 }
 
-fn row(request: &PageRequest, key: &Element, used: &str) -> Markup {
+fn row(request: &PageRequest, key: &Element, used: &str) -> Html {
     let (id, status) = (key.at("AccessKeyId"), key.at("Status"));
     let (tone, label, other) =
         if status == "Active" { (Tone::Good, "Disable", "Inactive") } else { (Tone::Plain, "Enable", "Active") };

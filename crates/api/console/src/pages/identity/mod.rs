@@ -11,7 +11,7 @@ mod trust;
 pub(super) mod users;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::xml::Element;
 
 use crate::api::{Parameters, Xml};
@@ -51,13 +51,13 @@ impl Holder {
         request.api().iam(&action.replace('_', self.kind), &parameters).await
     }
 
-    fn link(self, request: &PageRequest, own: &str) -> Markup {
+    fn link(self, request: &PageRequest, own: &str) -> Html {
         let address = request.may_open(self.page).then(|| url(self.page, &[(self.page, own)]));
         entry(address, html! { (self.icon) (name(own)) })
     }
 
     /// Renders a name field that suggests the first hundred identities.
-    async fn field(self, request: &PageRequest) -> Result<Markup> {
+    async fn field(self, request: &PageRequest) -> Result<Html> {
         let all = permitted(request.api().iam(&format!("List{}s", self.kind), &[]).await)?.unwrap_or_default();
         Ok(form::suggesting(self.kind, self.page, "", &all.texts(&format!("*/*/member/{}", self.parameter))))
     }
@@ -91,7 +91,7 @@ impl Holder {
     }
 
     /// Renders the status and the buttons of the identity in `response`.
-    fn tools(self, request: &PageRequest, response: &Element) -> Markup {
+    fn tools(self, request: &PageRequest, response: &Element) -> Html {
         let is_disabled = is_disabled(response, &format!("*/{}/Status", self.kind));
         let (verb, status) = if is_disabled { ("Enable", "Active") } else { ("Disable", "Inactive") };
         html! {
@@ -139,7 +139,7 @@ impl Holder {
 }
 
 /// Renders the name of an identity or a policy. It has an `address` if the user may open its page.
-fn entry(address: Option<String>, label: Markup) -> Markup {
+fn entry(address: Option<String>, label: Html) -> Html {
     html! { @if let Some(address) = address { a.entry href=(address) { (label) } } @else { span.entry { (label) } } }
 }
 

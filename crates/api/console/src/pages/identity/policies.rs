@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use iam::{Action, Policy, PolicyError, PolicyLimit};
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::uri::decode;
 use s3_wire::xml::Element;
 
@@ -60,7 +60,7 @@ pub(super) fn parse(document: &str, dialect: &str) -> std::result::Result<Policy
     if dialect == MINIO { Policy::of_minio(document) } else { Policy::of_identity(document, PolicyLimit::Managed) }
 }
 
-pub(super) fn dialect_hint(dialect: &str) -> Markup {
+pub(super) fn dialect_hint(dialect: &str) -> Html {
     html! { @if dialect == MINIO { (hint("This policy is evaluated by MinIO's rules. Saving it keeps these rules.")) } }
 }
 
@@ -72,7 +72,7 @@ fn is_builtin(arn: &str) -> bool {
     arn.starts_with("arn:aws:iam::aws:")
 }
 
-pub(super) fn link(request: &PageRequest, arn: &str) -> Markup {
+pub(super) fn link(request: &PageRequest, arn: &str) -> Html {
     let address = request.may(Action::GetPolicy).then(|| url("policy", &[("arn", arn)]));
     entry(address, html! { (Icon::SHIELD) (name(name_of(arn))) })
 }
@@ -123,7 +123,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-async fn holders(request: &PageRequest, arn: &str) -> Result<Markup> {
+async fn holders(request: &PageRequest, arn: &str) -> Result<Html> {
     let [size, marker] = page_of(request);
     let listed = request.api().iam("ListEntitiesForPolicy", &[("PolicyArn", arn), size, marker]).await?;
     Ok(html! {

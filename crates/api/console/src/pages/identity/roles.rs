@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use iam::Policy;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::count;
 use s3_wire::uri::decode;
 use s3_wire::xml::Element;
@@ -71,7 +71,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn settings(request: &PageRequest, role: &Element) -> Markup {
+fn settings(request: &PageRequest, role: &Element) -> Html {
     let (description, seconds) = (role.at("*/Role/Description"), role.at("*/Role/MaxSessionDuration"));
     if !request.may_submit("save") {
         return view::pairs(&[("Description", description), ("Maximum session duration", &duration(seconds))], "");

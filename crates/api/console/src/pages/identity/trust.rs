@@ -1,6 +1,6 @@
 //! Templates for the trust policy of a new role.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use crate::api::Xml;
@@ -16,7 +16,7 @@ const TEMPLATES: [(&str, &str); 4] = [
 ];
 
 /// Renders the fields that [`document`] reads.
-pub(super) fn fields() -> Markup {
+pub(super) fn fields() -> Html {
     html! {
         (form::select("Who may assume the role", "template", "", &TEMPLATES))
         (form::input("User name, ID of the other account, or provider URL", "trusted", ""))

@@ -1,7 +1,7 @@
 //! The character encoding of a text preview: its detection, and the form that overrides it.
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Head;
 use crate::page_request::PageRequest;
@@ -30,7 +30,7 @@ const CHOICES: [(&str, &str); 18] = [
 ];
 
 /// Decodes the first `bytes` of an object. Returns the text and the form for its encoding, or `None` for binary data.
-pub(super) fn decode(request: &PageRequest, head: &Head, bytes: &[u8]) -> Option<(String, Markup)> {
+pub(super) fn decode(request: &PageRequest, head: &Head, bytes: &[u8]) -> Option<(String, Html)> {
     let is_whole = head.size() <= bytes.len() as u64;
     let read = |encoding: &'static Encoding| {
         let mut decoder = encoding.new_decoder_with_bom_removal();

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::xml::Writer;
 
 use super::Head;
@@ -15,7 +15,7 @@ use crate::view::{self, form};
 pub(crate) const MODES: [(&str, &str); 3] = [("", "None"), ("GOVERNANCE", "Governance"), ("COMPLIANCE", "Compliance")];
 
 /// Renders the lock settings, or nothing for a snapshot or a bucket without object lock.
-pub(super) async fn card(request: &PageRequest, head: &Head) -> Result<Markup> {
+pub(super) async fn card(request: &PageRequest, head: &Head) -> Result<Html> {
     let [mode, until, hold] =
         ["mode", "retain-until-date", "legal-hold"].map(|name| head.get(&format!("x-amz-object-lock-{name}")));
     let has_lock =

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Head, share};
 use crate::failure::Result;
@@ -52,7 +52,7 @@ pub(super) fn has_extension(key: &str, extension: &str) -> bool {
 
 /// Embeds a document, a video or audio from the S3 address. The console does not serve them itself, because Chromium
 /// ignores the `sandbox` directive for PDF.
-pub(super) async fn player(request: &PageRequest, kind: &str) -> Result<Markup> {
+pub(super) async fn player(request: &PageRequest, kind: &str) -> Result<Html> {
     let (bucket, key, version) =
         (request.required("bucket")?, request.required("key")?, request.query.get_non_empty("version"));
     let source = share::presigner(request).await?.presign_inline(bucket, key, version, kind, URL_LIFETIME)?;

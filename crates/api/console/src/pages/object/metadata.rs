@@ -3,7 +3,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::uri::{encode, encode_path};
 
 use super::Head;
@@ -26,7 +26,7 @@ pub(crate) const OF_EVERY_COPY: [&str; 6] = [
 /// Standard headers that CopyObject drops when it replaces the object's metadata.
 const STANDARD: [&str; 5] = ["cache-control", "content-disposition", "content-encoding", "content-language", "expires"];
 
-pub(super) fn editor(request: &PageRequest, head: &Head) -> Markup {
+pub(super) fn editor(request: &PageRequest, head: &Head) -> Html {
     let names = head.0.keys().map(|name| name.as_str());
     let pairs: Vec<_> = names.filter_map(|name| Some((name.strip_prefix(PREFIX)?, head.get(name)))).collect();
     let fields = html! {

@@ -14,7 +14,7 @@ pub(super) mod versions;
 
 use axum::response::Response;
 use http::{HeaderMap, Method};
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, printable, shell_word, size};
 
 use super::{bucket, tags};
@@ -100,7 +100,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     Ok(guard::allow_media(request, page))
 }
 
-async fn content(request: &PageRequest, head: &Head) -> Result<Markup> {
+async fn content(request: &PageRequest, head: &Head) -> Result<Html> {
     Ok(html! {
         .columns {
             (card("Preview", preview::of(request, head).await.unwrap_or_else(|failure| hint(&failure.message))))
@@ -113,7 +113,7 @@ async fn content(request: &PageRequest, head: &Head) -> Result<Markup> {
     })
 }
 
-fn details(request: &PageRequest, head: &Head) -> Markup {
+fn details(request: &PageRequest, head: &Head) -> Html {
     let address = format!("s3://{}/{}", request.parameter("bucket"), request.parameter("key"));
     html! {
         dl {

@@ -3,7 +3,7 @@
 
 use csv_core::{ReadFieldResult, ReaderBuilder};
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Head, encoding, link, media};
 use crate::failure::Result;
@@ -21,7 +21,7 @@ fn is_of_kind(key: &str, head: &Head, (extension, kind): (&str, &str)) -> bool {
     head.get("content-type").starts_with(kind) || media::has_extension(key, extension)
 }
 
-pub(super) async fn of(request: &PageRequest, head: &Head) -> Result<Markup> {
+pub(super) async fn of(request: &PageRequest, head: &Head) -> Result<Html> {
     let key = request.parameter("key");
     if head.size() == 0 {
         return Ok(html! { p.empty { "This object is empty." } });
@@ -53,12 +53,12 @@ pub(super) async fn of(request: &PageRequest, head: &Head) -> Result<Markup> {
     })
 }
 
-fn pieces(text: &str) -> Vec<Markup> {
+fn pieces(text: &str) -> Vec<Html> {
     let characters: Vec<char> = lines(text).chars().collect();
     characters.chunks(256).map(|piece| html! { (String::from_iter(piece)) }).collect()
 }
 
-fn rows(text: &str) -> Vec<Markup> {
+fn rows(text: &str) -> Vec<Html> {
     let row = |(index, cells): (usize, &Vec<String>)| {
         html! {
             tr {

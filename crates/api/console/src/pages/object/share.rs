@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::Endpoint;
 use s3_client::Service;
 
@@ -16,7 +16,7 @@ use crate::view::{Page, form, hint, snippet};
 /// Maximum lifetime of a presigned URL in Signature Version 4.
 const SECONDS_MAX: u64 = 7 * 86_400;
 
-pub(super) fn dialog(request: &PageRequest) -> Markup {
+pub(super) fn dialog(request: &PageRequest) -> Html {
     let periods = [("600", "10 minutes"), ("3600", "1 hour"), ("86400", "1 day"), ("604800", "7 days")];
     form::dialog(
         request,

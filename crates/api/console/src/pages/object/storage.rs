@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::xml::Writer;
 
 use super::Head;
@@ -16,7 +16,7 @@ use crate::view::{self, form, hint};
 const DAYS_DEFAULT: &str = "7";
 
 /// Renders the storage class and the state of a restore. Renders nothing if the object has neither header.
-pub(super) fn card(request: &PageRequest, head: &Head) -> Markup {
+pub(super) fn card(request: &PageRequest, head: &Head) -> Html {
     let (class, restore) = (head.get("x-amz-storage-class"), head.get("x-amz-restore"));
     if class.is_empty() && restore.is_empty() {
         return html! {};

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::size;
 
 use super::{file_name, metadata};
@@ -19,7 +19,7 @@ const COLUMNS: [Column; 4] =
     [Column::Text("Modified"), Column::Extra("Version"), Column::Number("Size"), Column::Controls("Actions")];
 
 /// Renders the version list. Returns `None` if the object has no versions or the user may not list them.
-pub(super) async fn card(request: &PageRequest) -> Result<Option<Markup>> {
+pub(super) async fn card(request: &PageRequest) -> Result<Option<Html>> {
     let history = Listing::history(request, request.required("key")?, request.parameter("after"), PAGE_SIZE).await;
     let Listing { entries, has_more } = permitted(history)?.unwrap_or_default();
     if entries.iter().all(|entry| entry.version == "null" && entry.is_latest && entry.kind == Kind::Object) {
@@ -39,7 +39,7 @@ fn folder(request: &PageRequest) -> String {
     url("objects", &[("bucket", request.parameter("bucket")), ("prefix", prefix)])
 }
 
-fn row(request: &PageRequest, Entry { kind, version, is_latest, modified, size: bytes, .. }: &Entry) -> Markup {
+fn row(request: &PageRequest, Entry { kind, version, is_latest, modified, size: bytes, .. }: &Entry) -> Html {
     let is_object = *kind == Kind::Object;
     let buttons = html! {
         (form::hidden(&[("id", version)]))

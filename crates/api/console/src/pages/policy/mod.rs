@@ -3,7 +3,7 @@
 mod sentence;
 
 use iam::{Policy, PolicyError};
-use maud::{Markup, html};
+use maud::{Html, html};
 pub(super) use s3_client::configuration::template;
 use s3_client::printable_json;
 use serde_json::Value;
@@ -22,8 +22,8 @@ pub(super) fn editor(
     request: &PageRequest,
     document: &str,
     parsed: Result<Policy, PolicyError>,
-    controls: Markup,
-) -> Markup {
+    controls: Html,
+) -> Html {
     let value: Value = serde_json::from_str(document).unwrap_or_default();
     let indented = format!("{value:#}");
     let is_indented = parsed.is_ok() && !document.contains('\n') && indented.len() <= INDENTED_SIZE_MAX;
@@ -46,7 +46,7 @@ pub(super) fn editor(
     }
 }
 
-fn meaning(policy: &Policy, document: &Value) -> Markup {
+fn meaning(policy: &Policy, document: &Value) -> Html {
     let statements = sentence::list(&document["Statement"]);
     let item = |statement: &Value| {
         html! {

@@ -3,7 +3,7 @@
 use admin_wire::request;
 use admin_wire::services::{Backups, LastBackup};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use replication_wire::protocol::BACKUP_PIN_MILLIS;
 use s3_client::{count, number, shell_word};
 
@@ -41,7 +41,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(now: u64, last: &LastBackup) -> Markup {
+fn row(now: u64, last: &LastBackup) -> Html {
     html! {
         td { (last.bucket) }
         @if let Some(age) = last.age_seconds {

@@ -1,7 +1,7 @@
 //! One notification rule as a table row and as a form. The form changes only the elements whose fields were edited.
 
 use admin_wire::notify::NotifyTarget;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::configuration::Node;
 use s3_client::printable;
 
@@ -29,7 +29,7 @@ pub(super) fn blank() -> Node {
 }
 
 /// Renders the cells for the rule and its selection.
-pub(super) fn cells(rule: &Node) -> Markup {
+pub(super) fn cells(rule: &Node) -> Html {
     let events: Vec<_> = rule.texts("Event").into_iter().map(|event| label(event).unwrap_or(event)).collect();
     html! {
         td { strong { (short(rule.text_at("Id"), 255)) } small { (short(rule.text_at(arn_element(rule)), 150)) } }
@@ -43,7 +43,7 @@ pub(super) fn cells(rule: &Node) -> Markup {
 }
 
 /// Renders the fields that [`apply`] reads. `targets` is empty if the user may not list them.
-pub(super) fn fields(rule: &Node, targets: &[NotifyTarget]) -> Markup {
+pub(super) fn fields(rule: &Node, targets: &[NotifyTarget]) -> Html {
     let (arn, events) = (printable(rule.text_at(arn_element(rule))), rule.texts("Event"));
     let targets: Vec<_> = targets.iter().map(|target| (target.arn.as_str(), target.name.as_str())).collect();
     let others: Vec<_> = events.iter().copied().filter(|event| label(event).is_none()).collect();

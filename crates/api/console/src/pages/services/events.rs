@@ -3,7 +3,7 @@
 use admin_wire::request;
 use axum::response::Response;
 use http::{Method, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::configuration::Node;
 use s3_client::{count, hex_md5};
 use s3_wire::xml::Element;
@@ -49,7 +49,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(request: &PageRequest, rule: &Node) -> Markup {
+fn row(request: &PageRequest, rule: &Node) -> Html {
     let fingerprint = fingerprint(rule);
     html! {
         (event_rule::cells(rule))

@@ -2,7 +2,7 @@
 
 use admin_wire::services::ListedSite;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::extension::replication::{
     GetReplication, Link, PauseReplication, PreviewOverwrite, ResumeReplication, StartReplication, StopReplication,
 };
@@ -20,7 +20,7 @@ const MODES: [(&str, &str); 4] = [
 ];
 
 /// Renders the fields that [`start`] reads. `sites` is empty if the user may not list them.
-pub(super) fn fields(request: &PageRequest, sites: &[ListedSite]) -> Markup {
+pub(super) fn fields(request: &PageRequest, sites: &[ListedSite]) -> Html {
     let names: Vec<_> = sites.iter().map(|site| (site.name.as_str(), site.name.as_str())).collect();
     let is_root = request.permissions.root;
     html! {

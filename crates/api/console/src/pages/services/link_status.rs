@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use admin_wire::services::ListedLink;
-use maud::{Markup, html};
+use maud::{Html, html};
 use replication_client::PAUSED_NOTE;
 use s3_client::{count, size};
 use s3_wire::extension::replication::GetReplication;
@@ -31,7 +31,7 @@ pub(super) async fn query_in_time(request: &PageRequest, bucket: &str) -> Result
 }
 
 /// Renders the state that is known without querying the site.
-pub(super) fn stored_badge(link: &ListedLink) -> Markup {
+pub(super) fn stored_badge(link: &ListedLink) -> Html {
     match link.error {
         _ if link.paused => Tone::Fair.badge("Paused"),
         Some(_) => Tone::Bad.badge("Failing"),
@@ -59,7 +59,7 @@ fn state(target: &TargetStatus) -> (Tone, &'static str, &'static str) {
     }
 }
 
-pub(super) fn badge(target: &TargetStatus) -> Markup {
+pub(super) fn badge(target: &TargetStatus) -> Html {
     let (tone, name, _) = state(target);
     tone.badge(name)
 }
@@ -83,7 +83,7 @@ pub(super) fn lag(request: &PageRequest, target: &TargetStatus) -> String {
     format!("{more}{} ({}){}", count(versions, "version"), size(bytes), age.unwrap_or_default())
 }
 
-pub(super) fn details(request: &PageRequest, target: &TargetStatus) -> Markup {
+pub(super) fn details(request: &PageRequest, target: &TargetStatus) -> Html {
     html! {
         p { (badge(target)) " " (state(target).2) }
         @if let Some(error) = &target.error { p.notice.bad { (short(error, 600)) } }
@@ -117,7 +117,7 @@ pub(super) fn details(request: &PageRequest, target: &TargetStatus) -> Markup {
     }
 }
 
-fn arrived(Arrived { taken, digest, versions, bytes, skipped, .. }: &Arrived) -> Markup {
+fn arrived(Arrived { taken, digest, versions, bytes, skipped, .. }: &Arrived) -> Html {
     html! {
         "The state of " (date(taken))
         small {

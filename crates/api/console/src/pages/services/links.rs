@@ -3,7 +3,7 @@
 use admin_wire::services::ListedLink;
 use axum::response::Response;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, size};
 use s3_wire::extension::replication::ListConflicts;
 use s3_wire::sites::{LostVersion, ReplicationStatus, TargetState, TargetStatus};
@@ -56,14 +56,14 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-async fn live_cards(request: &PageRequest, status: &ReplicationStatus) -> Result<Vec<Markup>> {
+async fn live_cards(request: &PageRequest, status: &ReplicationStatus) -> Result<Vec<Html>> {
     let partner = status.targets.iter().find(|target| target.two_way.is_some()).map(|target| target.site.as_str());
     let last =
         if partner.is_some() { Some(conflicts(request).await?) } else { promotion::offer(request, status).await };
     Ok(status.targets.iter().map(|target| target_card(request, target, partner)).chain(last).collect())
 }
 
-fn target_card(request: &PageRequest, target: &TargetStatus, partner: Option<&str>) -> Markup {
+fn target_card(request: &PageRequest, target: &TargetStatus, partner: Option<&str>) -> Html {
     let switch = match target.state {
         _ if link_status::is_paused(target) => Some(RESUME),
         TargetState::Disabled => None,
@@ -75,7 +75,7 @@ fn target_card(request: &PageRequest, target: &TargetStatus, partner: Option<&st
 }
 
 /// Renders a link without its live status, so that it can be controlled while its site is down.
-fn stored_card(request: &PageRequest, link: &ListedLink, all: &[ListedLink]) -> Markup {
+fn stored_card(request: &PageRequest, link: &ListedLink, all: &[ListedLink]) -> Html {
     let partner = all.iter().find(|link| link.two_way).map(|link| link.site.as_str());
     let body = html! {
         p { (link_status::stored_badge(link)) " " (link_status::TIMED_OUT) }
@@ -87,7 +87,7 @@ fn stored_card(request: &PageRequest, link: &ListedLink, all: &[ListedLink]) -> 
 }
 
 /// Renders the buttons. They act on all replication with `site`, which includes the pair if that is the `partner`.
-fn controls(request: &PageRequest, site: &str, partner: Option<&str>, switch: Option<(&str, &str)>) -> Markup {
+fn controls(request: &PageRequest, site: &str, partner: Option<&str>, switch: Option<(&str, &str)>) -> Html {
     let fields = [("site", site), ("mode", if partner == Some(site) { "two-way" } else { "" })];
     html! {
         .tools {
@@ -97,7 +97,7 @@ fn controls(request: &PageRequest, site: &str, partner: Option<&str>, switch: Op
     }
 }
 
-async fn conflicts(request: &PageRequest) -> Result<Markup> {
+async fn conflicts(request: &PageRequest) -> Result<Html> {
     let mut list = request.call(ListConflicts {}).await?;
     list.lost.reverse();
     let (rows, pager) = paged(request, &list.lost, ROWS_SIZE_MAX / 2, conflict_row);
@@ -110,7 +110,7 @@ async fn conflicts(request: &PageRequest) -> Result<Markup> {
     Ok(card("Conflicts", body))
 }
 
-fn conflict_row(lost: &LostVersion) -> Markup {
+fn conflict_row(lost: &LostVersion) -> Html {
     let version = lost.version.as_deref().unwrap_or("null");
     html! {
         td {

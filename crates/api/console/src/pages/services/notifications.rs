@@ -5,7 +5,7 @@ use admin_wire::request;
 use axum::response::Response;
 use http::StatusCode;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::count;
 
 use crate::failure::{Failure, Result};
@@ -30,7 +30,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn target_card(request: &PageRequest, target: &NotifyTarget) -> Markup {
+fn target_card(request: &PageRequest, target: &NotifyTarget) -> Html {
     let has_backlog = 0 < target.waiting;
     let error = target.error.as_ref().filter(|_| has_backlog);
     html! {

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use replication_client::{Peer, PromotionChecks};
 use replication_wire::protocol::{FencingToken, SnapshotPin};
 use replication_wire::settings::{Comparison, Difference, SSE_C_OBJECTS};
@@ -18,7 +18,7 @@ use crate::view::{card, form, hint};
 const WAREHOUSE_KEY: &str = ".stonecrop/catalog/warehouse.json";
 
 /// Renders the card with the button, if the bucket can be promoted.
-pub(super) async fn offer(request: &PageRequest, status: &ReplicationStatus) -> Option<Markup> {
+pub(super) async fn offer(request: &PageRequest, status: &ReplicationStatus) -> Option<Html> {
     let (title, text) = if status.replica {
         (
             "Read-only replica",

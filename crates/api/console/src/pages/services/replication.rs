@@ -5,7 +5,7 @@ use admin_wire::services::{ListedLink, ListedReplica, ListedSite, Replications};
 use axum::response::Response;
 use futures_util::future::join_all;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::count;
 
 use super::{link_forms, link_status, site};
@@ -49,7 +49,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn site_row(request: &PageRequest, site: &ListedSite) -> Markup {
+fn site_row(request: &PageRequest, site: &ListedSite) -> Html {
     html! {
         td {
             @if request.permissions.root { a href=(url("site", &[("name", &site.name)])) { (site.name) } }
@@ -68,7 +68,7 @@ fn site_row(request: &PageRequest, site: &ListedSite) -> Markup {
     }
 }
 
-async fn link_row(request: &PageRequest, link: &ListedLink) -> Markup {
+async fn link_row(request: &PageRequest, link: &ListedLink) -> Html {
     // The query fails if the user may not read the bucket's status.
     let queried = link_status::query_in_time(request, &link.bucket).await;
     let has_timed_out = matches!(queried, Ok(None));
@@ -95,7 +95,7 @@ async fn link_row(request: &PageRequest, link: &ListedLink) -> Markup {
     }
 }
 
-fn replica_row(request: &PageRequest, replica: &ListedReplica) -> Markup {
+fn replica_row(request: &PageRequest, replica: &ListedReplica) -> Html {
     html! {
         td {
             (bucket_link(request, &replica.bucket)) small { @if replica.two_way { "to and " } "from another cluster" }
@@ -105,7 +105,7 @@ fn replica_row(request: &PageRequest, replica: &ListedReplica) -> Markup {
     }
 }
 
-fn bucket_link(request: &PageRequest, bucket: &str) -> Markup {
+fn bucket_link(request: &PageRequest, bucket: &str) -> Html {
     html! {
         @if request.may_open("bucket-replication") {
             a href=(url("bucket-replication", &[("bucket", bucket)])) { (bucket) }

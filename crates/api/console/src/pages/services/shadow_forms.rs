@@ -4,7 +4,7 @@ use admin_wire::request;
 use admin_wire::shadows::{NewShadow, Shadow, ShadowPace, ShadowState};
 use axum::response::Response;
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::link_forms::check_bucket_name;
 use crate::failure::Result;
@@ -12,7 +12,7 @@ use crate::page_request::PageRequest;
 use crate::view::amount::Unit;
 use crate::view::{form, hint, url};
 
-pub(super) fn start_dialog(request: &PageRequest) -> Markup {
+pub(super) fn start_dialog(request: &PageRequest) -> Html {
     let fields = html! {
         (form::required("New or empty bucket", "bucket", ""))
         (source_fields(""))
@@ -27,7 +27,7 @@ pub(super) fn start_dialog(request: &PageRequest) -> Markup {
 }
 
 /// Renders the buttons of a running shadow.
-pub(super) fn controls(request: &PageRequest, shadow: &Shadow) -> Markup {
+pub(super) fn controls(request: &PageRequest, shadow: &Shadow) -> Html {
     let rate =
         html! { (Unit::MIB.field("Limit in MiB/s", "rate", shadow.rate)) (hint("Leave it empty for no limit.")) };
     html! {
@@ -41,7 +41,7 @@ pub(super) fn controls(request: &PageRequest, shadow: &Shadow) -> Markup {
     }
 }
 
-fn source_fields(from: &str) -> Markup {
+fn source_fields(from: &str) -> Html {
     html! {
         label {
             "Source URL" input type="url" name="from" value=(from) placeholder="https://HOST:9000/BUCKET" required;

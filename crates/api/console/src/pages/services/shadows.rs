@@ -4,7 +4,7 @@ use admin_wire::request;
 use admin_wire::services::Shadows;
 use admin_wire::shadows::{Shadow, ShadowPass, ShadowState};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, number, size};
 
 use super::shadow_forms;
@@ -55,7 +55,7 @@ async fn show_one(request: &PageRequest) -> Result<Response> {
     }))
 }
 
-fn row(shadow: &Shadow) -> Markup {
+fn row(shadow: &Shadow) -> Html {
     let (tone, name, _) = state(shadow);
     let pass = shadow.previous.as_ref().filter(|_| shadow.current.keys == 0).unwrap_or(&shadow.current);
     html! {
@@ -68,7 +68,7 @@ fn row(shadow: &Shadow) -> Markup {
     }
 }
 
-fn pass(pass: &ShadowPass) -> Markup {
+fn pass(pass: &ShadowPass) -> Html {
     let problems =
         pass.problems.iter().map(|it| html! { li { (short(&it.key, 200)) small { (short(&it.reason, 400)) } } });
     html! {

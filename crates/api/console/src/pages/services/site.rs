@@ -4,7 +4,7 @@ use admin_wire::query::ReplicationScope;
 use admin_wire::request;
 use admin_wire::services::Replications;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_wire::extension::replication::{ChangeSite, ListSites};
 use s3_wire::sites::{Limit, NewSite, SiteEntry, SiteOptions};
 
@@ -41,7 +41,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     ))
 }
 
-pub(super) fn add_dialog(request: &PageRequest) -> Markup {
+pub(super) fn add_dialog(request: &PageRequest) -> Html {
     let defaults = SiteOptions {
         url: String::new(),
         region: "us-east-1".to_owned(),
@@ -60,7 +60,7 @@ pub(super) fn add_dialog(request: &PageRequest) -> Markup {
     html! { @if request.permissions.root { (form::dialog(request, "add-site", ["Add a site", "Add"], fields)) } }
 }
 
-fn connection_fields(address: &str) -> Markup {
+fn connection_fields(address: &str) -> Html {
     html! {
         label { "S3 address" input type="url" name="url" value=(address) placeholder="https://HOST:9000" required; }
         (form::required("Access key", "access-key", ""))
@@ -68,7 +68,7 @@ fn connection_fields(address: &str) -> Markup {
     }
 }
 
-fn option_fields(options: &SiteOptions) -> Markup {
+fn option_fields(options: &SiteOptions) -> Html {
     let time = |minute: u16| format!("{:02}:{:02}", minute / 60, minute % 60);
     html! {
         (form::input("Region", "region", &options.region))

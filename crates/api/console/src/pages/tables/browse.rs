@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use catalog_client::{Listing, Name, Route};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{connect, crumbs, fetch, parse, render};
 use crate::failure::{Failure, Result, permitted};
@@ -22,7 +22,7 @@ const NO_CATALOG: &str = "No tables. Every bucket is an Apache Iceberg warehouse
 /// One page of the listing.
 #[derive(Default)]
 struct Rows {
-    rows: Vec<Markup>,
+    rows: Vec<Html>,
     /// The parameter `after` of the next page: a kind, a dot and the catalog's token.
     next: Option<String>,
     /// The kinds that the user may not list, in the plural.
@@ -57,7 +57,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     })
 }
 
-fn listing(request: &PageRequest, Rows { rows, next, denied }: &Rows, empty: &str) -> Markup {
+fn listing(request: &PageRequest, Rows { rows, next, denied }: &Rows, empty: &str) -> Html {
     html! {
         @if denied.is_empty() || !rows.is_empty() {
             (table(&[Column::Text("Name"), Column::Text("Type")], rows, empty))
@@ -104,7 +104,7 @@ async fn list(request: &PageRequest, namespace: &Name, limit: usize) -> Result<R
     Ok(page)
 }
 
-fn row(request: &PageRequest, kind: &str, namespace: &Name, name: &str) -> Markup {
+fn row(request: &PageRequest, kind: &str, namespace: &Name, name: &str) -> Html {
     let (page, parameter, icon, label) = match kind {
         "namespace" => ("tables", "namespace", Icon::FOLDER, "Namespace"),
         "table" => ("table", "name", Icon::TABLE, "Table"),
@@ -122,7 +122,7 @@ fn row(request: &PageRequest, kind: &str, namespace: &Name, name: &str) -> Marku
 }
 
 /// Renders a form that opens the same namespace in a bucket snapshot, if the user can list any.
-async fn earlier_states(request: &PageRequest) -> Option<Markup> {
+async fn earlier_states(request: &PageRequest) -> Option<Html> {
     if snapshot_of(request).is_some() || !request.may_open("time") {
         return None;
     }

@@ -1,7 +1,7 @@
 //! The settings with which PyIceberg, DuckDB and Spark reach the page's warehouse.
 
 use catalog_client::BASE_PATH;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::page_request::PageRequest;
 use crate::view::{hint, snippet};
@@ -20,7 +20,7 @@ struct Warehouse<'a> {
     signed_host: Option<&'a str>,
 }
 
-pub(super) fn settings(request: &PageRequest) -> Markup {
+pub(super) fn settings(request: &PageRequest) -> Html {
     let (endpoint, bucket) = (request.s3_url(), request.parameter("bucket"));
     let endpoint = endpoint.trim_end_matches('/');
     let warehouse = Warehouse {

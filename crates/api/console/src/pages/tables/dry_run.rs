@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use catalog_client::Name;
 use catalog_client::Route;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, number, size};
 use s3_wire::table_maintenance::{Failure, TablePlan};
 
@@ -34,7 +34,7 @@ struct Removal {
     examples: Vec<String>,
 }
 
-pub(super) async fn plan(request: &PageRequest) -> Result<Markup> {
+pub(super) async fn plan(request: &PageRequest) -> Result<Html> {
     let clock = &request.console.env.clock;
     let (start, mut removals, mut failed) = (clock.monotonic(), Vec::new(), Vec::new());
     let mut next = Some(request.parameter("after").to_owned());
@@ -82,7 +82,7 @@ fn add(removals: &mut Vec<Removal>, plan: TablePlan) {
     removals.push(removal);
 }
 
-fn row(Removal { table, snapshots, references, files, bytes, examples }: &Removal) -> Markup {
+fn row(Removal { table, snapshots, references, files, bytes, examples }: &Removal) -> Html {
     html! {
         td {
             (short(&table.to_string(), 200))
@@ -95,7 +95,7 @@ fn row(Removal { table, snapshots, references, files, bytes, examples }: &Remova
 }
 
 /// Renders the first of the `total` failures of a run or a dry run.
-pub(super) fn failures(first: &[Failure], total: u64) -> Markup {
+pub(super) fn failures(first: &[Failure], total: u64) -> Html {
     let notice = |Failure { table, error }: &Failure| {
         html! { p.notice.bad { strong { (short(&Name(table.clone()).to_string(), 200)) } ": " (short(error, 400)) } }
     };

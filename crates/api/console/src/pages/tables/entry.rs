@@ -7,7 +7,7 @@ use axum::response::Response;
 use catalog_client::{Description, Name};
 use futures_util::future::{Either, select};
 use iam::Action;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{count, number, size};
 use s3_wire::table_maintenance::FileCounts;
 
@@ -48,7 +48,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
 }
 
 /// An entry that is dropped or damaged can still be restored.
-fn tools(request: &PageRequest, entry: Option<&Description>) -> Markup {
+fn tools(request: &PageRequest, entry: Option<&Description>) -> Html {
     let (bucket, kind) = (request.parameter("bucket"), request.page());
     let (live, snapshot) = snapshot_of(request).unwrap_or((bucket, ""));
     let restore = [("bucket", live), ("name", request.parameter("name")), ("kind", kind), ("snapshot", snapshot)];
@@ -72,7 +72,7 @@ async fn count_files(request: &PageRequest, name: &Name) -> Result<Option<FileCo
     }
 }
 
-async fn figures(request: &PageRequest, name: &Name, table: &Description) -> Result<Markup> {
+async fn figures(request: &PageRequest, name: &Name, table: &Description) -> Result<Html> {
     if table.current.is_none() {
         return Ok(html! { p.empty { "The table has no data." } });
     }
@@ -108,7 +108,7 @@ async fn figures(request: &PageRequest, name: &Name, table: &Description) -> Res
     })
 }
 
-fn facts(request: &PageRequest, entry: &Description) -> Markup {
+fn facts(request: &PageRequest, entry: &Description) -> Html {
     let kind = request.page();
     let home = entry.other_home(request.parameter("bucket")).filter(|_| kind == "table");
     let terms = |text: &str| short(if text.is_empty() { "None" } else { text }, 500);
@@ -138,7 +138,7 @@ fn facts(request: &PageRequest, entry: &Description) -> Markup {
 }
 
 /// A query is shown completely or not at all, because it can be copied.
-fn queries(view: &Description) -> Markup {
+fn queries(view: &Description) -> Html {
     let (mut room, mut shown) = (QUERIES_SIZE_MAX, Vec::new());
     for [dialect, sql] in view.queries.iter().filter(|[_, sql]| sql.len() <= QUERIES_SIZE_MAX) {
         let query = snippet(&format!("SQL ({})", cut(dialect, 60)), sql);

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use catalog_client::Route;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{number, size};
 use s3_wire::table_maintenance::{Run, RunRequest, Settings, SettingsChange, Status};
 use serde_json::Value;
@@ -22,7 +22,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     render(request, content(request).await, |content| html! { h2.title { "Table maintenance" } (content) })
 }
 
-async fn content(request: &PageRequest) -> Result<Markup> {
+async fn content(request: &PageRequest) -> Result<Html> {
     let (status, is_dry_run) = (status(request).await?, request.query.has("dry-run"));
     let plan = if is_dry_run { Some(dry_run::plan(request).await.or_else(complaint)?) } else { None };
     // A refresh would repeat the dry run.
@@ -49,7 +49,7 @@ async fn content(request: &PageRequest) -> Result<Markup> {
     })
 }
 
-fn schedule(request: &PageRequest, Settings { enabled, orphan_age_seconds, interval_seconds }: Settings) -> Markup {
+fn schedule(request: &PageRequest, Settings { enabled, orphan_age_seconds, interval_seconds }: Settings) -> Html {
     if !request.may_submit("save") {
         let (state, interval, age) =
             (if enabled { "On" } else { "Off" }, span(interval_seconds), span(orphan_age_seconds));
@@ -66,7 +66,7 @@ fn schedule(request: &PageRequest, Settings { enabled, orphan_age_seconds, inter
     form::post(request, fields)
 }
 
-fn result(run: &Run) -> Markup {
+fn result(run: &Run) -> Html {
     html! {
         dl {
             dt { "Finished" } dd { (time_tag(run.finished_millis)) }

@@ -12,7 +12,7 @@ mod sections;
 
 use axum::response::{IntoResponse, Response};
 use catalog_client::{DELEGATION, Description, Name, Route};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -70,7 +70,7 @@ async fn load(request: &PageRequest, bucket: &str, kind: &str, name: &Name) -> R
 }
 
 /// Renders an error that concerns only a part of a page. The end of the session concerns the whole page.
-fn complaint(failure: Failure) -> Result<Markup> {
+fn complaint(failure: Failure) -> Result<Html> {
     if failure.is_logged_out() {
         return Err(failure);
     }
@@ -78,13 +78,13 @@ fn complaint(failure: Failure) -> Result<Markup> {
 }
 
 /// Renders a page of the bucket. If `content` has failed, the page has the error's status and keeps its `frame`.
-fn render(request: &PageRequest, content: Result<Markup>, frame: impl FnOnce(Markup) -> Markup) -> Result<Response> {
+fn render(request: &PageRequest, content: Result<Html>, frame: impl FnOnce(Html) -> Html) -> Result<Response> {
     let status = content.as_ref().err().map(|failure| failure.status).unwrap_or_default();
     Ok((status, bucket::page(request).render(frame(content.or_else(complaint)?))).into_response())
 }
 
 /// Renders links to the warehouse and to each level of a namespace.
-fn crumbs(request: &PageRequest, levels: &[String]) -> Markup {
+fn crumbs(request: &PageRequest, levels: &[String]) -> Html {
     let bucket = request.parameter("bucket");
     let link = |levels: &[String]| {
         let namespace = Name(levels.to_vec()).to_string();
@@ -98,10 +98,10 @@ fn crumbs(request: &PageRequest, levels: &[String]) -> Markup {
     }
 }
 
-fn or_dash(text: &str) -> Markup {
+fn or_dash(text: &str) -> Html {
     short(if text.is_empty() { "–" } else { text }, 60)
 }
 
-fn time_or_dash(millis: Option<u64>) -> Markup {
+fn time_or_dash(millis: Option<u64>) -> Html {
     millis.map_or_else(|| or_dash(""), time_tag)
 }

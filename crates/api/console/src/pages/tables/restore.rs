@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::response::Response;
 use catalog_client::{Description, Name, Snapshot};
 use http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::{Operation, Totals, count, number};
 use s3_wire::extension::snapshots::{Restore, TableName};
 use s3_wire::snapshots::{Change, ChangeKind};
@@ -64,7 +64,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     })
 }
 
-async fn preview(request: &PageRequest, name: &Name) -> Result<Markup> {
+async fn preview(request: &PageRequest, name: &Name) -> Result<Html> {
     let (trial, bucket) = (Trial::run(request, name).await?, request.parameter("bucket"));
     let now = load(request, bucket, kind(request), name).await;
     let then = load(request, &format!("{bucket}{AT}{}", request.parameter("snapshot")), kind(request), name).await;
@@ -84,13 +84,13 @@ async fn preview(request: &PageRequest, name: &Name) -> Result<Markup> {
     Ok(card("Preview", content))
 }
 
-fn comparison(kind: &str, sides: [&Result<Description>; 2]) -> Markup {
+fn comparison(kind: &str, sides: [&Result<Description>; 2]) -> Html {
     let state = |side: &Result<Description>| match side {
         Ok(_) => "Exists",
         Err(failure) if failure.status == StatusCode::NOT_FOUND => "Does not exist",
         Err(_) => "Cannot be loaded",
     };
-    let row = |label: &str, cell: fn(&Description) -> Markup| {
+    let row = |label: &str, cell: fn(&Description) -> Html| {
         html! { td.word { (label) } @for side in sides { td { (side.as_ref().map_or_else(|_| or_dash(""), cell)) } } }
     };
     let mut rows = vec![

@@ -2,7 +2,7 @@
 //! is then paginated.
 
 use catalog_client::{Description, Field, Snapshot};
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::number;
 
 use super::{or_dash, time_or_dash};
@@ -49,7 +49,7 @@ pub(super) fn is_single(request: &PageRequest) -> bool {
     [SCHEMA, HISTORY, REFERENCES, PROPERTIES].iter().any(|section| section.name == request.parameter("list"))
 }
 
-pub(super) fn all(request: &PageRequest, entry: &Description) -> Markup {
+pub(super) fn all(request: &PageRequest, entry: &Description) -> Html {
     let mut fields = Vec::new();
     flatten(&entry.columns, 0, &mut fields);
     let (current, kept) = (entry.current.as_ref().map(Snapshot::id), entry.history.len() as u64);
@@ -69,7 +69,7 @@ pub(super) fn all(request: &PageRequest, entry: &Description) -> Markup {
 }
 
 impl Section {
-    fn render<T>(&self, request: &PageRequest, all: &[T], row: impl Fn(&T) -> Markup) -> Markup {
+    fn render<T>(&self, request: &PageRequest, all: &[T], row: impl Fn(&T) -> Html) -> Html {
         let [bucket, name] = ["bucket", "name"].map(|name| (name, request.parameter(name)));
         let address = |list| url(request.page(), &[bucket, name, ("list", list)]);
         let (link, (rows, pager)) = if request.parameter("list") == self.name {
@@ -95,7 +95,7 @@ fn flatten<'a>(fields: &'a [Field], depth: usize, all: &mut Vec<(usize, &'a Fiel
     }
 }
 
-fn field_row(depth: usize, field: &Field) -> Markup {
+fn field_row(depth: usize, field: &Field) -> Html {
     let name = html! {
         (short(&field.name, 200))
         @if 0 < depth { small.unseen[depth <= INDENTS_MAX] { " level " (depth + 1) } }
@@ -108,7 +108,7 @@ fn field_row(depth: usize, field: &Field) -> Markup {
     }
 }
 
-fn snapshot_row(snapshot: &Snapshot, current: Option<&str>) -> Markup {
+fn snapshot_row(snapshot: &Snapshot, current: Option<&str>) -> Html {
     let (id, totals) = (snapshot.id(), snapshot.totals());
     html! {
         td {

@@ -73,7 +73,7 @@ impl RaftConsensus {
     async fn submit(&self, command: Command) -> meta::Result<Outcome> {
         let queue = self.queues()?.proposals;
         let encoded =
-            postcard::to_stdvec(&command).map_err(|_| meta::Error::Inconsistent("a command cannot be encoded"))?;
+            postcard::to_vec(&command).map_err(|_| meta::Error::Inconsistent("a command cannot be encoded"))?;
         if batcher::COMMAND_BYTES_MAX < encoded.len() {
             return Err(meta::Error::Inconsistent("a command is too large for the log"));
         }

@@ -424,7 +424,7 @@ async fn only_a_voter_without_a_higher_vote_confirms_a_read() {
         assert_eq!(leader.consensus.reader.confirm_with(node, Some(granted)).await.is_some(), confirms);
     }
     assert!(leader.get().await.is_ok());
-    follower.log.save_vote(postcard::to_stdvec(&higher).unwrap().into()).await.unwrap();
+    follower.log.save_vote(postcard::to_vec(&higher).unwrap().into()).await.unwrap();
     for node in [&leader, &follower] {
         assert!(matches!(node.get().await, Err(meta::Error::NoQuorum)));
     }
@@ -441,7 +441,7 @@ async fn merged_batches_share_an_entry_and_get_their_own_results() {
     let create = |name: char| {
         let set = SetDocument { name: name.to_string(), expected: DocumentState::Absent, value: Some(vec![1]) };
         let command = Command::SetDocument(set);
-        (command.clone(), postcard::to_stdvec(&command).unwrap())
+        (command.clone(), postcard::to_vec(&command).unwrap())
     };
     let commits = ["ab", "a", "cbd"].map(|names| leader.consensus.merger.commit(names.chars().map(create).collect()));
     let expected: [&[bool]; 3] = [&[true, true], &[false], &[true, false, true]];

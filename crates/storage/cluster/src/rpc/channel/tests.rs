@@ -81,7 +81,7 @@ async fn echo(channel: &Arc<Channel>, body: &[u8]) -> Result<Vec<u8>, CallError>
 
 fn request(id: u64) -> Vec<u8> {
     let kind = Kind::Request { method: Method::ShardAppend, level: 1, highest: 7, deadline: HOUR };
-    frame::pieces(id, kind, &postcard::to_stdvec(&HOUR).unwrap(), Vec::new()).concat()
+    frame::pieces(id, kind, &postcard::to_vec(&HOUR).unwrap(), Vec::new()).concat()
 }
 
 #[tokio::test(start_paused = true)]

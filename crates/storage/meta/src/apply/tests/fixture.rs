@@ -72,7 +72,7 @@ impl Fixture {
         let confirmed = self.confirmed.map(UnixMillis);
         let stamp = LogStamp { index: self.index, time: UnixMillis(self.time), confirmed };
         let (outcome, edits) = apply(&self.view, &command, stamp).unwrap();
-        let decoded = postcard::from_bytes(&postcard::to_stdvec(&command).unwrap()).unwrap();
+        let decoded = postcard::from_bytes(&postcard::to_vec(&command).unwrap()).unwrap();
         assert_eq!(command, decoded, "commands survive the log");
         assert_eq!(apply(&self.view, &decoded, stamp).unwrap(), (outcome.clone(), edits.clone()), "deterministic");
         assert!(outcome.is_ok() || edits.is_empty(), "a refused command changes nothing");

@@ -77,7 +77,7 @@ impl Unbundled {
 impl ConversionCursor {
     /// Encodes the cursor as the bytes that a client sends back to continue.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("plain values always encode")
+        postcard::to_vec(self).expect("plain values always encode")
     }
 
     /// Decodes a cursor. Returns `None` for bytes that [`ConversionCursor::encode`] does not produce.

@@ -102,7 +102,7 @@ impl Rewriter {
             async move {
                 let question = postcard::from_bytes(&question).ok()?;
                 let report = rewriter?.respond(question);
-                Some(postcard::to_stdvec(&report).expect("reports are plain values, which always encode"))
+                Some(postcard::to_vec(&report).expect("reports are plain values, which always encode"))
             }
             .boxed()
         };
@@ -142,7 +142,7 @@ impl Rewriter {
         if level::CLASSES <= reading.view.level() {
             nodes.staying = cluster.staying_nodes(reading.view.as_ref()).map_err(|error| Error::metadata(&error))?;
             nodes.rate_max = metadata.query_small(reading, read_rate).await?;
-            let request = postcard::to_stdvec(&question).expect("queries are plain values, which always encode");
+            let request = postcard::to_vec(&question).expect("queries are plain values, which always encode");
             let classes = self.classes();
             for (node, response) in cluster.queries(Topic::Layouts).query_reports(&request).await {
                 let report = response.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok());

@@ -1,6 +1,6 @@
 //! The description and the form of a CORS rule.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::configuration::{Node, cors};
 use s3_client::printable;
 
@@ -46,7 +46,7 @@ fn describe(rule: &Node) -> Vec<String> {
     sentences
 }
 
-fn fields(rule: &Node) -> Markup {
+fn fields(rule: &Node) -> Html {
     let methods = if rule.children.is_empty() { METHODS[..2].to_vec() } else { rule.texts(METHOD) };
     html! {
         (form::input("Rule name (optional)", "ID", &printable(rule.text_at("ID"))))

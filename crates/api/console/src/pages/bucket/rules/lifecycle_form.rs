@@ -1,7 +1,7 @@
 //! The form of a lifecycle rule. It edits a *flat* rule, in which the conditions of the filter are direct children.
 
 use admin_wire::classes::CLASS_NAMES;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::configuration::lifecycle::read_date;
 use s3_client::configuration::{Node, filter};
 use s3_client::printable;
@@ -65,7 +65,7 @@ impl Field {
     }
 
     /// Renders the field. `row` is the prefix of its name.
-    fn render(&self, node: &Node, row: &str) -> Markup {
+    fn render(&self, node: &Node, row: &str) -> Html {
         let (label, name, value) = (self.0, format!("{row}{}", self.1), printable(self.value(node)));
         match self.2 {
             Text => form::input(label, &name, &value),
@@ -107,7 +107,7 @@ impl Field {
 }
 
 impl Rows {
-    fn render(&self, flat: &Node) -> Markup {
+    fn render(&self, flat: &Node) -> Html {
         let empty = Node::default();
         html! {
             @for (index, node) in flat.all(self.0).chain([&empty]).enumerate() {
@@ -145,7 +145,7 @@ fn flatten(rule: &Node) -> Node {
     Node::new(&rule.name, rest.chain(filter::conditions(rule).children))
 }
 
-pub(super) fn fields(rule: &Node) -> Markup {
+pub(super) fn fields(rule: &Node) -> Html {
     let flat = flatten(rule);
     let all = |fields: &[Field]| html! { @for field in fields { (field.render(&flat, "")) } };
     let has = |fields: &[Field]| fields.iter().any(|field| !field.value(&flat).is_empty());

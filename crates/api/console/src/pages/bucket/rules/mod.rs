@@ -10,7 +10,7 @@ mod lifecycle_form;
 mod stored;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use s3_client::configuration::Node;
 use s3_client::{count, printable_json};
 use serde_json::Value;
@@ -40,7 +40,7 @@ struct Kind {
     /// Describes a rule in sentences.
     describe: fn(&Node) -> Vec<String>,
     /// Renders the form fields of a rule.
-    fields: fn(&Node) -> Markup,
+    fields: fn(&Node) -> Html,
     /// Applies the submitted form fields to a rule.
     apply: fn(&PageRequest, &mut Node) -> Result<()>,
     /// Explains a mistake in a rule that the S3 API would only call malformed XML.
@@ -54,7 +54,7 @@ impl Kind {
 }
 
 /// Renders the cards of the settings page that lead to the rules that the user may read.
-pub(super) async fn cards(request: &PageRequest) -> Result<Markup> {
+pub(super) async fn cards(request: &PageRequest) -> Result<Html> {
     Ok(html! {
         @for kind in [&lifecycle::KIND, &cors::KIND] {
             @if let Some(rules) = permitted(Rules::read_kind(request, kind).await)? {
@@ -88,7 +88,7 @@ fn list_address(request: &PageRequest) -> String {
     address(request, ("rule", ""))
 }
 
-fn list(request: &PageRequest, rules: &Rules) -> Markup {
+fn list(request: &PageRequest, rules: &Rules) -> Html {
     let entries = Vec::from_iter(rules.all.iter().zip(rules.digests()));
     let (items, pager) = paged(request, &entries, ROWS_SIZE_MAX, |(rule, digest)| item(request, rule, digest));
     html! {
@@ -107,7 +107,7 @@ fn list(request: &PageRequest, rules: &Rules) -> Markup {
     }
 }
 
-fn item(request: &PageRequest, rule: &Node, digest: &str) -> Markup {
+fn item(request: &PageRequest, rule: &Node, digest: &str) -> Html {
     let (name, status, target) = (rule.text_at("ID"), rule.text_at("Status"), [("rule", digest)]);
     let (tone, switch) = if status == "Enabled" { (Tone::Good, "Disable") } else { (Tone::Plain, "Enable") };
     html! {
@@ -128,7 +128,7 @@ fn item(request: &PageRequest, rule: &Node, digest: &str) -> Markup {
     }
 }
 
-fn editor(request: &PageRequest, rule: &Node) -> Markup {
+fn editor(request: &PageRequest, rule: &Node) -> Html {
     let kind = Kind::of(request);
     html! {
         section.card.narrow {
@@ -138,7 +138,7 @@ fn editor(request: &PageRequest, rule: &Node) -> Markup {
     }
 }
 
-fn buttons(request: &PageRequest, action: &str, label: &str) -> Markup {
+fn buttons(request: &PageRequest, action: &str, label: &str) -> Html {
     html! {
         .tools {
             @if request.may_submit(action) { (form::primary(action, label)) }
@@ -147,7 +147,7 @@ fn buttons(request: &PageRequest, action: &str, label: &str) -> Markup {
     }
 }
 
-fn json_editor(request: &PageRequest, rules: &Rules) -> Markup {
+fn json_editor(request: &PageRequest, rules: &Rules) -> Html {
     const LABEL: &str = "Rules (JSON)";
     let Kind { title, name, to_json, example, .. } = rules.kind;
     let text = if rules.all.is_empty() { String::new() } else { format!("{:#}", to_json(rules.document())) };
