@@ -24,12 +24,18 @@ pub(crate) enum Column {
     Controls(&'static str),
 }
 
+/// Returns the size of `html` in bytes.
+pub(crate) fn html_size(html: &Html) -> usize {
+    html.clone().into_string().len()
+}
+
 /// Returns the leading `rows` that fit into `size_max` bytes. The first row is always included.
 pub(crate) fn fitting(rows: impl IntoIterator<Item = Html>, size_max: usize) -> Vec<Html> {
     let mut size = 0;
     let fits = |row: &Html| {
-        size += row.0.len();
-        size <= size_max.max(row.0.len())
+        let row_size = html_size(row);
+        size += row_size;
+        size <= size_max.max(row_size)
     };
     rows.into_iter().take_while(fits).collect()
 }

@@ -12,7 +12,7 @@ use super::settings::OWNERSHIP;
 use crate::failure::{Result, optional, permitted};
 use crate::page_request::PageRequest;
 use crate::pages::missing;
-use crate::view::table::ROWS_SIZE_MAX;
+use crate::view::table::{ROWS_SIZE_MAX, html_size};
 use crate::view::{Tone, card, form, hint, snippet, url};
 
 struct Document {
@@ -100,7 +100,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let editor = form::editor("Rules (XML)", &indent(text.as_deref().unwrap_or_default()));
     let fields = html! {
         (hint(about))
-        @if ROWS_SIZE_MAX < editor.0.len() { p { "These rules are too long for this editor. Use an S3 client." } }
+        @if ROWS_SIZE_MAX < html_size(&editor) { p { "These rules are too long for this editor. Use an S3 client." } }
         @else {
             (editor)
             @if request.may(*action) {

@@ -8,7 +8,7 @@ use s3_client::{count, size};
 use super::{classes, disk, disk_health, nodes};
 use crate::page_request::PageRequest;
 use crate::view::hint;
-use crate::view::table::{ROWS_SIZE_MAX, fitting};
+use crate::view::table::{ROWS_SIZE_MAX, fitting, html_size};
 use crate::view::text::{short, span};
 
 /// Renders the grid of nodes and disks. If not all nodes fit on the overview page, unhealthy nodes come first.
@@ -73,7 +73,7 @@ pub(super) fn work(request: &PageRequest, cluster: &Overview) -> Html {
         @match &cluster.heal_obstacle {
             _ if cluster.leader.is_none() => (hint("Background work waits for a quorum.")),
             Some(obstacle) => p { "Redundancy is reduced: " (obstacle) "." },
-            None if progress.0.is_empty() => (hint("No repair is in progress.")),
+            None if html_size(&progress) == 0 => (hint("No repair is in progress.")),
             None => {}
         }
         (progress)

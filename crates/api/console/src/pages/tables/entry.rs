@@ -15,7 +15,7 @@ use super::{complaint, crumbs, fetch, load, or_dash, parse, render, route, secti
 use crate::failure::{Failure, Result};
 use crate::page_request::PageRequest;
 use crate::pages::bucket::snapshot_of;
-use crate::view::table::ROWS_SIZE_MAX;
+use crate::view::table::{ROWS_SIZE_MAX, html_size};
 use crate::view::text::{cut, short};
 use crate::view::{figure, hint, snippet, url};
 
@@ -142,7 +142,7 @@ fn queries(view: &Description) -> Html {
     let (mut room, mut shown) = (QUERIES_SIZE_MAX, Vec::new());
     for [dialect, sql] in view.queries.iter().filter(|[_, sql]| sql.len() <= QUERIES_SIZE_MAX) {
         let query = snippet(&format!("SQL ({})", cut(dialect, 60)), sql);
-        let Some(rest) = room.checked_sub(query.0.len()) else { break };
+        let Some(rest) = room.checked_sub(html_size(&query)) else { break };
         room = rest;
         shown.push(query);
     }

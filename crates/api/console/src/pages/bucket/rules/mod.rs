@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use crate::failure::{Failure, Result, permitted};
 use crate::page_request::PageRequest;
-use crate::view::table::{ROWS_SIZE_MAX, paged};
+use crate::view::table::{ROWS_SIZE_MAX, html_size, paged};
 use crate::view::text::{cut, short};
 use crate::view::{Tone, card, form, hint, snippet, url};
 use stored::Rules;
@@ -155,7 +155,7 @@ fn json_editor(request: &PageRequest, rules: &Rules) -> Html {
     let fields = html! {
         (hint("Accepts the JSON of the aws CLI and the XML of the S3 API. Saving replaces all rules."))
         (form::hidden(&[("digest", &rules.digest())]))
-        @if editor.0.len() <= ROWS_SIZE_MAX { (editor) } @else {
+        @if html_size(&editor) <= ROWS_SIZE_MAX { (editor) } @else {
             p.notice.fair { "The present rules are too long to show. “stonecrop " (name) " export” prints them." }
             (form::editor(LABEL, ""))
         }
