@@ -8,7 +8,7 @@ ARG BASE=debian:bookworm-slim
 
 # scripts/package uses a prebuilt binary and omits the two Rust stages.
 # The skeleton is the workspace with empty crates. It stays the same when only their code changes.
-FROM rust:1.95-bookworm AS skeleton
+FROM rust:1.100-bookworm AS skeleton
 WORKDIR /source
 COPY . .
 RUN find . ! -type d ! -name Cargo.toml ! -name Cargo.lock ! -name lib.rs ! -name main.rs \
@@ -17,7 +17,7 @@ RUN find . ! -type d ! -name Cargo.toml ! -name Cargo.lock ! -name lib.rs ! -nam
     && find . -name '*.rs' -exec truncate --size=0 {} + \
     && echo 'fn main() {}' > crates/server/src/main.rs
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /source
 # jemalloc refuses pages that are larger than it was built for, and arm64 has up to 64 KiB.
 ARG AARCH64_UNKNOWN_LINUX_GNU_JEMALLOC_SYS_WITH_LG_PAGE=16

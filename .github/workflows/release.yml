@@ -20,7 +20,7 @@ jobs:
       version: ${{ steps.names.outputs.version }}
       image: ${{ steps.names.outputs.image }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: names
@@ -46,14 +46,17 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     env:
-      RUSTUP_TOOLCHAIN: "1.95"
+      RUSTUP_TOOLCHAIN: "1.100"
       VERSION: ${{ needs.names.outputs.version }}
       IMAGE: ${{ needs.names.outputs.image }}
       IMAGES: images/${{ matrix.architecture }}.tar
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: sudo apt-get update && sudo apt-get install --yes podman podman-compose rpm
       - run: scripts/package archive deb rpm wheel image --tag "$IMAGE:$VERSION" --maintainer "$(git log -1 --format='%cn <%ce>')"
@@ -63,9 +66,9 @@ jobs:
           mkdir images
           podman save --multi-image-archive --output "$IMAGES" "$IMAGE:$VERSION" "$IMAGE:minio"
           sudo podman load --input "$IMAGES"
-          sudo scripts/release/check-packages image "$IMAGE:$VERSION"
-          sudo scripts/release/check-packages volume "$IMAGE:$VERSION" "$IMAGE:minio"
-      - uses: actions/upload-artifact@v4
+          sudo "$(command -v python3)" scripts/release/check-packages image "$IMAGE:$VERSION"
+          sudo "$(command -v python3)" scripts/release/check-packages volume "$IMAGE:$VERSION" "$IMAGE:minio"
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.architecture }}
           path: |
@@ -87,10 +90,13 @@ jobs:
       VERSION: ${{ needs.names.outputs.version }}
       IMAGE: ${{ needs.names.outputs.image }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: scripts/package chart --tag "$IMAGE:$VERSION"

@@ -11,7 +11,7 @@ from .changes import Package
 from .run import ROOT, Run
 
 # Later compilers add lints that unchanged code may fail. Only this version turns warnings into errors.
-REFERENCE_COMPILER = "rustc 1.95."
+REFERENCE_COMPILER = "rustc 1.100."
 TIDY = Package("tidy", ROOT / "tests/tidy")
 # Files that predate the type check. Every other Python file below scripts/ is checked.
 UNTYPED = {
