@@ -232,7 +232,9 @@ class Elasticsearch(Broker):
         home, server = unpacked("STONECROP_TEST_ELASTICSEARCH"), f"elasticsearch://127.0.0.1:{self.port}"
         self.url, self.plain_url = f"{server}/log?format=access", f"{server}/objects"
         self.run("cp", "-r", home, "home")
-        self.options["env"] |= {"ES_JAVA_OPTS": "-Xms512m -Xmx512m -XX:TieredStopAtLevel=1", "ES_TMPDIR": str(self.folder)}
+        # Elasticsearch refuses a temporary directory that contains its installation.
+        self.run("mkdir", "tmp")
+        self.options["env"] |= {"ES_JAVA_OPTS": "-Xms512m -Xmx512m -XX:TieredStopAtLevel=1", "ES_TMPDIR": str(self.folder / "tmp")}
         # The distribution for integration tests has no JDK of its own.
         self.options["env"].setdefault("ES_JAVA_HOME", os.path.dirname(os.path.dirname(os.path.realpath(program("java")))))
         settings = [f"http.port={self.port}", f"transport.port={self.tls_port}", "network.host=127.0.0.1", "discovery.type=single-node"]
