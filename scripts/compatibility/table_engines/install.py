@@ -8,7 +8,7 @@ import tempfile
 import zipfile
 from collections.abc import Callable
 
-CHDB, FLINK, HADOOP, ICEBERG, SPARK, TRINO = "4.6.0", "2.1.1", "3.4.1", "1.12.0", "4.1.1", "476"
+CHDB, FLINK, HADOOP, ICEBERG, SPARK, TRINO = "4.6.0", "2.1.1", "3.5.0", "1.12.0", "4.1.4", "476"
 FLINK_SOURCES = pathlib.Path(__file__).with_name("flink")
 
 
