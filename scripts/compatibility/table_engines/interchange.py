@@ -24,8 +24,6 @@ def six_engines(engines: Engines) -> None:
     tables = {f"db.by_{engine.name.lower()}": engine for engine in everyone}
     for engine in everyone:
         print(f"  {engine.name} {engine.version()}", flush=True)
-    # DuckDB omits `total-files-size` from its snapshots, and ClickHouse then cannot write. It follows ClickHouse in that table.
-    late = {name: [it for it in everyone if (owner.name, it.name) == ("ClickHouse", "DuckDB")] for name, owner in tables.items()}
     rows: dict[str, Rows] = {name: [] for name in tables}
 
     def write(name: str, writers: list[Engine]) -> None:
@@ -47,14 +45,14 @@ def six_engines(engines: Engines) -> None:
     for name, owner in tables.items():
         use_briefly(name, owner)
         owner.create(f"lake.{name}")
-        write(name, [writer for writer in everyone if writer not in late[name]])
+        write(name, everyone)
     before = engines.keys("")
     maintain(engines, list(tables))
     assert before - engines.keys(""), "maintenance has deleted no file"
     for name, owner in tables.items():
         assert len(engines.catalog.load(name).metadata["snapshots"]) < len(rows[name]), f"{name}: no snapshot has expired"
         expect(everyone, f"lake.{name}", rows[name])
-        write(name, [owner, *late[name]])
+        write(name, [owner])
         drop(name, owner)
         use_briefly(name, owner)
 

@@ -249,7 +249,7 @@ def test_a_view_is_restored_and_delete_files_are_counted(own, tab, lake, s3):
         session.execute("CREATE TABLE lake.shop.large AS FROM range(3)").execute("DELETE FROM lake.shop.large WHERE range = 1")
     tab.go("table", bucket=lake.bucket, name="shop.large")
     assert {"Rows": "3", "Data files": "1", "Delete files": "1"}.items() < figures(tab).items()
-    assert figures(tab)["Size"].endswith(" B")
+    assert re.fullmatch(r"[1-9][\d.]* (B|KiB)", figures(tab)["Size"])
     tab.sees("Includes deleted rows")
     tab.go("view", bucket=f"{lake.bucket}--at-monday", name="shop.large")
     tab.follow("Restore view")
