@@ -63,7 +63,7 @@ pub struct Summary {
 /// Loads an account by its 12-digit ID. The cluster's own account always exists.
 pub(crate) fn load(transaction: &Transaction<'_>, account: &str) -> Result<Option<AccountRecord>> {
     let found = transaction.read(&AccountRecord::document_name(account))?;
-    Ok(found.or_else(|| Some(root_record()).filter(|_| account == Account::root().account_id())))
+    Ok(found.or_else(|| (account == Account::root().account_id()).then(root_record)))
 }
 
 /// Returns the default record of the cluster's own account, which needs no stored document until it gets a key.

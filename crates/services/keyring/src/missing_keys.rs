@@ -94,7 +94,7 @@ impl SearchJob {
         if !self.is_due {
             return Ok(());
         }
-        self.keys.search(&self.store, Some(&suspects).filter(|_| !self.tries_all)).await?;
+        self.keys.search(&self.store, (!self.tries_all).then_some(&suspects)).await?;
         self.tries_all = false;
         let missing = self.keys.0.lock().clone();
         self.is_due = !missing.is_empty();

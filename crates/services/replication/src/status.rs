@@ -71,7 +71,7 @@ impl Sites {
             .map(|error| error.to_string())
             .or(link.error.clone())
             .filter(|_| !is_there);
-        let failures = Some(link.failures.clone()).filter(|_| !is_there).unwrap_or_default();
+        let failures = if is_there { Default::default() } else { link.failures.clone() };
         let state = match &last {
             _ if rules.is_empty() => TargetState::Disabled,
             Some(last) if is_there && 0 < last.skipped => TargetState::Incomplete,

@@ -95,8 +95,7 @@ impl Ledger {
         });
         let Ok(Ok(document)) = read.await else { return Ok(None) };
         let (version, bytes) = document.map_or((0, Vec::new()), |found| (found.version, found.value.to_vec()));
-        let number = |bytes: &[u8]| u32::from_le_bytes(bytes.try_into().expect("four bytes"));
-        let numbers: Vec<u32> = bytes.chunks_exact(4).map(number).collect();
+        let numbers: Vec<u32> = bytes.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect();
         let reported = self.reported.lock();
         if let Some(number) = numbers.iter().find(|number| reported.refused.contains(number)) {
             return Err(Violation(format!("change {number} of the ledger was applied, but was reported as failed")));

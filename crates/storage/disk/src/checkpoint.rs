@@ -176,7 +176,7 @@ impl Reader {
         if self.take(4)? != crc(&list).to_le_bytes() {
             return None;
         }
-        let extents = list.chunks_exact(16).map(decode_extent).collect();
+        let extents = list.as_chunks().0.iter().map(decode_extent).collect();
         Some(Checkpoint { place, extents, file: self.file, offset: self.offset })
     }
 
@@ -193,7 +193,7 @@ impl Reader {
             if count == 0 {
                 return (bytes == total.to_le_bytes()).then_some(total);
             }
-            for entry in bytes.chunks_exact(ENTRY_SIZE) {
+            for entry in bytes.as_chunks::<ENTRY_SIZE>().0 {
                 let key: Key = *entry.first_chunk()?;
                 let is_ascending = last.is_none_or(|last| last < key);
                 take(key, Packed::from_bytes(*entry.last_chunk()?).filter(|_| is_ascending)?);
@@ -215,7 +215,7 @@ impl Reader {
     }
 }
 
-fn decode_extent(bytes: &[u8]) -> (u32, u64) {
+fn decode_extent(bytes: &[u8; 16]) -> (u32, u64) {
     let id = u32::from_le_bytes(*bytes.first_chunk().expect("16 bytes"));
     let nonce = u64::from_le_bytes(*bytes.last_chunk().expect("16 bytes"));
     (id, nonce)

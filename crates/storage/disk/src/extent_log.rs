@@ -169,7 +169,7 @@ impl ExtentLog {
 
         let mut history = History { first_free: 1, ..History::default() };
         let mut used = 0usize;
-        for (number, entry) in (0..).zip(bytes.chunks_exact(ENTRY_SIZE)) {
+        for (number, entry) in (0..).zip(bytes.as_chunks::<ENTRY_SIZE>().0) {
             match decode(entry, disk_id) {
                 Entry::Free => continue,
                 Entry::Event(event) => history.apply(event),
@@ -233,7 +233,7 @@ impl ExtentLog {
         let mut bytes = vec![0; usize::try_from(self.used).expect("the extent log fits in memory") * ENTRY_SIZE];
         file.read_exact_at(&mut bytes, 0).map_err(|error| Error::io("read", &self.path, error))?;
         let mut history = History::default();
-        for entry in bytes.chunks_exact(ENTRY_SIZE) {
+        for entry in bytes.as_chunks::<ENTRY_SIZE>().0 {
             if let Entry::Event(event) = decode(entry, self.disk_id) {
                 history.apply(event);
             }

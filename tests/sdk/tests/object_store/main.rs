@@ -1,7 +1,5 @@
 //! Tests the server with the `object_store` crate, as Rust data lake engines use it.
 
-#![expect(clippy::unwrap_used, reason = "a test's helpers fail as its tests do")]
-
 mod server;
 
 use std::collections::BTreeMap;

@@ -215,7 +215,7 @@ fn recorded_metric(text: &str, start: usize) -> (String, Vec<String>) {
         declaration.split(';').next().expect("the declaration ends")
     });
     let pieces: Vec<&str> = labels.split('"').skip(1).collect();
-    let keys = pieces.chunks_exact(2).filter(|pair| pair[1].starts_with(" =>") || pair[1].starts_with(','));
+    let keys = pieces.as_chunks::<2>().0.iter().filter(|pair| pair[1].starts_with(" =>") || pair[1].starts_with(','));
     (name.to_owned(), keys.map(|pair| pair[0].to_owned()).collect())
 }
 

@@ -53,7 +53,7 @@ impl NameHash {
     const PRIME: u128 = (1 << 88) + 0x13b;
 
     fn join(self, name: &str) -> Self {
-        Self(name.bytes().chain([b'.']).fold(self.0, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(Self::PRIME)))
+        Self(name.bytes().chain(*b".").fold(self.0, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(Self::PRIME)))
     }
 }
 

@@ -271,7 +271,7 @@ impl History {
                 let wrong = [self.now + 40 * DAY, self.now + 400 * DAY, self.now - 40 * DAY, self.machine.clock, 0];
                 let is_wrong = !self.was_wrong && self.roll(2) == 0;
                 let clock = wrong[usize::try_from(self.roll(5)).unwrap()];
-                self.boot(self.roll(30 * DAY), Some(clock).filter(|_| is_wrong));
+                self.boot(self.roll(30 * DAY), is_wrong.then_some(clock));
             }
             4 => {
                 // A person or a time service corrects the simulated machine's clock.

@@ -27,7 +27,7 @@ pub(super) struct Address {
 /// Encodes a block of up to [`BLOCK_ENTRIES`] index entries, which must be sorted by key.
 pub(super) fn encode(entries: &[(Key, Packed)], address: Address) -> [u8; BLOCK_SIZE] {
     let mut block = [0; BLOCK_SIZE];
-    for ((key, packed), slot) in entries.iter().zip(block.chunks_exact_mut(ENTRY_SIZE)) {
+    for ((key, packed), slot) in entries.iter().zip(block.as_chunks_mut::<ENTRY_SIZE>().0) {
         slot[..KEY_SIZE].copy_from_slice(key);
         slot[KEY_SIZE..].copy_from_slice(packed.bytes());
     }
@@ -50,7 +50,7 @@ pub(super) fn is_intact(block: &[u8], address: Address) -> bool {
 /// Returns the entries of a verified block.
 pub(super) fn entries(block: &[u8]) -> impl Iterator<Item = (Key, Packed)> + '_ {
     let count = usize::from(u16::from_le_bytes(*block[COUNT..].first_chunk().expect("inside the block")));
-    block[..COUNT].chunks_exact(ENTRY_SIZE).take(count).map(|entry| {
+    block[..COUNT].as_chunks::<ENTRY_SIZE>().0.iter().take(count).map(|entry| {
         let key = *entry.first_chunk().expect("an entry starts with its key");
         (key, Packed::from_run(*entry.last_chunk().expect("an entry ends with its value")))
     })

@@ -27,7 +27,7 @@ impl Filter {
 
     /// Decodes a Bloom filter from the output of `bytes`.
     pub(super) fn from_bytes(bytes: &[u8], probes: u8) -> Self {
-        let words = bytes.chunks_exact(8).map(|word| u64::from_le_bytes(*word.first_chunk().expect("8 bytes")));
+        let words = bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes);
         Self { words: words.collect(), probes }
     }
 

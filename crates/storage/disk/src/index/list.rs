@@ -134,11 +134,11 @@ fn decode(bytes: &[u8], disk_id: u128) -> Option<List> {
         return None;
     }
     let (extents, runs) = body.split_at(extents * EXTENT_SIZE);
-    let mut young: Vec<RunDescriptor> = runs.chunks_exact(RUN_SIZE).map(decode_run).collect();
+    let mut young: Vec<RunDescriptor> = runs.as_chunks().0.iter().map(decode_run).collect();
     let base = young.split_off(header.u32(24) as usize);
     Some(List {
         place: Position { extent: header.u32(12), offset: header.u64(16) },
-        extents: extents.chunks_exact(EXTENT_SIZE).map(decode_extent).collect(),
+        extents: extents.as_chunks().0.iter().map(decode_extent).collect(),
         young,
         base,
     })
@@ -152,7 +152,7 @@ fn long(bytes: &[u8], offset: usize) -> u64 {
     u64::from_le_bytes(*bytes[offset..].first_chunk().expect("inside the entry"))
 }
 
-fn decode_extent(bytes: &[u8]) -> (u32, (u64, Tally)) {
+fn decode_extent(bytes: &[u8; EXTENT_SIZE]) -> (u32, (u64, Tally)) {
     let tally = Tally {
         records: word(bytes, 4).into(),
         bytes: long(bytes, 16),
@@ -162,7 +162,7 @@ fn decode_extent(bytes: &[u8]) -> (u32, (u64, Tally)) {
     (word(bytes, 0), (long(bytes, 8), tally))
 }
 
-fn decode_run(bytes: &[u8]) -> RunDescriptor {
+fn decode_run(bytes: &[u8; RUN_SIZE]) -> RunDescriptor {
     let run_index = Sizes { fences: word(bytes, 20), filter: word(bytes, 24), crc: word(bytes, 28), probes: bytes[32] };
     RunDescriptor {
         number: word(bytes, 0),

@@ -204,7 +204,7 @@ impl Cursor {
         let end = (self.next_block + 1).next_multiple_of(self.window).min(self.run.descriptor.blocks);
         let mut window = vec![0; (end - self.next_block) as usize * BLOCK_SIZE];
         let read = self.file.read_exact_at(&mut window, u64::from(self.next_block) * BLOCK_SIZE as u64);
-        for (block, number) in window.chunks_exact(BLOCK_SIZE).zip(self.next_block..) {
+        for (block, number) in window.as_chunks::<BLOCK_SIZE>().0.iter().zip(self.next_block..) {
             if read.is_ok() && block::is_intact(block, self.run.descriptor.address(number)) {
                 self.entries.extend(block::entries(block));
             } else {

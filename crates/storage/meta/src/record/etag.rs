@@ -56,7 +56,7 @@ impl Etag {
 fn parse_md5(text: &str) -> Option<[u8; 16]> {
     let digits: &[u8; 32] = text.as_bytes().try_into().ok()?;
     let mut md5 = [0; 16];
-    for (byte, pair) in md5.iter_mut().zip(digits.chunks_exact(2)) {
+    for (byte, pair) in md5.iter_mut().zip(digits.as_chunks::<2>().0) {
         *byte = (hex_digit(pair[0])? << 4) | hex_digit(pair[1])?;
     }
     Some(md5)
@@ -93,7 +93,7 @@ impl fmt::Display for Etag {
 fn write_hex(formatter: &mut fmt::Formatter<'_>, bytes: &[u8; 16]) -> fmt::Result {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = [0; 32];
-    for (pair, byte) in text.chunks_exact_mut(2).zip(bytes) {
+    for (pair, byte) in text.as_chunks_mut::<2>().0.iter_mut().zip(bytes) {
         pair[0] = DIGITS[usize::from(byte >> 4)];
         pair[1] = DIGITS[usize::from(byte & 0xf)];
     }

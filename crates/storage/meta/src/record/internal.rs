@@ -239,7 +239,7 @@ impl Record for StateRecord {
         fields.value(3, &self.intent_epoch_min.0);
         fields.value(4, &self.write_results);
         fields.value(5, &self.upload_results);
-        fields.option(6, Some(&u64::from(self.level)).filter(|_| self.level != level::FIRST));
+        fields.option(6, (self.level != level::FIRST).then_some(&u64::from(self.level)));
         fields.option(7, self.unreferenced_since.as_ref());
         fields.option(8, self.ungathered.as_ref());
         fields.option(9, Some(&self.snapshots).filter(|count| **count != 0));

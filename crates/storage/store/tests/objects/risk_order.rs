@@ -80,7 +80,7 @@ async fn slots_settle_while_writes_keep_arriving() {
     let node = draining(12, 1 << 30).await;
     let background = start_background(&node.maintenance).await;
     let write = async {
-        for number in 100.. {
+        for number in 100..1_000_000 {
             node.put(&number.to_string(), bytes(number, 2 * SHARD_SIZE)).await.unwrap();
             tokio::time::sleep(Duration::from_millis(2)).await;
         }

@@ -159,7 +159,7 @@ fn reference(json: &[u8], fields: &BTreeMap<String, String>) -> Option<()> {
             "starts-with" => text.starts_with(expected),
             _ => false,
         };
-        named.push(Some(name).filter(|_| holds)?);
+        named.push(holds.then_some(name)?);
     }
     let free = |name: &&String| name.starts_with("x-ignore-") || name.starts_with("x-amz-checksum-");
     let covered = fields.keys().filter(|name| !free(name)).all(|name| named.contains(name));
