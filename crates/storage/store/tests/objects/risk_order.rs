@@ -86,7 +86,7 @@ async fn slots_settle_while_writes_keep_arriving() {
         }
     };
     tokio::select! {
-        () = write => unreachable!("the writes have no end"),
+        () = write => unreachable!("the writes outlast the deadline of the drain"),
         () = wait_until("the end of the drain", || node.maintenance.status().open_slots == 0) => {}
     }
     background.stop().await;

@@ -213,6 +213,11 @@ fn a_log_of_level_8_has_the_effects_that_it_had() {
 }
 
 #[test]
+fn a_log_of_level_9_has_the_effects_that_it_had() {
+    check(9);
+}
+
+#[test]
 fn a_log_of_level_7_without_bundles_has_the_effects_that_it_had() {
     replay("level-7-classes");
 }
