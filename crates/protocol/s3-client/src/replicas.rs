@@ -117,8 +117,9 @@ impl Object {
 }
 
 impl Service {
-    /// Returns the attributes that the response `found` shows. Requests the tags if it shows any. A store omits the tags
-    /// and locks that the caller may not read. An expired retention is kept, because this machine's clock may be ahead.
+    /// Returns the attributes that the response `found` shows. Requests the tags if it shows any. A store omits the
+    /// tags and locks that the caller may not read. An expired retention is kept, because this machine's clock may be
+    /// ahead.
     ///
     /// # Errors
     ///

@@ -78,7 +78,7 @@ impl Node {
     fn content(&self) -> String {
         if self.children.is_empty() {
             // A parser would convert a literal carriage return to a line feed.
-            return quick_xml::escape::escape(&self.text).replace('\r', "&#13;");
+            return quick_xml::escape::escape(&self.text).into_owned();
         }
         self.children.iter().map(|child| format!("<{0}>{1}</{0}>", child.name, child.content())).collect()
     }

@@ -4,6 +4,8 @@
 //! declarations are rejected and only XML's five predefined entities are expanded, which prevents entity expansion
 //! attacks.
 
+use quick_xml::Error::Escape;
+use quick_xml::escape::{EscapeError::InvalidCharRef, ParseCharRefError::IllegalCharacter};
 use quick_xml::events::{BytesRef, Event};
 use quick_xml::reader::Reader;
 
@@ -143,8 +145,11 @@ fn append(open: &mut [Element], text: &str) -> Option<()> {
 
 /// Resolves a character reference, or one of the five entities that XML predefines.
 fn resolve(reference: &BytesRef<'_>) -> Option<char> {
-    if let Some(character) = reference.resolve_char_ref().ok()? {
-        return Some(character);
+    match reference.resolve_char_ref() {
+        Ok(None) => {}
+        // XML forbids U+FFFE and U+FFFF, but a key may contain them.
+        Err(Escape(InvalidCharRef(IllegalCharacter(code)))) => return char::from_u32(code),
+        resolved => return resolved.ok()?,
     }
     match reference.xml10_content().as_ref() {
         "amp" => Some('&'),

@@ -7,7 +7,7 @@ use super::{CONNECTION, Signing};
 
 #[derive(Debug, Args)]
 pub(crate) struct AdminConnection {
-    /// Connect to this admin address, S3 address or alias. Any node of the cluster can be used [default:
+    /// Connect to this admin address, S3 address or alias. Any metadata node can be used [default:
     /// $STONECROP_ADMIN_URL, a server at 127.0.0.1:9001, or the endpoint of `s3://` paths, in this order].
     #[arg(long, value_name = "URL", global = true, help_heading = CONNECTION)]
     pub(crate) endpoint: Option<String>,
