@@ -40,6 +40,7 @@ pub use lifecycle::{Lifecycle, SmallObjects};
 pub use logging::{KeyFormat, Logging, LoggingStatus};
 pub use notification::Notifications;
 pub use policy::BucketPolicy;
+pub use public_access::{INITIAL_BLOCK, initial_configurations};
 pub use replication::{Replication, ReplicationRule};
 pub use request_payment::Payer;
 pub use storage_class::DefaultStorageClass;

@@ -1,10 +1,24 @@
-//! The public access block of a bucket.
+//! The public access block of a bucket, and the one that every new bucket has.
+
+use std::collections::BTreeMap;
 
 use iam::PublicAccessBlock;
+use meta::record::ConfigurationKind;
 use s3_wire::xml::{Element, Writer};
 use s3_wire::{Error, ErrorCode, Result};
 
 use crate::Document;
+
+/// The stored public access block of a new bucket. A public ACL is accepted but publishes nothing, as at MinIO.
+///
+/// [`Document::write`] lists all four switches, so this text also shows that no client has set the block.
+pub const INITIAL_BLOCK: &str =
+    "<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>";
+
+/// Returns the configurations that a new bucket starts with.
+pub fn initial_configurations() -> BTreeMap<ConfigurationKind, Vec<u8>> {
+    ConfigurationKind::new(PublicAccessBlock::KIND).map(|kind| (kind, INITIAL_BLOCK.into())).into_iter().collect()
+}
 
 impl Document for PublicAccessBlock {
     const KIND: u8 = 2;
@@ -40,6 +54,13 @@ impl Document for PublicAccessBlock {
 mod tests {
     use super::*;
     use crate::document::check_round_trip;
+
+    #[test]
+    fn the_initial_block_only_ignores_acls_and_differs_from_a_set_one() {
+        let block = PublicAccessBlock::parse(INITIAL_BLOCK.as_bytes(), "bucket").unwrap();
+        assert_eq!(block, PublicAccessBlock { ignore_public_acls: true, ..PublicAccessBlock::default() });
+        assert_ne!(block.write(), INITIAL_BLOCK);
+    }
 
     #[test]
     fn switches_are_off_unless_they_are_on() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bucket_config::{BucketPolicy, Document};
+use bucket_config::{BucketPolicy, Document, initial_configurations};
 use env::Env;
 use iam::{Account, PublicAccessBlock};
 use identity::{Applier, Begun, Directory, ProvisionState, Verdict, has_denial};
@@ -195,6 +195,12 @@ impl Buckets<'_> {
         }
     }
 
+    pub(crate) async fn create(&self, name: &str) -> Result<Attempt> {
+        let bucket = NewBucket::new(name, Account::root().canonical_id());
+        let bucket = NewBucket { configurations: initial_configurations(), ..bucket };
+        attempt(self.store.buckets().create(bucket).await.map(drop))
+    }
+
     async fn policy(&self, name: &str) -> Result<Option<String>> {
         let Some(bucket) = self.bucket(name).await? else { return Ok(None) };
         let document = self.store.buckets().configuration(&bucket, kind::<BucketPolicy>()).await?;
@@ -334,10 +340,7 @@ impl<'a> Place for Buckets<'a> {
     async fn set(&self, entry: &Entry<'a>, found: &Found) -> Result<Attempt> {
         let unchanged = self.bucket(entry.bucket).await?.filter(|bucket| stamp(bucket) == found.stamp);
         match (entry.goal, unchanged) {
-            (Goal::Bucket, _) => {
-                let bucket = NewBucket::new(entry.bucket, Account::root().canonical_id());
-                attempt(self.store.buckets().create(bucket).await.map(drop))
-            }
+            (Goal::Bucket, _) => self.create(entry.bucket).await,
             (Goal::Setting(setting), Some(bucket)) => self.set_setting(&bucket, setting).await,
             (Goal::NoPolicy, Some(bucket)) => self.remove_policy(&bucket).await,
             (_, None) => Ok(Attempt::Overtaken),

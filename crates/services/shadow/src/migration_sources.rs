@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bucket_config::{BucketEncryption, Document};
+use bucket_config::{BucketEncryption, Document, initial_configurations};
 use encryption::Protection;
 use env::Env;
 use futures_util::future::BoxFuture;
@@ -69,7 +69,10 @@ impl MigrationSources {
         RemoteBucket { has_lock, ..self.remote(service, &source, None) }.check().await?;
         let bucket = match found {
             Some(bucket) => bucket,
-            None => store.buckets().create(NewBucket::new(name, Account::root().canonical_id())).await?,
+            None => {
+                let bucket = NewBucket::new(name, Account::root().canonical_id());
+                store.buckets().create(NewBucket { configurations: initial_configurations(), ..bucket }).await?
+            }
         };
         if is_versioned && bucket.versioning.is_none() {
             store.buckets().set_versioning(&bucket, Versioning::Enabled).await?;

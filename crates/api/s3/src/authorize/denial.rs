@@ -124,13 +124,12 @@ pub(super) fn check_attributes(authorizer: &Authorizer, request: &Request, objec
     })
 }
 
-/// Returns whether a policy or the public access block may forbid an attribute that an atomic restore would set.
+/// Returns whether a policy may forbid an attribute that an atomic restore would set.
 pub(crate) fn may_deny_attributes(authorizer: &Authorizer, request: &Request, effects: &[Effect]) -> bool {
     let [acl, tags, annotations, encryption] = [SETTING_ACL, SETTING_TAGS, SETTING_ANNOTATIONS, SETTING_ENCRYPTION]
         .map(|actions| may_deny(authorizer, request, actions));
-    let is_public = |text: &str| bucket_config::acl::of_object(text).ok().is_none_or(|acl| acl.is_public());
     effects.iter().filter_map(Effect::new_object).flat_map(|object| &object.sets).any(|attribute| match attribute {
-        Attribute::Acl(text) => acl || blocks_effective_acls(request) && is_public(text),
+        Attribute::Acl(_) => acl,
         Attribute::Tags => tags,
         Attribute::Annotations => annotations,
         Attribute::Encryption => encryption,
@@ -141,7 +140,7 @@ pub(crate) fn may_deny_attributes(authorizer: &Authorizer, request: &Request, ef
 /// in the bucket of `request`.
 pub(crate) fn may_deny_effects(authorizer: &Authorizer, request: &Request) -> bool {
     let all = [&CHANGING[..], SETTING_ACL, SETTING_TAGS, SETTING_ANNOTATIONS, SETTING_ENCRYPTION];
-    blocks_effective_acls(request) || all.into_iter().any(|actions| may_deny(authorizer, request, actions))
+    all.into_iter().any(|actions| may_deny(authorizer, request, actions))
 }
 
 /// Returns whether a policy may deny one of `actions` on any object. Returns `true` if this cannot be determined.
@@ -152,12 +151,6 @@ fn may_deny(authorizer: &Authorizer, request: &Request, actions: &[Action]) -> b
             || request.caller.policies().needs(action, describes_object)
             || policy.is_some_and(|policy| policy.needs(action, describes_object))
     })
-}
-
-/// Returns whether the bucket rejects new public ACLs but would honour an existing one.
-fn blocks_effective_acls(request: &Request) -> bool {
-    let policies = request.access().policies();
-    policies.ownership.has_acls() && policies.block.block_public_acls && !policies.block.ignore_public_acls
 }
 
 /// Refuses to remove a bucket with its objects if a policy denies deleting it, or may deny deleting an object.

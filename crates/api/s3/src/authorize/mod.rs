@@ -22,6 +22,7 @@ mod owner;
 pub(crate) mod possible;
 mod relative;
 pub(crate) mod resulting;
+pub(crate) mod returning_acls;
 mod shadow;
 mod snapshot;
 pub(crate) mod storage_full;

@@ -29,6 +29,14 @@ impl ObjectFacts {
     }
 }
 
+/// Returns whether a bucket was created private and never configured since. It has then never admitted another account,
+/// so its owner owns all objects and needs no object ACL.
+fn is_as_created(BucketAccess { bucket, settings, .. }: &BucketAccess) -> bool {
+    let is_initial = settings.public_access.is_some_and(|block| block.ignore_public_acls)
+        && bucket.configured.millis() == bucket.created;
+    (is_initial || bucket.configured == Hlc::ZERO) && settings.policy.is_none() && settings.acl.is_none()
+}
+
 impl Authorizer {
     /// Returns the ACL and tags of the requested object, if authorization can depend on them.
     pub(super) async fn object_facts(&self, request: &mut Request, action: Action) -> Result<Option<ObjectFacts>> {
@@ -70,9 +78,7 @@ impl Authorizer {
         version: Option<VersionName>,
     ) -> Result<Option<ObjectFacts>> {
         let BucketAccess { bucket, settings } = access;
-        // A bucket that was never configured has never admitted another account, so its owner owns all objects and
-        // needs no object ACL.
-        let untouched = bucket.configured == Hlc::ZERO && request.caller.account.canonical_id() == bucket.owner;
+        let untouched = is_as_created(access) && request.caller.account.canonical_id() == bucket.owner;
         let by_tags = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
         let own = request.caller.policies();
         // In a snapshot, policies are evaluated for both the action on current objects and the action on versions.

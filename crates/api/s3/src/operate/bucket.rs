@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bucket_config::{Document, Tags, tags};
+use bucket_config::{Document, Tags, initial_configurations, tags};
 use http::header::LOCATION;
 use http::{HeaderName, StatusCode};
 use iam::acl::Acl;
@@ -135,7 +135,8 @@ impl Wanted {
     fn configurations(&self) -> BTreeMap<ConfigurationKind, Vec<u8>> {
         let ownership = self.ownership.as_ref().map(stored);
         let tags = Some(Tags(self.tags.clone())).filter(|Tags(tags)| !tags.is_empty());
-        ownership.into_iter().chain(self.acl.as_ref().map(stored)).chain(tags.as_ref().map(stored)).collect()
+        let wanted = ownership.into_iter().chain(self.acl.as_ref().map(stored)).chain(tags.as_ref().map(stored));
+        initial_configurations().into_iter().chain(wanted).collect()
     }
 }
 

@@ -3,7 +3,7 @@
 use admission::{Rates, Subject, stored};
 use iam::Account;
 use identity::{PlanEffect, ProvisionState};
-use store::bucket::{Bucket, NewBucket};
+use store::bucket::Bucket;
 
 use super::{Application, OVERTAKEN};
 use crate::buckets::{THERE, attempt};
@@ -144,10 +144,7 @@ impl Application<'_> {
             (Goal::Limit(limit), ..) => self.set_limit(limit, state).await?,
             _ if is_reached => Attempt::Done,
             (Goal::Setting(setting), _, Some(bucket)) => self.buckets.set_setting(bucket, setting).await?,
-            (Goal::Bucket, Target::Bucket(name, _), _) => {
-                let bucket = NewBucket::new(name.as_str(), Account::root().canonical_id());
-                attempt(self.buckets.store.buckets().create(bucket).await.map(drop))?
-            }
+            (Goal::Bucket, Target::Bucket(name, _), _) => self.buckets.create(name).await?,
             _ => Attempt::Overtaken,
         };
         let after = self.state(&step.target).await?;

@@ -14,6 +14,7 @@ use store::bucket::Bucket;
 use store::snapshot::{Effect, EffectPage, Growth, MissingKeys, Plan};
 
 use crate::authorize::denial::{check_effects, may_deny_attributes, may_deny_effects};
+use crate::authorize::returning_acls::ReturningAcls;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::request::Request;
@@ -32,7 +33,7 @@ pub(crate) enum Whole {
         /// The [`encryption_warning`] for the versions that were checked for the restore.
         warning: Option<String>,
     },
-    /// The bucket is restored key by key, because a policy denies or may deny the changes of an atomic restore.
+    /// The bucket is restored key by key, because a policy may deny the changes of an atomic restore, or an ACL would return.
     ByKey,
 }
 
@@ -104,8 +105,9 @@ pub(crate) async fn check_whole(frontend: &Permitted<'_>, request: &mut Request,
     if crate::operate::tables::transfer::may_deny_tables(frontend, request, snapshot).await? {
         return Ok(Whole::ByKey);
     }
-    let (checks_reading, may_deny) =
-        (!Step::of(&request.query)?.allows_unreadable, may_deny_effects(frontend, request));
+    let checks_reading = !Step::of(&request.query)?.allows_unreadable;
+    let acls = ReturningAcls::of(frontend, request.access()).await?;
+    let may_deny = acls.are_possible() || may_deny_effects(frontend, request);
     let mut inspects = checks_reading || encrypts(request);
     // The checks that a dry run continues are enough for a caller who may remove the default encryption.
     let needs_all = may_deny
@@ -122,7 +124,9 @@ pub(crate) async fn check_whole(frontend: &Permitted<'_>, request: &mut Request,
     for _ in 0..PAGE_COUNT_MAX {
         let EffectPage { effects, conversions, next } = snapshots.whole_effects(&bucket, snapshot, cursor).await?;
         if may_deny
-            && (check_effects(frontend, request, &effects).is_err() || may_deny_attributes(frontend, request, &effects))
+            && (acls.are_among(&effects)
+                || check_effects(frontend, request, &effects).is_err()
+                || may_deny_attributes(frontend, request, &effects))
         {
             return Ok(Whole::ByKey);
         }

@@ -29,6 +29,7 @@ pub(crate) async fn fork_bucket(frontend: &Permitted<'_>, mut request: Request) 
     let source = request.access().clone();
     let fork = NewBucket {
         region: source.bucket.region.clone(),
+        configurations: bucket_config::initial_configurations(),
         ..NewBucket::new(name, request.caller.account.canonical_id())
     };
     create(frontend, &mut request, &source, fork).await?;

@@ -3,12 +3,13 @@
 //! The replica stores the last settings that its source sent (the offer), so a promotion does not need the source. A
 //! takeover binds an existing bucket to a new source and overwrites it. Three rules apply:
 //!
-//! 1. A value that was set at the replica is kept. Only a takeover replaces it, and never a public access block.
+//! 1. A value that was set at the replica is kept. Only a takeover replaces it, and never a public access block. The
+//!    block that a new bucket starts with was not set there.
 //! 2. No setting that grants access or deletes data applies before the promotion (`translation`).
 //! 3. A request of the operator applies all offered values. Any other request applies only the values that its caller
 //!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source.
 
-use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle};
+use bucket_config::{BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle};
 use encryption::Protection;
 use iam::PublicAccessBlock;
 use iam::acl::Acl;
@@ -335,6 +336,10 @@ impl<'a> Heir<'a> {
                 continue;
             }
             let value = self.outcome(kind).await.value;
+            // Removing the initial block grants access, so it waits for the promotion.
+            if value.is_none() && self.is_initial(kind) {
+                continue;
+            }
             let restricted = value.map(|value| translation::restricted(kind, value, &self.bucket.name));
             changes.push((kind, restricted.transpose()?.flatten()));
         }
@@ -349,7 +354,14 @@ impl<'a> Heir<'a> {
     }
 
     fn is_own(&self, kind: u8) -> bool {
-        self.current.get(&kind).is_some_and(|value| !self.state.adopted.contains(&value.stamp(kind)))
+        let is_adopted = |value: &Value| self.state.adopted.contains(&value.stamp(kind));
+        !self.is_initial(kind) && self.current.get(&kind).is_some_and(|value| !is_adopted(value))
+    }
+
+    /// Returns whether the bucket has the value that every new bucket starts with.
+    fn is_initial(&self, kind: u8) -> bool {
+        kind == PublicAccessBlock::KIND
+            && matches!(self.current.get(&kind), Some(Value::Document(text)) if text == INITIAL_BLOCK)
     }
 
     /// Returns the source's value of a setting, rewritten to use the name of this bucket.

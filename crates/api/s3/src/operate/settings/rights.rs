@@ -22,14 +22,16 @@ pub(crate) fn settable_kinds(frontend: &Context, request: &Request) -> Vec<u8> {
     HANDLING.into_iter().filter(|it| !it.actions.is_empty() && it.actions.iter().all(may)).map(|it| it.kind).collect()
 }
 
-/// Returns the kinds of settings that are replaced when the caller takes over a bucket as its replication source. An
-/// existing public access block is excluded.
+/// Returns the kinds of settings that are replaced when the caller takes over a bucket as its replication source. A
+/// public access block is excluded, unless it is that of a new bucket.
 pub(crate) fn replaceable_kinds(frontend: &Context, request: &Request) -> Vec<u8> {
     if check_replaces_all(frontend, request).is_err() {
         return Vec::new();
     }
     let mut kinds = settable_kinds(frontend, request);
-    kinds.retain(|kind| *kind != PublicAccessBlock::KIND || request.settings().public_access.is_none());
+    let initial = PublicAccessBlock { ignore_public_acls: true, ..PublicAccessBlock::default() };
+    let has_own_block = request.settings().public_access.is_some_and(|block| block != initial);
+    kinds.retain(|kind| *kind != PublicAccessBlock::KIND || !has_own_block);
     kinds
 }
 

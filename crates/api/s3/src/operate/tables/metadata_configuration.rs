@@ -127,10 +127,12 @@ async fn create_tables(
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
     }
     authorize(frontend, request, &name, &wanted).await?;
-    let warehouse = match store.buckets().create(NewBucket::new(&name, &source.owner)).await {
-        Err(store::Error::BucketExists) => store.buckets().find(&name).await?,
-        created => created?,
-    };
+    let configurations = bucket_config::initial_configurations();
+    let warehouse =
+        match store.buckets().create(NewBucket { configurations, ..NewBucket::new(&name, &source.owner) }).await {
+            Err(store::Error::BucketExists) => store.buckets().find(&name).await?,
+            created => created?,
+        };
     check_owner(&warehouse, source)?;
     frontend.sites.check_allows_catalog(&warehouse).await?;
     let mut states = Vec::new();

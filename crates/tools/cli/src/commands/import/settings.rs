@@ -16,6 +16,7 @@ use super::rules::Rules;
 use super::switch::{CHANGED_SETTING, Knowledge};
 use super::{Import, default_key, is_lasting};
 use crate::commands::minio_export::{self, complete_denials, with_minio_dialect};
+use crate::commands::public::closing::with_ignored_acls;
 use crate::{Error, Result};
 
 /// The stage of an import at which a bucket configuration is set.
@@ -64,8 +65,8 @@ const SETTINGS: [Setting; 15] = [
 ];
 const EARLY_COUNT: usize = 4;
 
-/// The public access block for buckets imported from MinIO, where ACLs grant nothing. Without it, any user who may
-/// write an object in the target could make it public.
+/// The public access block of a new bucket, and of buckets imported from MinIO, where ACLs grant nothing. Without it,
+/// any user who may write an object in the target could make it public.
 const IGNORE_PUBLIC_ACLS: &[u8] =
     b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls></PublicAccessBlockConfiguration>";
 
@@ -227,6 +228,13 @@ impl Import {
         let held = held.and_then(|rules| setting.held_rules(rules, present.as_deref()?));
         // An operator may have removed a lifecycle rule in order to keep objects.
         let may_extend = setting.name != "lifecycle" && held.as_ref().is_some_and(|held| held.contains(&false));
+        // The source's public access block is added to that of a new bucket.
+        let is_initial = setting.name == "publicAccessBlock" && found == setting.content(Some(IGNORE_PUBLIC_ACLS));
+        let may_extend = may_extend || is_initial;
+        let document = match document {
+            Some(block) if is_initial => Some(with_ignored_acls(Element::parse(&block, setting.root).ok().as_ref())),
+            document => document,
+        };
         let may_replace = (self.options.is_exact || self.report.is_conversion()) && !is_implied;
         // Replication rules are not imported: they refer to the source's replication targets, which are not sites of
         // this store.

@@ -22,15 +22,10 @@ pub(super) async fn ignore_public_acls(output: &Output, target: &Remote) -> Resu
     let set = async {
         let block = service.bucket_document(bucket, "publicAccessBlock").await?;
         let block = block.and_then(|block| Element::parse(&block, BLOCK).ok());
-        let is_on = |switch| block.as_ref().is_some_and(|block| is_true(block, switch));
-        if is_on(IGNORE_ACLS) {
+        if block.as_ref().is_some_and(|block| is_true(block, IGNORE_ACLS)) {
             return Ok(false);
         }
-        let mut document = Writer::new(BLOCK);
-        for switch in SWITCHES {
-            document.value(switch, switch == IGNORE_ACLS || is_on(switch));
-        }
-        service.set_bucket_document(bucket, "publicAccessBlock", Some(Bytes::from(document.finish()))).await?;
+        service.set_bucket_document(bucket, "publicAccessBlock", Some(with_ignored_acls(block.as_ref()))).await?;
         Ok::<_, s3_client::Error>(true)
     };
     match set.await {
@@ -48,6 +43,15 @@ pub(super) async fn ignore_public_acls(output: &Output, target: &Remote) -> Resu
         Err(error) => return Err(target.error()(error)),
     }
     Ok(())
+}
+
+/// Returns the document of the public access block `block`, with `IgnorePublicAcls` set.
+pub(crate) fn with_ignored_acls(block: Option<&Element>) -> Bytes {
+    let mut document = Writer::new(BLOCK);
+    for switch in SWITCHES {
+        document.value(switch, switch == IGNORE_ACLS || block.is_some_and(|block| is_true(block, switch)));
+    }
+    document.finish().into()
 }
 
 /// Fails if anonymous users still have access to `target`.

@@ -81,16 +81,17 @@ async fn report_public(shell: &Shell, target: &Remote, policy: &Value) -> Result
     if block.restricts_policy && statements(policy).any(is_for_anybody) {
         shell.output.notice("RestrictPublicBuckets is set: a public policy grants no access to anonymous users");
     }
-    if block.admits_acls {
-        shell
-            .output
-            .notice("objects with a public ACL are not shown; set `none` on the whole bucket to disable public ACLs");
-    }
-    let is_private = grants.is_empty();
+    let is_private = grants.is_empty() && !block.admits_acls;
     for (actions, resources) in grants {
         let text = format!("anonymous: {} on {}", actions.join(", "), resources.join(", "));
         let grant = Grant { status: "success", bucket: &target.bucket, actions, resources };
         shell.output.report(&grant, || printable(&text).into_owned())?;
+    }
+    if block.admits_acls {
+        let (actions, resources) = (vec!["acl:object".to_owned()], vec![format!("arn:aws:s3:::{}/*", target.bucket)]);
+        let grant = Grant { status: "success", bucket: &target.bucket, actions, resources };
+        let text = "anonymous: any objects with a public ACL; set `none` on the whole bucket to disable public ACLs";
+        shell.output.report(&grant, || text.to_owned())?;
     }
     if is_private {
         let grant = Grant { status: "success", bucket: &target.bucket, actions: Vec::new(), resources: Vec::new() };
