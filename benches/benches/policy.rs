@@ -74,6 +74,8 @@ fn policies(criterion: &mut Criterion) {
             object_acl: None,
             ownership: ObjectOwnership::BucketOwnerEnforced,
             block: PublicAccessBlock::default(),
+            origins: &[],
+            is_deleted: false,
         };
         let decide = || evaluate(black_box(&request), &IdentityPolicies::default(), Some(black_box(&resource)));
         assert!(decide().is_allowed(), "the last statement allows it");

@@ -86,15 +86,20 @@ impl Snapshot {
     /// Returns whether the snapshot is the working copy of an inventory or a digest, or holds replication conflicts.
     /// Such a snapshot can vanish at any time, or be a copy of an older one. Only its name selects it for a restore.
     pub fn is_internal(&self) -> bool {
-        let has_form = |start: &str, length: usize, end: &str| {
-            let digits = self.name.strip_prefix(start).and_then(|rest| rest.strip_suffix(end));
-            digits.is_some_and(|digits| digits.len() == length && digits.bytes().all(|it| it.is_ascii_hexdigit()))
-        };
         // The names of inventories are not reserved. Their snapshots always expire, and have no lock.
         let is_temporary = self.expires.is_some() && self.locked_until.is_none();
-        let is_inventory = has_form("metadata-inventory-", 20, "") || has_form("inventory-", 12, "");
-        is_temporary && is_inventory || has_form("held-", 16, "-0000000000000000")
+        is_temporary && is_inventory_name(&self.name) || has_form(&self.name, "held-", 16, "-0000000000000000")
     }
+}
+
+/// Returns whether `name` has the form of the snapshots that inventories take.
+pub fn is_inventory_name(name: &str) -> bool {
+    has_form(name, "metadata-inventory-", 20, "") || has_form(name, "inventory-", 12, "")
+}
+
+fn has_form(name: &str, start: &str, digit_count: usize, end: &str) -> bool {
+    let digits = name.strip_prefix(start).and_then(|rest| rest.strip_suffix(end));
+    digits.is_some_and(|digits| digits.len() == digit_count && digits.bytes().all(|it| it.is_ascii_hexdigit()))
 }
 
 /// The kind of a snapshot that was taken before a restore or a merge.

@@ -5,15 +5,18 @@ use std::sync::Arc;
 
 use bucket_config::{
     Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, Logging,
-    LoggingStatus, Payer, Tags, Website,
+    LoggingStatus, Origins, Payer, Tags, Website,
 };
 use encryption::Protection;
 use iam::acl::Acl;
 use iam::{ObjectOwnership, PublicAccessBlock, ResourcePolicies};
 use parking_lot::Mutex;
+use replication_wire::protocol::SnapshotPin;
 use s3_wire::ErrorCode;
+use s3_wire::snapshots::is_inventory_name;
 use store::Store;
-use store::bucket::{Bucket, BucketId, ConfigurationKind, Hlc};
+use store::bucket::{Bucket, BucketId, ConfigurationKind, Hlc, SNAPSHOT_SEPARATOR};
+use store::snapshot::SnapshotKind;
 
 use crate::{Error, Result};
 
@@ -24,12 +27,20 @@ pub struct BucketAccess {
     pub bucket: Bucket,
     /// The bucket's configuration.
     pub settings: Arc<Settings>,
+    /// Whether the bucket is a snapshot that nobody has requested or scheduled: a pinned snapshot, an undo snapshot, a
+    /// merge base, or that of an inventory.
+    pub is_implicit: bool,
 }
 
 impl BucketAccess {
+    /// Combines a bucket that is not an implicit snapshot with its settings.
+    pub fn new(bucket: Bucket, settings: Arc<Settings>) -> Self {
+        Self { bucket, settings, is_implicit: false }
+    }
+
     /// Returns the bucket's resource policies: its policy, ACL, ownership controls and public access block.
     pub fn policies(&self) -> ResourcePolicies<'_> {
-        let Self { bucket, settings } = self;
+        let Self { bucket, settings, .. } = self;
         ResourcePolicies {
             owner: &bucket.owner,
             policy: settings.policy.as_ref().map(|document| document.policy()),
@@ -38,6 +49,8 @@ impl BucketAccess {
             object_acl: None,
             ownership: settings.ownership(),
             block: settings.public_access.unwrap_or_default(),
+            origins: &settings.origins.0,
+            is_deleted: bucket.is_deleted(),
         }
     }
 }
@@ -73,6 +86,8 @@ pub struct Settings {
     pub abac: Option<Abac>,
     /// The default storage class of new objects.
     pub storage_class: Option<DefaultStorageClass>,
+    /// The buckets that this one was forked from.
+    pub origins: Origins,
 }
 
 impl Settings {
@@ -105,11 +120,17 @@ impl Settings {
         self.acl.clone().unwrap_or_else(|| Acl::private(&bucket.owner))
     }
 
-    /// Loads the settings that still apply to a deleted bucket and its snapshots: the tags that user policies evaluate,
-    /// and the default encryption that a fork inherits.
+    /// Loads the settings that still apply to a deleted bucket and its snapshots: those that restrict access, and the
+    /// default encryption that a fork inherits.
     async fn of_deleted(store: &Store, bucket: &Bucket) -> Result<Self> {
-        let bucket = &Bucket { id: bucket.snapshot_of.unwrap_or(bucket.id), ..bucket.clone() };
+        let (id, name) = (bucket.snapshot_of.unwrap_or(bucket.id), bucket.plain_name().to_owned());
+        let bucket = &Bucket { id, name, ..bucket.clone() };
         Ok(Self {
+            policy: read(store, bucket).await?.map(BucketPolicy::without_grants),
+            public_access: read(store, bucket).await?,
+            // ACLs grant nothing in a deleted bucket, so its owner must be able to recover all objects.
+            ownership: Some(ObjectOwnership::BucketOwnerEnforced),
+            origins: read(store, bucket).await?.unwrap_or_default(),
             tags: read(store, bucket).await?,
             abac: read(store, bucket).await?,
             encryption: read(store, bucket).await?,
@@ -135,6 +156,7 @@ impl Settings {
             acceleration: read_counted(store, bucket, &mut size).await?,
             abac: read_counted(store, bucket, &mut size).await?,
             storage_class: read_counted(store, bucket, &mut size).await?,
+            origins: read_counted(store, bucket, &mut size).await?.unwrap_or_default(),
         };
         Ok((settings, size))
     }
@@ -215,10 +237,24 @@ impl SettingsCache {
     pub async fn access(&self, store: &Store, bucket: Bucket) -> Result<BucketAccess> {
         let settings = match bucket.snapshot_of {
             _ if bucket.is_deleted() => Arc::new(Settings::of_deleted(store, &bucket).await?),
-            Some(_) => self.settings(store, &store.buckets().source_of(&bucket).await?).await?,
+            Some(_) => return Box::pin(self.snapshot_access(store, bucket)).await,
             None => self.settings(store, &bucket).await?,
         };
-        Ok(BucketAccess { bucket, settings })
+        Ok(BucketAccess::new(bucket, settings))
+    }
+
+    async fn snapshot_access(&self, store: &Store, bucket: Bucket) -> Result<BucketAccess> {
+        let source = store.buckets().source_of(&bucket).await?;
+        let name = bucket.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default();
+        let snapshot = match store.snapshots().find(&source, name).await {
+            Ok(snapshot) if snapshot.bucket.id == bucket.id => snapshot,
+            Ok(_) | Err(store::Error::NoSuchSnapshot) => return Err(store::Error::NoSuchBucket.into()),
+            Err(error) => return Err(error.into()),
+        };
+        let is_implicit = matches!(snapshot.kind, SnapshotKind::Undo | SnapshotKind::ForkBase)
+            || SnapshotPin::is_name(name)
+            || is_inventory_name(name);
+        Ok(BucketAccess { settings: self.settings(store, &source).await?, bucket, is_implicit })
     }
 
     async fn settings(&self, store: &Store, bucket: &Bucket) -> Result<Arc<Settings>> {

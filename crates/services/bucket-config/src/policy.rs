@@ -23,6 +23,12 @@ impl BucketPolicy {
         &self.policy
     }
 
+    /// Returns the document with a policy that grants nothing. Its text stays the same.
+    #[must_use]
+    pub fn without_grants(self) -> Self {
+        Self { policy: self.policy.without_grants(), ..self }
+    }
+
     /// Returns the lowest feature level at which every node can parse the document.
     pub fn level(&self) -> FeatureLevel {
         if self.policy.is_minio() { MINIO_LEVEL } else { level::FIRST }

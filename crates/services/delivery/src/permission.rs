@@ -156,7 +156,7 @@ mod tests {
             snapshot_of: None,
             origin: store::bucket::BucketId(0),
         };
-        BucketAccess { bucket, settings: Arc::new(settings) }
+        BucketAccess::new(bucket, Arc::new(settings))
     }
 
     #[test]

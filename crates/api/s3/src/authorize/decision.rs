@@ -74,6 +74,7 @@ impl Authorizer {
         resource: &str,
     ) -> Result<Permit, String> {
         let ResourceContext { access, object, prefix, .. } = resource_context;
+        self.decide_implicit(request, resource_context, action)?;
         self.decide_by_today(request, resource_context, action, resource)?;
         if let Some(access) = access {
             denial::decide_listing(self, request, access, action)?;
@@ -98,8 +99,8 @@ impl Authorizer {
         let in_snapshot =
             access.map(|access| &access.bucket).filter(|bucket| bucket.snapshot_of.is_some() || bucket.is_deleted());
         if let Some(deleted) = in_snapshot.filter(|bucket| bucket.is_deleted() && action != Action::ForkBucket) {
-            // Access to a deleted bucket also needs the permission to fork it. Its policy no longer exists, so its
-            // denials cannot be enforced.
+            // Access to a deleted bucket also needs the permission to fork it, because its owner has ended all other
+            // access.
             self.decide(request, resource_context, Action::ForkBucket, &deleted.name)?;
         }
         let in_bucket = in_snapshot.map(|bucket| (snapshot::action(action), snapshot::resource(bucket, resource)));

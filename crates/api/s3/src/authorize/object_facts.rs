@@ -34,7 +34,8 @@ impl ObjectFacts {
 fn is_as_created(BucketAccess { bucket, settings, .. }: &BucketAccess) -> bool {
     let is_initial = settings.public_access.is_some_and(|block| block.ignore_public_acls)
         && bucket.configured.millis() == bucket.created;
-    (is_initial || bucket.configured == Hlc::ZERO) && settings.policy.is_none() && settings.acl.is_none()
+    let is_unconfigured = bucket.snapshot_of.is_none() && (is_initial || bucket.configured == Hlc::ZERO);
+    is_unconfigured && settings.policy.is_none() && settings.acl.is_none()
 }
 
 impl Authorizer {
@@ -46,8 +47,7 @@ impl Authorizer {
         if !request.operation.needs_object() {
             return Ok(None);
         }
-        let access = request.access();
-        let access = BucketAccess { bucket: access.bucket.clone(), settings: access.settings.clone() };
+        let access = request.access().clone();
         let (key, version) = (request.key().to_owned(), request.version()?);
         let actions: Vec<Action> = std::iter::once(action).chain(more_actions(request)).collect();
         self.facts_if_needed(request, &access, &actions, &key, version).await
@@ -77,7 +77,7 @@ impl Authorizer {
         key: &str,
         version: Option<VersionName>,
     ) -> Result<Option<ObjectFacts>> {
-        let BucketAccess { bucket, settings } = access;
+        let BucketAccess { bucket, settings, .. } = access;
         let untouched = is_as_created(access) && request.caller.account.canonical_id() == bucket.owner;
         let by_tags = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
         let own = request.caller.policies();
@@ -96,8 +96,9 @@ impl Authorizer {
         // Ignore a missing object during authorization. The operation itself reports it.
         let Some(object) = self.object_if_present(bucket, key, version).await? else { return Ok(None) };
         let today = if tags_count { self.today(bucket, key, &object).await? } else { None };
-        let acl = object.acl.filter(|_| bucket.snapshot_of.is_none());
-        let acl = acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
+        let acl = object.acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
+        let acl =
+            if bucket.snapshot_of.is_some() { acl.and_then(|acl| snapshot::acl(acl, &bucket.owner)) } else { acl };
         Ok(Some(ObjectFacts { acl, tags: object.tags, today }))
     }
 

@@ -1,7 +1,11 @@
 //! Authorization for snapshots. Reading one requires permission to read versions under the bucket's current settings.
+//!
+//! An implicit snapshot, which nobody has requested or scheduled, has objects that the owner believes to be deleted. Only
+//! a caller who may copy the bucket's past in another way can read or list it.
 
 use iam::Action;
-use store::bucket::Bucket;
+use iam::acl::{Acl, Grantee};
+use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use store::{Object, VersionName};
 
 use super::{BucketAccess, ObjectFacts, ResourceContext};
@@ -18,6 +22,14 @@ const OF_VERSIONS: [(Action, Action); 6] = [
     (Action::GetObjectTagging, Action::GetObjectVersionTagging),
     (Action::ListObjectAnnotations, Action::ListObjectVersionAnnotations),
 ];
+
+/// The actions that open an implicit snapshot. One of them must be allowed on its bucket or on an origin of that.
+pub(super) const OPENING: [Action; 4] =
+    [Action::RestoreBucket, Action::MergeBucket, Action::ForkBucket, Action::ExportBucket];
+
+/// The reason why an implicit snapshot stays closed.
+pub(super) const CLOSED: &str = "because the server took this snapshot for its own use, so reading it requires \
+    stonecrop:RestoreBucket, stonecrop:MergeBucket, stonecrop:ForkBucket or stonecrop:ExportBucket";
 
 /// The current state of a snapshot's version in the live bucket.
 pub(super) enum Today {
@@ -55,6 +67,42 @@ impl Authorizer {
             return Ok(());
         }
         self.check(request, ResourceContext::for_key(access, key), Action::ListBucket, &access.bucket.name).map(drop)
+    }
+
+    /// Rejects an `action` that reads an implicit snapshot, unless the caller has one of the [`OPENING`] actions.
+    pub(super) fn decide_implicit(
+        &self,
+        request: &Request,
+        resource_context: ResourceContext<'_>,
+        action: Action,
+    ) -> Result<(), String> {
+        let Some(access) = resource_context.access.filter(|access| access.is_implicit && only_reads(action)) else {
+            return Ok(());
+        };
+        let prefix = resource_context.prefix.or(request.target.key());
+        let of_bucket = ResourceContext { prefix, ..ResourceContext::new(access, None) };
+        let origins = &access.settings.origins.0;
+        let opens = |action| {
+            self.decide(request, of_bucket, action, &access.bucket.name).is_ok()
+                || origins.iter().any(|name| self.decide(request, ResourceContext::default(), action, name).is_ok())
+        };
+        if OPENING.into_iter().any(opens) { Ok(()) } else { Err(CLOSED.to_owned()) }
+    }
+
+    /// Authorizes listing the snapshot `name` of the request's bucket, if it is implicit. The dry run of a restore
+    /// needs no permission to restore, but reveals the keys of its snapshot.
+    ///
+    /// # Errors
+    ///
+    /// `AccessDenied`.
+    pub(super) async fn check_restore_source(&self, request: &mut Request, name: &str) -> Result<()> {
+        let name = format!("{}{SNAPSHOT_SEPARATOR}{name}", request.bucket());
+        match self.bucket_access_since(&name, Some(request.found().found_at)).await {
+            Ok(access) if access.is_implicit => self.check_bucket(request, &access, Action::ListBucketVersions),
+            // The operation itself reports a missing snapshot.
+            Err(error) if error.code() != ErrorCode::NoSuchBucket => Err(error),
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     /// Returns the state of `object` of `snapshot` in the live bucket, or `None` if it still exists with the same tags.
@@ -103,6 +151,13 @@ impl Authorizer {
 pub(super) fn resource(snapshot: &Bucket, resource: &str) -> String {
     let inside = resource.strip_prefix(&snapshot.name).unwrap_or_default();
     format!("{}{inside}", snapshot.plain_name())
+}
+
+/// Returns the ACL that counts for an object of a snapshot. It grants nothing to other accounts. If one of them owns the
+/// object, the bucket's owner still has only the permissions that the ACL gives it.
+pub(super) fn acl(mut acl: Acl, bucket_owner: &str) -> Option<Acl> {
+    acl.grants.retain(|grant| matches!(&grant.grantee, Grantee::Account(id) if id == bucket_owner));
+    (acl.owner != bucket_owner).then(|| Acl { owner: String::new(), ..acl })
 }
 
 /// Returns whether `action` changes nothing.

@@ -54,6 +54,13 @@ impl<'a> Rights<'a> {
         for action in of_snapshot.into_iter().chain(bucket.is_deleted().then_some(Action::ForkBucket)) {
             rights.decide(action, Resource::S3(bucket.plain_name()), None, Grant::Explicit)?;
         }
+        let opens = |name: &str| {
+            let is_allowed = |action| rights.decide(action, Resource::S3(name), None, Grant::Explicit).is_ok();
+            super::snapshot::OPENING.into_iter().any(is_allowed)
+        };
+        if access.is_implicit && !opens(bucket.plain_name()) && !access.settings.origins.0.iter().any(|it| opens(it)) {
+            return Err(format!("Access to the warehouse is denied {}", super::snapshot::CLOSED));
+        }
         Ok(rights)
     }
 
@@ -198,9 +205,10 @@ impl<'a> Rights<'a> {
     ) -> Result<Permit, String> {
         let (principal, context) = (&self.caller.principal, &self.conditions(action, table));
         // A bucket policy cannot name tables, so its wildcards must not match them.
-        let of_bucket = table.is_none().then(|| self.access.policies());
+        let of_bucket = self.access.policies();
+        let of_bucket = ResourcePolicies { policy: of_bucket.policy.filter(|_| table.is_none()), ..of_bucket };
         let effect = Effect { grant, ..AccessRequest { principal, action, resource, context }.into() };
-        authorize(&effect, &self.caller.policies(), of_bucket.as_ref()).map_err(|refusal| {
+        authorize(&effect, &self.caller.policies(), Some(&of_bucket)).map_err(|refusal| {
             let (user, name) = (principal.caller_arn().unwrap_or_default(), action.name());
             // The ARN of a table would reveal whether it exists.
             let place = if table.is_some() { self.access.bucket.plain_name().to_owned() } else { resource.arn() };

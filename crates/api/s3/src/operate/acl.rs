@@ -17,7 +17,7 @@ use crate::request::{BucketAccess, Request};
 
 /// GetBucketAcl.
 pub(super) async fn get_bucket_acl(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    let BucketAccess { bucket, settings } = request.access();
+    let BucketAccess { bucket, settings, .. } = request.access();
     let acl = if settings.ownership().has_acls() { settings.acl(bucket) } else { Acl::private(&bucket.owner) };
     Ok(response::xml_text(write(frontend, &acl).await?))
 }
@@ -48,7 +48,7 @@ async fn refuse_document(frontend: &Permitted<'_>, request: &mut Request) -> Res
 pub(super) async fn get_object_acl(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
     let (bucket, key, version) = (request.found(), request.key(), request.version()?);
     let object = frontend.store.head_object(bucket, key, version).await?;
-    let BucketAccess { bucket, settings } = request.access();
+    let BucketAccess { bucket, settings, .. } = request.access();
     let acl =
         if settings.ownership().has_acls() { of_object(&object, &bucket.owner)? } else { Acl::private(&bucket.owner) };
     Ok(response::xml_text(write(frontend, &acl).await?))

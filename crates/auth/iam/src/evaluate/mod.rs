@@ -74,6 +74,11 @@ pub struct ResourcePolicies<'a> {
     pub ownership: ObjectOwnership,
     /// The Block Public Access settings.
     pub block: PublicAccessBlock,
+    /// The names of the buckets that this one was forked from. What a policy withholds there, it withholds here too.
+    pub origins: &'a [String],
+    /// Whether the bucket is deleted. Its policy can then no longer be repaired, so it does not bind the owner's root
+    /// user.
+    pub is_deleted: bool,
 }
 
 impl<'a> ResourcePolicies<'a> {
@@ -86,6 +91,8 @@ impl<'a> ResourcePolicies<'a> {
             object_acl: None,
             ownership: ObjectOwnership::BucketOwnerEnforced,
             block: PublicAccessBlock::default(),
+            origins: &[],
+            is_deleted: false,
         }
     }
 }
@@ -123,6 +130,7 @@ fn decide<'a>(
         resource: request.resource,
         context: &caller,
         set,
+        origins: resource.map(|resource| resource.origins).unwrap_or_default(),
     };
     // Admin actions apply to the cluster. No other account has them, and no resource-based policy affects them.
     let is_admin = request.action.is_admin();
@@ -156,7 +164,8 @@ pub(crate) fn synonym_denial<'a>(
     if !crosses_protocols {
         return Some(denied);
     }
-    let query = AccessQuery { principal, action, resource, context: &WithPrincipal { principal, context }, set };
+    let query =
+        AccessQuery { principal, action, resource, context: &WithPrincipal { principal, context }, set, origins: &[] };
     find_denial(&query, identity, None, |policy, query| policy.denies_across(own, query))
 }
 
@@ -175,9 +184,12 @@ pub fn may_exclude_objects(
         resource: request.resource,
         context: &caller,
         set: None,
+        origins: resource.origins,
     };
     let shared = identity.granted.iter().chain(identity.session.unwrap_or_default()).map(Arc::as_ref);
-    shared.chain(identity.boundary).chain(resource.policy).any(|policy| policy.may_exclude_objects(&query, bucket))
+    let names = || query.restricting_origins().iter().map(String::as_str).chain([bucket]);
+    let mut policies = shared.chain(identity.boundary).chain(resource.policy.filter(|_| !may_repair(&query, resource)));
+    policies.any(|policy| names().any(|name| policy.may_exclude_objects(&query, name)))
 }
 
 /// A request context that adds the caller's condition keys to those of the request.
@@ -230,12 +242,14 @@ fn find_denial<'a>(
     granted.or_else(boundary).or_else(session).or_else(of_resource)
 }
 
-/// Returns whether the owner's root user is reading, replacing or deleting the bucket policy. The bucket policy cannot
-/// deny this, so an account cannot be locked out of its own bucket.
+/// Returns whether the owner's root user is reading, replacing or deleting the bucket policy, or accessing a deleted
+/// bucket. The bucket policy cannot deny this, so an account cannot be locked out of its own bucket.
 fn may_repair(query: &AccessQuery<'_>, resource: &ResourcePolicies<'_>) -> bool {
     let on_policy =
         matches!(query.action, Action::GetBucketPolicy | Action::PutBucketPolicy | Action::DeleteBucketPolicy);
-    on_policy && query.principal.is_root() && query.principal.canonical_id() == Some(resource.owner)
+    (on_policy || resource.is_deleted)
+        && query.principal.is_root()
+        && query.principal.canonical_id() == Some(resource.owner)
 }
 
 /// Evaluates the caller's identity-based policies, permissions boundary and session policies.

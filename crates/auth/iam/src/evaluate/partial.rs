@@ -85,7 +85,14 @@ fn names_for<'a>(
     let (context, mut names) = (WithPrincipal { principal, context }, GrantedNames::default());
     for policy in policies {
         for &action in actions {
-            let query = AccessQuery { principal, action, resource: Resource::S3(""), context: &context, set: None };
+            let query = AccessQuery {
+                principal,
+                action,
+                resource: Resource::S3(""),
+                context: &context,
+                set: None,
+                origins: &[],
+            };
             policy.add_granted_names(&query, &mut names);
         }
     }

@@ -110,6 +110,8 @@ impl Case {
             object_acl: self.object_acl.as_ref(),
             ownership: self.ownership,
             block: self.block,
+            origins: &[],
+            is_deleted: false,
         };
         see(evaluate(&request, &identity, Some(&resource)))
     }

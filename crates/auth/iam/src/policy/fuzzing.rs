@@ -80,6 +80,8 @@ impl Home {
             object_acl: None,
             ownership: ObjectOwnership::BucketOwnerEnforced,
             block: PublicAccessBlock::default(),
+            origins: &[],
+            is_deleted: false,
         };
         match self {
             Self::Identity | Self::MinioIdentity => {

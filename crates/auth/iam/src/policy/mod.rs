@@ -9,6 +9,7 @@ mod error;
 pub(crate) mod fuzzing;
 mod json;
 mod minio;
+mod origins;
 mod parse;
 mod partial;
 mod pattern;
@@ -105,6 +106,8 @@ pub(crate) struct AccessQuery<'a> {
     pub(crate) context: &'a dyn Context,
     /// The scope, if the query stands for a set of requests.
     pub(crate) set: Option<Scope>,
+    /// The names of the buckets that the resource's bucket was forked from.
+    pub(crate) origins: &'a [String],
 }
 
 impl Policy {
@@ -121,6 +124,16 @@ impl Policy {
     /// Returns whether the policy has no statements, which only MinIO's dialect permits.
     pub fn is_empty(&self) -> bool {
         matches!(&self.statements, Statements::Minio(all) if all.is_empty())
+    }
+
+    /// Returns the policy without its `Allow` statements.
+    #[must_use]
+    pub fn without_grants(mut self) -> Self {
+        match &mut self.statements {
+            Statements::Amazon(all) => all.retain(|statement| statement.effect == Effect::Deny),
+            Statements::Minio(all) => all.retain(minio::Statement::is_denial),
+        }
+        self
     }
 
     /// Returns whether the policy is public: whether a statement allows access that is not restricted to fixed
@@ -228,15 +241,15 @@ impl Statement {
             Some(principals) => principals.naming(query.principal),
             None => Naming::Direct,
         };
-        let context = query.context;
-        let fits = naming != Naming::None
-            && match query.set {
-                None => {
-                    self.resources.cover(query.resource, context)
-                        && self.conditions.iter().all(|condition| condition.holds(context))
-                }
-                Some(scope) => self.match_set(query, scope).suffices_for(self.effect, scope),
-            };
+        let matches = |query: &AccessQuery<'_>| match query.set {
+            None => {
+                self.resources.cover(query.resource, query.context)
+                    && self.conditions.iter().all(|condition| condition.holds(query.context))
+            }
+            Some(scope) => self.match_set(query, scope).suffices_for(self.effect, scope),
+        };
+        let kind = (self.effect, matches!(self.resources, Resources::AllBut(_)));
+        let fits = naming != Naming::None && query.matches_with_origins(kind, matches);
         if fits { naming } else { Naming::None }
     }
 

@@ -1,7 +1,6 @@
 //! Creating forks, and removing a bucket together with its contents.
 
 use http::StatusCode;
-use iam::ObjectOwnership;
 use s3_wire::extension::Request as _;
 use s3_wire::extension::snapshots::{Fork, RemoveBucket};
 use s3_wire::is_valid_bucket_name;
@@ -10,7 +9,7 @@ use store::bucket::{NewBucket, SNAPSHOT_SEPARATOR};
 use crate::authorize::denial;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
-use crate::operate::bucket::stored;
+use crate::operate::settings::forked;
 use crate::protocol::{Response, response};
 use crate::request::{BucketAccess, Request};
 
@@ -29,7 +28,6 @@ pub(crate) async fn fork_bucket(frontend: &Permitted<'_>, mut request: Request) 
     let source = request.access().clone();
     let fork = NewBucket {
         region: source.bucket.region.clone(),
-        configurations: bucket_config::initial_configurations(),
         ..NewBucket::new(name, request.caller.account.canonical_id())
     };
     create(frontend, &mut request, &source, fork).await?;
@@ -44,12 +42,7 @@ pub(crate) async fn create(
     mut fork: NewBucket,
 ) -> Result<()> {
     frontend.check_reads_all(request, source)?;
-    // Forked objects keep their ACLs, but the fork lacks the settings that blocked public access. Disable ACLs by
-    // default.
-    let (kind, enforced) = stored(&ObjectOwnership::BucketOwnerEnforced);
-    fork.configurations.entry(kind).or_insert(enforced);
-    // The fork inherits default encryption, so that merging it back adds no plaintext to an encrypted bucket.
-    fork.configurations.extend(source.settings.encryption.as_ref().map(stored));
+    forked::inherit(source, &mut fork)?;
     let name = fork.name.clone();
     let from = frontend.store.warehouses().forkable(&source.bucket).await?;
     let snapshots = frontend.store.snapshots();

@@ -38,7 +38,7 @@ pub(crate) fn replaceable_kinds(frontend: &Context, request: &Request) -> Vec<u8
 /// Returns whether the Deny statements in the source's settings `offer` would reject the caller's replication requests
 /// to the bucket.
 pub(crate) fn is_fenced_by(frontend: &Context, request: &Request, offer: &Offer) -> bool {
-    let BucketAccess { bucket, settings } = request.access();
+    let BucketAccess { bucket, settings, .. } = request.access();
     let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| !request.caller.is_operator());
     let renamed = offered.map(|value| translation::renamed(BucketPolicy::KIND, &value, offer, bucket));
     let Some(Value::Document(text)) = renamed.and_then(|value| translation::valid_denials(&value, &bucket.name)) else {
@@ -46,7 +46,7 @@ pub(crate) fn is_fenced_by(frontend: &Context, request: &Request, offer: &Offer)
     };
     let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name).ok();
     let settings = Settings { policy, tags: settings.tags.clone(), abac: settings.abac, ..Settings::default() };
-    let access = BucketAccess { bucket: bucket.clone(), settings: Arc::new(settings) };
+    let access = BucketAccess::new(bucket.clone(), Arc::new(settings));
     let is_refused = |action| frontend.check_bucket(request, &access, action).is_err();
     [Action::ExportBucket, Action::ReceiveReplica].into_iter().any(is_refused)
 }

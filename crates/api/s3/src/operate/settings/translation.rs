@@ -25,11 +25,16 @@ const RETENTION_YEARS_MAX: u32 = 100;
 /// its bucket's name.
 pub(super) fn renamed(kind: u8, value: &Value, offer: &Offer, bucket: &Bucket) -> Value {
     let (Value::Document(text), BucketPolicy::KIND) = (value, kind) else { return value.clone() };
+    Value::Document(renamed_policy(text, &offer.bucket, &bucket.name))
+}
+
+/// Rewrites the policy of the bucket `source`, so that it has the same meaning for the bucket `target`.
+pub(super) fn renamed_policy(text: &str, source: &str, target: &str) -> String {
     let arn = |name: &str, end: &str| format!("arn:aws:s3:::{name}{end}");
     let ends = ["\"", "/", "\\/", SNAPSHOT_SEPARATOR];
-    let rename = |text: String, end| text.replace(&arn(&offer.bucket, end), &arn(&bucket.name, end));
-    let expanded = if offer.bucket == bucket.name { None } else { wildcards::expand(text, &offer.bucket) };
-    Value::Document(ends.into_iter().fold(expanded.unwrap_or_else(|| text.clone()), rename))
+    let rename = |text: String, end| text.replace(&arn(source, end), &arn(target, end));
+    let expanded = if source == target { None } else { wildcards::expand(text, source) };
+    ends.into_iter().fold(expanded.unwrap_or_else(|| text.to_owned()), rename)
 }
 
 /// Refuses a setting of the source that the replica `bucket` cannot have, or that would mean something else in this
@@ -174,7 +179,7 @@ fn normalize(json: &mut Json) {
 }
 
 /// Returns the policy with only its Deny statements, or `None` if it has none.
-fn denials(text: &str) -> Result<Option<String>> {
+pub(super) fn denials(text: &str) -> Result<Option<String>> {
     let mut policy: Json = serde_json::from_str(text).map_err(|_| ErrorCode::MalformedPolicy)?;
     let slot = policy.get_mut("Statement").ok_or(ErrorCode::MalformedPolicy)?;
     let mut statements = wildcards::take_list(slot);

@@ -149,7 +149,7 @@ async fn authorize(frontend: &Permitted<'_>, request: &mut Request, name: &str, 
     let (warehouse, is_new) = match frontend.bucket_access(name).await {
         Err(error) if error.code() == ErrorCode::NoSuchBucket => {
             let bucket = Bucket { name: name.to_owned(), region: None, ..source.clone() };
-            (BucketAccess { bucket, settings: Arc::default() }, true)
+            (BucketAccess::new(bucket, Arc::default()), true)
         }
         found => (found?, false),
     };

@@ -70,11 +70,12 @@ impl Statement {
 
     /// Returns whether the statement applies to the request.
     fn applies(&self, query: &AccessQuery<'_>) -> bool {
-        self.concerns(query)
-            && match query.set {
-                None => self.covers_resource(query) && self.conditions_hold(query),
-                Some(scope) => self.match_set(query, scope).suffices_for(self.effect, scope),
-            }
+        let matches = |query: &AccessQuery<'_>| match query.set {
+            None => self.covers_resource(query) && self.conditions_hold(query),
+            Some(scope) => self.match_set(query, scope).suffices_for(self.effect, scope),
+        };
+        let kind = (self.effect, matches!(self.resources, Resources::AllBut(_)));
+        self.concerns(query) && query.matches_with_origins(kind, matches)
     }
 
     /// Returns whether the statement matches the caller and the action.
@@ -159,6 +160,10 @@ impl Statement {
             Effect::Deny => self.conditions_hold(query),
         };
         may_cover && self.concerns(query) && (self.needs(query.action, by_object) || excludes())
+    }
+
+    pub(super) fn is_denial(&self) -> bool {
+        self.effect == Effect::Deny
     }
 
     pub(super) fn allows_everyone(&self) -> bool {
