@@ -9,9 +9,10 @@ use crate::documents::Documents;
 use crate::error::{Error, Result};
 use crate::grants::set_boundary;
 use crate::name::fold;
+use crate::name_grants::check_unfavoured;
 use crate::record::{Grants, GroupRecord, Record, RoleRecord, UserRecord};
-use crate::tags;
 use crate::transaction::{Transaction, check_limit};
+use crate::{arn, tags};
 
 /// The status of a user or group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +46,9 @@ pub(crate) trait Holder: Record + 'static {
     /// Returns the entity's name in its original letter case.
     fn name(&self) -> &str;
 
+    /// Returns the entity's ARN in `account`.
+    fn arn(&self, account: &str) -> String;
+
     /// Returns the inline and attached policies.
     fn grants(&mut self) -> &mut Grants;
 }
@@ -70,6 +74,10 @@ macro_rules! holders {
 
             fn name(&self) -> &str {
                 &self.name
+            }
+
+            fn arn(&self, account: &str) -> String {
+                arn::of(account, $what, &self.path, &self.name)
             }
 
             fn grants(&mut self) -> &mut Grants {
@@ -125,13 +133,17 @@ pub(crate) fn check_free<H: Holder>(transaction: &Transaction<'_>, account: &str
     if taken { Err(Error::exists(H::TITLE, name)) } else { Ok(()) }
 }
 
-/// Adds a user, group or role, after checking that its name is unused and that the quota allows it.
+/// Adds a user, group or role, after checking that its name is unused, also by policies, and that the quota allows it.
 ///
 /// # Errors
 ///
-/// [`Error::EntityAlreadyExists`], [`Error::LimitExceeded`].
+/// [`Error::EntityAlreadyExists`], [`Error::InvalidInput`], [`Error::LimitExceeded`].
 pub(crate) fn add<H: Holder>(transaction: &mut Transaction<'_>, account: &str, record: &H) -> Result<()> {
     check_free::<H>(transaction, account, record.name())?;
+    // No policy can name a group as its principal.
+    if H::KIND != GroupRecord::KIND {
+        check_unfavoured(transaction, &record.arn(account))?;
+    }
     let (limit, what) = H::QUOTA;
     check_limit(transaction.count::<H>(account)?, transaction.quotas.scale(limit), what)?;
     save(transaction, account, record);

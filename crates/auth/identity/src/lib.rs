@@ -45,6 +45,7 @@ mod merge;
 pub mod minio;
 mod minio_session;
 mod name;
+mod name_grants;
 pub mod name_owner;
 mod parent;
 mod plan_apply;

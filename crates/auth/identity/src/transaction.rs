@@ -1,6 +1,6 @@
 //! [`Transaction`]: an atomic change of any number of identity documents.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 
 use meta::command::{DocumentState, SetDocument, SetDocuments};
@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 
 use crate::error::{Error, Result};
 use crate::name::Listing;
+use crate::name_grants::NameGrants;
 use crate::record::{self, Record, STAMP};
 use crate::version;
 
@@ -31,6 +32,7 @@ pub(crate) struct Transaction<'a> {
     reads: Option<RefCell<ReadSet>>,
     /// The known numbers of records in the view.
     counts: RefCell<Counts>,
+    name_grants: OnceCell<NameGrants>,
 }
 
 /// The [`revision`] of each document that a transaction has read, or `None` for a missing document.
@@ -96,7 +98,8 @@ impl<T> Page<T> {
 
 impl<'a> Transaction<'a> {
     pub(crate) fn new(view: &'a dyn View) -> Self {
-        Self { view, changes: BTreeMap::new(), quotas: Quotas::Amazon, reads: None, counts: RefCell::default() }
+        let (changes, counts, name_grants) = Default::default();
+        Self { view, changes, quotas: Quotas::Amazon, reads: None, counts, name_grants }
     }
 
     /// Starts a transaction that records its reads. Scans are not recorded.
@@ -125,6 +128,15 @@ impl<'a> Transaction<'a> {
             }
         }
         Ok(true)
+    }
+
+    /// Returns the ARNs that the policies in the view favour. They are read once.
+    pub(crate) fn name_grants(&self) -> Result<&NameGrants> {
+        if let Some(grants) = self.name_grants.get() {
+            return Ok(grants);
+        }
+        let grants = NameGrants::read(self.view)?;
+        Ok(self.name_grants.get_or_init(|| grants))
     }
 
     /// Fails if the cluster's feature level is below `level`, because older releases may still be running.

@@ -14,6 +14,7 @@ use serde_json::Value;
 use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::merge::{DocumentSet, Hashes, Merge, SUSPENSION, upgrade_base};
+use crate::name_grants::find_heirs;
 use crate::record::{
     AccountRecord, GroupRecord, KeyOwner, KeyRecord, PolicyRecord, ProviderRecord, RoleRecord, UseRecord, UserRecord,
 };
@@ -200,14 +201,20 @@ impl Identities {
         let is_rolled_back = last.is_rolled_back || self.origin.as_ref().is_some_and(|origin| origin.is_rolled_back);
         let objection = if is_repeated || !is_rolled_back && last.stamp < self.stamp || last.stamp == 0 {
             let upgraded = last.sent.is_none().then(|| upgrade_base(&present, &self.documents, &last.hashes));
-            let merge = Merge::new(&present, &self.documents, upgraded.as_ref().unwrap_or(&last.hashes));
+            let mut merge = Merge::new(&present, &self.documents, upgraded.as_ref().unwrap_or(&last.hashes));
             if transaction.require_level(MERGE_LEVEL).is_ok() {
                 receipt = Receipt { hashes: merge.base.clone(), sent: Some(self.hash()), ..receipt };
             } else {
                 self.refuse_conflicts(&present, &last.hashes)?;
             }
+            let is_sent = |name: &str| self.documents.contains_key(name) || last.hashes.contains_key(name);
+            let heirs = find_heirs(transaction, &present, &merge.documents, is_sent)?;
+            heirs.keys().for_each(|name| merge.withhold(name, &self.documents));
             write(transaction, seals, entropy, &present, &merge.documents)?;
-            describe_conflicts(&merge)
+            let withheld = heirs.iter().take(NAMED_MAX).map(|(name, reason)| {
+                format!("{name} was not applied, because at the target {reason}. Remove it from that policy")
+            });
+            withheld.chain(describe_conflicts(&merge)).reduce(|one, other| format!("{one}. {other}"))
         } else {
             // If this site's identities have changed since the source read their hash, a newer request may have
             // overtaken this one. The older state is then rejected, but not recorded as a rollback.

@@ -9,6 +9,7 @@ use crate::error::Result;
 use crate::grants::set_boundary;
 use crate::holder::{self, Holder, Status, require};
 use crate::name::{self, Listing, fold};
+use crate::name_grants::check_unfavoured;
 use crate::record::{GroupRecord, KeyOwner, UserRecord};
 use crate::transaction::{Page, Transaction};
 use crate::{arn, tags};
@@ -106,13 +107,16 @@ impl Users<'_> {
         self.documents
             .change(move |transaction| {
                 let mut user: UserRecord = require(transaction, &account, &name)?;
-                let before = fold(&name);
+                let (before, former_arn) = (fold(&name), user.arn(&account));
                 user.path = new_path.clone().unwrap_or(user.path);
                 user.name = new_name.clone().unwrap_or(user.name);
                 let after = fold(&user.name);
                 if after != before {
                     holder::check_free::<UserRecord>(transaction, &account, &user.name)?;
                     rename(transaction, &account, &user, &before, &after)?;
+                }
+                if user.arn(&account) != former_arn {
+                    check_unfavoured(transaction, &user.arn(&account))?;
                 }
                 holder::save(transaction, &account, &user);
                 Ok(())

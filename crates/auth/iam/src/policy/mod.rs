@@ -126,6 +126,17 @@ impl Policy {
         matches!(&self.statements, Statements::Minio(all) if all.is_empty())
     }
 
+    /// Returns the ARNs of the principals that the policy favours: those in the `Principal` of an `Allow`, and those in
+    /// the `NotPrincipal` of a `Deny`.
+    pub fn favoured_arns(&self) -> Vec<&str> {
+        let Statements::Amazon(all) = &self.statements else { return Vec::new() };
+        let favoured = all.iter().filter_map(|statement| {
+            let is_allow = statement.effect == Effect::Allow;
+            statement.principals.as_ref().filter(|principals| matches!(principals, Principals::Only(_)) == is_allow)
+        });
+        favoured.flat_map(Principals::arns).collect()
+    }
+
     /// Returns the policy without its `Allow` statements.
     #[must_use]
     pub fn without_grants(mut self) -> Self {

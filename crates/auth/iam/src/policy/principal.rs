@@ -64,6 +64,12 @@ impl Principals {
         }
     }
 
+    /// Returns the ARNs of the users, roles and sessions that the element lists.
+    pub(crate) fn arns(&self) -> impl Iterator<Item = &str> {
+        let (Self::Only(Entries(entries)) | Self::AllBut(Entries(entries))) = self;
+        entries.iter().filter_map(|entry| if let Entry::Arn(arn) = entry { Some(&**arn) } else { None })
+    }
+
     /// Returns whether the statement is limited to fixed principals.
     pub(crate) fn is_confined(&self) -> bool {
         match self {

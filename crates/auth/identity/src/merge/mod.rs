@@ -93,6 +93,14 @@ impl Merge {
         conflicts.sort_by_key(|name| !kept.contains(name.as_str()));
         Self { documents, base, conflicts, suspended_count }
     }
+
+    /// Leaves out the user or role in the document `name`, with its access keys.
+    pub(crate) fn withhold(&mut self, name: &str, wanted: &DocumentSet) {
+        let is_own = |key: &&String| find_key(&self.documents, key).is_some_and(|(owner, _)| owner == name);
+        let keys: Vec<String> = self.documents.keys().filter(is_own).cloned().collect();
+        self.documents.retain(|other, _| other != name && !keys.contains(other));
+        derive_fields(&mut self.documents, wanted);
+    }
 }
 
 /// Converts the hashes of a receipt from before feature level 8, which cover the derived fields, into a base.
