@@ -161,7 +161,8 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
     }
     let password = call.parameters.text("LDAPPassword").unwrap_or_default();
     let user = directory.authenticate(call.parameters.required("LDAPUsername")?, &password).await?;
-    let lacking = "None of the user's LDAP groups matches the name of a policy.".to_owned();
+    let lacking =
+        "None of the user's LDAP groups matches the name of a policy. Built-in policies do not count.".to_owned();
     let name = format!("ldap:{}", user.dn);
     let claims = [
         ("user", vec![user.dn.clone()]),

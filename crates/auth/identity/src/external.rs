@@ -27,14 +27,15 @@ pub(crate) fn subject(
 ) -> Result<Subject> {
     transaction.require_level(LEVEL)?;
     let has_level = transaction.require_level(version::EXTENDED_LEVEL).is_ok();
-    // An LDAP group that happens to be named `readonly` must not gain access to all buckets.
-    let selects_minio_policies = !name.starts_with("ldap:") && has_level;
+    // Whoever can create an LDAP group chooses its name, so that name selects only a policy that the operator has made.
+    let selects_builtins = !name.starts_with("ldap:");
     let mut policies = BTreeMap::new();
     for policy in wanted.iter().filter(|policy| name::check("policy", policy, 128).is_ok()) {
         let is_selectable = |found: &Named| {
-            let of_minio = managed::MINIO.iter().find(|builtin| builtin.id == found.id);
-            of_minio.is_none_or(|builtin| selects_minio_policies && builtin.name == policy)
-                && (has_level || !managed::all().any(|builtin| builtin.id == found.id && builtin.is_extended()))
+            managed::all().find(|builtin| builtin.id == found.id).is_none_or(|builtin| {
+                let is_named = builtin.dialect.is_amazon() || builtin.name == policy;
+                selects_builtins && is_named && (has_level || !builtin.is_extended())
+            })
         };
         let found = find(transaction, account, policy)?.filter(is_selectable);
         policies.extend(found.map(|found| (fold(policy), found.id)));

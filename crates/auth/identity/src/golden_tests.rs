@@ -64,7 +64,12 @@ fn golden_identities() {
     let values = vec![text("there"), text(ProvisionState::DROPPED)];
     let state = ProvisionState { values, begun: None, entry: Some(text("member ann staff")), holders: [1, 3].into() };
     samples.add(8, "given-dropped", state.encode());
-    let claim = Claim { entry: text("user ann"), plans: [text("web")].into(), marks: [text("AIDA")].into() };
+    let claim = Claim {
+        entry: text("user ann"),
+        plans: [text("web")].into(),
+        marks: [text("AIDA")].into(),
+        ..Claim::default()
+    };
     samples.add(8, "claim", claim.encode());
     add(&mut samples, "key-owner", &KeyOwner { account: text("123456789012"), user: Some(text("name")) });
     add(&mut samples, "key-owner-root", &KeyOwner { account: text("123456789012"), user: None });

@@ -18,6 +18,9 @@ use crate::record::{GroupRecord, PolicyRecord, UserRecord};
 use crate::seal::Seals;
 use crate::transaction::{Quotas, Transaction, check_limit};
 
+const REVOKED: &str =
+    "it was deleted or given another secret outside the plan: change its secret in the file, or remove it";
+
 impl Directory {
     /// Makes the identities agree with a plan, and returns the effects by entry. Nothing is written in a dry run, or
     /// if an effect is [`PlanEffect::Refuse`].
@@ -54,6 +57,11 @@ impl Directory {
         };
         documents.change(change).await
     }
+}
+
+/// Returns the digest of the secret in the value of an access key, without the prefix that identifies its user.
+fn secret_of(value: &str) -> &str {
+    value.rsplit('.').next().unwrap_or(value)
 }
 
 /// One attempt of the transaction.
@@ -158,8 +166,12 @@ impl Pass<'_, '_> {
                 return Err(Error::Validation("another user has this access key".to_owned()));
             }
         }
+        let is_key = matches!(prepared.wanted, NewIdentity::Key { .. });
+        let is_revoked = is_key && self.is_revoked(&stored, prepared, &found)?;
+        claim.secrets.extend(is_key.then(|| secret_of(&prepared.value).to_owned()));
         match found {
             Found::Value(value) if value == prepared.value => {}
+            _ if is_revoked => self.effects.push((name.clone(), PlanEffect::Differ(REVOKED.to_owned()))),
             Found::Value(_) => {
                 make(self.transaction, self.account, prepared)?;
                 self.effects.push((name.clone(), PlanEffect::Update));
@@ -179,6 +191,24 @@ impl Pass<'_, '_> {
             self.effects.push((name, PlanEffect::Differ(reason.to_owned())));
         }
         Ok(())
+    }
+
+    /// Returns whether a plan has listed the secret of this key before, and the key has since been deleted or given
+    /// another secret outside the plans. That secret may have leaked.
+    fn is_revoked(&self, claim: &Claim, prepared: &Prepared, found: &Found) -> Result<bool> {
+        let startup: Option<ProvisionState> =
+            self.transaction.read(&ProvisionState::document_name(&prepared.wanted.entry()))?;
+        let started = startup.unwrap_or_default().values;
+        let was_listed = |value: &str| {
+            claim.secrets.contains(secret_of(value)) || started.iter().any(|own| secret_of(own) == secret_of(value))
+        };
+        Ok(match found {
+            Found::Value(value) => was_listed(&prepared.value) && !was_listed(value),
+            // The claims of release 0.8 have no secrets.
+            Found::Nothing | Found::NoHolder => {
+                was_listed(&prepared.value) || !claim.plans.is_empty() && claim.secrets.is_empty()
+            }
+        })
     }
 
     /// Counts a new entity against its quota.

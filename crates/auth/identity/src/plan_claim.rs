@@ -8,7 +8,7 @@ use crate::error::Result;
 use crate::provision_state::ProvisionState;
 use crate::record;
 
-/// The plans that list an entry, and the proof that one of them created it. It never contains a secret.
+/// The plans that list an entry, and the proof that one of them created it. It never contains a plaintext secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     /// The name of the entry, as in [`ProvisionState::entry`].
@@ -17,6 +17,9 @@ pub struct Claim {
     pub plans: BTreeSet<String>,
     /// The incarnations of the entry that a plan has created. There are two while a value is being replaced.
     pub marks: BTreeSet<String>,
+    /// The keyed digests of the secrets that plans have listed for an access key.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub secrets: BTreeSet<String>,
 }
 
 /// One application of a plan to a running store.
