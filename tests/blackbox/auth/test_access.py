@@ -103,6 +103,7 @@ def test_the_public_access_block_is_stronger_than_lists_and_policies(s3, nobody,
         every = dict.fromkeys(["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"], False)
         s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=every | switches)
 
+    block()
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     assert nobody.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
     block(IgnorePublicAcls=True)
@@ -251,6 +252,7 @@ def test_versions_have_their_own_tags_and_lists(s3, nobody, bucket):
     assert s3.get_object_tagging(Bucket=bucket, Key="key", VersionId=old)["TagSet"] == [{"Key": "age", "Value": "old"}]
     s3.put_object_tagging(Bucket=bucket, Key="key", VersionId=old, Tagging={"TagSet": [{"Key": "age", "Value": "older"}]})
     assert s3.get_object_tagging(Bucket=bucket, Key="key", VersionId=old)["TagSet"] == [{"Key": "age", "Value": "older"}]
+    s3.delete_public_access_block(Bucket=bucket)
     s3.put_object_acl(Bucket=bucket, Key="key", VersionId=old, ACL="public-read")
     assert nobody.get_object(Bucket=bucket, Key="key", VersionId=old)["Body"].read() == b"old"
     assert refused(nobody.get_object, Bucket=bucket, Key="key") == (403, "AccessDenied")
@@ -259,6 +261,7 @@ def test_versions_have_their_own_tags_and_lists(s3, nobody, bucket):
 def test_objects_are_shared_by_their_lists(s3, nobody, bucket):
     s3.put_object(Bucket=bucket, Key="key", Body=b"x")
     assert refused(nobody.get_object, Bucket=bucket, Key="key") == (403, "AccessDenied")
+    s3.delete_public_access_block(Bucket=bucket)
     s3.put_object_acl(Bucket=bucket, Key="key", ACL="public-read")
     assert nobody.get_object(Bucket=bucket, Key="key")["Body"].read() == b"x"
     assert [grant["Permission"] for grant in s3.get_object_acl(Bucket=bucket, Key="key")["Grants"]] == ["READ", "FULL_CONTROL"]

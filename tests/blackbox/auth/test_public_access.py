@@ -47,8 +47,10 @@ def test_none_on_a_prefix_fails_while_a_shorter_prefix_can_be_listed(run, s3, bu
 
 def test_acls_of_objects_are_disabled_or_mentioned(run, server, s3, bucket):
     s3.put_object(Bucket=bucket, Key="hr/key", ACL="public-read")
-    run("public", f"s3://{bucket}", said="public ACL")
-    run("public", f"s3://{bucket}/hr/", "none", said="public ACL")
+    assert "is private" in run("public", f"s3://{bucket}")
+    s3.delete_public_access_block(Bucket=bucket)
+    for told in (run("public", f"s3://{bucket}"), run("public", f"s3://{bucket}/hr/", "none")):
+        assert "public ACL" in told and "is private" not in told
     user = Identity(server, run.environment["AWS_ACCESS_KEY_ID"], run.environment["AWS_SECRET_ACCESS_KEY"]).user(
         f"of-{bucket}", allow(["s3:Get*", "s3:*BucketPolicy"])
     )

@@ -98,6 +98,7 @@ def test_public_none_closes_a_bucket_whatever_opened_it(run, server, s3, bucket)
         statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:*Object", "Resource": f"arn:aws:s3:::{bucket}/*"}
         s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": statement | more}))
 
+    s3.delete_public_access_block(Bucket=bucket)
     s3.put_object(Bucket=bucket, Key="a/key", ACL="public-read")
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     assert "acl:READ" in run("public", f"s3://{bucket}")

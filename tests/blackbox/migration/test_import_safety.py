@@ -392,6 +392,14 @@ def test_silo_confirms_the_members_of_its_exported_groups(admin, old, new, old_b
     assert [user["UserName"] for user in admin.get_group(GroupName="silo")["Users"]] == ["member"]
 
 
+@pytest.mark.skipif(bool(MINIO), reason="MinIO has no public access block")
+def test_the_block_of_the_source_is_added_to_that_of_the_new_bucket(old, new, old_bucket):
+    old.client().put_public_access_block(Bucket=old_bucket, PublicAccessBlockConfiguration={"RestrictPublicBuckets": True})
+    imported(new, old, "--bucket", old_bucket, code=0)
+    block = new.client().get_public_access_block(Bucket=old_bucket)["PublicAccessBlockConfiguration"]
+    assert {name for name in block if block[name]} == {"RestrictPublicBuckets", "IgnorePublicAcls"}
+
+
 @pytest.mark.skipif(bool(MINIO), reason="MinIO has no ACLs and no annotations")
 def test_acls_and_annotations_are_reported_until_the_target_has_them(old, new, old_bucket):
     def describe(s3):

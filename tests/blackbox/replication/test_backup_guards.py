@@ -159,12 +159,23 @@ def test_pruning_a_versioned_bucket_keeps_the_versions_and_says_so(run, s3, buck
     run("backup", "locate", place, f"{bucket}/key", said="noncurrent versions")
 
 
+def test_a_restore_turns_off_no_switch_of_a_public_access_block(run, s3, bucket):
+    write(s3, bucket, {"key": b"secret"})
+    save(run, bucket)
+    write(s3, bucket, {"key": None})
+    s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"BlockPublicPolicy": True})
+    run("backup", "restore", "vault", bucket)
+    block = s3.get_public_access_block(Bucket=bucket)["PublicAccessBlockConfiguration"]
+    assert {name for name in block if block[name]} == {"BlockPublicPolicy", "IgnorePublicAcls"}
+
+
 def test_a_restore_fills_no_bucket_that_is_more_public_than_its_backup(run, s3, bucket):
     objects, other = {"key": b"secret"}, f"{bucket}-open"
     write(s3, bucket, objects)
     save(run, bucket)
     write(s3, bucket, {"key": None})
     s3.create_bucket(Bucket=other, ACL="public-read")
+    s3.delete_public_access_block(Bucket=other)
     run("public", f"s3://{bucket}", "download")
     for name, flags in ((bucket, []), (other, ["--into", other])):
         run("backup", "restore", "vault", bucket, *flags, code=1, said="may make the objects public")

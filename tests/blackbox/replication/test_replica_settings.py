@@ -70,6 +70,17 @@ def test_own_and_unusable_settings_are_listed_and_never_weakened(sites):
     assert there.s3.put_object(Bucket=bucket, Key="new", Body=b"2")["ServerSideEncryption"] == "aws:kms"
 
 
+def test_the_block_of_a_new_replica_gives_way_to_that_of_its_source(sites):
+    here, there = sites
+    bucket = there.bucket(name=here.bucket({"open": b"1"}))
+    publish(here, bucket)
+    here.s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"RestrictPublicBuckets": True})
+    here.run("replicate", bucket, "tokyo")
+    assert here.wait(bucket)["notes"] == []
+    promote(there, bucket)
+    assert visit(there, f"{bucket}/open") == 403
+
+
 def test_a_failback_brings_the_settings_that_were_changed_meanwhile(sites):
     here, there = sites
     bucket = here.bucket({"a": b"1", "b": b"2"}, is_versioned=True)
@@ -91,6 +102,7 @@ def test_a_failback_revives_neither_access_nor_rules_that_were_removed_meanwhile
     bucket = here.bucket({"a": b"1"}, is_versioned=True)
     publish(here, bucket)
     protect(here, bucket)
+    here.s3.delete_public_access_block(Bucket=bucket)
     here.s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     here.run("replicate", bucket, "tokyo")
     here.wait(bucket)

@@ -159,6 +159,7 @@ def test_lines_tell_versions_and_each_deleted_key(s3, source, target):
 
 def test_bad_signatures_and_other_callers_have_lines(server, s3, source, target):
     enable(s3, source, target)
+    s3.delete_public_access_block(Bucket=source)
     s3.put_object(Bucket=source, Key="public", Body=b"all", ACL="public-read")
     wrong = boto3.client("s3", endpoint_url=server.endpoint, region_name=REGION, aws_access_key_id=ACCESS_KEY, aws_secret_access_key="wrong-" + SECRET_KEY)
     assert code(wrong.get_object, Bucket=source, Key="public") == "SignatureDoesNotMatch"
@@ -180,6 +181,7 @@ def test_bad_signatures_and_other_callers_have_lines(server, s3, source, target)
 
 def test_visits_of_websites_have_lines(server, s3, source, target):
     s3.put_bucket_website(Bucket=source, WebsiteConfiguration={"IndexDocument": {"Suffix": "index.html"}})
+    s3.delete_public_access_block(Bucket=source)
     s3.put_object(Bucket=source, Key="index.html", Body=b"<p>", ACL="public-read")
     enable(s3, source, target)
     for path, status in (("", 200), ("missing", 403)):

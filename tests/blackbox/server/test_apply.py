@@ -52,6 +52,7 @@ def test_the_exit_code_reports_what_still_differs(make_server):
     server = make_server().start()
     apply(server, YAML)
     iam_client(server).update_access_key(UserName="ann", AccessKeyId="ANNSACCESSKEY000", Status="Inactive")
+    server.client().delete_public_access_block(Bucket="photos")
     server.client().put_bucket_acl(Bucket="photos", ACL="public-read")
     changed = YAML.replace("access: download", "access: private").replace("versioning: true", "versioning: false")
     differing = dict.fromkeys(["key ANNSACCESSKEY000", "bucket photos versioning", "bucket photos access"], "differs")

@@ -170,6 +170,8 @@ async fn lists_and_the_public_access_block_decide_about_the_public() {
     let listed = async || door.get("/bucket").anonymously().send().await.status == 200;
     assert!(!status().await && !listed().await);
     door.put("/bucket?acl").header("x-amz-acl", "public-read").send().await;
+    assert!(!status().await && !listed().await, "a new bucket ignores public ACLs");
+    door.delete("/bucket?publicAccessBlock").send().await;
     assert!(status().await && listed().await);
     assert_eq!(door.get("/bucket/key").anonymously().send().await.error(), (403, "AccessDenied"));
     assert_eq!(door.put("/bucket/new").anonymously().send().await.error(), (403, "AccessDenied"));

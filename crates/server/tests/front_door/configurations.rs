@@ -40,6 +40,7 @@ const DOCUMENTS: [(&str, &str, (u16, &str)); 5] = [
 #[tokio::test]
 async fn configurations_are_set_read_and_removed() {
     let door = Door::open().await;
+    door.delete("/bucket?publicAccessBlock").send().await;
     for (query, document, missing) in DOCUMENTS {
         let uri = format!("/bucket?{query}");
         assert_eq!(door.get(&uri).send().await.error(), missing, "{query}");

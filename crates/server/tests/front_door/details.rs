@@ -95,6 +95,8 @@ async fn objects_are_shared_by_their_lists() {
     let read = async || door.get("/bucket/key").anonymously().send().await.status == 200;
     assert!(!read().await);
     assert_eq!(door.put("/bucket/key?acl").header("x-amz-acl", "public-read").send().await.status, StatusCode::OK);
+    assert!(!read().await, "a new bucket ignores public ACLs");
+    door.delete("/bucket?publicAccessBlock").send().await;
     assert!(read().await);
     assert_eq!(door.get("/bucket/key?acl").send().await.elements("Permission"), ["READ", "FULL_CONTROL"]);
     assert_eq!(door.get("/bucket/key?acl").anonymously().send().await.error(), (403, "AccessDenied"));

@@ -22,6 +22,7 @@ mod pair;
 mod races;
 mod reconciler;
 mod refusals;
+mod restrictions;
 mod rounds;
 mod services;
 mod versions;

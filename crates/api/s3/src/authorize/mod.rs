@@ -189,12 +189,6 @@ impl Authorizer {
                 self.check_may_see_snapshot(request, request.access(), key)?;
             }
         }
-        if operation == Operation::RestoreBucket
-            && action != Action::RestoreBucket
-            && let Some(name) = request.query.get("to").map(str::to_owned)
-        {
-            Box::pin(self.check_restore_source(request, &name)).await?;
-        }
         if request.target.key().is_some_and(catalog::is_reserved) {
             Box::pin(catalog::check_target(self, request, action)).await?;
         }

@@ -5,7 +5,7 @@
 
 use iam::Action;
 use iam::acl::{Acl, Grantee};
-use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
+use store::bucket::Bucket;
 use store::{Object, VersionName};
 
 use super::{BucketAccess, ObjectFacts, ResourceContext};
@@ -87,22 +87,6 @@ impl Authorizer {
                 || origins.iter().any(|name| self.decide(request, ResourceContext::default(), action, name).is_ok())
         };
         if OPENING.into_iter().any(opens) { Ok(()) } else { Err(CLOSED.to_owned()) }
-    }
-
-    /// Authorizes listing the snapshot `name` of the request's bucket, if it is implicit. The dry run of a restore
-    /// needs no permission to restore, but reveals the keys of its snapshot.
-    ///
-    /// # Errors
-    ///
-    /// `AccessDenied`.
-    pub(super) async fn check_restore_source(&self, request: &mut Request, name: &str) -> Result<()> {
-        let name = format!("{}{SNAPSHOT_SEPARATOR}{name}", request.bucket());
-        match self.bucket_access_since(&name, Some(request.found().found_at)).await {
-            Ok(access) if access.is_implicit => self.check_bucket(request, &access, Action::ListBucketVersions),
-            // The operation itself reports a missing snapshot.
-            Err(error) if error.code() != ErrorCode::NoSuchBucket => Err(error),
-            Ok(_) | Err(_) => Ok(()),
-        }
     }
 
     /// Returns the state of `object` of `snapshot` in the live bucket, or `None` if it still exists with the same tags.

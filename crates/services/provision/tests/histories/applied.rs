@@ -17,6 +17,8 @@ struct Model {
     value: u8,
     plans: BTreeSet<&'static str>,
     is_created: bool,
+    /// The values that plans have listed since the entry was last in no plan.
+    listed: BTreeSet<u8>,
 }
 
 fn applied_file([user, key, document, quota, member]: Choices) -> Value {
@@ -97,7 +99,7 @@ impl World {
 
 #[tokio::test]
 async fn pruning_deletes_exactly_what_plans_created_and_no_plan_lists() {
-    let mut deleted = BTreeSet::new();
+    let (mut deleted, mut revoked_count) = (BTreeSet::new(), 0);
     for seed in 0..3 {
         let (world, entropy) = (World::open().await, SeededEntropy::new(seed));
         let below = |bound: u8| {
@@ -121,11 +123,18 @@ async fn pruning_deletes_exactly_what_plans_created_and_no_plan_lists() {
                     let run = PlanRun { prunes: below(4) != 0, ..pruning(name) };
                     let choices = [1, 2, 2, 2, 1].map(|count| below(2) * (1 + below(count)));
                     let applied = world.run(&applied_file(choices), &run).await;
-                    assert!(applied.matches(), "seed {seed}, round {round}: {applied:?}");
+                    let (key, secret) = (&models[1], choices[1]);
+                    let is_revoked = key.listed.contains(&secret) && !key.listed.contains(&key.value);
+                    assert_eq!(applied.matches(), !is_revoked, "seed {seed}, round {round}: {applied:?}");
+                    revoked_count += usize::from(is_revoked);
                     for ((model, choice), entry) in models.iter_mut().zip(choices).zip(ENTRIES) {
                         if choice != 0 {
-                            model.is_created |= model.value == 0 || (entry.ends_with("quota") && model.value != choice);
-                            model.value = choice;
+                            if !(is_revoked && entry == ENTRIES[1]) {
+                                model.is_created |=
+                                    model.value == 0 || (entry.ends_with("quota") && model.value != choice);
+                                model.value = choice;
+                            }
+                            model.listed.insert(choice);
                             model.plans.insert(name);
                         } else if run.prunes && model.plans.remove(name) && model.plans.is_empty() {
                             if model.is_created && entry != ENTRIES[4] {
@@ -133,6 +142,7 @@ async fn pruning_deletes_exactly_what_plans_created_and_no_plan_lists() {
                                 deleted.insert(entry);
                             }
                             model.is_created = false;
+                            model.listed.clear();
                         }
                     }
                 }
@@ -143,6 +153,25 @@ async fn pruning_deletes_exactly_what_plans_created_and_no_plan_lists() {
         world.cluster.close().await.unwrap();
     }
     assert_eq!(deleted.len(), 4, "{deleted:?}");
+    assert!(0 < revoked_count);
+}
+
+#[tokio::test]
+async fn a_revoked_secret_returns_with_no_plan() {
+    let (world, run) = (World::open().await, pruning("a"));
+    let (users, holder) = (world.directory.users(), KeyHolder { account: account(), user: Some("Ann".to_owned()) });
+    world.run(&applied_file([1; 5]), &run).await;
+    world.toggle(1).await;
+    assert!(!world.run(&applied_file([1; 5]), &run).await.matches());
+    assert_eq!(world.values().await[1], 0);
+    assert!(world.run(&applied_file([1, 2, 1, 1, 1]), &run).await.matches());
+
+    world.toggle(1).await;
+    let change = KeyChange { secret_key: SecretKey::parse("replaced-by-hand").ok(), ..KeyChange::default() };
+    users.create_access_key_with(holder, AccessKey::parse("EXTRA").ok(), change).await.unwrap();
+    assert!(!world.run(&applied_file([1, 2, 1, 1, 1]), &run).await.matches());
+    let found = world.directory.find("EXTRA", None).await.unwrap();
+    assert_eq!(found.known.credential.secret_key.expose(), "replaced-by-hand");
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! Restoring bucket settings from a backup, and the order in which they are applied.
 
 use bucket_config::{BucketPolicy, Document, Lifecycle};
+use iam::PublicAccessBlock;
 use replication_wire::protocol::{LifecycleRules, Settings};
 use replication_wire::settings::SERVICES;
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod};
@@ -33,13 +34,29 @@ pub(super) async fn set_lifecycle(frontend: &Permitted<'_>, bucket: &Bucket, doc
     Ok(frontend.store.buckets().inherit_lifecycle(bucket, Some(lifecycle)).await?)
 }
 
-/// Restores the access control settings. Runs before the first object is restored.
+/// Restores the access control settings. Runs before the first object is restored. No switch of the bucket's own public
+/// access block is turned off.
 pub(crate) async fn protect(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
     let policy = settings.configurations.get(&BucketPolicy::KIND);
     if let Some(policy) = policy.and_then(|text| BucketPolicy::parse(text.as_bytes(), &bucket.name).ok()) {
         store.require_level(policy.level())?;
     }
-    set(store, bucket, settings, Stage::Protect).await
+    let mut settings = settings.clone();
+    if let Some(text) = settings.configurations.get_mut(&PublicAccessBlock::KIND)
+        && let Some(own) = bucket_access::read::<PublicAccessBlock>(store, bucket).await?
+    {
+        let saved = PublicAccessBlock::parse(text.as_bytes(), &bucket.name)?;
+        let both = PublicAccessBlock {
+            block_public_acls: saved.block_public_acls || own.block_public_acls,
+            ignore_public_acls: saved.ignore_public_acls || own.ignore_public_acls,
+            block_public_policy: saved.block_public_policy || own.block_public_policy,
+            restrict_public_buckets: saved.restrict_public_buckets || own.restrict_public_buckets,
+        };
+        if both != saved {
+            *text = both.write();
+        }
+    }
+    set(store, bucket, &settings, Stage::Protect).await
 }
 
 /// Restores the bucket settings other than access control, and makes the bucket writable. Runs after the last object is

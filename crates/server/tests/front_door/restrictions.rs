@@ -1,0 +1,286 @@
+//! Tests that forks, snapshots, restores and new identities give nobody more access than a bucket does now.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use iam::Account;
+use identity::{
+    Error, HolderKind, Identities, KeyHolder, NewRole, SessionRequest, SessionSubject, TemporaryCredential,
+};
+use replication_wire::protocol::SnapshotPin;
+use serde_json::{Value, json};
+
+use crate::door::{Call, Door};
+
+fn account() -> String {
+    Account::root().account_id().to_owned()
+}
+
+fn arn(name: &str) -> String {
+    format!("arn:aws:iam::{}:{name}", account())
+}
+
+fn document(statements: &[Value]) -> String {
+    json!({ "Version": "2012-10-17", "Statement": statements }).to_string()
+}
+
+fn statement(effect: &str, action: &str, resource: &str) -> Value {
+    json!({ "Effect": effect, "Action": action, "Resource": format!("arn:aws:s3:::{resource}") })
+}
+
+fn for_principal(name: &str, mut statement: Value) -> Value {
+    statement["Principal"] = json!({ "AWS": name });
+    statement
+}
+
+async fn status(call: Call<'_>) -> u16 {
+    call.send().await.status.as_u16()
+}
+
+async fn succeed(call: Call<'_>) {
+    let response = call.send().await;
+    assert!(response.status.is_success(), "{}", response.text());
+}
+
+async fn create_user(door: &Door, name: &str) -> identity::Result<()> {
+    door.identities.users().create(account(), name.to_owned(), "/".to_owned(), BTreeMap::new(), None).await.map(drop)
+}
+
+/// Creates a user with a policy, and returns a session of that user.
+async fn user(door: &Door, name: &str, statements: &[Value]) -> TemporaryCredential {
+    let directory = &door.identities;
+    create_user(door, name).await.unwrap();
+    let holder = (HolderKind::User, name.to_owned());
+    directory.policies().put_inline(account(), holder, "own".to_owned(), document(statements)).await.unwrap();
+    let holder = KeyHolder { account: account(), user: Some(name.to_owned()) };
+    let key = directory.users().create_access_key(holder, None).await.unwrap().entry.id;
+    let known = directory.find(&key, None).await.unwrap().known;
+    let subject = SessionSubject::Own { account: account(), user: Some(name.to_owned()), has_key_policy: false };
+    directory.begin_session(SessionRequest::derived(&known, subject, Duration::from_secs(900))).await.unwrap()
+}
+
+async fn with_salaries() -> Door {
+    let door = Door::open().await;
+    door.store("salaries/a", "secret").await;
+    door.store("menu", "open").await;
+    door
+}
+
+/// Returns the statuses of reading the secret object and the open one.
+async fn reads(door: &Door, session: &TemporaryCredential, bucket: &str) -> [u16; 2] {
+    let read = async |key| status(door.get(&format!("/{bucket}/{key}")).by_session(session)).await;
+    [read("salaries/a").await, read("menu").await]
+}
+
+#[tokio::test]
+async fn the_denials_of_a_bucket_policy_follow_into_forks_of_forks() {
+    let door = with_salaries().await;
+    let ann = user(&door, "ann", &[statement("Allow", "s3:*", "*")]).await;
+    succeed(door.put("/bucket--at-early")).await;
+    let all_but = json!({ "Effect": "Deny", "Action": "s3:GetObject", "NotResource": "arn:aws:s3:::bucket/menu" });
+    let denials = ["bucket/salaries/*", "buck*/a", "ESCAPED"].map(|name| statement("Deny", "s3:GetObject", name));
+    for (number, denial) in denials.into_iter().chain([all_but]).enumerate() {
+        let public = for_principal("*", statement("Allow", "s3:GetObject", "bucket/menu"));
+        let policy = document(&[for_principal(&arn("user/ann"), denial), public]);
+        succeed(door.put("/bucket?policy").body(policy.replace("ESCAPED", r"\u0062ucket\/salaries/*"))).await;
+        succeed(door.post(&format!("/bucket--at-early?stonecrop-fork&to=fork-{number}"))).await;
+        succeed(door.post(&format!("/fork-{number}?stonecrop-fork&to=second-{number}"))).await;
+        for fork in [format!("fork-{number}"), format!("second-{number}")] {
+            assert_eq!(reads(&door, &ann, &fork).await, [403, 200], "{policy}");
+            assert_eq!(status(door.get(&format!("/{fork}/menu")).anonymously()).await, 403);
+        }
+    }
+    succeed(door.delete("/fork-0?policy")).await;
+    assert_eq!(reads(&door, &ann, "fork-0").await, [200, 200]);
+}
+
+#[tokio::test]
+async fn identity_policies_withhold_a_fork_by_the_name_of_its_origin() {
+    let door = with_salaries().await;
+    succeed(door.post("/bucket?stonecrop-fork&to=first")).await;
+    succeed(door.post("/first?stonecrop-fork&to=second")).await;
+    succeed(door.post("/first?stonecrop-remove")).await;
+    let ann = user(&door, "ann", &[statement("Allow", "*", "*"), statement("Deny", "s3:*", "bucket/salaries/*")]).await;
+    for bucket in ["second", "second--at-forked"] {
+        assert_eq!(reads(&door, &ann, bucket).await, [403, 200], "{bucket}");
+    }
+    let rename = door.put("/second/mine?renameObject").header("x-amz-rename-source", "second/salaries/a");
+    assert_eq!(status(rename.by_session(&ann)).await, 403);
+    assert_eq!(status(door.post("/second?stonecrop-fork&to=third").by_session(&ann)).await, 403);
+    succeed(door.put("/second/salaries/b").by_session(&ann)).await;
+}
+
+#[tokio::test]
+async fn a_fork_keeps_the_block_and_the_tags_that_restrict_its_origin() {
+    let door = with_salaries().await;
+    let mut denial = statement("Deny", "s3:GetObject", "*");
+    denial["Condition"] = json!({ "StringEquals": { "aws:ResourceTag/class": "secret" } });
+    let ann = user(&door, "ann", &[statement("Allow", "s3:*", "*"), denial]).await;
+    for (query, body) in [
+        ("tagging", "<Tagging><TagSet><Tag><Key>class</Key><Value>secret</Value></Tag></TagSet></Tagging>"),
+        ("abac", "<AbacStatus><Status>Enabled</Status></AbacStatus>"),
+        (
+            "publicAccessBlock",
+            "<PublicAccessBlockConfiguration><BlockPublicPolicy>true</BlockPublicPolicy></PublicAccessBlockConfiguration>",
+        ),
+    ] {
+        succeed(door.put(&format!("/bucket?{query}")).body(body)).await;
+    }
+    succeed(door.post("/bucket?stonecrop-fork&to=fork")).await;
+    assert_eq!(reads(&door, &ann, "fork").await, [403, 403]);
+    let block = door.get("/fork?publicAccessBlock").send().await;
+    assert_eq!(["BlockPublicPolicy", "IgnorePublicAcls"].map(|name| block.element(name)), [Some("true"); 2]);
+}
+
+#[tokio::test]
+async fn a_deleted_and_a_recovered_bucket_keep_their_denials_but_lock_out_no_root_user() {
+    let door = with_salaries().await;
+    let ann = user(&door, "ann", &[statement("Allow", "*", "*")]).await;
+    succeed(door.put("/bucket--at-last")).await;
+    let denial = for_principal("*", statement("Deny", "s3:GetObject", "bucket/salaries/*"));
+    succeed(door.put("/bucket?policy").body(document(&[denial]))).await;
+    let deleted = format!("deleted_bucket_{}--at-last", door.store.buckets().find("bucket").await.unwrap().id.0);
+    succeed(door.post("/bucket?stonecrop-remove")).await;
+    assert_eq!(reads(&door, &ann, &deleted).await, [403, 200]);
+    let recover = || door.post(&format!("/{deleted}?stonecrop-fork&to=bucket"));
+    assert_eq!(status(recover().by_session(&ann)).await, 403);
+    succeed(recover()).await;
+    assert_eq!(reads(&door, &ann, "bucket").await, [403, 200]);
+}
+
+#[tokio::test]
+async fn implicit_snapshots_open_only_to_those_who_may_copy_the_past() {
+    let door = with_salaries().await;
+    let (bucket, pin) = (door.store.buckets().find("bucket").await.unwrap(), SnapshotPin { holder: 1, tag: 2 });
+    door.store.records().pin(&bucket, pin, 60_000).await.unwrap();
+    succeed(door.put("/bucket--at-manual")).await;
+    succeed(door.post("/bucket?stonecrop-fork&to=fork")).await;
+    door.store("later", "later").await;
+    succeed(door.post("/bucket?stonecrop-restore&to=manual&undo=undo")).await;
+    let all = statement("Allow", "s3:*", "*");
+    let guest = user(&door, "guest", std::slice::from_ref(&all)).await;
+    let restorer = user(&door, "restorer", &[all, statement("Allow", "stonecrop:RestoreBucket", "bucket")]).await;
+    let pinned = format!("bucket--at-{}", pin.name());
+    for snapshot in ["bucket--at-manual", pinned.as_str(), "bucket--at-undo", "fork--at-forked"] {
+        let of_guest = if snapshot.ends_with("manual") { 200 } else { 403 };
+        for (session, expected) in [(&guest, of_guest), (&restorer, 200)] {
+            let calls = [
+                door.get(&format!("/{snapshot}/menu")),
+                door.get(&format!("/{snapshot}?list-type=2")),
+                door.get(&format!("/{snapshot}?versions")),
+                door.get(&format!("/bucket?stonecrop-diff&from={snapshot}")),
+                door.put("/bucket/copy").header("x-amz-copy-source", &format!("{snapshot}/menu")),
+            ];
+            for (number, call) in calls.into_iter().enumerate() {
+                assert_eq!(status(call.by_session(session)).await, expected, "{snapshot}, call {number}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_snapshot_does_not_open_the_objects_of_another_account() {
+    let door = Door::open().await;
+    let grant = format!("id=\"{}\"", door.other_account().canonical_id());
+    succeed(door.put("/bucket?acl").header("x-amz-grant-write", &grant)).await;
+    succeed(door.put("/bucket/theirs").by_other()).await;
+    succeed(door.put("/bucket/given").header("x-amz-acl", "bucket-owner-full-control").by_other()).await;
+    succeed(door.put("/bucket--at-now")).await;
+    for bucket in ["bucket", "bucket--at-now"] {
+        assert_eq!(status(door.get(&format!("/{bucket}/theirs"))).await, 403, "{bucket}");
+        assert_eq!(status(door.get(&format!("/{bucket}/given"))).await, 200, "{bucket}");
+    }
+}
+
+#[tokio::test]
+async fn a_restore_brings_back_no_withdrawn_acl() {
+    for is_public in [true, false] {
+        let door = Door::open().await;
+        let grant = format!("id=\"{}\"", door.other_account().canonical_id());
+        let (header, value) = if is_public { ("x-amz-acl", "public-read") } else { ("x-amz-grant-read", &*grant) };
+        if is_public {
+            succeed(door.delete("/bucket?publicAccessBlock")).await;
+        }
+        succeed(door.put("/bucket/key").header(header, value).body("old")).await;
+        assert_eq!(status(door.get("/bucket/key").by_other()).await, 200);
+        succeed(door.put("/bucket--at-shared")).await;
+        door.store("key", "new").await;
+        succeed(door.post("/bucket?stonecrop-restore&to=shared&undo=undo")).await;
+        assert_eq!(door.get("/bucket/key").send().await.text(), "old");
+        assert_eq!(status(door.get("/bucket/key").by_other()).await, 403);
+    }
+}
+
+#[tokio::test]
+async fn a_name_is_refused_while_a_policy_favours_it() {
+    let door = Door::open().await;
+    let (users, roles) = (door.identities.users(), door.identities.roles());
+    let is_refused = |outcome: identity::Result<()>| matches!(outcome, Err(Error::InvalidInput(_)));
+    let role = async |name: &str, trusted: &str| {
+        let trust = document(&[for_principal(trusted, json!({ "Effect": "Allow", "Action": "sts:AssumeRole" }))]);
+        let role = NewRole { name: name.to_owned(), path: "/team/".to_owned(), trust, ..NewRole::default() };
+        roles.create(account(), role).await.map(drop)
+    };
+    let [allow, deny] = ["Allow", "Deny"].map(|effect| statement(effect, "s3:GetObject", "bucket/*"));
+    let mut all_but = deny.clone();
+    all_but["NotPrincipal"] = json!({ "AWS": arn("user/exempt") });
+    let session = format!("arn:aws:sts::{}:assumed-role/backup/nightly", account());
+    let statements = [
+        for_principal(&arn("user/alex"), allow.clone()),
+        for_principal(&session, allow),
+        for_principal(&arn("user/denied"), deny),
+        all_but,
+    ];
+    succeed(door.put("/bucket?policy").body(document(&statements))).await;
+    role("admin", &arn("user/trusted")).await.unwrap();
+    for name in ["alex", "exempt", "trusted"] {
+        assert!(is_refused(create_user(&door, name).await), "{name}");
+    }
+    assert!(is_refused(role("backup", "*").await));
+    create_user(&door, "denied").await.unwrap();
+    create_user(&door, "Alex").await.unwrap();
+    assert!(is_refused(users.update(account(), "Alex".to_owned(), Some("alex".to_owned()), None).await));
+    succeed(door.delete("/bucket?policy")).await;
+    create_user(&door, "exempt").await.unwrap();
+}
+
+#[tokio::test]
+async fn a_site_withholds_the_successor_of_a_user_whom_its_policy_favours() {
+    for sees_deletion in [true, false] {
+        let (source, site) = (Door::open().await, Door::open().await);
+        source.identities.accounts().delete("other".to_owned()).await.unwrap();
+        let send = async || {
+            let export = Identities::parse(&source.identities.export().await.unwrap().text()).unwrap();
+            site.identities.receive(Some(1), export).await
+        };
+        let grant = for_principal(&arn("user/alex"), statement("Allow", "s3:GetObject", "bucket/*"));
+        succeed(site.put("/bucket?policy").body(document(&[grant]))).await;
+        create_user(&source, "alex").await.unwrap();
+        send().await.unwrap();
+        source.identities.users().delete(account(), "alex".to_owned()).await.unwrap();
+        if sees_deletion {
+            send().await.unwrap();
+        }
+        create_user(&source, "alex").await.unwrap();
+        let holder = KeyHolder { account: account(), user: Some("alex".to_owned()) };
+        let key = source.identities.users().create_access_key(holder, None).await.unwrap().entry.id;
+        for _repetition in 0..2 {
+            assert!(send().await.unwrap_err().to_string().contains("the policy of the bucket bucket"));
+            assert!(site.identities.find(&key, None).await.is_err());
+        }
+        succeed(site.delete("/bucket?policy")).await;
+        send().await.unwrap();
+        assert!(site.identities.find(&key, None).await.is_ok());
+    }
+}
+
+#[tokio::test]
+async fn an_ldap_group_selects_no_builtin_policy() {
+    let door = Door::open().await;
+    for (name, expected) in [("ldap:cn=ann", false), ("oidc:ann", true)] {
+        let (name, policies) = (name.to_owned(), vec!["AdministratorAccess".to_owned()]);
+        let subject = SessionSubject::External { account: account(), name, policies, claims: BTreeMap::new() };
+        let request = SessionRequest::new(subject, Duration::from_secs(900));
+        assert_eq!(door.identities.begin_session(request).await.is_ok(), expected);
+    }
+}
