@@ -1,7 +1,7 @@
 //! Authorization for snapshots. Reading one requires permission to read versions under the bucket's current settings.
 //!
-//! An implicit snapshot, which nobody has requested or scheduled, has objects that the owner believes to be deleted. Only
-//! a caller who may copy the bucket's past in another way can read or list it.
+//! An implicit snapshot, which nobody has requested or scheduled, has objects that the owner believes to be deleted.
+//! Only a caller who may copy the bucket's past in another way can read or list it.
 
 use iam::Action;
 use iam::acl::{Acl, Grantee};
@@ -137,8 +137,8 @@ pub(super) fn resource(snapshot: &Bucket, resource: &str) -> String {
     format!("{}{inside}", snapshot.plain_name())
 }
 
-/// Returns the ACL that counts for an object of a snapshot. It grants nothing to other accounts. If one of them owns the
-/// object, the bucket's owner still has only the permissions that the ACL gives it.
+/// Returns the ACL that counts for an object of a snapshot. It grants nothing to other accounts. If one of them owns
+/// the object, the bucket's owner still has only the permissions that the ACL gives it.
 pub(super) fn acl(mut acl: Acl, bucket_owner: &str) -> Option<Acl> {
     acl.grants.retain(|grant| matches!(&grant.grantee, Grantee::Account(id) if id == bucket_owner));
     (acl.owner != bucket_owner).then(|| Acl { owner: String::new(), ..acl })

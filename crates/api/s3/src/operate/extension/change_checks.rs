@@ -33,7 +33,7 @@ pub(crate) enum Whole {
         /// The [`encryption_warning`] for the versions that were checked for the restore.
         warning: Option<String>,
     },
-    /// The bucket is restored key by key, because a policy may deny the changes of an atomic restore, or an ACL would return.
+    /// Key by key, because a policy may deny the changes of an atomic restore, or an ACL would return.
     ByKey,
 }
 
