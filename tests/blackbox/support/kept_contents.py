@@ -128,6 +128,7 @@ def settings(s3, bucket):
     """A bucket with every configuration that there is, and a list of its own for an object."""
     s3.create_bucket(Bucket=bucket, ObjectOwnership="ObjectWriter")
     s3.create_bucket(Bucket=f"{bucket}-logs", GrantWrite="uri=http://acs.amazonaws.com/groups/s3/LogDelivery")
+    s3.delete_public_access_block(Bucket=bucket)
     s3.put_object(Bucket=bucket, Key="public", Body=b"for everybody", ACL="public-read")
     s3.put_object(Bucket=bucket, Key="private", Body=b"for nobody else")
     s3.put_bucket_acl(Bucket=bucket, ACL="authenticated-read")
