@@ -347,7 +347,7 @@ def test_lists_explain_their_entries_and_fit_a_phone(tab, s3, command):
     tab.go("policies")
     tab.sees("Administration requires consoleAdmin")
     tab.go("backups")
-    assert "--with-secrets" in tab.snippet("Back up all buckets")
+    assert "--all" in tab.snippet("Back up all buckets")
     tab.page.set_viewport_size({"width": 375, "height": 667})
     tab.go("objects", bucket="listed")
     assert tab.main.get_by_role("link", name="first.txt").bounding_box()["y"] < 420

@@ -45,12 +45,12 @@ def test_a_cluster_that_is_lost_comes_back_in_an_empty_one(make_server, tmp_path
 
     before = everything(lost, s3)
     run("backup", "init", "./vault", "--key-file", "vault.key")
-    run("backup", "run", "./vault", "--key-file", "vault.key", "--all", "--with-secrets")
+    run("backup", "run", "./vault", "--key-file", "vault.key", "--all")
     lost.kill()
     shutil.rmtree(lost.disks[0])
     stored = b"".join(path.read_bytes() + bytes(path.relative_to(run.folder)) for path in (run.folder / "vault").rglob("*") if path.is_file())
     assert not any(plain in stored for plain in (b"for all to see", b"many/versions", b"theirs", ann.secret_key.encode()))
-    assert "0 problems" in run("backup", "verify", "./vault", "--key-file", "vault.key", "--read", "100%")
+    assert "0 problems" in run("backup", "verify", "./vault", "--key-file", "vault.key")
 
     empty = make_server(environment={"STONECROP_SECRET_KEY": "another-root-secret"}).start()
     s3, run.environment["AWS_SECRET_ACCESS_KEY"] = Identity(empty, ACCESS_KEY, "another-root-secret").s3, "another-root-secret"
@@ -58,7 +58,7 @@ def test_a_cluster_that_is_lost_comes_back_in_an_empty_one(make_server, tmp_path
         assert said in run("backup", "restore", "./vault", "--key-file", "vault.key", "--endpoint", empty.endpoint)
     assert everything(empty, s3) == before
     assert s3.get_bucket_lifecycle_configuration(Bucket="all")["Rules"][0]["Status"] == "Disabled"
-    assert run.json("backup", "run", "./vault", "--key-file", "vault.key", "--all", "--endpoint", empty.endpoint)[0]["added"] < 50_000
+    assert run.json("backup", "run", "./vault", "--key-file", "vault.key", "--all", "--without-secrets", "--endpoint", empty.endpoint)[0]["added"] < 50_000
     empty.stop()
     assert empty.fsck().returncode == 0
 
@@ -134,8 +134,8 @@ def test_damage_is_found_restores_the_rest_and_is_outgrown(run, s3, bucket):
     save(run, bucket)
     data = packs(run)[-1]
     flip(data)
-    run("backup", "verify", "vault")
-    run("backup", "verify", "vault", "--read", "100%", code=1, said=f"{data.name} is missing or corrupt")
+    assert "a sample of 0%" in run("backup", "verify", "vault", "--read", "0%")
+    run("backup", "verify", "vault", code=1, said=f"{data.name} is missing or corrupt")
     run("backup", "restore", "vault", bucket, "--into", f"{bucket}-back", code=1, said=f"{bucket}-back/large")
     assert contents(s3, f"{bucket}-back") == {"a": b"small"}
     save(run, bucket, "--full")

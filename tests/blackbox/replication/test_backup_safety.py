@@ -1,5 +1,7 @@
 """A backup omits and drops nothing silently, and a restore revives no removed user."""
 
+import json
+
 import pytest
 
 from support.backups import ONLY_THE_NEWEST, flip, packs, save, user_with_vault
@@ -7,7 +9,7 @@ from support.errors import code
 from support.identities import Identity, allow
 from support.old_store import MIB
 from support.snapshots import contents, write
-from support.stonecrop import ACCESS_KEY, SECRET_KEY, body
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, body
 from support.two_sites import commands
 
 
@@ -93,3 +95,32 @@ def test_a_restore_revives_a_removed_user_only_on_request(make_server, tmp_path)
     assert contents(ann.s3, "docs") == {"key": b"saved"}
     save(run, "docs")
     run("backup", "restore", "vault", "--at", "2", "--with-identities", code=1, said="contains no identities")
+
+
+def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
+    def plan(name, user, *keys, **others):
+        entries = [{"access_key": key, "secret_key": f"secret-of-{key}"} for key in keys]
+        (tmp_path / name).write_text(json.dumps({"users": [{"name": user, "keys": entries}], **others}))
+        return str(tmp_path / name)
+
+    def apply(server, *arguments):
+        admin(server.admin_port, "apply", *arguments).check_returncode()
+
+    limits = {"buckets": ["docs"], "limits": [{"bucket": "docs", "read_requests": 500}]}
+    lost = make_server(arguments=["--provision", plan("start.json", "ann", "KEPTKEY", "LEAKEDKEY", "DROPPEDKEY", **limits)]).start()
+    apply(lost, plan("web.json", "bob", "LISTEDKEY", "PRUNEDKEY"))
+    Identity(lost, ACCESS_KEY, SECRET_KEY).iam.delete_access_key(UserName="ann", AccessKeyId="LEAKEDKEY")
+    run = user_with_vault(lost, tmp_path)
+    save(run, "--all")
+    lost.kill()
+
+    new = make_server().start()
+    run("backup", "restore", "vault", "--endpoint", new.endpoint)
+    new.stop()
+    new.arguments = ["--provision", plan("start.json", "ann", "KEPTKEY", "LEAKEDKEY", **limits)]
+    new.start()
+    apply(new, plan("web.json", "bob", "LISTEDKEY"), "--prune")
+    iam = Identity(new, ACCESS_KEY, SECRET_KEY).iam
+    keys = [key["AccessKeyId"] for user in ("ann", "bob") for key in iam.list_access_keys(UserName=user)["AccessKeyMetadata"]]
+    assert keys == ["KEPTKEY", "LISTEDKEY"]
+    assert "500" in admin(new.admin_port, "limit", "status").stdout

@@ -21,6 +21,7 @@ use crate::repository::Repository;
 struct Names {
     /// The change stamp of the cluster's identities. It is zero until the first change of an identity.
     stamp: u64,
+    #[serde(alias = "extended_documents")]
     documents: BTreeMap<String, IgnoredAny>,
 }
 

@@ -197,7 +197,8 @@ impl Backups<'_> {
         let event = json!({ "status": "summary", "points": points, "read": read, "problems": problems.len() });
         self.shell.output.report(&event, || {
             let (points, problems) = (count(points as u64, "restore point"), count(problems.len() as u64, "problem"));
-            format!("{points} checked, {} of objects read, {problems}", size(read))
+            let sample = if percent < 100 { format!(" (a sample of {percent}%)") } else { String::new() };
+            format!("{points} checked, {} of objects read{sample}, {problems}", size(read))
         })
     }
 

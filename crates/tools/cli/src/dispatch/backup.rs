@@ -20,7 +20,7 @@ pub(crate) fn run(hooks: &ServerHooks, command: BackupCommand) -> anyhow::Result
         BackupCommand::List(repository) => with(hooks, &repository, async |backups| backups.list().await),
         BackupCommand::Run(In { mut repository, mut own }) => {
             select_service(&mut repository, own.buckets.iter_mut())?;
-            let secrets = if own.all && own.with_secrets { Secrets::With } else { Secrets::Without };
+            let secrets = if own.without_secrets { Secrets::Without } else { Secrets::With };
             let options = RunOptions {
                 buckets: own.buckets.into_iter().collect(),
                 secrets,

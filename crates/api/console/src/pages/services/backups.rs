@@ -26,7 +26,7 @@ pub(super) async fn show(request: &PageRequest) -> Result<Response> {
     let (rows, pager) = paged(request, &buckets, ROWS_SIZE_MAX / 2, |last| row(now, last));
     let commands = format!(
         "stonecrop backup init /mnt/vault --key-file vault.key  # keep a copy of the key elsewhere\n\
-         stonecrop backup run /mnt/vault --key-file vault.key --all --with-secrets --endpoint {}",
+         stonecrop backup run /mnt/vault --key-file vault.key --all --endpoint {}",
         shell_word(&request.s3_url())
     );
     Ok(Page::new(request, "Backups").tools(form::search(request, "Bucket name", &[])).render(html! {

@@ -8,6 +8,7 @@ pub(crate) mod fork;
 pub(crate) mod get_part;
 pub(crate) mod import;
 pub(crate) mod key_usage;
+mod plan_records;
 pub(crate) mod receive;
 pub(crate) mod replica;
 mod sandbox;

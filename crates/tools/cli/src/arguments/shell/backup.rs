@@ -25,9 +25,9 @@ pub(crate) enum BackupCommand {
     List(Repository),
     /// List the backups (restore points) that hold the data of a key or a folder. The cluster is not needed.
     Locate(In<LocateArguments>),
-    /// Check all backups (restore points) in a repository for damaged metadata and missing or truncated files.
+    /// Check all backups (restore points) in a repository for missing and corrupt data.
     ///
-    /// Corrupt object data is detected only with --read. The cluster is not needed.
+    /// All object data is read, unless --read selects a sample. The cluster is not needed.
     Verify(In<VerifyArguments>),
     /// Delete the backups (restore points) that no retention rule keeps, and the data that only they reference.
     ///
@@ -87,16 +87,22 @@ pub(crate) struct RunArguments {
     #[arg(value_name = "BUCKET", required_unless_present = "all", value_parser = read_bucket)]
     pub(crate) buckets: Vec<String>,
 
-    /// Back up the buckets of all accounts, and all accounts, users, groups, roles and policies. Requires the root
-    /// credentials.
+    /// Back up the buckets of all accounts, and all accounts, users, groups, roles, policies and access keys. Requires
+    /// the root credentials.
+    ///
+    /// Secret keys are encrypted with the repository's key, like all other data. The root key is never saved.
     #[arg(long, conflicts_with = "buckets")]
     pub(crate) all: bool,
 
-    /// Also back up access keys, including their secret keys. Requires --all.
-    ///
-    /// Without this flag, restored users have no access keys. The root key is never saved.
-    #[arg(long, conflicts_with = "buckets")]
+    /// Back up access keys with --all, which is the default. Overrides an earlier --without-secrets.
+    #[arg(long, conflicts_with = "buckets", overrides_with = "without_secrets")]
     pub(crate) with_secrets: bool,
+
+    /// Omit access keys from a backup with --all.
+    ///
+    /// Restored users then need new keys, and nobody can use a restored additional account.
+    #[arg(long, conflicts_with = "buckets")]
+    pub(crate) without_secrets: bool,
 
     /// Make a full backup: read all data again, and share no data with earlier backups in the repository.
     #[arg(long, conflicts_with = "every")]
@@ -132,8 +138,10 @@ pub(crate) struct LocateArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArguments {
-    /// Also read and decrypt a random sample of this percentage of the backed-up object data, such as 5% or 100%.
-    #[arg(long, value_name = "PERCENT", value_parser = read_percent, default_value = "0%")]
+    /// Read and decrypt a random sample of this percentage of the backed-up object data, such as 5%.
+    ///
+    /// The metadata and the file lengths are always checked in full.
+    #[arg(long, value_name = "PERCENT", value_parser = read_percent, default_value = "100%")]
     pub(crate) read: u8,
 }
 
