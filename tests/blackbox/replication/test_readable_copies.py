@@ -205,9 +205,6 @@ def test_a_pair_without_a_good_copy_is_not_proven(make_server):
     here.run("replicate", bucket, "tokyo", "--two-way")
     here.wait(bucket)
 
-    base = here.snapshots(bucket)[0]
-    here.run("rb", f"s3://{base}", "--dry-run", said="will reappear")
-    here.run("snapshot", "delete", bucket, base.rpartition("--at-")[2], code=2, said="will reappear")
     there.server.stop()
     for side in here, there:
         lose_disks(side.server)

@@ -381,3 +381,17 @@ def test_copied_parts_and_copies_of_multipart_objects_share_shards_too(make_serv
 def test_the_demo_ends_with_empty_disks():
     done = subprocess.run([sys.executable, ROOT / "scripts/tools/demo-time", "--objects", "8"], capture_output=True, text=True, timeout=600)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_cleanup_by_age_keeps_the_versions_that_a_restore_has_removed(run, s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    run("snapshot", "create", bucket, "--name", "empty")
+    write(s3, bucket, {"report": b"newer"})
+    assert "keeps the removed versions until you delete it" in run("restore", bucket, "--to", "empty", "--yes")
+    run("snapshot", "delete", bucket, "--older-than", "0s", "--yes", said="keeping before-restore-")
+    [undo] = run.json("snapshot", "list", bucket)
+    assert undo["expires"] is None and read(s3, undo["bucket"], "report") == b"newer"
+    run("snapshot", "delete", bucket, undo["name"], "--yes")
+
+    run("fork", bucket, f"{bucket}-fork")
+    run("snapshot", "delete", f"{bucket}-fork", "--older-than", "0s", "--yes", said="keeping forked")

@@ -91,6 +91,14 @@ impl Peer {
         Ok(self.export_if_known(&Export::ReceivedSize(record.name.clone(), record.modified)).await?.unwrap_or(0))
     }
 
+    /// Returns whether the remote cluster has reached a feature level, which must be at least 9.
+    pub async fn has_level(&self, level: u16) -> Result<bool> {
+        match self.order(&Receive::RequireLevel(level)).await {
+            Err(error) if error.is_unknown_request() => Ok(false),
+            response => response.map(|()| true),
+        }
+    }
+
     /// Promotes the replica to an ordinary bucket, and applies the settings of its source.
     pub async fn promote_with_settings(&self) -> Result<Comparison> {
         Ok(message::decode(&self.post(RECEIVE, message::encode(&Receive::PromoteWithSettings)).await?)?)

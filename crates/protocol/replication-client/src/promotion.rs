@@ -1,6 +1,6 @@
 //! Warnings about missing or unreadable objects, which are shown before a replica is promoted.
 
-use replication_wire::protocol::{FencingToken, SnapshotPin};
+use replication_wire::protocol::{FencingToken, SnapshotPin, TAKEOVER_SNAPSHOT_PREFIX};
 use s3_client::count;
 
 use crate::repair::ReadabilityStatus;
@@ -11,8 +11,8 @@ const ONLY_TABLES: &str =
     "That round has all tables, but lacks any other objects whose replication was failing at that time";
 const PAIRED: &str = "two-way replication does not copy objects with customer-provided keys (SSE-C). If the other side \
                       has any, this bucket lacks them, and may serve older versions of their keys";
-const UNDO: &str = "the snapshot before-promotion-… keeps any later changes for 7 days. With object lock, only the \
-                    tables return, and later versions stay";
+const UNDO: &str = "the snapshot before-promotion-… keeps any later changes. With object lock, only the tables \
+                    return, and later versions stay";
 
 /// The results of checking a replica. A failed check holds its error message.
 pub struct PromotionChecks {
@@ -76,8 +76,7 @@ impl PromotionChecks {
 }
 
 fn takeover_line((name, _, expires): (String, String, Option<String>)) -> Option<String> {
-    let end = expires.filter(|_| name.starts_with("before-replication-"))?;
-    Some(format!(
-        "any versions that `replicate --overwrite` removed exist only in the snapshot {name}, which expires at {end}"
-    ))
+    let end = expires.map(|end| format!(", which expires at {end}")).unwrap_or_default();
+    let line = format!("any versions that `replicate --overwrite` removed exist only in the snapshot {name}{end}");
+    name.starts_with(TAKEOVER_SNAPSHOT_PREFIX).then_some(line)
 }

@@ -18,6 +18,11 @@ pub const BATCH_COUNT_MAX: usize = 128;
 /// How long the cluster keeps the snapshot of a backup for the next run. It is long enough for monthly runs. The
 /// cluster recognizes backups by this lifetime: `stonecrop digest` and, by default, replication use different ones.
 pub const BACKUP_PIN_MILLIS: u64 = 35 * 24 * 3_600_000;
+/// The start of the name of the snapshot that keeps the objects of a bucket before its takeover.
+pub const TAKEOVER_SNAPSHOT_PREFIX: &str = "before-replication-";
+/// The feature level from which the snapshot of a takeover does not expire, and from which one side of a pair can be
+/// recovered from the other.
+pub const LASTING_UNDO_LEVEL: u16 = 9;
 /// The payload of an [`Export`] whose sender can decode KMS keys in records. Release 0.7 ignores it.
 pub const READS_KMS_KEYS: &[u8] = &[1];
 
@@ -94,6 +99,10 @@ pub enum Receive {
     PromoteWithSettings,
     /// Claims a bucket for a restore, and sets aside the settings that would obstruct it.
     ClaimForRestore(Acquire, Option<Offer>, LifecycleRules),
+    /// Changes nothing. A cluster below this feature level rejects the request as unknown.
+    RequireLevel(u16),
+    /// Copies a pinned snapshot into the undo snapshot `before-recovery-…`, which does not expire.
+    Preserve(SnapshotPin),
 }
 
 /// A replication or backup request about the whole cluster, which only the root user may send: `POST
@@ -202,8 +211,7 @@ pub struct Acquire {
     pub binding: FencingToken,
     /// The versioning state that the bucket must support.
     pub versioning: Versioning,
-    /// Whether the source may take over a bucket that has objects from another origin. A snapshot keeps those objects
-    /// for a week.
+    /// Whether the source may take over a bucket that has objects from another origin. A snapshot keeps those objects.
     pub overwrites: bool,
 }
 

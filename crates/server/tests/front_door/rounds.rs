@@ -290,6 +290,39 @@ async fn a_takeover_must_be_requested_and_applies_only_once() {
 }
 
 #[tokio::test]
+async fn an_interrupted_takeover_removes_no_version_before_a_lasting_snapshot_has_it() {
+    for level in [8, meta::level::HIGHEST] {
+        for count in 0.. {
+            let there = Door::open_with(Env::real(), |config| config.meta.highest_level = level).await;
+            let clusters = Box::pin(Clusters::open_to(there, |_| ())).await;
+            clusters.there.store("own", "1").await;
+            clusters.link(rule(), Existing::Overwrite).await.unwrap();
+            clusters.network.cut_after(count);
+            clusters.run_round().await;
+            clusters.network.reconnect();
+            let was_removed = clusters.there.keys().await.is_empty();
+            if !was_removed {
+                assert_eq!(clusters.round().await, TargetState::Proven);
+            }
+            let kept = lasting_versions(&clusters.there).await;
+            assert!(kept.contains(&Version::null("own", "1")), "level {level}, cut after {count} requests");
+            if was_removed {
+                break;
+            }
+        }
+    }
+}
+
+/// Returns the versions in the snapshots that do not expire.
+async fn lasting_versions(door: &Door) -> Vec<Version> {
+    let (bucket, mut versions) = (door.store.buckets().find("bucket").await.unwrap(), Vec::new());
+    for snapshot in door.store.snapshots().list(&bucket).await.unwrap().iter().filter(|it| it.expires.is_none()) {
+        versions.extend(door.versions(&snapshot.bucket.name).await);
+    }
+    versions
+}
+
+#[tokio::test]
 async fn a_source_that_is_older_than_its_replica_sends_nothing() {
     let clusters = linked(rule()).await;
     clusters.here.remove("a").await;

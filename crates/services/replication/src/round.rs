@@ -20,6 +20,7 @@ use crate::plain::{self, PlainCopy};
 use crate::site::{Connection, Sites};
 use crate::source::{self, Rules, Selection};
 use crate::stored::Stored;
+use crate::takeover::keep_removed_versions;
 
 const DAY_MILLIS: u64 = 24 * 3_600_000;
 /// How many round numbers are skipped when a replication target is taken over. The previous source may have persisted
@@ -330,6 +331,12 @@ impl Round<'_> {
         } else {
             let versioning = store.records().describe(self.bucket).await?.versioning;
             let acquire = Acquire { expected: found.binding, binding, versioning, overwrites: found.is_occupied };
+            // A bound target may be that of an interrupted takeover. The call before the claim keeps each failing round
+            // from adding a snapshot, and the call after it precedes the first removal.
+            let may_remove = replaces_settings && (found.is_occupied || found.binding.is_some());
+            if may_remove {
+                keep_removed_versions(peer).await?;
+            }
             match peer
                 .order(&Receive::Claim(Acquire { overwrites: acquire.overwrites || replaces_settings, ..acquire }))
                 .await
@@ -339,6 +346,9 @@ impl Round<'_> {
                     peer.order(&Receive::Claim(acquire)).await?;
                 }
                 acquired => acquired?,
+            }
+            if may_remove {
+                keep_removed_versions(peer).await?;
             }
         }
         let link = &mut self.link.value;

@@ -1,11 +1,13 @@
 //! Previews a takeover of a replication target with `--overwrite`: which of its settings are not replaced, and how many
-//! objects are removed.
+//! objects are removed. Also keeps the removed versions at a target whose snapshots would expire.
 
 use replication_client::Peer;
 use replication_wire::Span;
-use replication_wire::protocol::BATCH_COUNT_MAX;
+use replication_wire::protocol::{BATCH_COUNT_MAX, LASTING_UNDO_LEVEL, TAKEOVER_SNAPSHOT_PREFIX};
 use replication_wire::settings::KINDS;
 use s3_client::{Histories, KeyRange};
+use s3_wire::extension::Expiry;
+use s3_wire::extension::snapshots::{ExpireSnapshot, ListSnapshots};
 use store::bucket::Bucket;
 use store::list::ListRequest;
 
@@ -76,7 +78,7 @@ impl Sites {
         } else {
             (
                 "versions",
-                "They will be removed, and the snapshot before-replication-… at the target keeps them for 7 days",
+                "They will be removed, and the snapshot before-replication-… at the target keeps them until you delete it",
             )
         };
         let scope = if has_more { format!(" among the first {compared}") } else { String::new() };
@@ -152,5 +154,29 @@ impl Sites {
                 return Ok(Surplus { has_more: span.after.is_some(), ..surplus });
             }
         }
+    }
+}
+
+/// Ensures that the snapshots of the takeovers of `target` do not expire. A site below [`LASTING_UNDO_LEVEL`] gives
+/// them 7 days.
+pub(crate) async fn keep_removed_versions(target: &Peer) -> Result<()> {
+    if target.has_level(LASTING_UNDO_LEVEL).await? {
+        return Ok(());
+    }
+    let Peer { service, bucket } = target;
+    let prolong = async {
+        for snapshot in service.call(bucket, &ListSnapshots::default()).await?.snapshots {
+            if snapshot.name.starts_with(TAKEOVER_SNAPSHOT_PREFIX) && snapshot.expires.is_some() {
+                service.call(bucket, &ExpireSnapshot { name: snapshot.name, period: Expiry(None) }).await?;
+            }
+        }
+        Ok::<_, s3_client::Error>(())
+    };
+    match prolong.await {
+        Err(error) if error.has_code(&["AccessDenied"]) => Err(Error::Invalid(
+            "the site would keep the overwritten versions for only 7 days: upgrade it and finish the upgrade, or allow \
+             its access key to list snapshots and to change their expiry",
+        )),
+        prolonged => Ok(prolonged?),
     }
 }

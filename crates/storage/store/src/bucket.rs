@@ -22,6 +22,7 @@ use crate::error::{Error, Result};
 use crate::events::Cause;
 use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
+use crate::replication::refuse_merge_base;
 
 /// Maximum number of buckets that a filtered bucket listing reads in one step, unless the requested limit is larger.
 const PASSED_OVER_MAX: usize = 1000;
@@ -187,13 +188,15 @@ impl Buckets<'_> {
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`, `SnapshotLocked`; `InvalidBucketState` during a migration.
+    /// `NoSuchBucket`, `BucketNotEmpty`, `HasSnapshots`, `SnapshotLocked`; `InvalidBucketState` during a migration,
+    /// or for a snapshot that two-way replication needs.
     pub async fn delete(self, bucket: &Bucket) -> Result<()> {
         // Report a running migration first. The delete command would report `BucketNotEmpty`, and the client would
         // delete the objects only to fail again.
         if bucket.shadow.is_some() {
             return Err(meta::Refusal::Shadowing.into());
         }
+        refuse_merge_base(self.metadata, bucket).await?;
         let command = match bucket.snapshot_of {
             Some(_) => Command::DropSnapshot(DropSnapshot { snapshot: bucket.id, reason: DropReason::Requested }),
             None => Command::DeleteBucket(DeleteBucket { bucket: bucket.id }),

@@ -78,6 +78,7 @@ fn messages_between_clusters_are_as_they_were() {
         "Inspect" | "Readability" | "CompareSettings" | "Current" | "SettableKinds" => 7,
         "ReceivedSize" | "MissingKeys" | "ForgetBackups" => 8,
         "Offer" | "PromoteWithSettings" | "ClaimForRestore" => 7,
+        "RequireLevel" | "Preserve" => 9,
         _ => 5,
     };
     exports.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
@@ -92,6 +93,8 @@ fn messages_between_clusters_are_as_they_were() {
         Offer: [Receive::Offer(binding, offer())],
         PromoteWithSettings: [Receive::PromoteWithSettings],
         ClaimForRestore: [Receive::ClaimForRestore(acquire, None, LifecycleRules::Disabled)],
+        RequireLevel: [Receive::RequireLevel(9)],
+        Preserve: [Receive::Preserve(pin)],
     });
     orders.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
     let questions = variants!(Cluster {

@@ -2,10 +2,9 @@
 //! replicated in both directions (decision 0033).
 
 use super::draft::{Decision, Draft};
-use super::{restore, snapshot};
-use crate::command::{
-    BindBucket, BoundRule, Command, PairBucket, PairVersioning, PromoteBucket, RestoreBucket, TakeSnapshot,
-};
+use super::restore;
+use super::snapshot::{self, History};
+use crate::command::{BindBucket, BoundRule, Command, PairBucket, PairVersioning, PromoteBucket, RestoreBucket};
 use crate::outcome::{Refusal, Reply};
 use crate::record::{BucketLock, BucketRecord, FencingToken, Versioning};
 use crate::view::{BucketId, TreeId};
@@ -30,7 +29,9 @@ pub(super) fn bind(draft: &mut Draft<'_>, command: &BindBucket) -> Decision<Repl
     let has_objects = draft.view().cursor(TreeId::Objects(bucket))?.next()?.is_some();
     match &command.undo {
         Some(undo) if has_objects => {
-            snapshot::enter(draft, &TakeSnapshot::undo(bucket, undo.clone()), &record, bucket)?;
+            let history = if takes_over { History::Replaced } else { History::Continued };
+            let undo = snapshot::undo(draft, bucket, undo, history);
+            snapshot::enter(draft, &undo, &record, bucket)?;
             record.copied = Some(draft.now());
         }
         None if has_objects && takes_over => return Err(Refusal::BucketNotEmpty.into()),
@@ -52,7 +53,7 @@ pub(super) fn promote(draft: &mut Draft<'_>, command: &PromoteBucket) -> Decisio
     let record = BucketRecord { binding: None, epoch: record.epoch + 1, ..record };
     if query::differ(draft.view(), from, bucket)? {
         let restore = RestoreBucket { bucket, from, undo: command.undo.clone(), lifecycle: None };
-        restore::replace_tree(draft, &restore, record)?;
+        restore::replace_tree(draft, &restore, record, History::Replaced)?;
     } else {
         draft.put(TreeId::Catalog, keys::bucket(bucket), &record);
     }

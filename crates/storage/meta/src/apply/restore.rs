@@ -4,22 +4,30 @@
 use env::Bug;
 
 use super::draft::{Decision, Draft};
-use super::{lifecycle_index_build, quota, restore_events, snapshot};
-use crate::command::{RestoreBucket, TakeSnapshot};
+use super::snapshot::{self, History};
+use super::{lifecycle_index_build, quota, restore_events};
+use crate::command::RestoreBucket;
 use crate::keys;
 use crate::level;
 use crate::outcome::{Refusal, Reply};
+use crate::query;
 use crate::record::BucketRecord;
 use crate::view::TreeId;
 use crate::warehouse::has_catalog;
 
 pub(super) fn restore(draft: &mut Draft<'_>, command: &RestoreBucket) -> Decision<Reply> {
     let record = draft.require_bucket(command.bucket)?;
-    replace_tree(draft, command, record)
+    let drops_versions = record.versioning.is_some() && query::differ(draft.view(), command.from, command.bucket)?;
+    replace_tree(draft, command, record, if drops_versions { History::Replaced } else { History::Continued })
 }
 
 /// Restores the bucket, and writes its record based on `record`.
-pub(super) fn replace_tree(draft: &mut Draft<'_>, command: &RestoreBucket, record: BucketRecord) -> Decision<Reply> {
+pub(super) fn replace_tree(
+    draft: &mut Draft<'_>,
+    command: &RestoreBucket,
+    record: BucketRecord,
+    history: History,
+) -> Decision<Reply> {
     let RestoreBucket { bucket, from, .. } = *command;
     if draft.require_source(from)?.snapshot_of != Some(bucket) {
         return Err(Refusal::Unrelated.into());
@@ -28,7 +36,8 @@ pub(super) fn replace_tree(draft: &mut Draft<'_>, command: &RestoreBucket, recor
         // A bucket with object lock cannot be restored: that would remove versions that were locked after the snapshot.
         return Err(Refusal::Locked.into());
     }
-    let undo = snapshot::enter(draft, &TakeSnapshot::undo(bucket, command.undo.clone()), &record, bucket)?;
+    let undo = snapshot::undo(draft, bucket, &command.undo, history);
+    let undo = snapshot::enter(draft, &undo, &record, bucket)?;
     if record.has_consumers {
         restore_events::begin(draft, bucket, &record, from)?;
     }

@@ -1,4 +1,13 @@
 //! Snapshots. A snapshot is a read-only bucket whose tree is a point-in-time copy of another bucket's.
+//!
+//! No default drops a version that no client has deleted:
+//!
+//! 1. Three commands replace the history of a bucket: the restore of a bucket that has or had versioning, a takeover by
+//!    another source, and a promotion that returns to an earlier round. Each keeps the old tree in an undo snapshot
+//!    without an expiry time. Only a request that names this snapshot ends it.
+//! 2. Other restores and merges act as a client's PUT and DELETE, so their undo snapshots expire after a week. So does
+//!    that of a command that removes nothing: a restore to an equal tree, or a further claim of the same source.
+//! 3. At a limit on snapshots the command is refused. No snapshot is evicted.
 
 use env::{Bug, UnixMillis};
 
@@ -10,12 +19,24 @@ use crate::command::{
 };
 use crate::error::{Error, Result};
 use crate::keys;
+use crate::level::FeatureLevel;
 use crate::outcome::{Refusal, Reply};
 use crate::record::{BucketRecord, Hlc, SnapshotKind, SnapshotRecord, UnknownFields};
 use crate::view::{BucketId, TreeId};
 
 /// Maximum length of a snapshot's own name (without the bucket name), in bytes.
 const NAME_SIZE_MAX: usize = 255;
+/// The feature level from which the undo snapshot of a replaced history does not expire.
+const LASTING_UNDO_LEVEL: FeatureLevel = 9;
+
+/// What a command does to the versions that its undo snapshot keeps.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum History {
+    /// The command removes no more than a client's PUT and DELETE.
+    Continued,
+    /// The command may remove any version.
+    Replaced,
+}
 
 pub(super) fn take(draft: &mut Draft<'_>, command: &TakeSnapshot) -> Decision<Reply> {
     let bucket = draft.require_bucket(command.bucket)?;
@@ -32,6 +53,15 @@ pub(super) fn copy(draft: &mut Draft<'_>, CopySnapshot { from, snapshot }: &Copy
     }
     // The bucket's `copied` time already covers every write that `from` references.
     enter(draft, snapshot, &bucket, *from).map(Reply::BucketCreated)
+}
+
+/// Returns the command that takes the undo snapshot `name`.
+pub(super) fn undo(draft: &Draft<'_>, bucket: BucketId, name: &str, history: History) -> TakeSnapshot {
+    if history == History::Replaced && LASTING_UNDO_LEVEL <= draft.view().level() {
+        TakeSnapshot::lasting_undo(bucket, name.to_owned())
+    } else {
+        TakeSnapshot::undo(bucket, name.to_owned())
+    }
 }
 
 /// Creates a snapshot of `bucket` with the objects of `source`. The caller updates `copied` in both bucket records.

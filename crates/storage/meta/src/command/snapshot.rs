@@ -46,6 +46,11 @@ impl TakeSnapshot {
     pub fn undo(bucket: BucketId, name: String) -> Self {
         Self { bucket, name, kind: SnapshotKind::Undo, expiry_millis: Some(UNDO_MILLIS), lock_millis: None }
     }
+
+    /// Returns the command for an undo snapshot that stays until a user deletes it.
+    pub fn lasting_undo(bucket: BucketId, name: String) -> Self {
+        Self { expiry_millis: None, ..Self::undo(bucket, name) }
+    }
 }
 
 /// Takes a snapshot that has the objects of an earlier snapshot of the same bucket.

@@ -24,13 +24,14 @@ mod settings;
 mod transfers;
 
 use futures_util::stream;
+use meta::command::{DropReason, DropSnapshot};
 use meta::record::BucketRecord;
-use meta::{View, level, query};
+use meta::{Command, View, level, query};
 use replication_wire::protocol::{Description, Excerpt, FencingToken, SnapshotPin, Versioning};
 use replication_wire::{Change, Name, Page, Piece, Record, SetDigest, Span};
 
 pub(crate) use self::inspect::Sample;
-pub(crate) use self::pair::is_merge_base;
+pub(crate) use self::pair::{is_merge_base, refuse_merge_base};
 pub use self::payload::Payload;
 pub(crate) use self::proven::snapshot_command;
 pub(crate) use self::scan::Scans;
@@ -140,9 +141,10 @@ impl Records<'_> {
     async fn delete_pins(self, snapshots: Vec<Snapshot>, holder: u64, kept: &[u64]) -> Result<()> {
         for snapshot in snapshots {
             if SnapshotPin::tag_of(holder, snapshot.name()).is_some_and(|tag| !kept.contains(&tag)) {
-                match self.store.buckets().delete(&snapshot.bucket).await {
-                    Err(Error::NoSuchBucket | Error::SnapshotLocked) => {}
-                    deleted => deleted?,
+                let deletion = DropSnapshot { snapshot: snapshot.bucket.id, reason: DropReason::Requested };
+                match self.store.metadata().propose(Command::DropSnapshot(deletion)).await.map_err(Error::from) {
+                    Ok(_) | Err(Error::NoSuchBucket | Error::SnapshotLocked) => {}
+                    Err(error) => return Err(error),
                 }
             }
         }

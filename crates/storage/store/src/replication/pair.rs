@@ -1,7 +1,7 @@
 //! Paired buckets (two-way replication), which accept versions from both clients and another site (decision 0033).
 
 use env::Bug;
-use meta::command::{PairBucket, PairVersioning};
+use meta::command::{CopySnapshot, PairBucket, PairVersioning, TakeSnapshot};
 use meta::record::BucketRecord;
 use meta::{Command, View, level, query};
 use replication_wire::protocol::{FencingToken, Lookup, PairAcquire, Pairing, SnapshotPin, Versioning};
@@ -11,6 +11,7 @@ use super::receive::stored;
 use super::{PAGE_ANNOTATIONS_MAX, Records, convert, description, record};
 use crate::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use crate::error::{Error, Result};
+use crate::metadata::Metadata;
 
 impl Records<'_> {
     /// Checks that the feature level supports two-way replication.
@@ -89,6 +90,21 @@ impl Records<'_> {
         }
     }
 
+    /// Copies the pinned snapshot `pin` into an undo snapshot that does not expire, unless that exists.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchSnapshot`, `TooManySnapshots`.
+    pub async fn preserve(self, bucket: &Bucket, pin: SnapshotPin) -> Result<()> {
+        let from = self.store.snapshots().find(bucket, &pin.name()).await?.bucket.id;
+        let snapshot = TakeSnapshot::lasting_undo(bucket.id, format!("before-recovery-{:012x}", pin.tag >> 16));
+        let command = Command::CopySnapshot(CopySnapshot { from, snapshot });
+        match self.store.metadata().propose(command).await.map_err(Error::from) {
+            Err(Error::BucketExists) => Ok(()),
+            copied => copied.map(drop),
+        }
+    }
+
     /// Looks up versions in a snapshot, or else in the current bucket. To bound the response, it may return results for
     /// only the first of `names`, but for at least one.
     ///
@@ -140,6 +156,23 @@ impl Records<'_> {
         };
         self.store.metadata().query(move |view| Ok(fingerprint(view))).await?
     }
+}
+
+/// Refuses to delete or expire a snapshot that two-way replication needs. Only the pair itself releases it.
+pub(crate) async fn refuse_merge_base(metadata: &Metadata, snapshot: &Bucket) -> Result<()> {
+    let name = snapshot.name.rsplit(SNAPSHOT_SEPARATOR).next().unwrap_or_default();
+    let Some(bucket) = snapshot.snapshot_of.filter(|_| SnapshotPin::is_name(name)) else { return Ok(()) };
+    let id = snapshot.id;
+    let is_needed = move |view: &dyn View| {
+        let records = query::bucket_by_id(view, bucket)?.zip(query::bucket_by_id(view, id)?);
+        Ok(records.is_some_and(|(bucket, snapshot)| is_merge_base(&bucket, &snapshot)))
+    };
+    if metadata.query(is_needed).await? {
+        return Err(Error::InvalidBucketState(
+            "Two-way replication needs this snapshot to recognize deletions, and deletes it when it is no longer needed",
+        ));
+    }
+    Ok(())
 }
 
 /// Returns whether the two-way replication of `bucket` has pinned `snapshot`. Such a snapshot does not expire, because

@@ -9,7 +9,7 @@ use meta::command::{
     ANNOTATION_SIZE_MAX, BindBucket, NewAnnotation, ReceiveVersion, Received, ReceivedObject, SwapVersion,
 };
 use meta::record::{Body, Hlc, ImportedId, ObjectRecord, Segment, StorageClass, WriteId};
-use replication_wire::protocol::{Acquire, FencingToken, Versioning, Write};
+use replication_wire::protocol::{Acquire, FencingToken, TAKEOVER_SNAPSHOT_PREFIX, Versioning, Write};
 use replication_wire::{Annotation, Object, Piece, Record};
 
 use super::convert::{self, INVALID};
@@ -55,8 +55,9 @@ impl Records<'_> {
     ///
     /// `BucketNotEmpty`; `InvalidBucketState` if it has another binding, lifecycle rules or a migration source.
     pub async fn acquire(self, bucket: &Bucket, acquire: Acquire) -> Result<()> {
-        let undo =
-            acquire.overwrites.then(|| format!("before-replication-{:012x}", self.store.env().random_u128() >> 80));
+        let undo = acquire
+            .overwrites
+            .then(|| format!("{TAKEOVER_SNAPSHOT_PREFIX}{:012x}", self.store.env().random_u128() >> 80));
         let (expected, binding) = (acquire.expected.map(stored), Some(stored(acquire.binding)));
         let command = BindBucket { bucket: bucket.id, expected, binding, undo };
         self.store.metadata().propose(Command::BindBucket(command)).await?;

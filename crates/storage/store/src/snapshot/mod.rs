@@ -52,7 +52,7 @@ use crate::error::{Error, Result};
 use crate::keys::ObjectKeys;
 use crate::lifecycle::Lifecycle;
 use crate::metadata::Metadata;
-use crate::replication::snapshot_command;
+use crate::replication::{refuse_merge_base, snapshot_command};
 use crate::store::Store;
 
 /// Limits on the bodies that are compared to measure snapshots: per snapshot, which bounds the memory, and per listing,
@@ -171,8 +171,12 @@ impl Snapshots<'_> {
     ///
     /// # Errors
     ///
-    /// `NoSuchBucket`; `SnapshotLocked` for an attempt to shorten its lock.
+    /// `NoSuchBucket`; `SnapshotLocked` for an attempt to shorten its lock; `InvalidBucketState` for the expiry of a
+    /// snapshot that two-way replication needs.
     pub async fn set_term(self, snapshot: &Bucket, term: SnapshotTerm) -> Result<()> {
+        if matches!(term, SnapshotTerm::Expiry(Some(_))) {
+            refuse_merge_base(self.metadata, snapshot).await?;
+        }
         self.propose(Command::SetSnapshot(SetSnapshot { snapshot: snapshot.id, term })).await
     }
 

@@ -10,7 +10,6 @@ use serde::Serialize;
 use crate::bulk::pattern::Filter;
 use crate::bulk::run::Mode;
 use crate::commands::remove::{Removal, RemoveOptions};
-use crate::commands::sites::warn_of_pinned;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
 use crate::terminal::output::Topic;
@@ -112,9 +111,6 @@ impl Shell {
             // Deleting a snapshot needs confirmation, because unlike a bucket it is deleted even if it contains
             // objects.
             let is_snapshot = target.bucket.contains("--at-");
-            if let Some((bucket, snapshot)) = target.bucket.rsplit_once("--at-") {
-                warn_of_pinned(&self.output, &target.with_bucket(bucket), &[snapshot]).await;
-            }
             if is_snapshot && mode == Mode::Act {
                 consent.confirm(&format!("Permanently delete the snapshot {}?", target.shown()))?;
             }

@@ -66,7 +66,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
             section.card.split {
                 p {
                     "Restore " (short(&scope_in_words(request), 200)) " to this snapshot. "
-                    "The current state is kept for 7 days."
+                    "The current state is kept in an undo snapshot."
                 }
                 (form::post(request, form::primary("restore", "Restore")))
             }

@@ -173,9 +173,7 @@ pub(super) fn deletion_warning(name: &str) -> &'static str {
     if !SnapshotPin::is_name(name) {
         return "";
     }
-    "This snapshot is pinned by a replication or backup. Without it, the next run compares all objects, and \
-     two-way replication restores objects that only one site has deleted so far. In a paired bucket, stop writing \
-     and wait for “stonecrop replicate status” to succeed first. "
+    "This snapshot is pinned by a replication or backup. Without it, the next run compares all objects. "
 }
 
 pub(crate) async fn take(request: &PageRequest) -> Result<Response> {

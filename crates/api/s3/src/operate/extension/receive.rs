@@ -63,6 +63,11 @@ pub(crate) async fn receive_replica(frontend: &Permitted<'_>, mut request: Reque
             }
             store.records().pair(bucket, acquire).await?;
         }
+        Receive::RequireLevel(level) => store.require_level(level).map_err(|_| Malformed)?,
+        Receive::Preserve(pin) => {
+            check_replaces_all(frontend, &request)?;
+            store.records().preserve(bucket, pin).await?;
+        }
         Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
         // A client of an older release does not display the settings inherited from the source, so its promotion of a
         // replica must not activate any.

@@ -130,8 +130,7 @@ pub(crate) fn log_if_pinned(request: &Request, changed: &Bucket, change: &str) {
         tracing::warn!(
             snapshot = changed.name,
             caller = request.caller.principal.caller_arn(),
-            "a snapshot pinned by replication or backup was {change}: without it, the next run compares all \
-             objects, and two-way replication restores objects that were deleted at only one site"
+            "a snapshot pinned by replication or backup was {change}: without it, the next run compares all objects"
         );
     }
 }

@@ -5,14 +5,14 @@ use env::UnixMillis;
 
 use super::fixture::{Fixture, create_bucket};
 use crate::command::{
-    Command, DeleteBucket, DropReason, DropSnapshot, ForkBucket, LogStamp, RestoreBucket, SNAPSHOT_COUNT_MAX,
-    SetSnapshot, SnapshotTerm, TakeSnapshot,
+    BindBucket, Command, DeleteBucket, DropReason, DropSnapshot, ForkBucket, LogStamp, PromoteBucket, RestoreBucket,
+    SNAPSHOT_COUNT_MAX, SetBucketVersioning, SetSnapshot, SnapshotTerm, TakeSnapshot,
 };
 use crate::level;
 use crate::lifecycle::DAY_MILLIS;
 use crate::outcome::{Refusal, Reply};
 use crate::query;
-use crate::record::{Hlc, SnapshotKind};
+use crate::record::{FencingToken, Hlc, SnapshotKind, Versioning};
 use crate::view::{BucketId, TreeId};
 
 fn take(fixture: &mut Fixture, command: TakeSnapshot) -> BucketId {
@@ -128,4 +128,54 @@ fn a_bucket_with_snapshots_stays_while_older_releases_may_apply_its_deletion() {
     let bucket = fixture.bucket;
     take(&mut fixture, TakeSnapshot::manual(bucket, "s".to_owned()));
     assert_eq!(fixture.refusal(Command::DeleteBucket(DeleteBucket { bucket })), Refusal::HasSnapshots);
+}
+
+#[test]
+fn only_the_undo_snapshot_of_a_replaced_history_lasts() {
+    let own = FencingToken { source: 1, round: 5 };
+    let operations = ["restore", "promotion", "first source", "other source", "older source", "next round"];
+    let versionings = [None, Some(Versioning::Enabled), Some(Versioning::Suspended)];
+    for (level, operation) in [8, level::HIGHEST].into_iter().flat_map(|level| operations.map(|it| (level, it))) {
+        for (versioning, has_changed) in versionings.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+            let mut fixture = Fixture::at(level);
+            let (bucket, put) = (fixture.bucket, fixture.inline("key", "old"));
+            if let Some(versioning) = versioning {
+                fixture.apply(Command::SetBucketVersioning(SetBucketVersioning { bucket, versioning })).unwrap();
+            }
+            fixture.put(put).unwrap();
+            let from = take(&mut fixture, TakeSnapshot::manual(bucket, "old".to_owned()));
+            if has_changed {
+                let put = fixture.inline("key", "new");
+                fixture.put(put).unwrap();
+            }
+            let bind = |expected, binding, undo: &str| {
+                Command::BindBucket(BindBucket {
+                    bucket,
+                    expected,
+                    binding: Some(binding),
+                    undo: Some(undo.to_owned()),
+                })
+            };
+            if !matches!(operation, "restore" | "first source") {
+                fixture.apply(bind(None, own, "earlier")).unwrap();
+            }
+            let undo = "undo".to_owned();
+            let (command, lasts) = match operation {
+                "restore" => {
+                    let restore = RestoreBucket { bucket, from, undo, lifecycle: None };
+                    (Command::RestoreBucket(Box::new(restore)), has_changed && versioning.is_some())
+                }
+                "promotion" if !has_changed => continue,
+                "promotion" => (Command::PromoteBucket(PromoteBucket { bucket, expected: own, from, undo }), true),
+                "first source" => (bind(None, own, &undo), true),
+                "other source" => (bind(Some(own), FencingToken { source: 2, ..own }, &undo), true),
+                "older source" => (bind(Some(own), FencingToken { round: 4, ..own }, &undo), true),
+                _ => (bind(Some(own), FencingToken { round: 6, ..own }, &undo), false),
+            };
+            fixture.apply(command).unwrap();
+            let kept = query::snapshot_by_name(&fixture.view, bucket, "undo").unwrap().unwrap().record;
+            let case = format!("{operation} at level {level}, {versioning:?}, changed: {has_changed}");
+            assert_eq!(kept.expires.is_none(), lasts && 8 < level, "{case}");
+        }
+    }
 }

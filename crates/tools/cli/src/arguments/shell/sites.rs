@@ -129,8 +129,8 @@ pub(crate) struct NewReplication {
     /// Replace the objects and settings of an existing bucket at the remote site with those of the source bucket.
     ///
     /// Versions that the source lacks are deleted, unless --keep-deleted is given. The remote bucket's lifecycle rules
-    /// are disabled. A Stonecrop site keeps the previous objects in a snapshot for 7 days. A generic S3 service, or a
-    /// site added with --plain, has no such snapshot. Requires the root credentials.
+    /// are disabled. A Stonecrop site keeps the previous objects in a snapshot until you delete it. A generic S3
+    /// service, or a site added with --plain, has no such snapshot. Requires the root credentials.
     #[arg(long)]
     pub(crate) overwrite: bool,
 

@@ -16,7 +16,8 @@ pub(crate) enum HistoryCommand {
     ///
     /// Objects that were created since the snapshot are deleted. A whole bucket is restored atomically, which also
     /// removes its newer versions. A folder, a key or a bucket with object lock is restored key by key, as with PUT and
-    /// DELETE. A policy's Deny can also force this. The previous state is kept in an undo snapshot for 7 days.
+    /// DELETE. A policy's Deny can also force this. The previous state is kept in an undo snapshot for 7 days. After
+    /// the atomic restore of a versioned bucket, it is kept until you delete that snapshot.
     Restore(With<RestoreArguments>),
     /// Create a fork: an instant writable copy of a bucket. Only changes use additional space.
     ///
@@ -132,10 +133,9 @@ pub(crate) struct DeleteArguments {
     #[arg(required_unless_present = "older_than")]
     pub(crate) names: Vec<String>,
 
-    /// Delete all unlocked snapshots of the bucket of at least this age, such as 7d.
+    /// Delete the bucket's unlocked manual and scheduled snapshots of at least this age, such as 7d.
     ///
-    /// This includes the snapshots that undo a restore, and those that merges, replication and backups use to find
-    /// changes.
+    /// Undo snapshots stay, and so do those that merges, replication, backups and inventories use.
     #[arg(long, value_name = "TIME", value_parser = read_seconds, conflicts_with = "names")]
     pub(crate) older_than: Option<Duration>,
 
@@ -225,8 +225,7 @@ pub(crate) struct RestoreArguments {
 
     /// Return the bucket, folder or key to its state before the last restore or merge that included any of its keys.
     ///
-    /// All writes since then are reverted too. The state is kept for 7 days. Lifecycle rules that the restore disabled
-    /// stay disabled.
+    /// All writes since then are reverted too. Lifecycle rules that the restore disabled stay disabled.
     #[arg(long, conflicts_with = "to")]
     pub(crate) undo: bool,
 

@@ -7,7 +7,7 @@ mod status;
 use std::time::Duration;
 
 use replication_client::{PAUSED_NOTE, Peer};
-use replication_wire::protocol::{Pairing, Receive, SnapshotPin};
+use replication_wire::protocol::{Receive, SnapshotPin};
 use replication_wire::settings::{Comparison, Difference, SSE_C_OBJECTS};
 use replication_wire::{Digest, Span};
 use s3_client::{Service, count, printable, shell_word, size};
@@ -21,7 +21,6 @@ use serde_json::json;
 use crate::commands::alias;
 use crate::services::place::Remote;
 use crate::terminal::Consent;
-use crate::terminal::output::Output;
 use crate::{Error, Result, Shell};
 use replica_warnings::before_promotion;
 use site_texts::{conflicts_text, difference_line};
@@ -262,32 +261,6 @@ impl Replication<'_> {
         })?;
         error.iter().for_each(|error| self.0.fail(&Error::Refused { place: name.clone(), message: error.clone() }));
         Ok(())
-    }
-}
-
-/// Warns if two-way replication needs any of these snapshots of `bucket` to find the changes since the sites last
-/// matched.
-pub(crate) async fn warn_of_pinned(output: &Output, bucket: &Remote, snapshots: &[&str]) {
-    if !snapshots.iter().any(|name| SnapshotPin::is_name(name)) {
-        return;
-    }
-    // If the state of two-way replication cannot be queried, every pinned snapshot causes a warning.
-    let pairing = peer_of(bucket).pairing().await.ok();
-    let is_base = |name: &str| match &pairing {
-        Some(Pairing { description, is_paired, .. }) => {
-            *is_paired
-                && description.binding.is_some_and(|binding| SnapshotPin::tag_of(binding.holder(), name).is_some())
-        }
-        None => SnapshotPin::is_name(name),
-    };
-    let replication = if pairing.is_some() { "the two-way replication" } else { "any two-way replication" };
-    for name in snapshots.iter().filter(|name| is_base(name)) {
-        output.notice(&format!(
-            "warning: {replication} of {} uses the snapshot {name} to detect changes. Without it, objects that only \
-             one site has deleted so far will reappear. Stop writing and wait for `stonecrop replicate status` to \
-             succeed first",
-            bucket.shown()
-        ));
     }
 }
 

@@ -164,6 +164,10 @@ impl Snapshots {
             "status": "success", "action": "restore", "to": name, "undo": undo, "atomic": atomic,
             "lifecycleDisabled": lifecycle_disabled, "keys": (!atomic).then_some(done.keys), "warning": warning,
         });
+        // The restore has succeeded even if the snapshots cannot be listed.
+        let listed = if atomic { snapshots_of(target).await.ok() } else { None };
+        let mut snapshots = listed.iter().flat_map(|list| &list.snapshots);
+        let is_lasting = snapshots.any(|it| Some(&it.name) == undo.as_ref() && it.expires.is_none());
         self.output.report(&event, || {
             let how = if atomic { "objects have their original modification times".to_owned() } else { done.text() };
             let mut text = format!("restored {what}: {how}");
@@ -173,7 +177,13 @@ impl Snapshots {
                 );
             }
             text.extend(warning.iter().map(|warning| format!("\nwarning: {}", printable(warning))));
-            if let Some(undo) = undo {
+            if let Some(undo) = undo.as_ref().filter(|_| is_lasting) {
+                let (bucket, undo) = (shell_word(&target.shown()), shell_word(undo));
+                text.push_str(&format!(
+                    "\nthe snapshot {undo} keeps the removed versions until you delete it\nto undo the restore: \
+                     stonecrop restore {bucket} --to {undo}"
+                ));
+            } else if let Some(undo) = undo {
                 text.push_str(&undo_advice(target, undo));
             } else if matches!(Selection::of(&target.key), Selection::Key(_)) {
                 text.push_str("\nto restore all keys under a prefix, end the prefix with a slash");

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use catalog_client::Name;
+use replication_wire::protocol::SnapshotPin;
 use s3_client::{count, number, printable, shell_word, size};
 use s3_wire::extension::snapshots::{ExpireSnapshot, ListSnapshots, LockSnapshot, ScheduleSnapshots, TakeSnapshot};
 use s3_wire::extension::{Expiry, Seconds};
-use s3_wire::snapshots::{Snapshot, SnapshotList, UnfinishedRun};
+use s3_wire::snapshots::{Snapshot, SnapshotList, UNDO, UnfinishedRun};
 use s3_wire::timestamp;
 use serde_json::json;
 
 use super::{Snapshots, listed_time, refused, shown_time, snapshots_of};
 use crate::bulk::run::Mode;
-use crate::commands::sites::warn_of_pinned;
 use crate::services::place::Remote;
 use crate::settings::lock::transition_warning;
 use crate::terminal::Consent;
@@ -131,7 +131,6 @@ impl Snapshots {
     ) -> Result<()> {
         let bucket = self.bucket_named(bucket)?;
         if span.is_some() {
-            warn_of_pinned(&self.output, &bucket, &[&name]).await;
             consent.confirm(&format!(
                 "The snapshot {name} of {} will be permanently deleted when it expires. Continue?",
                 bucket.shown()
@@ -164,7 +163,7 @@ impl Snapshots {
         })
     }
 
-    /// Deletes the snapshots with these names, and the unlocked snapshots of at least this age.
+    /// Deletes the snapshots with these names, or the unlocked manual and scheduled snapshots of at least this age.
     ///
     /// # Errors
     ///
@@ -188,9 +187,14 @@ impl Snapshots {
             age.is_some() && age <= since && snapshot.locked_until.is_none()
         };
         snapshots.retain(|snapshot| names.contains(&snapshot.name) || is_old(snapshot));
-        warn_of_pinned(&self.output, &bucket, &Vec::from_iter(snapshots.iter().map(|it| it.name.as_str()))).await;
+        snapshots.retain(|snapshot| {
+            let purpose = purpose(snapshot).filter(|_| !names.contains(&snapshot.name));
+            purpose
+                .inspect(|purpose| self.output.notice(&format!("keeping {}: {purpose}", printable(&snapshot.name))))
+                .is_none()
+        });
         if snapshots.is_empty() {
-            self.output.notice("no unlocked snapshot is that old");
+            self.output.notice("no unlocked manual or scheduled snapshot is that old");
         } else if mode == Mode::Act {
             consent.confirm(&format!(
                 "Permanently delete {} of {}?",
@@ -244,6 +248,18 @@ impl Snapshots {
 
 async fn sized_snapshots(bucket: &Remote) -> Result<SnapshotList> {
     bucket.call(ListSnapshots { has_sizes: true, ..ListSnapshots::default() }).await
+}
+
+/// Returns why a snapshot is not deleted for its age, unless it is a manual or a scheduled one.
+fn purpose(snapshot: &Snapshot) -> Option<&'static str> {
+    match snapshot.kind.as_str() {
+        _ if SnapshotPin::is_name(&snapshot.name) => Some("a replication or a backup has pinned it"),
+        _ if snapshot.is_internal() => Some("an inventory is reading it"),
+        "manual" | "scheduled" => None,
+        UNDO if snapshot.expires.is_none() => Some("it may have the only copy of replaced versions; delete it by name"),
+        UNDO => Some("it undoes a restore or a merge until it expires"),
+        _ => Some("merges need it"),
+    }
 }
 
 /// Explains how to continue and how to undo a restore or a merge.
