@@ -169,16 +169,23 @@ def test_who_may_only_export_cannot_exchange_the_snapshots_of_a_pair(here, there
     assert [call(there.server, "POST", f"{bucket}?stonecrop-export", keys, message)[0] for message in releases] == [403, 403, 200]
 
 
-def test_old_disks_on_either_side_get_all_back_and_delete_nothing(make_server, tmp_path):
+def test_old_disks_on_either_side_stop_a_pair_which_then_revives_no_deletion(make_server, tmp_path):
     here, there = Side(make_server(environment=machine_clock(tmp_path, ahead_seconds=600)).start()), Side(make_server().start())
     add_site(here.run, "tokyo", there.server.endpoint)
-    bucket = pair(here, here.bucket({"key": b"1"}), ANY_WINS)
-    for number, side in enumerate([there, here]):
+    bucket = pair(here, here.bucket({"key": b"1", "old-0": b"1", "old-1": b"1"}), ANY_WINS)
+    for number, (side, current) in enumerate([(there, "local"), (here, "remote")]):
         copy_disk(side.server, "disk1", "copy")
-        write(side.s3, bucket, {f"new-{number}": b"2"})
+        write(side.s3, bucket, {f"new-{number}": b"2", f"old-{number}": None})
         here.wait(bucket)
         copy_disk(side.server, "copy", "disk1")
+        write(side.s3, bucket, {"late": b"4"})
+        here.wait(bucket, "failing", saying="lost its merge base")
+        recovery = ["replicate", bucket, "tokyo", "--two-way", ANY_WINS, "--recover-from", current]
+        here.run(*recovery, code=2, said="--yes")
+        here.run(*recovery, "--yes", said="before-recovery-")
         here.wait(bucket)
+        [kept] = [name for name in side.snapshots(bucket) if "before-recovery-" in name]
+        assert contents(side.s3, kept)["late"] == b"4"
     # A write that has seen another one replaces it, whatever the clocks say.
     write(there.s3, bucket, {"key": b"3"})
     here.wait(bucket)
@@ -203,8 +210,9 @@ def test_either_side_ends_a_pair_and_a_replica_becomes_a_partner(here, there):
     here.run("site", "remove", "tokyo", code=1, said=bucket)
     there.run("replicate", "promote", bucket, "--yes", said="(SSE-C). If the other side has any")
     here.wait(bucket, "failing", saying="promoted")
-    pair(here, bucket)
-    here.run("replicate", "stop", bucket, "tokyo", said="objects that only one side has deleted come back")
+    pair(here, bucket, "--recover-from", "both", "--yes")
+    here.run("replicate", "stop", bucket, "tokyo")
+    here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="--recover-from")
     for side in here, there:
         assert "is not replicated" in side.run("replicate", "status", bucket, code=1) and contents(side.s3, bucket) == {"key": b"1"}
         side.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})

@@ -12,11 +12,13 @@ use env::{Clock, Env, UnixMillis};
 use futures_util::future::join_all;
 use replication::{Error, Existing, Overwrites, Sites};
 use replication_client::Reconciler;
-use replication_wire::protocol::{FencingToken, Receive};
+use replication_wire::protocol::{FencingToken, PairAcquire, Receive, Versioning};
 use replication_wire::readability::Readability;
+use s3_wire::extension::replication::Recovery;
 use s3_wire::sites::{NewSite, SiteOptions, TargetState};
 use store::PutRequest;
 use store::bucket::Bucket;
+use store::snapshot::SnapshotTerm;
 use tokio::sync::Notify;
 
 use crate::door::{ACCESS_KEY, Door, HOST, SECRET_KEY};
@@ -132,7 +134,19 @@ impl Clusters {
     }
 
     async fn pair(&self, overwrites: Overwrites) -> replication::Result<()> {
-        Box::pin(self.sites().start_pair(&self.bucket().await, (SITE, "bucket"), overwrites)).await
+        Box::pin(self.sites().start_pair(&self.bucket().await, (SITE, "bucket"), overwrites, None)).await
+    }
+
+    async fn recover(&self, recovery: Recovery) -> replication::Result<()> {
+        let (bucket, overwrites) = (self.bucket().await, Overwrites::LastWriterWins);
+        Box::pin(self.sites().start_pair(&bucket, (SITE, "bucket"), overwrites, Some(recovery))).await
+    }
+
+    /// Changes the round of the paired remote bucket, as a start on other disks does.
+    async fn set_binding_there(&self, binding: FencingToken) {
+        let (expected, versioning) = (Some(self.binding_there().await), Versioning::Never);
+        let acquire = PairAcquire { expected, binding, site: 3, versioning };
+        self.network.peer("bucket").order(&Receive::Pair(acquire)).await.unwrap();
     }
 
     /// Runs the scheduler until one replication round has ended. Returns the target's state afterwards.
@@ -476,6 +490,85 @@ async fn repeating_the_pairing_revives_no_deleted_object() {
     assert_eq!(clusters.round().await, TargetState::Failing);
 }
 
+/// Returns a pair that has been verified. Since then, each side has deleted one object and written another.
+async fn diverged() -> Clusters {
+    let clusters = Clusters::open().await;
+    for key in ["a", "b"] {
+        clusters.here.store(key, "old").await;
+    }
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    for (side, deleted, written) in [(&clusters.here, "a", "here"), (&clusters.there, "b", "there")] {
+        side.remove(deleted).await;
+        side.store(written, "new").await;
+    }
+    clusters
+}
+
+#[tokio::test]
+async fn only_the_pair_deletes_its_snapshots() {
+    let clusters = diverged().await;
+    for side in [&clusters.here, &clusters.there] {
+        let bucket = side.store.buckets().find("bucket").await.unwrap();
+        let pin = side.store.snapshots().list(&bucket).await.unwrap().pop().unwrap().bucket;
+        assert!(matches!(side.store.buckets().delete(&pin).await, Err(store::Error::InvalidBucketState(_))));
+        assert!(side.store.snapshots().set_term(&pin, SnapshotTerm::Expiry(Some(1))).await.is_err());
+    }
+}
+
+#[tokio::test]
+async fn a_pair_without_its_base_changes_nothing_until_the_right_disks_return() {
+    let clusters = diverged().await;
+    assert!(matches!(clusters.recover(Recovery::Local).await, Err(Error::Invalid(_))));
+    let right = clusters.binding_there().await;
+    clusters.set_binding_there(FencingToken { round: !right.round, ..right }).await;
+    for _ in 0..3 {
+        assert_eq!(clusters.round().await, TargetState::Failing);
+        assert!(matches!(clusters.pair(Overwrites::LastWriterWins).await, Err(Error::BaseLost)));
+        assert_eq!([clusters.here.keys().await, clusters.there.keys().await], [["b", "here"], ["a", "there"]]);
+    }
+    clusters.set_binding_there(right).await;
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(clusters.here.keys().await, ["here", "there"]);
+}
+
+#[tokio::test]
+async fn an_interrupted_recovery_keeps_the_chosen_side_and_preserves_the_other() {
+    let outcomes: [(_, &[&str]); 3] = [
+        (Recovery::Local, &["b", "here", "later"]),
+        (Recovery::Remote, &["a", "later", "there"]),
+        (Recovery::Both, &["a", "b", "here", "later", "there"]),
+    ];
+    for cause in ["old disks", "promoted there", "promoted here", "ended"] {
+        for (recovery, expected) in outcomes {
+            let clusters = diverged().await;
+            let right = clusters.binding_there().await;
+            match cause {
+                "old disks" => clusters.set_binding_there(FencingToken { round: !right.round, ..right }).await,
+                "promoted there" => clusters.network.peer("bucket").order(&Receive::Promote).await.unwrap(),
+                "promoted here" => clusters.here.store.records().promote(&clusters.bucket().await).await.unwrap(),
+                _ => Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap(),
+            }
+            let before = [clusters.here.versions("bucket").await, clusters.there.versions("bucket").await];
+            for count in 0.. {
+                assert!(matches!(clusters.pair(Overwrites::LastWriterWins).await, Err(Error::BaseLost)), "{cause}");
+                clusters.network.cut_after(count);
+                let recovered = clusters.recover(recovery).await;
+                if !clusters.network.reconnect() {
+                    break recovered.unwrap();
+                }
+            }
+            let replaced = if recovery == Recovery::Local { &clusters.there } else { &clusters.here };
+            replaced.store("later", "new").await;
+            assert_eq!(clusters.round().await, TargetState::Proven, "{cause}, {recovery:?}");
+            assert!(clusters.are_equal().await);
+            assert_eq!(clusters.here.keys().await, expected, "{cause}, {recovery:?}");
+            let kept = [clusters.here.versions("bucket").await, lasting_versions(replaced).await].concat();
+            assert!(before.iter().flatten().all(|version| kept.contains(version)), "{cause}, {recovery:?}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn other_changes_travel_while_too_many_conflicts_fail_in_both_directions() {
     let clusters = Clusters { pair_failures_max: 1, ..Clusters::open().await };
@@ -518,7 +611,7 @@ async fn the_status_of_a_pair_names_a_partner_whose_snapshots_may_expire() {
         let clusters = Box::pin(Clusters::open_to(there, |_| ())).await;
         clusters.pair(Overwrites::LastWriterWins).await.unwrap();
         let status = Box::pin(clusters.sites().status(&clusters.bucket().await)).await.unwrap();
-        assert_eq!(status.targets[0].notes.iter().any(|note| note.contains("can come back")), is_named);
+        assert_eq!(status.targets[0].notes.iter().any(|note| note.contains("the pair can stop")), is_named);
     }
 }
 

@@ -2,6 +2,8 @@
 
 /// Prefix of the message of [`Error::Unreadable`]. It identifies that error when it is stored as text.
 pub(crate) const UNREADABLE: &str = "unreadable versions remain";
+/// Prefix of the message of [`Error::BaseLost`], for the same purpose.
+pub(crate) const BASE_LOST: &str = "the pair has lost its merge base";
 
 /// The reason why a site or a rule is rejected, or a round fails.
 #[derive(Debug, thiserror::Error)]
@@ -39,6 +41,14 @@ pub enum Error {
         /// Why the bucket cannot take part in two-way replication, and the remedy.
         problem: &'static str,
     },
+    /// Two-way replication cannot tell deleted versions from new ones. The operator must bring back the current disks
+    /// of a site, or choose a side.
+    #[error(
+        "{BASE_LOST}, because it was ended or a site is on old disks. Nothing is replicated, so that no deleted object \
+         comes back. Start that site on its current disks, or repeat `stonecrop replicate --two-way` with \
+         --recover-from local, remote or both"
+    )]
+    BaseLost,
     /// In two-way replication, the target's write receipts or fencing token do not match the acknowledged writes. No
     /// action is needed: the pass is repeated.
     #[error("the writes at the target do not match the writes that it acknowledged; the pass will be repeated")]

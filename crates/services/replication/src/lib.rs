@@ -20,8 +20,8 @@
 //! * A link replaces or removes only data that it has written itself, unless an operator has requested a takeover.
 //! * A copy of a store contacts no site (decision 0072).
 //! * A source that is older than the data it has already sent sends nothing (decision 0028).
-//! * A pair drops only versions that a client has replaced or deleted, or that it has preserved as conflicts (decision
-//!   0033).
+//! * A pair drops only versions that a client has replaced or deleted, or that a snapshot preserves. It brings
+//!   back a deleted version only if an operator has requested that (decision 0033).
 //! * Connections never go to link-local or cloud metadata addresses, and redirects are not followed.
 //! * Secrets are stored only in sealed (encrypted) form.
 

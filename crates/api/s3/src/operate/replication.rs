@@ -90,7 +90,7 @@ pub(super) async fn change_replication(frontend: &Permitted<'_>, request: Reques
         return Ok(response::empty(StatusCode::NO_CONTENT));
     }
     let start = StartReplication::parse(&request.query)?;
-    if start.is_two_way || start.last_writer_wins {
+    if start.is_two_way || start.last_writer_wins || start.recovery.is_some() {
         return pair(frontend, request, start).await;
     }
     check_uses_sites(frontend, &request)?;
@@ -113,13 +113,12 @@ pub(super) async fn change_replication(frontend: &Permitted<'_>, request: Reques
 async fn pair(frontend: &Permitted<'_>, request: Request, start: StartReplication) -> Result<Response> {
     request.caller.require_operator()?;
     if !start.is_two_way || start.link.keeps_deleted || start.overwrites {
-        let message =
-            "last-writer-wins requires two-way, and two-way cannot be combined with keep-deleted or overwrite";
+        let message = "last-writer-wins and recover-from require two-way, which excludes keep-deleted and overwrite";
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
     }
     let overwrites = if start.last_writer_wins { Overwrites::LastWriterWins } else { Overwrites::KeptAsVersions };
     let target = start.link.to.as_deref().unwrap_or(request.bucket());
-    frontend.sites.start_pair(request.found(), (&start.link.site, target), overwrites).await?;
+    frontend.sites.start_pair(request.found(), (&start.link.site, target), overwrites, start.recovery).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 

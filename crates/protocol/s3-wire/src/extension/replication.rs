@@ -2,11 +2,11 @@
 
 use http::Method;
 
-use super::parameter::Parameter;
+use super::parameter::{Parameter, Text};
 use super::{Request, Route, parameters};
-use crate::Result;
 use crate::sites::{ConflictList, ReplicationStatus, SiteEntry};
 use crate::uri::Query;
+use crate::{Error, Result};
 
 /// Asks whether a service speaks the replication protocol.
 pub const HELLO: Route = Route { method: Method::GET, name: "hello" };
@@ -42,6 +42,8 @@ parameters! {
         is_two_way: bool = "two-way",
         /// Whether two-way replication is allowed without versioning.
         last_writer_wins: bool = "last-writer-wins",
+        /// How a pair that has lost its merge base continues.
+        recovery: Option<Recovery> = "recover-from",
     }
 
     /// The target of a replication.
@@ -82,5 +84,33 @@ parameters! {
     ChangeSite = POST "sites" -> Option<SiteEntry> {
         /// The site to remove.
         removed: Option<String> = "remove",
+    }
+}
+
+/// The side from which a pair continues after it has lost its merge base.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovery {
+    /// The remote bucket gets the state of the local one. A snapshot keeps its versions.
+    Local,
+    /// The local bucket gets the state of the remote one. A snapshot keeps its versions.
+    Remote,
+    /// Each bucket receives the versions that it lacks, including those that it has deleted.
+    Both,
+}
+
+impl Recovery {
+    /// Returns the recovery with this name.
+    pub fn named(name: &str) -> Option<Self> {
+        [Self::Local, Self::Remote, Self::Both].into_iter().find(|recovery| recovery.encode() == name)
+    }
+}
+
+impl Text for Recovery {
+    fn decode(name: &'static str, text: &str) -> Result<Self> {
+        Self::named(text).ok_or_else(|| Error::invalid_argument("The value must be local, remote or both", name, text))
+    }
+
+    fn encode(&self) -> String {
+        format!("{self:?}").to_lowercase()
     }
 }

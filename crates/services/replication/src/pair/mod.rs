@@ -4,6 +4,7 @@
 //!
 //! * `pass` merges a snapshot of one side into the other side, by a three-way merge against the base.
 //! * `round` alternates the direction of the passes, and validates the base.
+//! * `recovery` continues a pair that has lost its base.
 //! * `conflicts` preserves the versions that lose a merge.
 //! * `buckets` provides one interface to both sides, and `status` reports their replication status.
 //! * `retention` applies a bucket's default retention to the versions that it receives (decision 0033).
@@ -20,6 +21,7 @@ mod lifecycle;
 mod marks;
 mod order;
 mod pass;
+mod recovery;
 mod repair;
 mod restore;
 mod retention;
@@ -29,6 +31,7 @@ mod status;
 
 use replication_wire::protocol::{FencingToken, Receive, SnapshotPin, Versioning};
 use replication_wire::{Name, Record, SetDigest};
+use s3_wire::extension::replication::Recovery;
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId};
 
@@ -36,6 +39,8 @@ use self::buckets::Buckets;
 #[cfg(test)]
 pub(crate) use self::conflicts::Conflict;
 pub(crate) use self::conflicts::Conflicts;
+use self::recovery::FormerPair;
+use self::round::Validity;
 pub(crate) use self::side::{BySide, Side};
 use crate::error::{Error, Result};
 use crate::link::{ATTEMPTS_MAX, check_target_name};
@@ -93,7 +98,7 @@ pub(crate) struct Progress {
 }
 
 /// A replication pass that has completed, or that was abandoned because both it and its return pass (in the opposite
-/// direction) had too many failures.
+/// direction) had too many failures. It also stands for the base that a recovery has chosen.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ended {
     pub(crate) snapshot: SnapshotPin,
@@ -123,6 +128,13 @@ impl Pair {
     }
 }
 
+impl Ended {
+    /// Returns whether `set_digest` is certainly that of the snapshot. A recovery leaves it empty.
+    fn has_digest(&self) -> bool {
+        self.ended != 0 || self.set_digest != SetDigest::default()
+    }
+}
+
 impl Progress {
     fn base(&self) -> Option<&Ended> {
         self.last[self.turn.other()].as_ref()
@@ -131,7 +143,8 @@ impl Progress {
     /// Returns the last pass of each side if their snapshots are equal, ignoring SSE-C versions, which are not sent.
     fn agreed(&self) -> Option<BySide<&Ended>> {
         let (here, there) = self.last[Side::Here].as_ref().zip(self.last[Side::There].as_ref())?;
-        (here.set_digest.readable() == there.set_digest.readable()).then_some(BySide::new(here, there))
+        let are_equal = here.set_digest.readable() == there.set_digest.readable();
+        (are_equal && here.has_digest() && there.has_digest()).then_some(BySide::new(here, there))
     }
 
     pub(crate) fn failed(&self) -> impl Iterator<Item = &Undelivered> {
@@ -141,16 +154,18 @@ impl Progress {
 
 impl Sites {
     /// Starts two-way replication of `bucket` with `target` at `site`. Each bucket receives the versions that it
-    /// lacks. An existing pair keeps its merge base, which is the only record of its deletions.
+    /// lacks. An existing pair keeps its merge base, which is the only record of its deletions. A pair that has
+    /// lost it needs a `recovery`.
     ///
     /// # Errors
     ///
-    /// [`Error::Invalid`], [`Error::NoSite`], [`Error::Peer`], [`Error::Store`].
+    /// [`Error::BaseLost`], [`Error::Invalid`], [`Error::NoSite`], [`Error::Peer`], [`Error::Store`].
     pub async fn start_pair(
         &self,
         bucket: &Bucket,
         (site, target): (&str, &str),
         overwrites: Overwrites,
+        recovery: Option<Recovery>,
     ) -> Result<()> {
         self.store.records().require_pairs()?;
         check_target_name(target)?;
@@ -165,7 +180,10 @@ impl Sites {
             ));
         }
         for _ in 0..ATTEMPTS_MAX {
-            let mut pair = self.pair_of(bucket).await?.unwrap_or_else(|| self.new_pair(bucket, site, target));
+            let mut pair = match self.pair_of(bucket).await? {
+                Some(pair) => pair,
+                None => self.new_pair(bucket, site, target).await?,
+            };
             if (pair.value.site.as_str(), pair.value.target.as_str()) != (site, target) {
                 return Err(Error::Invalid(
                     "a bucket can have only one two-way replication: stop the existing replication first",
@@ -175,11 +193,7 @@ impl Sites {
             pair.value = Pair { overwrites, starts, is_made: false, error: None, ..pair.value };
             let buckets = Buckets::open(self, bucket, &pair.value).await?;
             let found = self.in_time(buckets.inspect(&pair.value)).await?;
-            if Side::BOTH.into_iter().all(|side| found.binding(side).is_some()) {
-                pair.value.is_made = was_made;
-            } else {
-                pair.value.progress = Progress::default();
-            }
+            pair.value.is_made = was_made && Side::BOTH.into_iter().all(|side| found.binding(side).is_some());
             if found.versioning == Versioning::Never && overwrites == Overwrites::KeptAsVersions {
                 return Err(Error::Invalid(
                     "without versioning, only one of two conflicting writes to a key is kept: enable versioning, or \
@@ -187,7 +201,11 @@ impl Sites {
                 ));
             }
             self.in_time(lifecycle::check_new_pair(&buckets, &pair.value, &found)).await?;
-            match pair.save(&self.store).await {
+            let start = async {
+                self.in_time(self.ensure_base(&buckets, &mut pair, &found, recovery)).await?;
+                pair.save(&self.store).await
+            };
+            match Box::pin(start).await {
                 Err(Error::Store(store::Error::ConcurrentChange)) => {}
                 Err(error) => return Err(error),
                 Ok(()) => {
@@ -201,6 +219,28 @@ impl Sites {
         Err(store::Error::ConcurrentChange.into())
     }
 
+    /// Applies `recovery` to a pair that has lost its base, and refuses to start such a pair without one.
+    async fn ensure_base(
+        &self,
+        buckets: &Buckets<'_>,
+        pair: &mut Stored<Pair>,
+        found: &Found,
+        recovery: Option<Recovery>,
+    ) -> Result<()> {
+        match (pair.value.progress.validity(found), recovery) {
+            (Validity::Lost, Some(recovery)) => recovery::recover(buckets, pair, found, recovery).await,
+            (Validity::Lost, None) => match self.pair_of(buckets.here).await? {
+                // A pass has advanced since the progress was read.
+                Some(now) if now.value.progress != pair.value.progress => Err(store::Error::ConcurrentChange.into()),
+                _ => Err(Error::BaseLost),
+            },
+            (_, None | Some(Recovery::Both)) => Ok(()),
+            (_, Some(Recovery::Local | Recovery::Remote)) => {
+                Err(Error::Invalid("no pair of these buckets has lost its merge base: omit --recover-from"))
+            }
+        }
+    }
+
     /// Ends the two-way replication of `bucket` with `site`, and returns whether there was one. Both buckets keep their
     /// data. An unreachable site also keeps its fencing token until its bucket is promoted.
     pub(crate) async fn stop_pair(&self, bucket: &Bucket, site: &str) -> Result<bool> {
@@ -208,7 +248,11 @@ impl Sites {
             let Some(pair) = self.pair_of(bucket).await?.filter(|pair| pair.value.site == site) else {
                 return Ok(false);
             };
-            match pair.remove(&self.store).await {
+            let removal = async {
+                FormerPair::remember(&self.store, &pair.value).await?;
+                pair.remove(&self.store).await
+            };
+            match removal.await {
                 Err(Error::Store(store::Error::ConcurrentChange)) => continue,
                 removed => removed?,
             }
@@ -243,8 +287,8 @@ impl Sites {
         }
     }
 
-    fn new_pair(&self, bucket: &Bucket, site: &str, target: &str) -> Stored<Pair> {
-        let pair = Pair {
+    async fn new_pair(&self, bucket: &Bucket, site: &str, target: &str) -> Result<Stored<Pair>> {
+        let mut pair = Pair {
             bucket_id: bucket.id,
             bucket: bucket.name.clone(),
             site: site.to_owned(),
@@ -257,7 +301,8 @@ impl Sites {
             conflicts: Conflicts::default(),
             error: None,
         };
-        Stored::new(Pair::name_of(bucket), pair)
+        FormerPair::recall(&self.store, &mut pair).await?;
+        Ok(Stored::new(Pair::name_of(bucket), pair))
     }
 }
 

@@ -25,6 +25,17 @@ const PASSES_MAX: usize = 3;
 /// The bits of a fencing token's round number that vary within one replication pass. The other bits identify the pass.
 const STEP_MASK: u64 = 0xffff;
 
+/// Whether the stored progress of a pair describes its buckets.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Validity {
+    /// Both sides contain the merge base.
+    Valid,
+    /// The progress is invalid, but an empty base revives nothing: the pair is new, or the remote bucket is gone.
+    Dispensable,
+    /// The progress is invalid, and an empty base could bring back deleted versions.
+    Lost,
+}
+
 struct Round<'a> {
     buckets: Buckets<'a>,
     pair: &'a mut Stored<Pair>,
@@ -79,7 +90,7 @@ impl Round<'_> {
     async fn take_turns(&mut self, forced: usize) -> Result<()> {
         for count in 0..PASSES_MAX {
             let found = self.buckets.inspect(&self.pair.value).await?;
-            self.doubt(&found);
+            self.doubt(&found)?;
             let has_tried_both = 2 <= count && self.pair.value.progress.failed().next().is_some();
             if has_tried_both || (forced <= count && self.is_idle().await?) {
                 break;
@@ -107,6 +118,7 @@ impl Round<'_> {
     /// Repairs each side from the last snapshot of the other side, and updates its readability in `readabilities`.
     async fn repair(&mut self, readabilities: &mut BySide<ReadabilityStatus>) -> Result<()> {
         let found = self.buckets.inspect(&self.pair.value).await?;
+        self.doubt(&found)?;
         // Saving the pair's state is a compare-and-swap, which confirms that no other leader has started a pass under
         // the fencing tokens just read.
         self.save().await?;
@@ -125,42 +137,22 @@ impl Round<'_> {
         Ok(())
     }
 
-    /// Validates the stored progress of two-way replication. Drops missing snapshots, and resets the merge base unless
-    /// both sides still contain it.
-    fn doubt(&mut self, found: &Found) {
+    /// Validates the stored progress of two-way replication, and drops missing snapshots. Changes nothing if the merge
+    /// base is lost.
+    fn doubt(&mut self, found: &Found) -> Result<()> {
         let progress = &mut self.pair.value.progress;
         let (source, target) = (progress.turn, progress.turn.other());
-        let (open, is_returning) = (progress.open.map(|(open, _)| open), progress.unfinished(found).is_some());
-        let returned = found.binding(target).filter(|_| is_returning).map(return_snapshot);
-        let is_of_open_pass = |side| is_of_pass(found.binding(side), open);
-        let is_of_return = |side| is_of_pass(found.binding(side), returned);
-        let is_site_known = found.binding(Side::There).is_some_and(|binding| {
-            // The remote source of a return pass must have exactly the recorded round: the receipts of an earlier
-            // attempt need not match the merge bases that were carried over.
-            let is_frozen = is_returning && target == Side::There;
-            let is_of_a_pass = !is_frozen && (is_of_open_pass(Side::There) || is_of_return(Side::There));
-            binding.round == progress.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_injected()
-        });
-        let has_base = progress.base().is_none_or(|base| found.has(target, base.snapshot));
-        // If the snapshot of a started pass is gone, the writes of that pass can no longer be determined, so the
-        // progress is reset.
-        let has_open = match returned {
-            Some(returned) => found.has(target, returned),
-            None => open.is_none_or(|open| found.has(source, open) || !is_of_open_pass(target)),
-        };
-        if !(has_base && has_open && is_site_known && found.binding(Side::Here).is_some()) {
-            if progress.base().is_some() {
-                tracing::warn!(
-                    bucket = self.buckets.here.name,
-                    "two-way replication has lost its merge base, so objects that only one site has deleted come back"
-                );
-            }
-            *progress = Progress::default();
+        let is_returning = progress.unfinished(found).is_some();
+        match progress.validity(found) {
+            Validity::Valid => {}
+            Validity::Dispensable => *progress = Progress::default(),
+            Validity::Lost => return Err(Error::BaseLost),
         }
         progress.open.take_if(|(open, _)| !is_returning && !found.has(source, *open));
         progress.last[source].take_if(|last| !found.has(source, last.snapshot));
         progress.earlier.take_if(|earlier| !found.has(target, *earlier));
         progress.site_round = found.binding(Side::There).map_or(0, |binding| binding.round);
+        Ok(())
     }
 
     /// Returns whether both sides are equal and unchanged, and their snapshots have over half their lifetime left.
@@ -329,7 +321,7 @@ impl Round<'_> {
             }
             self.buckets.pin(turn, snapshot, connection.site.options.hold_seconds).await?;
             // Another leader replaces a pass whose snapshot it has not found. The fencing tokens of the replaced pass
-            // would then look like those of a restored site, which resets the merge base.
+            // would then look like those of a restored site, which stops the pair.
             self.pair.save(&sites.store).await?;
         }
         Ok((snapshot, taken))
@@ -356,8 +348,8 @@ impl Round<'_> {
 
     /// Returns the set digest of a side's snapshot, computed incrementally from its last pass.
     async fn compute_digest(&self, side: Side, snapshot: SnapshotPin) -> Result<SetDigest> {
-        let last = &self.pair.value.progress.last[side];
-        let from = last.as_ref().map(|last| last.snapshot.name());
+        let last = self.pair.value.progress.last[side].as_ref().filter(|last| last.has_digest());
+        let from = last.map(|last| last.snapshot.name());
         let mut set_digest =
             self.buckets.compute_digest(side, Span { from, to: Some(snapshot.name()), ..Span::default() }).await?;
         last.iter().for_each(|last| set_digest.add(&last.set_digest));
@@ -390,6 +382,38 @@ impl Round<'_> {
 }
 
 impl Progress {
+    /// Compares the progress with the state of both buckets, which must have been read after it.
+    pub(super) fn validity(&self, found: &Found) -> Validity {
+        let Some(there) = &found.pairings[Side::There] else { return Validity::Dispensable };
+        let (source, target) = (self.turn, self.turn.other());
+        let (open, is_returning) = (self.open.map(|(open, _)| open), self.unfinished(found).is_some());
+        let returned = found.binding(target).filter(|_| is_returning).map(return_snapshot);
+        let is_of_open_pass = |side| is_of_pass(found.binding(side), open);
+        let is_of_return = |side| is_of_pass(found.binding(side), returned);
+        let is_site_known = found.binding(Side::There).is_some_and(|binding| {
+            // The remote source of a return pass must have exactly the recorded round: the receipts of an earlier
+            // attempt need not match the merge bases that were carried over.
+            let is_frozen = is_returning && target == Side::There;
+            let is_of_a_pass = !is_frozen && (is_of_open_pass(Side::There) || is_of_return(Side::There));
+            binding.round == self.site_round || is_of_a_pass || Bug::OldSiteTrusted.is_injected()
+        });
+        let has_base = self.base().is_none_or(|base| found.has(target, base.snapshot));
+        // If the snapshot of a started pass is gone, the writes of that pass can no longer be determined.
+        let has_open = match returned {
+            Some(returned) => found.has(target, returned),
+            None => open.is_none_or(|open| found.has(source, open) || !is_of_open_pass(target)),
+        };
+        // The site's snapshots reveal a base that this cluster has forgotten, if its disks predate the first pass.
+        let is_site_ahead = !is_site_known && !there.pins.is_empty();
+        if has_base && has_open && is_site_known && found.binding(Side::Here).is_some() {
+            Validity::Valid
+        } else if self.base().is_some() || is_site_ahead {
+            Validity::Lost
+        } else {
+            Validity::Dispensable
+        }
+    }
+
     /// Returns the snapshot of the unfinished replication pass and its timestamp, if the stored progress shows that its
     /// return pass has started.
     fn unfinished(&self, found: &Found) -> Option<(SnapshotPin, u64)> {

@@ -9,12 +9,12 @@ use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use super::buckets::Buckets;
 use super::conflicts::Conflict;
 use super::{Ended, Pair, Side};
-use crate::error::{Error, Result};
+use crate::error::{BASE_LOST, Error, Result};
 use crate::site::Sites;
 use crate::status::arrived;
 
 const EXPIRING: &str = "the site is below feature level 8, and release 0.7 lets pinned snapshots expire. After a \
-                        pause or an outage of more than half of --hold, deleted objects can come back";
+                        pause or an outage of more than half of --hold, the pair can stop";
 
 impl Sites {
     /// Returns the versions that lost a conflict with a write at the other site in two-way replication.
@@ -58,7 +58,9 @@ impl Sites {
         let asked = self.in_time(is_site_unchanged).await;
         let pending = self.pending(bucket, last(Side::Here).map(|last| last.snapshot), |_| true).await?;
         let site_has_changes = !asked.as_ref().is_ok_and(|is_unchanged| *is_unchanged);
-        let agreed = pair.progress.agreed().filter(|_| !site_has_changes && pending == Default::default());
+        let is_stopped = pair.error.as_ref().is_some_and(|error| error.starts_with(BASE_LOST));
+        let agreed =
+            pair.progress.agreed().filter(|_| !is_stopped && !site_has_changes && pending == Default::default());
         let error = asked.err().map(|error| error.to_string()).or(pair.error.clone()).filter(|_| agreed.is_none());
         let mut failures = Failures::default();
         pair.progress.failed().filter(|_| agreed.is_none()).for_each(|it| failures.add(&it.name.key, &it.reason));

@@ -50,7 +50,7 @@ struct Sides {
     machines: Vec<Arc<Machine>>,
     history: Arc<Mutex<History>>,
     watch: Mutex<Watch>,
-    /// Whether an old disk image was restored. Deleted versions may then reappear.
+    /// Whether an old disk image was restored. Deletions that only its side had may then be lost.
     has_lost_base: AtomicBool,
 }
 

@@ -86,6 +86,7 @@ impl Nemesis {
         let mut watch = self.sides.watch.lock();
         let only_there = &watch.bodies(side) - &watch.bodies(1 - side);
         watch.gone_with_disks.extend(only_there);
+        watch.was_restored[side] = true;
         // The contents of the restored cluster's bucket are unknown until it runs again.
         watch.forget(side);
         format!("side {side} is restored from an old disk image")

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use replication::{Existing, Overwrites};
+use s3_wire::extension::replication::Recovery;
 use s3_wire::sites::{LostVersion, NewSite, SiteOptions, TargetState, TargetStatus};
 use store::bucket::{Bucket, NewBucket, Quota, Versioning};
 use store::write::put::PutRequest;
@@ -50,6 +51,8 @@ struct Reported {
     given_up: BTreeSet<String>,
     /// Bodies whose replacement or deletion was acknowledged.
     ended: BTreeSet<String>,
+    /// Those of `ended` that neither side had when the status was `proven`.
+    ended_everywhere: BTreeSet<String>,
     /// Bodies whose tags may have changed. A tag change wins over a deletion at the other site.
     tagged: BTreeSet<String>,
     /// The value of the tag that the workload toggles, or `None` if its last change was not acknowledged.
@@ -83,7 +86,7 @@ impl Users {
             sites.add(site(url)).await?;
             match mode {
                 Mode::OneWay => sites.start(&bucket, rule(), Existing::Refuse).await,
-                _ => sites.start_pair(&bucket, (NAME, NAME), Overwrites::LastWriterWins).await,
+                _ => sites.start_pair(&bucket, (NAME, NAME), Overwrites::LastWriterWins, None).await,
             }
         });
         match begun.await {
@@ -126,7 +129,7 @@ impl Users {
         let losers = self.losers().await?;
         let (reported, watch) = (self.reported.lock(), self.sides.watch.lock());
         let (there, has_lost_base) = (watch.bodies(HOME), self.sides.has_lost_base.load(Ordering::Relaxed));
-        let excuses = [&there, &reported.given_up, &losers, &watch.gone_with_disks];
+        let excuses = [&there, &reported.given_up, &losers, &watch.gone_with_disks, &watch.preserved];
         // With last writer wins, bodies may be lost after a restored disk image: it also rolls back conflicts and the
         // snapshots that preserve them.
         let is_sure = !has_lost_base || self.sides.mode != Mode::LastWriterWins;
@@ -137,6 +140,10 @@ impl Users {
         }
         if let Some(back) = (&(&there & &reported.ended) - &reported.tagged).first().filter(|_| !has_lost_base) {
             return Err(Violation(format!("{back} has reappeared after its deletion")));
+        }
+        // If only one side has returned on old disks, the operator has always recovered the pair from the other one.
+        if let Some(back) = (&there & &reported.ended_everywhere).first().filter(|_| watch.was_restored != [true; 2]) {
+            return Err(Violation(format!("{back} has returned from old disks after its deletion")));
         }
         drop((reported, watch));
         self.agreed_flag().map(drop)
@@ -155,8 +162,44 @@ impl Users {
         }
     }
 
-    /// Queries the replication status, and checks it against the contents of both buckets during the query.
+    /// Queries the replication status, and recovers the pair if it has stopped.
     async fn status(&self, timeout: Duration) -> Result<Option<TargetStatus>, Violation> {
+        let ended = self.reported.lock().ended.clone();
+        let status = self.checked_status(timeout).await?;
+        match &status {
+            Some(TargetStatus { state: TargetState::Proven, .. }) => {
+                let watch = self.sides.watch.lock();
+                let seen = watch.seen.iter().flatten().flatten();
+                let present = BTreeSet::from_iter(seen.filter_map(|it| Some(it.etag.as_ref()?.to_string())));
+                drop(watch);
+                self.reported.lock().ended_everywhere.extend(&ended - &present);
+            }
+            Some(TargetStatus { error: Some(error), .. }) if error.contains("--recover-from") => self.recover().await?,
+            _ => {}
+        }
+        Ok(status)
+    }
+
+    /// Recovers the pair from the side that was never restored, or else in any way. The request may fail.
+    async fn recover(&self) -> Result<(), Violation> {
+        let was_restored = self.sides.watch.lock().was_restored;
+        let recovery = match (was_restored[HOME], was_restored[SITE]) {
+            (false, false) => return Err(Violation("the pair has stopped, although no disk is old".to_owned())),
+            (false, true) => Recovery::Local,
+            (true, false) => Recovery::Remote,
+            (true, true) => self.rng.pick(&[Recovery::Local, Recovery::Remote, Recovery::Both]),
+        };
+        let front = self.sides.front(HOME);
+        let recovered = self.at(HOME, async move |_, bucket| {
+            front.sites().start_pair(&bucket, (NAME, NAME), Overwrites::LastWriterWins, Some(recovery)).await
+        });
+        let what = format!("recovery from {recovery:?}: {:?}", recovered.await);
+        self.sides.note(turmoil::sim_elapsed().unwrap_or_default(), &what);
+        Ok(())
+    }
+
+    /// Queries the replication status, and checks it against the contents of both buckets during the query.
+    async fn checked_status(&self, timeout: Duration) -> Result<Option<TargetStatus>, Violation> {
         self.agreed_flag()?;
         self.sides.watch.lock().mark();
         let front = self.sides.front(HOME);

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use meta::View;
 use meta::query::{self, ListVersions, VersionEntry};
-use meta::record::VersionName;
+use meta::record::{SnapshotKind, VersionName};
+use meta::{BucketId, View};
 use store::Etag;
 
 use super::NAME;
@@ -37,6 +37,10 @@ pub(super) struct Watch {
     effects: [Option<[u8; 32]>; 2],
     /// The object bodies that existed at only one site when its old disk image was restored.
     pub(super) gone_with_disks: BTreeSet<String>,
+    /// Whether each site was ever restored from an old disk image.
+    pub(super) was_restored: [bool; 2],
+    /// The object bodies that have been in the lasting snapshot of a pair's recovery.
+    pub(super) preserved: BTreeSet<String>,
 }
 
 impl Watch {
@@ -47,6 +51,7 @@ impl Watch {
             if self.effects[side] != Some(effects)
                 && let Ok((round, found)) = contents(node.cluster.engine().view().as_ref())
             {
+                self.preserved.extend(preserved(node.cluster.engine().view().as_ref()).unwrap_or_default());
                 (self.effects[side], self.rounds[side]) = (Some(effects), round);
                 if self.seen[side].last() != Some(&found) {
                     self.seen[side].push(found);
@@ -78,14 +83,30 @@ impl Watch {
 
 fn contents(view: &dyn View) -> meta::Result<(Option<u64>, Contents)> {
     let Some(bucket) = query::bucket(view, NAME)? else { return Ok((None, Contents::new())) };
+    Ok((bucket.record.binding.map(|binding| binding.round), versions(view, bucket.id)?))
+}
+
+/// Returns the ETags of the objects in the bucket's snapshots that do not expire.
+fn preserved(view: &dyn View) -> meta::Result<Vec<String>> {
+    let Some(bucket) = query::bucket(view, NAME)? else { return Ok(Vec::new()) };
+    let mut bodies = Vec::new();
+    for snapshot in query::snapshots_by_age(view, bucket.id)? {
+        if snapshot.record.kind == SnapshotKind::Undo && snapshot.record.expires.is_none() {
+            bodies.extend(versions(view, snapshot.bucket.id)?.into_iter().filter_map(|it| Some(it.etag?.to_string())));
+        }
+    }
+    Ok(bodies)
+}
+
+fn versions(view: &dyn View, bucket: BucketId) -> meta::Result<Contents> {
     let mut contents = Contents::new();
     for entry in
-        query::list_versions(view, bucket.id, &ListVersions { limit: 100_000, ..ListVersions::default() })?.entries
+        query::list_versions(view, bucket, &ListVersions { limit: 100_000, ..ListVersions::default() })?.entries
     {
         let VersionEntry::Version { key, name, .. } = entry else { continue };
-        let object = query::version_without_body(view, bucket.id, &key, name)?.and_then(|version| version.object());
+        let object = query::version_without_body(view, bucket, &key, name)?.and_then(|version| version.object());
         let (etag, tags) = object.map(|object| (object.etag, object.tags)).unzip();
         contents.push(Version { key, name, etag, tags: tags.unwrap_or_default() });
     }
-    Ok((bucket.record.binding.map(|binding| binding.round), contents))
+    Ok(contents)
 }

@@ -37,8 +37,18 @@ pub(crate) fn site(hooks: &ServerHooks, command: SiteCommand) -> anyhow::Result<
 pub(crate) fn run(hooks: &ServerHooks, arguments: ReplicateArguments) -> anyhow::Result<ExitCode> {
     match arguments.command.unwrap_or_else(|| ReplicateCommand::Create(Box::new(arguments.new))) {
         ReplicateCommand::Create(new) => {
-            let NewReplication { bucket, site, to, keep_deleted, overwrite, two_way, last_writer_wins, yes, service } =
-                *new;
+            let NewReplication {
+                bucket,
+                site,
+                to,
+                keep_deleted,
+                overwrite,
+                two_way,
+                last_writer_wins,
+                recover_from,
+                yes,
+                service,
+            } = *new;
             let (bucket, site) = bucket.zip(site).expect("the bucket and the site are required");
             let options = ReplicateOptions {
                 to,
@@ -46,6 +56,7 @@ pub(crate) fn run(hooks: &ServerHooks, arguments: ReplicateArguments) -> anyhow:
                 overwrite: overwrite.then(|| consent(yes)),
                 is_two_way: two_way,
                 last_writer_wins,
+                recovery: recover_from.map(|recovery| (recovery, consent(yes))),
             };
             just(hooks, &service, async |shell| shell.replication().start(&bucket, &site, options).await)
         }

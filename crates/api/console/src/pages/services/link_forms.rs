@@ -94,7 +94,7 @@ fn read(request: &PageRequest) -> Result<StartReplication> {
     }
     let to = Some(request.field("to").to_owned()).filter(|name| !name.is_empty());
     let link = Link { site: request.required("site")?.to_owned(), to, keeps_deleted };
-    Ok(StartReplication { link, overwrites, is_two_way, last_writer_wins })
+    Ok(StartReplication { link, overwrites, is_two_way, last_writer_wins, recovery: None })
 }
 
 pub(super) async fn pause(request: &PageRequest) -> Result<Response> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use env::units::{read_rate, read_seconds};
+use s3_wire::extension::replication::Recovery;
 use s3_wire::sites::Limit;
 
 use super::{ServiceArguments, With};
@@ -150,7 +151,15 @@ pub(crate) struct NewReplication {
     #[arg(long, requires = "two_way")]
     pub(crate) last_writer_wins: bool,
 
-    /// Do not prompt for confirmation before --overwrite replaces the bucket at the remote site.
+    /// Continue a pair that was ended, or that has stopped because a site is on old disks: local, remote or both.
+    ///
+    /// With local or remote, that side is current, and the other side is made equal to it. The other side's versions
+    /// stay in its snapshot before-recovery-… until you delete that. With both, each side receives the versions that it
+    /// lacks, so objects that only one side has deleted come back.
+    #[arg(long, value_name = "SIDE", requires = "two_way", value_parser = read_recovery)]
+    pub(crate) recover_from: Option<Recovery>,
+
+    /// Do not prompt for confirmation before --overwrite or --recover-from.
     #[arg(long, short)]
     pub(crate) yes: bool,
 
@@ -243,4 +252,8 @@ fn read_limit(text: &str) -> Result<Limit, String> {
     let (hours, rate) = text.split_once('=').map_or((None, text), |(hours, rate)| (Some(hours), rate));
     let minutes = hours.map(|hours| range(hours).ok_or("expected a time range such as 22:00-06:00")).transpose()?;
     Ok(Limit { rate: read_rate(rate)?, minutes })
+}
+
+fn read_recovery(text: &str) -> Result<Recovery, &'static str> {
+    Recovery::named(text).ok_or("expected local, remote or both")
 }

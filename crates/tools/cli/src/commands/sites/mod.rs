@@ -12,8 +12,8 @@ use replication_wire::settings::{Comparison, Difference, SSE_C_OBJECTS};
 use replication_wire::{Digest, Span};
 use s3_client::{Service, count, printable, shell_word, size};
 use s3_wire::extension::replication::{
-    ChangeSite, GetReplication, Link, ListConflicts, ListSites, PauseReplication, PreviewOverwrite, ResumeReplication,
-    StartReplication, StopReplication,
+    ChangeSite, GetReplication, Link, ListConflicts, ListSites, PauseReplication, PreviewOverwrite, Recovery,
+    ResumeReplication, StartReplication, StopReplication,
 };
 use s3_wire::sites::{NewSite, SiteEntry, SiteOptions};
 use serde_json::json;
@@ -45,6 +45,8 @@ pub(crate) struct ReplicateOptions {
     pub(crate) is_two_way: bool,
     /// Whether two-way replication is allowed without versioning.
     pub(crate) last_writer_wins: bool,
+    /// How a pair that has lost its merge base continues, and whether the user is prompted.
+    pub(crate) recovery: Option<(Recovery, Consent)>,
 }
 
 impl Shell {
@@ -114,10 +116,15 @@ impl Replication<'_> {
             kept.iter().for_each(|line| self.0.output.notice(&format!("warning: {}", printable(line))));
             consent.confirm(&format!("Replace the objects and settings of {site}/{to} with those of {name}?"))?;
         }
+        if let Some((recovery, consent)) = options.recovery {
+            let warning = recovery_warning(recovery, name, &format!("{site}/{to}"));
+            self.0.output.notice(&format!("warning: {}", printable(&warning)));
+            consent.confirm("Continue the two-way replication?")?;
+            kept.push(warning);
+        }
         let ReplicateOptions { is_two_way, last_writer_wins, .. } = options;
-        bucket
-            .call(StartReplication { link, overwrites: options.overwrite.is_some(), is_two_way, last_writer_wins })
-            .await?;
+        let (overwrites, recovery) = (options.overwrite.is_some(), options.recovery.map(|(recovery, _)| recovery));
+        bucket.call(StartReplication { link, overwrites, is_two_way, last_writer_wins, recovery }).await?;
         let result = json!({ "status": "success", "bucket": name, "site": site, "to": to, "warnings": kept });
         self.0.output.report(&result, || {
             let way = if options.is_two_way { "to and from" } else { "to" };
@@ -128,15 +135,7 @@ impl Replication<'_> {
     /// Stops replicating a bucket to a site.
     pub(crate) async fn stop(&self, bucket: &str, site: &str) -> Result<()> {
         let bucket = self.0.snapshots().bucket_named(bucket)?;
-        let peer = peer_of(&bucket);
-        let was_paired = peer.pairing().await.is_ok_and(|pairing| pairing.is_paired);
         bucket.call(StopReplication { site: site.to_owned() }).await?;
-        if was_paired && peer.pairing().await.is_ok_and(|pairing| !pairing.is_paired) {
-            self.0.output.notice(
-                "warning: if you pair these buckets again, objects that only one side has deleted come back. That \
-                 includes the deletions that were not yet replicated",
-            );
-        }
         self.0.output.report(&json!({ "status": "success", "bucket": bucket.bucket, "site": site }), || {
             format!("{} is no longer replicated to {site}, which keeps its data", bucket.bucket)
         })
@@ -262,6 +261,19 @@ impl Replication<'_> {
         error.iter().for_each(|error| self.0.fail(&Error::Refused { place: name.clone(), message: error.clone() }));
         Ok(())
     }
+}
+
+/// Describes what a recovery does to the buckets of a pair.
+fn recovery_warning(recovery: Recovery, local: &str, remote: &str) -> String {
+    let (current, replaced) = match recovery {
+        Recovery::Local => (local, remote),
+        Recovery::Remote => (remote, local),
+        Recovery::Both => return format!("objects that only one of {local} and {remote} has deleted will come back"),
+    };
+    format!(
+        "{replaced} will be made equal to {current}. Writes that only {replaced} has will be removed from it, and its \
+         snapshot before-recovery-… keeps them until you delete it"
+    )
 }
 
 /// Formats the numbers of versions and bytes that a digest covers.

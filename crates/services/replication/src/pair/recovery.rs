@@ -1,0 +1,118 @@
+//! Stops a pair that has lost its merge base, and continues it with the base that an operator chooses.
+//!
+//! Without a base, a version that only one side has may be new there, or deleted at the other side. No rule can tell.
+//!
+//! 1. A pair that has had a base never continues without one, unless the remote bucket no longer exists. Each round
+//!    fails with [`Error::BaseLost`], and stores only that error. The pair continues if the right disks return.
+//! 2. Repeating the pairing command resets nothing. Neither does ending the pair, which leaves a [`FormerPair`].
+//! 3. A [`Recovery`] from one side fences both buckets, pins the other side, and copies that pin into a snapshot that
+//!    does not expire. It then stores the pin as the base, by compare-and-swap. Until then the pair stays stopped.
+//! 4. The next pass thus makes the other side equal to the chosen one. The snapshot has all that it removes, and later
+//!    writes are merged as usual.
+//! 5. A recovery from both sides starts with an empty base, which deletes nothing.
+
+use replication_wire::SetDigest;
+use replication_wire::protocol::{FencingToken, LASTING_UNDO_LEVEL, PairAcquire, Receive, SnapshotPin};
+use s3_wire::extension::replication::Recovery;
+use serde::{Deserialize, Serialize};
+use store::Store;
+use store::bucket::BucketId;
+
+use super::buckets::{Buckets, Found};
+use super::{Ended, Pair, Progress, Side, holder};
+use crate::error::{Error, Result};
+use crate::stored::Stored;
+
+/// The partner of the last pair of a bucket that was ended while it had a merge base.
+#[derive(PartialEq, Serialize, Deserialize)]
+pub(super) struct FormerPair {
+    site: String,
+    target: String,
+}
+
+impl FormerPair {
+    /// Records the partner of a pair that is about to end.
+    pub(super) async fn remember(store: &Store, pair: &Pair) -> Result<()> {
+        if pair.progress.base().is_none() {
+            return Ok(());
+        }
+        let name = Self::name(pair.bucket_id);
+        let mut stored = Stored::find(store, &name).await?.unwrap_or_else(|| Stored::new(name, Self::of(pair)));
+        stored.value = Self::of(pair);
+        stored.save(store).await
+    }
+
+    /// Gives a new pair a base that no side has if its buckets were paired before, so that it starts as stopped.
+    pub(super) async fn recall(store: &Store, pair: &mut Pair) -> Result<()> {
+        let stored = Stored::<Self>::find(store, &Self::name(pair.bucket_id)).await?;
+        if stored.is_some_and(|stored| stored.value == Self::of(pair)) {
+            pair.progress = based_on(Side::There, SnapshotPin::new(holder(pair.source), 0), 0);
+        }
+        Ok(())
+    }
+
+    fn of(pair: &Pair) -> Self {
+        Self { site: pair.site.clone(), target: pair.target.clone() }
+    }
+
+    fn name(bucket: BucketId) -> String {
+        format!("sites/former-pair/{}", bucket.0)
+    }
+}
+
+/// Gives a stopped pair the base of `recovery`. The caller saves the pair, which completes the recovery.
+pub(super) async fn recover(
+    buckets: &Buckets<'_>,
+    pair: &mut Stored<Pair>,
+    found: &Found,
+    recovery: Recovery,
+) -> Result<()> {
+    let Buckets { sites, there, connection, .. } = buckets;
+    let replaced = match recovery {
+        Recovery::Local => Some(Side::There),
+        Recovery::Remote => Some(Side::Here),
+        Recovery::Both => None,
+    };
+    if replaced.is_some() {
+        // A leader of release 0.8 would rely on the digest of the base, which is not computed here.
+        sites.store.require_level(LASTING_UNDO_LEVEL)?;
+    }
+    if replaced == Some(Side::There) && !there.has_level(LASTING_UNDO_LEVEL).await? {
+        return Err(Error::Invalid(
+            "the site cannot keep the replaced versions yet: upgrade it and finish the upgrade",
+        ));
+    }
+    // The compare-and-swap confirms that the pair is stopped. Concurrent rounds have the same error, and save nothing.
+    pair.value.error = Some(Error::BaseLost.to_string());
+    pair.save(&sites.store).await?;
+    let source = pair.value.source;
+    // A random round belongs to no pass, and to no copy of either side's disks.
+    let binding = FencingToken { source, round: (sites.env.random_u128() >> 64) as u64 };
+    for side in [Side::There, Side::Here] {
+        let (expected, site) = (found.binding(side), side.number(source));
+        buckets.acquire(side, PairAcquire { expected, binding, site, versioning: found.versioning }).await?;
+    }
+    let mut progress = Progress::default();
+    if let Some(side) = replaced {
+        let pin = SnapshotPin::new(holder(source), sites.env.random_u128());
+        buckets.pin(side, pin, connection.site.options.hold_seconds).await?;
+        match side {
+            Side::Here => sites.store.records().preserve(buckets.here, pin).await?,
+            Side::There => there.order(&Receive::Preserve(pin)).await?,
+        }
+        progress = based_on(side, pin, sites.env.clock.now().0);
+    }
+    pair.value.progress = Progress { site_round: binding.round, ..progress };
+    pair.value.is_made = true;
+    pair.value.error = None;
+    Ok(())
+}
+
+/// Returns the progress whose base is this snapshot of `side`. It has [no digest](Ended::has_digest), because a request
+/// cannot wait for the digest of a large bucket.
+fn based_on(side: Side, snapshot: SnapshotPin, taken: u64) -> Progress {
+    let mut progress = Progress { turn: side.other(), ..Progress::default() };
+    progress.last[side] =
+        Some(Ended { snapshot, taken, ended: 0, set_digest: SetDigest::default(), failed: Vec::new() });
+    progress
+}
