@@ -86,12 +86,11 @@ impl<'a> Annotations<'a> {
     /// Lists the annotations of `source`. Fails with `ConcurrentChange` if it is no longer `object`.
     async fn of_source(self, source: &CopySource, object: &Object) -> Result<Vec<(String, ObjectRecord)>> {
         let (bucket, key, version) = (source.bucket.id, source.key.clone(), object.version.or(source.version));
-        let modified = object.modified;
+        let (modified, etag) = (object.modified, object.etag.clone());
         let found = self.store.metadata().query(move |view| {
             let found = match find_without_body(view, bucket, &key, version)? {
-                // The modification time identifies the source, because versions of one key are at least a millisecond
-                // apart.
-                Ok(found) if found.record.modified.millis() == modified => found,
+                // The date alone does not identify the source: a new null version can get the date of a deleted one.
+                Ok(found) if found.record.modified.millis() == modified && found.record.etag == etag => found,
                 _ => return Ok(Err(Error::ConcurrentChange)),
             };
             if found.record.annotations == 0 {
@@ -115,7 +114,7 @@ impl<'a> Annotations<'a> {
     ) -> Result<StoredAnnotation> {
         let reading = self.store.metadata().begin_read();
         let (_, record) = match self.find(from, target).await {
-            Ok(found) if found.1.modified == listed.modified => found,
+            Ok(found) if found.1.modified == listed.modified && found.1.etag == listed.etag => found,
             Ok(_)
             | Err(Error::NoSuchAnnotation | Error::NoSuchKey | Error::NoSuchVersion(_) | Error::KeyDeleted(_)) => {
                 return Err(Error::ConcurrentChange);

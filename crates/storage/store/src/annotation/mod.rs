@@ -158,6 +158,10 @@ impl Annotations<'_> {
         let stored = stored.map_err(|error| if checked.is_text() { error } else { Error::NotText })?;
 
         let StoredAnnotation { write, annotation, targets } = stored;
+        // A new null version can get the date of a deleted one, so the commit also compares an ETag.
+        let requested = request.if_match.filter(|condition| *condition != EtagCondition::Any);
+        let names_etag = requested.is_some();
+        let if_match = requested.or(Some(EtagCondition::OneOf(vec![record.etag])));
         let command = PutAnnotation {
             bucket: bucket.id,
             key,
@@ -165,11 +169,14 @@ impl Annotations<'_> {
             base: record.modified,
             name,
             annotation,
-            precondition: Precondition { if_match: request.if_match, ..Precondition::default() },
+            precondition: Precondition { if_match, ..Precondition::default() },
         };
         let command = Command::PutAnnotation(Box::new(command)).caused_by(bucket.cause());
         let reply = self.store.bodies().commit(write, command, &targets).await;
-        let result = PutResult::of(reply.map_err(conditional)?)?;
+        let result = PutResult::of(reply.map_err(|error| match error {
+            ProposeError::Refused(Refusal::PreconditionFailed) if !names_etag => Error::ConcurrentChange,
+            error => conditional(error),
+        })?)?;
         Ok(PutResult { encryption: encryptor.map(|encryptor| encryptor.method().clone()), ..result })
     }
 

@@ -9,7 +9,7 @@ use meta::query::{Annotations, VersionKey};
 use meta::record::{Body, ObjectRecord, VersionName, VersionRecord, Versioning};
 use meta::{View, query};
 
-use super::Snapshots;
+use super::{ObjectBase, Snapshots};
 use crate::bucket::{Bucket, BucketId};
 use crate::error::{Error, Result};
 use crate::object::class_name;
@@ -242,16 +242,22 @@ pub(super) fn signed(amount: u64) -> i64 {
 /// Returns whether two records with the same version id come from the same write. A null version can be overwritten.
 fn is_same(one: &VersionRecord, other: &VersionRecord) -> bool {
     match (one, other) {
-        (VersionRecord::Object(one), VersionRecord::Object(other)) => one.modified == other.modified,
+        (VersionRecord::Object(one), VersionRecord::Object(other)) => is_same_write(one, other),
         (VersionRecord::Marker(_), VersionRecord::Marker(_)) => true,
         _ => false,
     }
 }
 
+/// Returns whether two objects come from the same write. The date alone does not show that: a new null version can get
+/// the date of a deleted one.
+fn is_same_write(one: &ObjectRecord, other: &ObjectRecord) -> bool {
+    ObjectBase::of(one) == ObjectBase::of(other)
+}
+
 /// Returns the attributes that are set when `after` replaces `before`. Annotations are not compared, so they count as
 /// set if either version has any.
 fn set_attributes(before: Option<&ObjectRecord>, after: &ObjectRecord) -> Vec<Attribute> {
-    let kept = before.filter(|before| before.modified == after.modified);
+    let kept = before.filter(|before| is_same_write(before, after));
     let acl = after.acl.clone().filter(|_| kept.is_none_or(|kept| kept.acl != after.acl));
     let in_place = kept.into_iter().flat_map(|kept| {
         [
