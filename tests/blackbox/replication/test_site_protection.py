@@ -189,16 +189,21 @@ def test_denials_reach_the_replica_or_the_status_says_so(here, there):
     here.wait("payroll")
 
 
-def test_the_status_names_denials_that_wait_for_the_promotion(here, there):
+def test_any_key_brings_denials_and_the_status_names_those_that_would_refuse_it(here, there):
     user = there.root.user("site", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))
     add_site(here.run, "limited", there.server.endpoint, keys=(user.access_key, user.secret_key))
     here.bucket({"secret": b"1"}, "payroll")
-    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(deny("s3:GetObject", "arn:aws:s3:::payroll/secret", Principal="*")))
+    denial = deny("s3:GetObject", "arn:aws:s3:::payroll/secret", Principal="*")
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(denial))
     here.run("replicate", "payroll", "limited")
+    here.wait("payroll")
+    assert code(there.s3.get_object, Bucket="payroll", Key="secret") == "AccessDenied"
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(denial, deny("stonecrop:ReceiveReplica", "arn:aws:s3:::payroll", Principal="*")))
     here.wait("payroll", "incomplete", saying="take effect only with the promotion")
     assert "lacks Deny statements of the source" in here.run("replicate", "status", "payroll", code=1)
-    there.s3.put_bucket_policy(Bucket="payroll", Policy=here.s3.get_bucket_policy(Bucket="payroll")["Policy"])
+    here.s3.delete_bucket_policy(Bucket="payroll")
     here.wait("payroll")
+    assert code(there.s3.get_object, Bucket="payroll", Key="secret") == "AccessDenied", "this key may remove no denial"
 
 
 @pytest.mark.parametrize("network", ["127.0.0.0/8", "192.0.2.0/24"], ids=["admitted", "refused"])
