@@ -39,7 +39,7 @@ use self::buckets::Buckets;
 #[cfg(test)]
 pub(crate) use self::conflicts::Conflict;
 pub(crate) use self::conflicts::Conflicts;
-use self::recovery::FormerPair;
+pub(crate) use self::recovery::FormerPair;
 use self::round::Validity;
 pub(crate) use self::side::{BySide, Side};
 use crate::error::{Error, Result};

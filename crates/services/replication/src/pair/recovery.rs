@@ -25,7 +25,7 @@ use crate::stored::Stored;
 
 /// The partner of the last pair of a bucket that was ended while it had a merge base.
 #[derive(PartialEq, Serialize, Deserialize)]
-pub(super) struct FormerPair {
+pub(crate) struct FormerPair {
     site: String,
     target: String,
 }
@@ -51,7 +51,7 @@ impl FormerPair {
         Ok(())
     }
 
-    fn of(pair: &Pair) -> Self {
+    pub(crate) fn of(pair: &Pair) -> Self {
         Self { site: pair.site.clone(), target: pair.target.clone() }
     }
 
