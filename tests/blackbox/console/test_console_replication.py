@@ -173,7 +173,7 @@ def test_a_paused_pair_keeps_its_snapshots_and_is_resumed_while_its_site_is_down
     pinned = [snapshot["name"] for snapshot in run.json("snapshot", "list", "photos")]
     run("snapshot", "create", "photos", "--name", "ordinary")
     for name in *pinned, "ordinary":
-        run("snapshot", "expire", "photos", name, "1s", "--yes")
+        run("snapshot", "expire", "photos", name, "1s", "--yes", code=int(name in pinned))
     wait_until(lambda: [snapshot["name"] for snapshot in run.json("snapshot", "list", "photos")] == pinned)
     there.process.send_signal(signal.SIGSTOP)
     tab = open_tab(here).log_in()
