@@ -555,7 +555,8 @@ async fn an_interrupted_recovery_keeps_the_chosen_side_and_preserves_the_other()
                 clusters.network.cut_after(count);
                 let recovered = clusters.recover(recovery).await;
                 if !clusters.network.reconnect() {
-                    break recovered.unwrap();
+                    recovered.unwrap();
+                    break;
                 }
             }
             let replaced = if recovery == Recovery::Local { &clusters.there } else { &clusters.here };

@@ -35,7 +35,7 @@ use s3_wire::extension::replication::Recovery;
 use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId};
 
-use self::buckets::Buckets;
+use self::buckets::{Buckets, Found};
 #[cfg(test)]
 pub(crate) use self::conflicts::Conflict;
 pub(crate) use self::conflicts::Conflicts;
