@@ -107,9 +107,9 @@ def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
         admin(server.admin_port, "apply", *arguments).check_returncode()
 
     limits = {"buckets": ["docs"], "limits": [{"bucket": "docs", "read_requests": 500}]}
-    lost = make_server(flags=["--provision", plan("start.json", "ann", "KEPTKEY", "LEAKEDKEY", "DROPPEDKEY", **limits)]).start()
+    lost = make_server(flags=["--provision", plan("start.json", "ann", "KEPTKEY000000000", "LEAKEDKEY0000000", "DROPPEDKEY", **limits)]).start()
     apply(lost, plan("web.json", "bob", "LISTEDKEY", "PRUNEDKEY"))
-    Identity(lost, ACCESS_KEY, SECRET_KEY).iam.delete_access_key(UserName="ann", AccessKeyId="LEAKEDKEY")
+    Identity(lost, ACCESS_KEY, SECRET_KEY).iam.delete_access_key(UserName="ann", AccessKeyId="LEAKEDKEY0000000")
     run = user_with_vault(lost, tmp_path)
     save(run, "--all")
     lost.kill()
@@ -117,10 +117,10 @@ def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
     new = make_server().start()
     run("backup", "restore", "vault", "--endpoint", new.endpoint)
     new.stop()
-    new.flags = ["--provision", plan("start.json", "ann", "KEPTKEY", "LEAKEDKEY", **limits)]
+    new.flags = ["--provision", plan("start.json", "ann", "KEPTKEY000000000", "LEAKEDKEY0000000", **limits)]
     new.start()
     apply(new, plan("web.json", "bob", "LISTEDKEY"), "--prune")
     iam = Identity(new, ACCESS_KEY, SECRET_KEY).iam
     keys = [key["AccessKeyId"] for user in ("ann", "bob") for key in iam.list_access_keys(UserName=user)["AccessKeyMetadata"]]
-    assert keys == ["KEPTKEY", "LISTEDKEY"]
+    assert keys == ["KEPTKEY000000000", "LISTEDKEY"]
     assert b"500" in admin(new.admin_port, "limit", "status").stdout

@@ -198,7 +198,7 @@ def test_any_key_brings_denials_and_the_status_names_those_that_would_refuse_it(
     here.run("replicate", "payroll", "limited")
     here.wait("payroll")
     assert code(there.s3.get_object, Bucket="payroll", Key="secret") == "AccessDenied"
-    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(denial, deny("stonecrop:ReceiveReplica", "arn:aws:s3:::payroll", Principal="*")))
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(denial, deny("s3:*", "arn:aws:s3:::payroll", Principal="*")))
     here.wait("payroll", "incomplete", saying="take effect only with the promotion")
     assert "lacks Deny statements of the source" in here.run("replicate", "status", "payroll", code=1)
     here.s3.delete_bucket_policy(Bucket="payroll")

@@ -78,7 +78,7 @@ impl Sites {
         } else {
             (
                 "versions",
-                "They will be removed, and the snapshot before-replication-… at the target keeps them until you delete it",
+                "They will be removed, and the snapshot before-replication-… at the target keeps them until its deletion",
             )
         };
         let scope = if has_more { format!(" among the first {compared}") } else { String::new() };

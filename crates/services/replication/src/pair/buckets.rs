@@ -277,7 +277,7 @@ fn check_binding(pair: &Pair, found: &Pairing, name: impl Fn() -> String) -> Res
              unpair it"
         }
         None if pair.is_made => {
-            "was promoted or replaced, or is on old disks: run `stonecrop replicate --two-way` to pair the buckets again"
+            "was promoted or replaced, or is on old disks: run `stonecrop replicate --two-way` to pair it again"
         }
         _ => return Ok(()),
     };

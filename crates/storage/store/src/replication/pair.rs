@@ -169,7 +169,7 @@ pub(crate) async fn refuse_merge_base(metadata: &Metadata, snapshot: &Bucket) ->
     };
     if metadata.query(is_needed).await? {
         return Err(Error::InvalidBucketState(
-            "Two-way replication needs this snapshot to recognize deletions, and deletes it when it is no longer needed",
+            "Two-way replication needs this snapshot to recognize deletions, and deletes it when it has a newer one",
         ));
     }
     Ok(())
