@@ -123,4 +123,4 @@ def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
     iam = Identity(new, ACCESS_KEY, SECRET_KEY).iam
     keys = [key["AccessKeyId"] for user in ("ann", "bob") for key in iam.list_access_keys(UserName=user)["AccessKeyMetadata"]]
     assert keys == ["KEPTKEY000000000", "LISTEDKEY"]
-    assert b"500" in admin(new.admin_port, "limit", "status").stdout
+    assert b"500" in admin(new.admin_port, "limit", "list").stdout
