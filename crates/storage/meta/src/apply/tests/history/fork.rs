@@ -9,7 +9,7 @@ use crate::lifecycle::{DAY_MILLIS, LifecycleRules};
 use crate::outcome::{Refusal, Reply};
 use crate::query;
 use crate::record::UnknownFields;
-use crate::view::TreeId;
+use crate::view::{TreeId, View};
 
 impl History {
     pub(super) fn restore(&mut self, snapshot: usize, name: usize, ends_rules: bool) {
@@ -30,7 +30,9 @@ impl History {
         let outcome = self.fixture.apply(command.clone());
         assert_eq!(outcome.clone().map(drop), expected);
         let Ok(Reply::BucketCreated(kept)) = outcome else { return };
-        self.note_snapshot(bucket, undo).expires = Some(UnixMillis(now.0 + 7 * DAY_MILLIS));
+        let differs = before.records(TreeId::Objects(id)).ne(before.records(TreeId::Objects(from)));
+        let lasts = 9 <= before.level() && record.versioning.is_some() && differs;
+        self.note_snapshot(bucket, undo).expires = (!lasts).then_some(UnixMillis(now.0 + 7 * DAY_MILLIS));
         self.model(bucket).keys = self.snapshots[index].model.keys.clone();
         for (was, is) in [(id, kept), (from, id)] {
             assert!(before.records(TreeId::Objects(was)).eq(self.fixture.view.records(TreeId::Objects(is))));
