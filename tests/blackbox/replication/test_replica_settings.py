@@ -162,9 +162,9 @@ def test_only_the_root_user_makes_offered_settings_take_effect(sites):
     bucket = here.bucket({"open": b"1"})
     publish(here, bucket)
     here.run("replicate", bucket, "limited")
-    here.wait(bucket, "incomplete", saying="only with the promotion")
+    here.wait(bucket)
     told = there.run("replicate", "promote", bucket, "--yes", AWS_ACCESS_KEY_ID=user.access_key, AWS_SECRET_ACCESS_KEY=user.secret_key)
-    assert "policy: differs from the source" in told and code(there.s3.get_bucket_policy, Bucket=bucket) == "NoSuchBucketPolicy"
+    assert "policy: differs from the source" in told and "Allow" not in there.s3.get_bucket_policy(Bucket=bucket)["Policy"]
     assert promote(there, bucket)["policy"]["applied"] and visit(there, f"{bucket}/open") == 200
 
 

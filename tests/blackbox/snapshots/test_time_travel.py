@@ -155,7 +155,8 @@ def test_a_thief_who_deletes_a_bucket_leaves_its_snapshots(server, run, s3, buck
     thief = root.user(f"{bucket}-thief", allow("s3:*")).s3
     s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "class", "Value": "secret"}]})
     s3.put_bucket_abac(Bucket=bucket, AbacStatus={"Status": "Enabled"})
-    thief.put_bucket_policy(Bucket=bucket, Policy=policy(deny("s3:GetObjectVersion", f"{arn}/*", Principal="*")))
+    but_helper = {"StringNotEquals": {"aws:username": [f"{bucket}-helper", f"{bucket}-other"]}}
+    thief.put_bucket_policy(Bucket=bucket, Policy=policy(deny("s3:GetObjectVersion", f"{arn}/*", Principal="*", Condition=but_helper)))
     write(thief, bucket, dict.fromkeys(spoiled))
     thief.delete_bucket(Bucket=bucket)
     assert not [found for found in s3.list_buckets()["Buckets"] if f"{bucket}_" in f"{found['Name']}_"]

@@ -22,6 +22,7 @@ mod pair;
 mod races;
 mod reconciler;
 mod refusals;
+mod repeated_dates;
 mod restrictions;
 mod rounds;
 mod services;

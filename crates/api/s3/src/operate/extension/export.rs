@@ -14,6 +14,7 @@ use serde::Serialize;
 use store::Store;
 use store::bucket::{Bucket, NewBucket, SNAPSHOT_SEPARATOR};
 
+use super::plan_records::PlanRecords;
 use crate::authorize::kms;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
@@ -120,7 +121,10 @@ pub(crate) async fn request_cluster(frontend: &Permitted<'_>, mut request: Reque
             encode_response(&buckets.into_iter().map(|bucket| bucket.name).collect::<Vec<_>>())
         }
         Cluster::CreateBucket(name, settings) => encode_response(&create_bucket(store, &name, settings).await?),
-        Cluster::Identities(Secrets::With) => encode_response(&directory.export().await?.text()),
+        Cluster::Identities(Secrets::With) => {
+            let plans = PlanRecords::read(store).await?;
+            encode_response(&plans.attach_to(&directory.export().await?.text()))
+        }
         Cluster::Identities(Secrets::Without) => encode_response(&directory.export().await?.without_keys().text()),
         Cluster::ReceivedIdentities(source) => {
             let hash = directory.received_hash(source).await?;
@@ -128,6 +132,7 @@ pub(crate) async fn request_cluster(frontend: &Permitted<'_>, mut request: Reque
         }
         Cluster::PutIdentities(source, text) => {
             let own_sources = frontend.sites.identity_sources().await?;
+            let plans = source.is_none().then(|| PlanRecords::parse(&text)).transpose()?;
             let receive = async {
                 let identities = Identities::parse(&text)?;
                 identities.refuse_circle(&own_sources)?;
@@ -137,8 +142,12 @@ pub(crate) async fn request_cluster(frontend: &Permitted<'_>, mut request: Reque
                 Err(identity::Error::Validation(reason)) => {
                     return Err(Error::with_message(ErrorCode::InvalidRequest, reason));
                 }
-                received => encode_response(&received?),
+                received => received?,
             }
+            if let Some(plans) = plans {
+                plans.add_missing(store).await?;
+            }
+            encode_response(&())
         }
     })
 }

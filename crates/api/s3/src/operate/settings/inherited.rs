@@ -7,7 +7,8 @@
 //!    block that a new bucket starts with was not set there.
 //! 2. No setting that grants access or deletes data applies before the promotion (`translation`).
 //! 3. A request of the operator applies all offered values. Any other request applies only the values that its caller
-//!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source.
+//!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source. Any caller
+//!    may add Deny statements that do not deny its own replication.
 
 use bucket_config::{BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle};
 use encryption::Protection;
@@ -107,8 +108,7 @@ impl<'a> Heir<'a> {
                 self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
             }
         } else if trust == Trust::Limited {
-            // Apply only kinds of settings that the bucket already has. A new Deny statement could lock out the
-            // source's access key, although no operator requested the change.
+            // Apply only kinds of settings that the bucket already has, because no operator has requested others.
             settable.retain(|kind| self.current.contains_key(kind));
         }
         if fences && settable.contains(&BucketPolicy::KIND) {
@@ -118,6 +118,11 @@ impl<'a> Heir<'a> {
             }
         }
         self.take_over(&settable).await;
+        // The restricted policy only denies, so any caller may apply one that drops no Deny statement.
+        let policy = self.outcome(BucketPolicy::KIND).await.value;
+        if !fences && translation::has_denials(policy.as_ref(), self.current.get(&BucketPolicy::KIND)) {
+            settable.push(BucketPolicy::KIND);
+        }
         self.restrict(&settable).await?;
         self.save().await
     }
