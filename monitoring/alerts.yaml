@@ -8,7 +8,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Some objects cannot be read
-          description: "`stonecrop admin info` lists the missing disks and nodes."
+          description: "Reconnect the disks and nodes that `stonecrop admin info` lists. Do not empty or format them."
       - alert: StonecropWritesFail
         expr: max by (job) (stonecrop_verdict) == 3
         for: 1m
@@ -24,7 +24,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: One more disk failure will lose objects
-          description: "Replace the failed disks or nodes that `stonecrop admin info` lists. `stonecrop admin heal status` shows the repair progress."
+          description: "Reconnect the disks and nodes that `stonecrop admin info` lists, or replace those that have failed. `stonecrop admin heal status` shows the repair progress."
       - alert: StonecropTierFails
         expr: max by (job) (stonecrop_tiers_failing) > 0
         for: 5m

@@ -427,7 +427,10 @@ async fn wait_for_end(
 ) -> anyhow::Result<End> {
     let end = tokio::select! {
         () = signals.wait_for_end(&stack.maintenance) => Ok(End::Asked),
-        failure = stack.cluster.failed() => Err(failure).context("this node can no longer serve requests: restart it"),
+        failure = stack.cluster.failed() => match failure {
+            cluster::Error::Removed { .. } => Err(failure.into()),
+            _ => Err(failure).context("this node can no longer serve requests: restart it"),
+        },
         Err(conflict) = Box::pin(adoption.watch(&stack.cluster)) => Err(conflict),
         () = stack.cluster.writable_again() => Ok(End::Again),
     };

@@ -51,6 +51,7 @@ impl From<cluster::Error> for Refused {
             Error::NoSuchDisk { .. } => (StatusCode::NOT_FOUND, Code::NoSuchDisk),
             Error::NoSuchNode { .. } => (StatusCode::NOT_FOUND, Code::NoSuchNode),
             Error::InvalidDiskKind { .. } => (StatusCode::BAD_REQUEST, Code::InvalidRequest),
+            Error::StillNeeded { .. } => (StatusCode::CONFLICT, Code::ConfirmationNeeded),
             Error::TooFewLeft { .. }
             | Error::TooFewMetadataNodes { .. }
             | Error::RackNeeded { .. }

@@ -8,7 +8,7 @@ use admin_wire::accounts::{CreatedAccount, NewAccount};
 use admin_wire::buckets::{BucketQuota, NewQuota};
 use admin_wire::disks::{ChangedDisk, ChangedNode, Directory, NewDisk};
 use admin_wire::refusal::Code;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get, post};
@@ -97,7 +97,7 @@ async fn disk(state: State<AdminState>, Path((disk, command)): Path<(String, Str
         "undrain" => disks::undrain_disk(state, disk).await,
         "offline" => disks::take_disk_offline(state, disk).await,
         "online" => disks::take_disk_online(state, disk).await,
-        "remove" => disks::remove_disk(state, disk).await,
+        "remove" => disks::remove_disk(state, disk, Query::default()).await,
         _ => Err(no_such_command()),
     }
 }
@@ -107,14 +107,20 @@ async fn node(state: State<AdminState>, Path((node, command)): Path<(u64, String
     match command.as_str() {
         "drain" => nodes::drain_node(state, node).await,
         "undrain" => nodes::undrain_node(state, node).await,
-        "remove" => nodes::remove_node(state, node).await,
+        "remove" => nodes::remove_node(state, node, Query::default()).await,
         _ => Err(no_such_command()),
     }
 }
 
 async fn add_disk(state: State<AdminState>, Path((node, directory)): Path<(u64, String)>) -> ApiResult<ChangedDisk> {
     let directory = hex::decode(directory).map_err(|_| Refused::invalid("the directory must be hex-encoded"))?;
-    disks::add_disk(state, Path(node), Sent(NewDisk { directory: Directory::from_bytes(directory), kind: None })).await
+    disks::add_disk(
+        state,
+        Path(node),
+        Query::default(),
+        Sent(NewDisk { directory: Directory::from_bytes(directory), kind: None }),
+    )
+    .await
 }
 
 async fn set_quota(

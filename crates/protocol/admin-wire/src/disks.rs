@@ -142,6 +142,31 @@ pub struct ChangedDisk {
     /// After the addition of a disk, the directories that the start command of its node should name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_command: Option<StartCommand>,
+    /// After the removal of a disk, whether its node has erased it. Not reported by releases up to 0.8.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erased: Option<bool>,
+    /// Why the removed disk has not been erased, as a human-readable phrase.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erasure_obstacle: Option<String>,
+}
+
+impl ChangedDisk {
+    /// Creates the response that only names `disk`.
+    pub fn new(disk: String) -> Self {
+        Self { disk, start_command: None, erased: None, erasure_obstacle: None }
+    }
+
+    /// Describes the result of a removal, as the rest of a sentence about the disk.
+    pub fn removal(&self) -> String {
+        if self.erased == Some(true) {
+            return "was removed and erased, and can be detached".to_owned();
+        }
+        let reason = self.erasure_obstacle.as_deref().unwrap_or("the server runs an earlier release");
+        format!(
+            "was removed, but can still contain secrets or data: {reason}. Wipe the disk before you dispose of it, but \
+             only once the status is HEALTHY"
+        )
+    }
 }
 
 /// The directories that the start command of a node should name. A node finds an added disk only through another disk.

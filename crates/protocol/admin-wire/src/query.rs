@@ -31,6 +31,14 @@ pub struct ChangeOptions {
     pub lower_tolerance: bool,
 }
 
+/// The query of a request that removes or replaces a disk or a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct LossConsent {
+    /// Whether to give up absent disks although unreadable objects may need them. The default is false.
+    pub accept_loss: Option<bool>,
+}
+
 /// The parts of the replication report to compute.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]

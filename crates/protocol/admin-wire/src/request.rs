@@ -11,7 +11,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::query::{
-    BucketSelection, ChangeOptions, ClusterTraceQuery, Continuation, ReclaimScope, ReplicationScope, TraceQuery,
+    BucketSelection, ChangeOptions, ClusterTraceQuery, Continuation, LossConsent, ReclaimScope, ReplicationScope,
+    TraceQuery,
 };
 
 /// Every byte that Signature Version 4 escapes.
@@ -116,7 +117,7 @@ routes! {
     remove_class(class) query ChangeOptions = DELETE "classes/{class}" -> class_change::ClassPlan;
     overview() = GET "cluster" -> cluster::Overview;
     cluster_trace() query ClusterTraceQuery = GET "cluster/trace" -> trace::ClusterTrace;
-    remove_disk(disk) = DELETE "disks/{disk}" -> disks::ChangedDisk;
+    remove_disk(disk) query LossConsent = DELETE "disks/{disk}" -> disks::ChangedDisk;
     drain_disk(disk) = POST "disks/{disk}/drain" -> disks::ChangedDisk;
     label_disk(disk) body disks::DiskLabel = PUT "disks/{disk}/kind" -> disks::ChangedDisk;
     take_disk_offline(disk) = POST "disks/{disk}/offline" -> disks::ChangedDisk;
@@ -143,8 +144,8 @@ routes! {
     minio_volume_status() = GET "minio-volume" -> minio_volume::FreeStatus;
     free_minio_volume() body minio_volume::FreeVolume = POST "minio-volume/free" -> minio_volume::FreeStatus;
     own_node() = GET "node" -> speed::OwnNode;
-    remove_node(node) = DELETE "nodes/{node}" -> disks::ChangedNode;
-    add_disk(node) body disks::NewDisk = POST "nodes/{node}/disks" -> disks::ChangedDisk;
+    remove_node(node) query LossConsent = DELETE "nodes/{node}" -> disks::ChangedNode;
+    add_disk(node) query LossConsent body disks::NewDisk = POST "nodes/{node}/disks" -> disks::ChangedDisk;
     drain_node(node) = POST "nodes/{node}/drain" -> disks::ChangedNode;
     measure_link(node, target) = POST "nodes/{node}/links/{target}/speedtest" -> speed::LinkSpeed;
     safe_to_stop(node) = GET "nodes/{node}/safe-to-stop" -> cluster::Safety;

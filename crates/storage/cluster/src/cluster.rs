@@ -17,6 +17,7 @@ use crate::config::ClusterConfig;
 use crate::disks::additions::Additions;
 use crate::disks::monitor::DiskHook;
 use crate::disks::opening::close_disks;
+use crate::disks::wipe::Outcomes;
 use crate::documents;
 use crate::error::{Error, Result};
 use crate::health::Health;
@@ -67,6 +68,7 @@ pub struct Cluster {
     pub(crate) disk_hook: Arc<Mutex<Option<DiskHook>>>,
     pub(crate) node_queries: NodeQueries,
     pub(crate) compactions: Compactions,
+    pub(crate) erasures: Arc<Outcomes>,
     pub(crate) speed_meter: Arc<SpeedMeter>,
     pub(crate) paused: watch::Sender<PausedWork>,
     pub(crate) availability_tracker: AvailabilityTracker,
@@ -262,13 +264,18 @@ impl Cluster {
         Health::of(self.node(), &self.publisher.current(), &self.consensus, self.mirrors().target)
     }
 
-    /// Waits until this node can no longer serve requests, typically because none of its disks accepts metadata.
+    /// Waits until this node can no longer serve requests, typically because none of its disks accepts metadata,
+    /// or because it was removed.
     ///
     /// The caller should then exit, so that the process restarts from the state on the disks. The other nodes continue.
     /// A sole voter serves reads for as long as it can, so for it this resolves only after a panic.
     pub async fn failed(&self) -> Error {
         match self.consensus.as_ref() {
-            MetadataAccess::Local(local) => Error::Consensus { reason: local.raft.failed().await },
+            MetadataAccess::Local(local) => tokio::select! {
+                biased;
+                reason = local.raft.failed() => Error::Consensus { reason },
+                () = Box::pin(self.departed()) => Error::Removed { node: self.node() },
+            },
             MetadataAccess::Remote(remote) => match remote.state.ended().await {
                 Error::HistoryChanged => std::future::pending().await,
                 failure => failure,
@@ -314,7 +321,8 @@ impl Cluster {
     }
 
     /// Stops the node in reverse order of startup: the background tasks, the consensus (which completes queued
-    /// requests), then the disks. Users of the topology must have stopped before.
+    /// requests), then the disks. Users of the topology must have stopped before. A node that was removed then erases
+    /// its disks.
     ///
     /// # Errors
     ///
@@ -325,6 +333,7 @@ impl Cluster {
     }
 
     async fn stop_all(&self) -> Result<()> {
+        let departure = self.departure().await;
         self.stopping.send_replace(true);
         self.consensus.local().inspect(|local| local.raft.decline_leadership());
         let (watched, mut decided) = (self.tasks.stop().await, Ok(()));
@@ -337,6 +346,10 @@ impl Cluster {
         let parted = self.links.close().await;
         let disks: Vec<_> = self.publisher.current().local_disks().cloned().collect();
         close_disks(disks).await;
+        if let Some(departure) = departure {
+            let env = self.env.clone();
+            self.env.blocking(move || departure.erase(&env)).await;
+        }
         watched?;
         parted?;
         self.jobs().check()?;

@@ -11,7 +11,7 @@ use env::Env;
 use jobs::JobHandle;
 use meta::record::DiskPool;
 use meta::{Consensus, View};
-use placement::{DiskId, DiskState, NodeId, PoolId, RackId, Table};
+use placement::{DiskId, DiskState, Group, NodeId, PoolId, RackId, Slot, Table};
 use tokio::sync::watch;
 
 use crate::disks::state::ObservedState;
@@ -290,13 +290,21 @@ impl Controller {
     }
 
     /// Returns whether slots or manifests still reference disks of `node`. Manifests are checked only for disks that
-    /// respond. Shards on the other disks count as lost, and are rebuilt.
+    /// respond. Shards on the other disks count as lost, and are rebuilt. If a group cannot be rebuilt, the node stays until
+    /// those disks return or an operator gives them up.
     async fn is_needed(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>, node: NodeId) -> Result<bool> {
         let disks = || fleet.rosters.get(&node).into_iter().flat_map(|roster| &roster.disks);
         if 0 < self.tables.slots_of(&disks().map(|(id, _)| *id).collect()).await? {
             return Ok(true);
         }
         let is_responsive = |entry: &Entry| fleet.state(node, entry, down).is_responsive();
+        let is_absent = |entry: &Entry| !is_responsive(entry) && !entry.state.is_removed();
+        if fleet.nodes.stores_shards(node) && disks().any(|(_, entry)| is_absent(entry)) {
+            let (_, pools) = self.tables.read().await?;
+            if pools.tables().any(|table| lacks_shards(table, |disk| !self.silent_disks.contains_key(&disk))) {
+                return Ok(true);
+            }
+        }
         let there: BTreeSet<DiskId> = disks().filter(|(_, entry)| is_responsive(entry)).map(|(id, _)| *id).collect();
         let now = self.env.clock.monotonic();
         let is_recent = |looked: &Duration| now.saturating_sub(*looked) < SCAN_INTERVAL;
@@ -341,6 +349,14 @@ impl Controller {
         }
         Ok(())
     }
+}
+
+/// Returns whether a group of `table` has fewer complete slots on working disks than a read needs.
+fn lacks_shards(table: &Table, is_working: impl Fn(DiskId) -> bool) -> bool {
+    let is_complete =
+        |slot: &&Slot| matches!(**slot, Slot::Stable(it) | Slot::Moving { from: it, .. } if is_working(it));
+    let is_short = |group: &Group| group.slots.iter().filter(is_complete).count() < usize::from(table.profile().data());
+    table.groups().any(|(_, group)| is_short(group))
 }
 
 /// Returns the disks that must not be declared lost, because a pool that uses them has too few working disks of its

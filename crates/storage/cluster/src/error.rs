@@ -37,8 +37,8 @@ pub enum Error {
     },
     /// A former mount point is now an empty directory. Mount the disk, or a replacement for it.
     #[error(
-        "{path:?} was a mount point and is now an empty directory: mount the disk or its replacement, or accept the \
-         directory with `stonecrop admin disk add`"
+        "{path:?} was a mount point and is now an empty directory: mount the disk. If it has failed, mount its \
+         replacement, or accept the directory with `stonecrop admin disk add`"
     )]
     Unmounted {
         /// The directory.
@@ -356,6 +356,17 @@ pub enum Error {
         disk: placement::DiskId,
         /// The disk's node.
         node: placement::NodeId,
+    },
+    /// Some objects cannot be read, and the disks that a command gives up may have their shards.
+    #[error(
+        "some objects cannot be read, and their shards may be on {}: reconnect all missing disks and nodes. Giving \
+         them up can lose these objects permanently (`stonecrop admin heal lost` lists them). If they will never \
+         return, repeat the command with --accept-loss",
+        disks.join(", ")
+    )]
+    StillNeeded {
+        /// A description of each disk.
+        disks: Vec<String>,
     },
     /// The node would have no working disk left. Remove the node, or add another disk to it first.
     #[error("node {} would have no working disk left for its metadata: remove or stop the node instead", node.0)]

@@ -94,6 +94,7 @@ fn release_of(method: Method) -> FeatureLevel {
         | Method::ClusterState
         | Method::Query
         | Method::Relay => 8,
+        Method::Erasure => 9,
         _ => level::FIRST,
     }
 }
@@ -122,6 +123,8 @@ fn golden_plain_calls() {
     samples.add_postcard(3, "measure-disk-answer", &Ok::<_, String>(DiskSpeed { write: 300, read: 301 }));
     let link = LinkSpeed { rate: 300, round_trip: std::time::Duration::new(1, 2) };
     samples.add_postcard(3, "measure-link-answer", &Ok::<_, String>(link));
+    samples.add_postcard(9, "erasure", &DiskId(9));
+    samples.add_postcard(9, "erasure-answer", &[None, Some(Ok(())), Some(Err("reason".to_owned()))]);
     samples.add_postcard(8, "metadata-disks", &[None, Some(300_u64)]);
     let disks = DiskReport {
         witnesses: [DiskId(8), DiskId(9)].into(),

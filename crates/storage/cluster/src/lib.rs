@@ -69,8 +69,8 @@ mod upgrade;
 mod witness;
 
 pub use admin::{
-    CaRotation, DiskCommand, DiskOverview, FileSystemSpace, GroupOverview, NodeCommand, NodeOverview, Overview,
-    PlannedPool, Safety, SecretPolicy, TableOverview,
+    CaRotation, Discarded, DiskCommand, DiskOverview, FileSystemSpace, GroupOverview, NodeCommand, NodeOverview,
+    Overview, PlannedPool, Safety, SecretPolicy, TableOverview,
 };
 pub use cluster::{Cluster, SlotSeen};
 pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose, profile_with_parity};

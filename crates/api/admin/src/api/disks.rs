@@ -5,10 +5,11 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
 use admin_wire::disks::{ChangedDisk, DiskLabel, NewDisk};
+use admin_wire::query::LossConsent;
 use admin_wire::request;
 use axum::Json;
-use axum::extract::{Path, State};
-use cluster::DiskCommand;
+use axum::extract::{Path, Query, State};
+use cluster::{Discarded, DiskCommand};
 
 use super::{AdminState, ApiResult, Sent};
 use crate::start_command;
@@ -18,32 +19,49 @@ use crate::start_command;
     post,
     path = request::add_disk::PATH,
     tag = "disks",
-    params(("node" = u64, Path, description = "The node number")),
+    params(("node" = u64, Path, description = "The node number"), LossConsent),
     request_body = NewDisk,
     responses((status = 200, body = ChangedDisk))
 )]
 pub(crate) async fn add_disk(
     State(state): State<AdminState>,
     Path(node): Path<u64>,
+    Query(consent): Query<LossConsent>,
     Sent(new): Sent<NewDisk>,
 ) -> ApiResult<ChangedDisk> {
     let directory = PathBuf::from(OsString::from_vec(new.directory.into_bytes()));
+    refuse_loss(&state, Discarded::Directory(node, &directory), consent).await?;
     let disk = state.cluster.add_disk(node, &directory, new.kind.as_deref()).await?;
-    Ok(Json(ChangedDisk { disk, start_command: start_command::after_addition(&state, node, &directory) }))
+    Ok(Json(ChangedDisk {
+        start_command: start_command::after_addition(&state, node, &directory),
+        ..ChangedDisk::new(disk)
+    }))
 }
 
 /// Removes a disk permanently. The disk must be empty, or its shards must have been rebuilt on other disks.
-/// The response waits until the disk can be detached.
+/// The response waits until the disk can be detached, and until its node has tried to erase it.
 #[utoipa::path(
     delete,
     path = request::remove_disk::PATH,
     tag = "disks",
-    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
+    params(("disk" = String, Path, description = "A unique prefix of the disk id"), LossConsent),
     responses((status = 200, body = ChangedDisk))
 )]
-pub(crate) async fn remove_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> ApiResult<ChangedDisk> {
+pub(crate) async fn remove_disk(
+    State(state): State<AdminState>,
+    Path(disk): Path<String>,
+    Query(consent): Query<LossConsent>,
+) -> ApiResult<ChangedDisk> {
+    refuse_loss(&state, Discarded::Disk(&disk), consent).await?;
     let disk = state.cluster.remove_disk(&disk).await?;
-    Ok(Json(ChangedDisk { start_command: start_command::after_removal(&state, &disk), disk }))
+    let erasure_obstacle = state.cluster.await_erasure(&disk).await.err();
+    let start_command = start_command::after_removal(&state, &disk);
+    Ok(Json(ChangedDisk { disk, start_command, erased: Some(erasure_obstacle.is_none()), erasure_obstacle }))
+}
+
+/// Refuses to give up disks that unreadable objects may need, unless the caller accepts the loss.
+pub(super) async fn refuse_loss(state: &AdminState, disks: Discarded<'_>, consent: LossConsent) -> cluster::Result<()> {
+    if consent.accept_loss == Some(true) { Ok(()) } else { state.cluster.refuse_loss(disks).await }
 }
 
 /// Moves the data of a disk to other disks. The disk's state is `empty` when the move is complete.
@@ -115,10 +133,10 @@ pub(crate) async fn label_disk(
     Sent(DiskLabel { kind }): Sent<DiskLabel>,
 ) -> ApiResult<ChangedDisk> {
     let disk = state.cluster.label_disk(&disk, &kind).await?;
-    Ok(Json(ChangedDisk { disk, start_command: None }))
+    Ok(Json(ChangedDisk::new(disk)))
 }
 
 async fn command(state: &AdminState, disk: &str, command: DiskCommand) -> ApiResult<ChangedDisk> {
     let disk = state.cluster.command_disk(disk, command).await?;
-    Ok(Json(ChangedDisk { disk, start_command: None }))
+    Ok(Json(ChangedDisk::new(disk)))
 }

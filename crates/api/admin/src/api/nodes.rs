@@ -2,11 +2,13 @@
 
 use admin_wire::cluster::Safety;
 use admin_wire::disks::ChangedNode;
+use admin_wire::query::LossConsent;
 use admin_wire::request;
 use axum::Json;
-use axum::extract::{Path, State};
-use cluster::NodeCommand;
+use axum::extract::{Path, Query, State};
+use cluster::{Discarded, NodeCommand};
 
+use super::disks::refuse_loss;
 use super::{AdminState, ApiResult};
 
 /// Drains the disks of a node, then removes the node permanently.
@@ -14,11 +16,20 @@ use super::{AdminState, ApiResult};
     delete,
     path = request::remove_node::PATH,
     tag = "nodes",
-    params(("node" = u64, Path, description = "The node number")),
+    params(("node" = u64, Path, description = "The node number"), LossConsent),
     responses((status = 200, body = ChangedNode))
 )]
-pub(crate) async fn remove_node(State(state): State<AdminState>, Path(node): Path<u64>) -> ApiResult<ChangedNode> {
-    command(&state, node, NodeCommand::Remove).await
+pub(crate) async fn remove_node(
+    State(state): State<AdminState>,
+    Path(node): Path<u64>,
+    Query(consent): Query<LossConsent>,
+) -> ApiResult<ChangedNode> {
+    refuse_loss(&state, Discarded::Node(node), consent).await?;
+    let changed = command(&state, node, NodeCommand::Remove).await?;
+    if consent.accept_loss == Some(true) {
+        state.cluster.accept_loss_of_node(node).await?;
+    }
+    Ok(changed)
 }
 
 /// Moves the data of a node to other disks. The node continues to serve requests.

@@ -37,7 +37,7 @@ pub enum DiskCommand {
 }
 
 impl DiskCommand {
-    fn change(self, entry: &mut Entry) {
+    pub(super) fn change(self, entry: &mut Entry) {
         entry.state = entry.state.after(self);
         // Clearing `is_added` keeps later starts from opening the directory of a removed disk.
         entry.is_added &= self != Self::Remove;

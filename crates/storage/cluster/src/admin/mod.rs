@@ -3,6 +3,7 @@
 mod authority;
 mod class;
 pub(crate) mod disks;
+mod loss;
 mod nodes;
 mod overview;
 mod refusal;
@@ -12,6 +13,7 @@ mod table;
 pub use authority::{CaRotation, SecretPolicy};
 pub use class::{FileSystemSpace, PlannedPool};
 pub use disks::DiskCommand;
+pub use loss::Discarded;
 pub use nodes::NodeCommand;
 pub(crate) use overview::disk_state;
 pub use overview::{DiskOverview, NodeOverview, Overview};

@@ -18,7 +18,6 @@ use crate::health::metadata::MetadataReport;
 use crate::health::status::HealthStatus;
 use crate::health::watcher::Watcher;
 use crate::membership::fleet::Fleet;
-use crate::membership::nodes::{NODES, Nodes};
 use crate::membership::role::Role;
 use crate::space::DiskUsage;
 use crate::topology::Topology;
@@ -206,13 +205,6 @@ impl Cluster {
             slots_vacant: slots().filter(|slot| matches!(slot, Slot::Vacant)).count(),
             unproven_seconds: (times.confirmed.0 != 0).then(|| times.date.0.saturating_sub(times.confirmed.0) / 1000),
         })
-    }
-
-    /// Returns whether this node has left the cluster. It receives no entry that records this, so it asks its peers.
-    async fn is_removed(&self) -> Result<bool> {
-        let nodes: Nodes = documents::read(self.engine().view().as_ref(), NODES)?;
-        let is_leaving = nodes.get(self.node()).is_some_and(|node| node.leaving);
-        Ok(is_leaving && self.links.peers.report_removal().await)
     }
 }
 

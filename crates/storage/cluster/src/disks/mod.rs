@@ -32,6 +32,7 @@ pub(crate) mod small_file;
 pub(crate) mod state;
 pub(crate) mod substitutes;
 mod survey;
+pub(crate) mod wipe;
 mod witnessing;
 
 pub(crate) use kind::Device;

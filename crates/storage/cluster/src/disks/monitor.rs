@@ -1,7 +1,7 @@
 //! The disk monitor, a periodic task on every node.
 //!
 //! It takes failed disks out of service, reopens disks that return, admits empty directories as replacements, and marks
-//! missing disks as absent. It also keeps the metadata mirrored and scrubs it.
+//! missing disks as absent. It also erases removed disks, keeps the metadata mirrored and scrubs it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -21,6 +21,7 @@ use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::metadata_scrub::MetadataScrub;
 use crate::disks::probes::DiskProbes;
 use crate::disks::state::{DesiredState, ObservedState};
+use crate::disks::wipe::Outcomes;
 use crate::disks::{Device, DiskSet, Found, OFFLINE, Roster, Site, Step, look, meta_directory, reconcile};
 use crate::documents;
 use crate::error::{Error, Result};
@@ -80,6 +81,7 @@ pub(crate) struct Monitor {
     pub(crate) added_lists: BTreeMap<DiskId, Vec<u8>>,
     /// The usage of each open disk that has reported it in the current round.
     pub(crate) usages: BTreeMap<DiskId, Usage>,
+    pub(crate) erasures: Arc<Outcomes>,
 }
 
 /// The backoff before the next attempt to return a disk or a mirror to service.
@@ -252,22 +254,25 @@ impl Monitor {
         }
     }
 
-    /// Reopens disks that have returned, and admits replacements for lost disks.
+    /// Erases removed disks, reopens disks that have returned, and admits replacements for lost disks.
     async fn welcome(&mut self) -> Result<()> {
         let cluster_disks = self.publisher.current().disks().clone();
         let mut sites = Vec::new();
         let own = || cluster_disks.values().filter(|disk| disk.node == self.disks.node());
         let is_any_missing = own().any(|disk| disk.local().is_none());
-        let is_removed = |path: &PathBuf| {
-            own().all(|disk| disk.path != *path)
-                && self.disks.roster().at(path).is_some_and(|(_, entry)| entry.state.is_removed())
+        let removed_at = |path: &PathBuf| {
+            let (id, entry) = self.disks.roster().at(path)?;
+            (entry.state.is_removed() && !is_any_missing && own().all(|disk| disk.path != *path)).then_some(id)
         };
         // An inspection can make the unmount of a removed disk fail. A missing disk may return in its place, however.
         let mut directories = self.directories.clone();
-        directories.retain(|path| is_any_missing || !is_removed(path));
+        directories.retain(|path| removed_at(path).is_none_or(|id| !self.erasures.is_erased(id)));
+        let unused = Vec::from_iter(directories.iter().filter(|path| removed_at(path).is_some()).cloned());
         for path in directories {
             sites.push(self.site(path, &cluster_disks).await);
         }
+        self.erase_removed(&sites).await;
+        sites.retain(|site| !unused.contains(&site.path));
         for step in reconcile(self.disks.roster(), &sites) {
             let path = match &step {
                 Step::Keep { disk, .. }
@@ -360,6 +365,7 @@ impl Monitor {
 
     pub(crate) async fn take_in(&mut self, id: DiskId, cluster_disk: ClusterDisk) -> Result<()> {
         let path = cluster_disk.path.clone();
+        self.erasures.forget(id);
         if let Err(error) = self.receive(id, &path).await {
             if let Some(disk) = cluster_disk.local() {
                 self.take_out(id, &cluster_disk, disk, error.with_causes()).await;

@@ -13,6 +13,7 @@ use super::kind::detect_kind;
 use super::open::{admit, open_known, weight};
 use super::reconcile::Step;
 use super::roster::{Entry, Roster, RosterKeeper};
+use super::wipe::delete_leftovers;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::state::{DesiredState, DiskState, ObservedState};
 use crate::error::Result;
@@ -110,7 +111,13 @@ impl DiskSet {
         replaces: Option<DiskId>,
         kind: Option<String>,
     ) -> Result<(DiskId, ClusterDisk)> {
-        let handle = self.admit(path, formatted).await?;
+        let handle = self.admit(path.clone(), formatted).await?;
+        let files = self.env.files.clone();
+        if formatted.is_some()
+            && let Err(error) = self.env.blocking(move || delete_leftovers(files.as_ref(), &path)).await
+        {
+            tracing::warn!(%error, "cannot delete the files that an interrupted erasure has left");
+        }
         let disk = DiskId(handle.identity().disk_id);
         self.joined(disk, &handle, replaces, Origin::Added(kind)).await?;
         Ok((disk, ClusterDisk::open(self.node, handle)))
@@ -225,7 +232,11 @@ impl DiskSet {
         self.keeper.change(change).await?;
         match replaces {
             Some(old) => {
-                tracing::warn!(%disk, replaces = %old, path = %path.display(), "empty disk replaces a lost disk")
+                tracing::warn!(
+                    %disk, replaces = %old, path = %path.display(),
+                    "empty disk replaces a lost disk: keep the old disk until the rebuild is complete, because \
+                     objects that cannot be rebuilt are lost without it"
+                )
             }
             None => tracing::info!(%disk, path = %path.display(), "disk joined"),
         }

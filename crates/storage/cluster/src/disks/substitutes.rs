@@ -67,7 +67,7 @@ async fn current_use(
 /// # Errors
 ///
 /// [`crate::Error::Meta`].
-fn substitutes_on(view: &dyn View, disks: &BTreeSet<DiskId>) -> Result<usize> {
+pub(super) fn substitutes_on(view: &dyn View, disks: &BTreeSet<DiskId>) -> Result<usize> {
     let on_disks = |exception: &StripeException| exception.overrides.values().filter(|it| disks.contains(it)).count();
     let mut count = 0;
     if query::are_handoffs_indexed(view)? {

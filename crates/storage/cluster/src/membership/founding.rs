@@ -180,7 +180,9 @@ impl Start<'_> {
                 Ok(Outcome::Member(file))
             }
             Occupant::Stranger => lost("the metadata assigns its disks to no node".to_owned()),
-            Occupant::Unknown(Error::MetadataMissing { .. }) if is_node => lost("none has metadata".to_owned()),
+            Occupant::Unknown(Error::MetadataMissing { .. }) if is_node => {
+                lost("none has metadata, as after a node was removed from the cluster".to_owned())
+            }
             Occupant::Unknown(error) if is_node => {
                 lost(format!("the metadata cannot be read: {}", error.with_causes()))
             }

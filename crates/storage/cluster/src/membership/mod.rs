@@ -3,6 +3,7 @@
 pub(crate) mod addresses;
 pub(crate) mod bootstrap;
 pub(crate) mod certificate_renewal;
+mod departure;
 pub(crate) mod discovery;
 pub(crate) mod fleet;
 mod founding;

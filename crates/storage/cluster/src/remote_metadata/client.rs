@@ -9,9 +9,9 @@ use env::{Env, Mishap};
 use futures_util::future::select_ok;
 use jobs::JobHandle;
 use meta::excerpt::Digests;
-use meta::query::{GroupSelection, Question};
+use meta::query::{GroupSelection, Question, ScanHandoffs};
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading, View};
-use placement::NodeId;
+use placement::{DiskId, NodeId};
 use tokio::sync::Mutex;
 
 use super::message::{Reply, decode, encode};
@@ -263,6 +263,23 @@ impl Consensus for RemoteMetadata {
 
     fn newest(&self) -> Reading {
         self.state.newest()
+    }
+}
+
+impl RemoteMetadata {
+    /// Returns whether the handoff index lists a shard on `disk`.
+    pub(crate) async fn has_handoffs_on(&self, disk: DiskId) -> Result<bool> {
+        let mut after = None;
+        loop {
+            let body = encode(&(ScanHandoffs::KIND, GroupSelection::all().marks(), ScanHandoffs(after)));
+            let answer = self.call(Method::Query, body, QUERY_DEADLINE).await?.body;
+            let (entries, next): <ScanHandoffs as Question>::Answer = decode(&answer)?;
+            let is_found = entries.iter().any(|entry| entry.exception.overrides.values().any(|it| *it == disk));
+            if is_found || next.is_none() {
+                return Ok(is_found);
+            }
+            after = next;
+        }
     }
 }
 

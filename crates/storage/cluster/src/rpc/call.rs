@@ -116,11 +116,13 @@ pub(crate) enum Method {
     Query,
     /// Proposes a command of a storage node.
     Relay,
+    /// Asks whether the node has erased a removed disk. Not supported by releases up to 0.8.
+    Erasure,
 }
 
 impl Method {
     /// All methods.
-    pub(crate) const ALL: [Self; 45] = [
+    pub(crate) const ALL: [Self; 46] = [
         Self::Join,
         Self::JoinWithRole,
         Self::Introduce,
@@ -166,6 +168,7 @@ impl Method {
         Self::ClusterState,
         Self::Query,
         Self::Relay,
+        Self::Erasure,
     ];
 
     /// Returns the method's name in the request path.
@@ -205,6 +208,7 @@ impl Method {
             Self::AddDiskOfKind => "node/add-disk-of-kind",
             Self::Metadata => "node/metadata",
             Self::MetadataDisks => "node/metadata-disks",
+            Self::Erasure => "node/erasure",
             Self::ShardAppendXxh3 => "shard/append-xxh3",
             Self::ShardReadXxh3 => "shard/read-xxh3",
             Self::Activity => "node/activity",
@@ -251,7 +255,7 @@ impl Method {
                 Class::Control
             }
             Self::RaftElection | Self::JoinWithRole => Class::Control,
-            Self::Readability | Self::ClusterState | Self::Relay => Class::Metadata,
+            Self::Readability | Self::ClusterState | Self::Relay | Self::Erasure => Class::Metadata,
             Self::Query => Class::Bulk,
             Self::RaftAppendNext | Self::RaftConfirm | Self::ReadPosition => Class::Metadata,
             Self::Position | Self::RaftAppend | Self::RaftSnapshot | Self::Propose | Self::ReadIndex => Class::Metadata,

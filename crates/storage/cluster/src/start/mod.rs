@@ -315,6 +315,7 @@ impl Parts {
             disk_hook: Arc::default(),
             node_queries: Default::default(),
             compactions: Default::default(),
+            erasures: Arc::default(),
             served_shards: Arc::default(),
             speed_meter: Arc::new(SpeedMeter::new(self.env.clone(), publisher.clone(), peers.clone())),
             paused: watch::Sender::new(PausedWork::default()),
@@ -371,6 +372,7 @@ impl Parts {
             devices: BTreeMap::new(),
             added_lists: BTreeMap::new(),
             usages: BTreeMap::new(),
+            erasures: cluster.erasures.clone(),
         };
         monitor.note_acceptance().await?;
         for (id, cluster_disk) in &members {

@@ -88,6 +88,7 @@ impl Parts {
             server.register(&[Method::DiskRooms], Arc::new(capacities));
             server.register(&[Method::Space], Arc::new(LocalSpace::of(cluster)));
             server.register(&[Method::MetadataDisks], Arc::new(DiskReports::of(cluster)));
+            server.register(&[Method::Erasure], cluster.erasures.clone());
             tasks.draining_service("liveness", |_, _| liveness.run(stopping(), cluster.leaving.subscribe()));
         }
         if let Some(renewal) = renewal {

@@ -30,12 +30,12 @@ async fn question(session: &Session, command: &AdminCommand) -> Option<String> {
         AdminCommand::Account(AccountAction::Remove { name }) => {
             format!("Permanently delete the account {name} and its root credentials")
         }
-        AdminCommand::Disk(DiskAction::Remove { disk }) => {
+        AdminCommand::Disk(DiskAction::Remove { disk, .. }) => {
             let location = disk_location(session, disk).await.unwrap_or_default();
-            format!("Permanently remove the disk {disk}{location} from the cluster")
+            format!("Permanently remove the disk {disk}{location} from the cluster, and erase it")
         }
         AdminCommand::Node(NodeAction::Remove { node, .. }) => {
-            format!("Move all data off node {node}, and permanently remove it and its disks from the cluster")
+            format!("Move all data off node {node}, permanently remove it from the cluster, and erase its disks")
         }
         AdminCommand::RotateCa { keep_cluster_secret, .. } => format!(
             "Until the rotation ends, a holder of the old authority who reaches a node address can read the new one. \

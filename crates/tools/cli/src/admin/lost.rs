@@ -16,7 +16,9 @@ use crate::exit;
 use crate::terminal::{self, plain};
 
 const INCOMPLETE: &str = "The list is incomplete: repair has not examined all unreadable objects.\n\
-                          Reconnect or replace the missing disks, and run `stonecrop admin heal resume --wait`.";
+                          Reconnect the missing disks, and run `stonecrop admin heal resume --wait`.";
+const ADD_AGAIN: &str =
+    "If a disk that was replaced or removed is intact, first add it with `stonecrop admin disk add`.";
 const RESTORE: &str = "Restore them from a backup (`stonecrop backup restore`) or a replica, or delete them.";
 
 /// Prints one line for each lost object version. The recovery advice goes to standard error.
@@ -90,10 +92,11 @@ fn names(unreadable: &Unreadable) -> Result<String, std::fmt::Error> {
 
 fn advice(unreadable: &Unreadable) -> String {
     if unreadable.lost {
-        return format!("No disk has the shards to repair these objects.\n{RESTORE}\n");
+        return format!("No disk has the shards to repair these objects.\n{ADD_AGAIN}\n{RESTORE}\n");
     }
     format!(
-        "The missing shards may be on: {}.\nReconnect these disks, or replace them if they have failed permanently.\n",
+        "The missing shards may be on: {}.\nReconnect these disks, and do not empty or format them. Without them, the \
+         objects are lost.\n",
         unreadable.absent_disks.join(", ")
     )
 }

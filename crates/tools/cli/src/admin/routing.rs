@@ -77,16 +77,16 @@ fn account(action: &AccountAction) -> Request {
 fn disk(action: &DiskAction) -> Request {
     let change = match action {
         DiskAction::List => return request::overview().untyped(),
-        DiskAction::Add { node, path, kind, .. } => {
+        DiskAction::Add { node, path, kind, loss, .. } => {
             let directory = Directory::from_bytes(path.as_os_str().as_bytes().to_vec());
-            request::add_disk(node, &NewDisk { directory, kind: kind.clone() })
+            request::add_disk(node, &loss.consent(), &NewDisk { directory, kind: kind.clone() })
         }
         DiskAction::Label { disk, kind } => request::label_disk(disk, &DiskLabel { kind: kind.clone() }),
         DiskAction::Drain { disk, .. } => request::drain_disk(disk),
         DiskAction::Undrain { disk, .. } => request::undrain_disk(disk),
         DiskAction::Offline { disk } => request::take_disk_offline(disk),
         DiskAction::Online { disk } => request::take_disk_online(disk),
-        DiskAction::Remove { disk } => request::remove_disk(disk),
+        DiskAction::Remove { disk, loss } => request::remove_disk(disk, &loss.consent()),
     };
     change.untyped()
 }
@@ -96,7 +96,7 @@ fn node(action: &NodeAction) -> Request {
         NodeAction::List => request::overview().untyped(),
         NodeAction::Drain { node, .. } => request::drain_node(node).untyped(),
         NodeAction::Undrain { node, .. } => request::undrain_node(node).untyped(),
-        NodeAction::Remove { node, .. } => request::remove_node(node).untyped(),
+        NodeAction::Remove { node, loss, .. } => request::remove_node(node, &loss.consent()).untyped(),
     }
 }
 

@@ -49,7 +49,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         AdminCommand::Disk(action) => {
             let changed: ChangedDisk = read(response)?;
             let advice = changed.start_command.as_ref().map(start_command::advice).unwrap_or_default();
-            format!("disk {} {}\n{advice}", changed.disk, disk_outcome(action))
+            format!("disk {} {}\n{advice}", changed.disk, disk_outcome(action, &changed))
         }
         AdminCommand::Node(action) => node_outcome(action),
         AdminCommand::Heal(action) => work::heal(action, response)?,
@@ -102,8 +102,8 @@ fn account(action: &AccountAction, response: &Value) -> anyhow::Result<String> {
     Ok(out)
 }
 
-fn disk_outcome(action: &DiskAction) -> &'static str {
-    match action {
+fn disk_outcome(action: &DiskAction, changed: &ChangedDisk) -> String {
+    let outcome = match action {
         DiskAction::List => unreachable!("the caller handles the list"),
         DiskAction::Add { .. } => "was added and is receiving its share of the data: see `stonecrop admin info`",
         DiskAction::Label { .. } => "was labelled",
@@ -111,11 +111,9 @@ fn disk_outcome(action: &DiskAction) -> &'static str {
         DiskAction::Undrain { .. } => "is no longer draining and receives its share of the data again",
         DiskAction::Offline { .. } => "was taken offline",
         DiskAction::Online { .. } => "was returned to service",
-        DiskAction::Remove { .. } => {
-            "was removed: its directory is no longer used. Wipe the disk before you dispose of it: it may still \
-             contain the root secret, the master key and data"
-        }
-    }
+        DiskAction::Remove { .. } => return changed.removal(),
+    };
+    outcome.to_owned()
 }
 
 fn node_outcome(action: &NodeAction) -> String {
@@ -129,8 +127,8 @@ fn node_outcome(action: &NodeAction) -> String {
         }
         NodeAction::Remove { node, .. } => {
             format!(
-                "node {node} will be removed when its disks are empty: see `stonecrop admin info`. Then wipe its \
-                 disks: they may still contain the root secret, the master key and data\n"
+                "node {node} will be removed when its disks are empty: see `stonecrop admin info`. It then erases \
+                 them and exits. Wipe the disks that its log does not report as erased\n"
             )
         }
     }

@@ -54,7 +54,7 @@ impl Goal {
             | AdminCommand::Node(NodeAction::Undrain { wait, .. })
             | AdminCommand::Rebalance(RebalanceAction::Resume(wait)) => (Self::Settled, wait),
             AdminCommand::Node(NodeAction::Drain { node, wait }) => (Self::EmptyNode(*node), wait),
-            AdminCommand::Node(NodeAction::Remove { node, wait }) => (Self::Gone(*node), wait),
+            AdminCommand::Node(NodeAction::Remove { node, wait, .. }) => (Self::Gone(*node), wait),
             AdminCommand::Heal(HealAction::Start(wait)) => (Self::Healed, wait),
             _ => return Ok(None),
         };

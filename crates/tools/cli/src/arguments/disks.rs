@@ -2,9 +2,24 @@
 
 use std::path::PathBuf;
 
-use clap::Subcommand;
+use admin_wire::query::LossConsent;
+use clap::{Args, Subcommand};
 
 use super::Wait;
+
+/// The flag of the commands that can give up absent disks.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct Loss {
+    /// Give up absent disks although unreadable objects may need them. Those objects are then lost.
+    #[arg(long)]
+    accept_loss: bool,
+}
+
+impl Loss {
+    pub(crate) fn consent(self) -> LossConsent {
+        LossConsent { accept_loss: self.accept_loss.then_some(true) }
+    }
+}
 
 /// The subcommands of `stonecrop admin disk`.
 #[derive(Debug, Subcommand)]
@@ -27,6 +42,8 @@ pub(crate) enum DiskAction {
         #[arg(long, short)]
         yes: bool,
 
+        #[command(flatten)]
+        loss: Loss,
         #[command(flatten)]
         wait: Wait,
     },
@@ -78,12 +95,15 @@ pub(crate) enum DiskAction {
     },
     /// Remove a disk permanently. The disk must be drained (`empty`), or its data rebuilt on other disks (`out`).
     ///
-    /// The disk is not erased, and can still contain objects and secrets. A node's last working disk cannot be removed.
+    /// Its node deletes the keys, the metadata and the shards on it. A node's last working disk cannot be removed.
     #[command(name = "delete", alias = "remove")]
     Remove {
         /// First digits of the disk id, as `stonecrop admin disk list` shows them.
         #[arg(value_parser = read_disk_id)]
         disk: String,
+
+        #[command(flatten)]
+        loss: Loss,
     },
 }
 
@@ -113,13 +133,15 @@ pub(crate) enum NodeAction {
     },
     /// Move all data off a node in the background, and then remove the node from the cluster permanently.
     ///
-    /// Keep the node running until `stonecrop admin info` no longer lists it. Its disks are not erased. The command
+    /// Keep the node running. When it has left, it erases its disks and exits. The command
     /// fails if the other disks are too few for the erasure code, or lack the space.
     #[command(name = "delete", alias = "remove")]
     Remove {
         /// Node number, as `stonecrop admin node list` shows it.
         node: u64,
 
+        #[command(flatten)]
+        loss: Loss,
         #[command(flatten)]
         wait: Wait,
     },

@@ -1,7 +1,8 @@
 //! The page of one disk, with the actions to add, drain, replace and remove it.
 
-use admin_wire::cluster::{Disk, DiskState, NodeState, Overview};
+use admin_wire::cluster::{Disk, DiskState, NodeState, Overview, VerdictState};
 use admin_wire::disks::{ChangedDisk, Directory, DiskLabel, NewDisk};
+use admin_wire::query::LossConsent;
 use admin_wire::request;
 use axum::response::Response;
 use maud::{Html, html};
@@ -25,6 +26,16 @@ pub(super) fn state(disk: &Disk) -> (Tone, &str) {
         DiskState::Absent | DiskState::Out => (Tone::Bad, disk.state.as_str()),
         _ => (Tone::Fair, disk.state.as_str()),
     }
+}
+
+/// The advice for a disk that unreadable objects may need.
+const RECONNECT: &str = "Reconnect this disk: some objects cannot be read, and it may have their shards. Do not empty or \
+    format it. Without the missing disks, these objects are lost, and cannot be rebuilt.";
+
+/// Returns whether `disk` is out of service while objects cannot be read, so that it may have their missing shards.
+pub(super) fn may_be_needed(cluster: &Overview, disk: &Disk) -> bool {
+    matches!(disk.state, DiskState::Absent | DiskState::Out)
+        && cluster.verdict.as_ref().is_some_and(|verdict| verdict.state == VerdictState::Unavailable)
 }
 
 pub(super) fn directory_field() -> Html {
@@ -89,6 +100,12 @@ fn steps(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Html {
             .tools { a.button href=(nodes::link(disk.node)) { "Check node " (disk.node) } }
         };
     }
+    if may_be_needed(cluster, disk) {
+        return html! {
+            p { (RECONNECT) }
+            p { "If it will never return, " code { "stonecrop admin disk add --accept-loss" } " gives it up." }
+        };
+    }
     let state = &disk.state;
     let (drain, undrain, remove) = (("drain", "Drain"), ("undrain", "Undrain"), ("delete", "Remove"));
     let (advice, actions): (_, &[_]) = match state {
@@ -108,8 +125,8 @@ fn steps(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Html {
             ("The disk's data is being rebuilt on other disks. Remove the disk afterwards.", &[])
         }
         DiskState::Absent | DiskState::Suspect | DiskState::Out => (
-            "Mount an empty file system at the same path, and the data is rebuilt automatically. Alternatively, \
-             replace the disk with a disk at another path.",
+            "Reconnect the disk if it is intact. If it has failed, mount a new disk at the same path, and the data is \
+             rebuilt automatically. Alternatively, replace it with a disk at another path.",
             &[remove],
         ),
         DiskState::Removed | DiskState::Other(_) => ("The disk is not in use.", &[]),
@@ -142,7 +159,7 @@ async fn add_to(request: &PageRequest, cluster: &Overview, node: &str) -> Result
     let kind = Some(request.field("kind").to_owned()).filter(|kind| !kind.is_empty());
     let new = NewDisk { directory: Directory::from_bytes(request.required("directory")?.into()), kind };
     confirm_more_disks(request, cluster, "Add the disk?")?;
-    request.api().admin(request::add_disk(node, &new)).await
+    request.api().admin(request::add_disk(node, &LossConsent::default(), &new)).await
 }
 
 pub(crate) async fn add(request: &PageRequest) -> Result<Response> {
@@ -154,6 +171,9 @@ pub(crate) async fn add(request: &PageRequest) -> Result<Response> {
 pub(crate) async fn replace(request: &PageRequest) -> Result<Response> {
     let cluster = request.api().admin(request::overview()).await?;
     let old = find(request, &cluster)?;
+    if may_be_needed(&cluster, old) {
+        return Err(Failure::invalid(RECONNECT));
+    }
     let new = add_to(request, &cluster, &old.node.to_string()).await?;
     // A disk in the directory of a failed disk takes its place at once, which leaves nothing to drain.
     let after = request.api().admin(request::overview()).await?;
@@ -194,7 +214,7 @@ pub(crate) async fn label(request: &PageRequest) -> Result<Response> {
 }
 
 pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
-    request.confirm("Permanently remove this disk from the cluster?")?;
-    request.api().admin(request::remove_disk(request.required("disk")?)).await?;
-    request.done_at("/console/nodes", "The disk was removed and can be detached.")
+    request.confirm("Permanently remove this disk from the cluster, and erase it?")?;
+    let removed = request.api().admin(request::remove_disk(request.required("disk")?, &LossConsent::default())).await?;
+    request.done_at("/console/nodes", format!("The disk {}.", removed.removal()))
 }

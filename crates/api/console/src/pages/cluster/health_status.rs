@@ -61,6 +61,8 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
         link("View lost objects", "/console/work")
     } else if let Some(node) = cluster.nodes.iter().find(|node| node.state == NodeState::Down) {
         link(&format!("Check node {}", node.id), &nodes::link(node.id))
+    } else if let Some(needed) = cluster.disks.iter().find(|it| disk::may_be_needed(cluster, it)) {
+        link("Reconnect the disk", &disk::link(&needed.id))
     } else if cluster.heal.paused {
         work::button(request, "repair", "Resume repair")
     } else if let Some(offline) = disk_in(&[DiskState::Offline]) {

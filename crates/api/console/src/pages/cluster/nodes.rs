@@ -1,6 +1,7 @@
 //! The node list and the page of one node.
 
 use admin_wire::cluster::{Disk, DiskState, JoinToken, Node, NodeState, Overview, Safety};
+use admin_wire::query::LossConsent;
 use admin_wire::request;
 use admin_wire::work::SilentNode;
 use axum::response::Response;
@@ -109,7 +110,9 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         .stack id="node" data-live {
             @if node.state == NodeState::Down {
                 p.notice.bad {
-                    "This node is not responding. It rejoins when restarted. If it is permanently lost, remove it."
+                    "This node is not responding. It rejoins when restarted. "
+                    @if health_status::is_available(&cluster) { "If it is permanently lost, remove it." }
+                    @else { "Bring it back: objects that cannot be read now may be lost without it." }
                 }
             }
             section.card { (details(&cluster, node, safety)) }
@@ -189,7 +192,7 @@ pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
 pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
     let node = request.required("node")?;
     request.confirm(format!("Move all data on node {node} to other nodes, then permanently remove the node?"))?;
-    request.api().admin(request::remove_node(node)).await?;
+    request.api().admin(request::remove_node(node, &LossConsent::default())).await?;
     request.done_at("/console/nodes", format!("Node {node} will be removed when its disks are empty."))
 }
 

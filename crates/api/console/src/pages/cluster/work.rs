@@ -141,7 +141,8 @@ fn unreadable(Unreadable { lost, count: total, truncated, overestimated, objects
             }
             (count(*total, "object"))
             @if *lost {
-                " cannot be read or repaired. Restore lost objects from a backup or a replica, or delete them."
+                " cannot be read or repaired. If a disk that was replaced or removed is intact, add it again. "
+                "Restore lost objects from a backup or a replica, or delete them."
             } @else {
                 " cannot be read without " (short(&absent_disks.join(", "), 1000)) "."
             }

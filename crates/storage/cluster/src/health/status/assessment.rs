@@ -61,6 +61,12 @@ impl Evidence {
         Tolerances { standard: of_pool(standard, StorageClass::Standard, PoolState::Open), others: others.collect() }
     }
 
+    /// Returns whether some objects may have too few shards on the available disks.
+    pub(crate) fn lacks_shards(&self) -> bool {
+        let is_readable = self.tolerances().weakest(|pool| pool.expected).reads.is_some();
+        self.has_unreadable() || (!is_readable && self.has_majority() && !self.is_incomplete())
+    }
+
     /// Returns whether the loss of a disk would be tolerated if no metadata mirror were missing.
     pub(super) fn tolerates_disk_with_all_mirrors(&self) -> bool {
         let tolerances = self.clone().with_mirror_count(self.mirror_count).tolerances();

@@ -246,7 +246,7 @@ impl HealthStatus {
     pub fn sentence(&self) -> String {
         if self.is_removed {
             return format!(
-                "{}: {REMOVED}. Stop it, and wipe its disks. Ask another node for the status.",
+                "{}: {REMOVED}. It erases its disks and exits. Ask another node for the status.",
                 self.state.title()
             );
         }

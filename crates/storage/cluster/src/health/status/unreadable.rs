@@ -60,14 +60,20 @@ impl Cluster {
     ///
     /// [`Error::Meta`](crate::Error::Meta).
     pub async fn absent_disks(&self, topology: &Topology) -> Result<BTreeMap<DiskId, String>> {
-        let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
+        Ok(Fleet::read(self.consensus.read().await?.view.as_ref())?.absent_disks(topology))
+    }
+}
+
+impl Fleet {
+    /// See [`Cluster::absent_disks`].
+    pub(crate) fn absent_disks(&self, topology: &Topology) -> BTreeMap<DiskId, String> {
         let is_absent = |(node, id, entry): &(NodeId, DiskId, &Entry)| {
             let is_responsive = topology.disks().get(id).is_some_and(|cluster_disk| cluster_disk.is_responsive());
-            !is_responsive && !entry.state.is_removed() && fleet.nodes.stores_shards(*node)
+            !is_responsive && !entry.state.is_removed() && self.nodes.stores_shards(*node)
         };
         let describe = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             (id, format!("disk {} of node {}", entry.path.display(), node.0))
         };
-        Ok(fleet.all_disks().filter(is_absent).map(describe).collect())
+        self.all_disks().filter(is_absent).map(describe).collect()
     }
 }

@@ -1,0 +1,152 @@
+//! Erases removed disks.
+//!
+//! 1. Only the disk's own node erases it, in the disk monitor, which also runs `disk add`. It erases only one of the
+//!    monitor's own directories, whose superblock has the IDs of this cluster and of that disk under the disk's lock.
+//! 2. A linearizable read under that lock must show that the disk is removed, that no other node has added it, and that
+//!    no doubt holds garbage collection.
+//! 3. The disk and its mirror are closed, and it is no witness. Another disk of the node, the heir, is open, and has a
+//!    complete mirror if the node has metadata. A key file that the heir lacks is first copied to it.
+//! 4. Shards go only if no object can need them: no slot is vacant or being rebuilt, and no slot or handoff shard is on
+//!    the disk. A disk that was removed while it was absent can thus be added again to recover objects.
+//! 5. Only Stonecrop's own names are deleted. The superblocks, the ledger and the marker stay, so an erased disk never
+//!    counts as a blank one or as an interrupted first start.
+//! 6. Every step is idempotent, and is repeated in later rounds and starts, also for a disk that returns.
+//!
+//! [`departure`](crate::membership::departure) has the rule for a removed node.
+
+mod files;
+mod outcomes;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use disk::DiskIdentity;
+use meta::{Consensus, View};
+use placement::{DiskId, Slot};
+
+use super::monitor::Monitor;
+use super::state::DesiredState;
+use super::substitutes::substitutes_on;
+use super::{Site, meta_directory};
+use crate::doubt::Doubts;
+use crate::error::Result;
+use crate::membership::fleet::Fleet;
+use crate::metadata_access::MetadataAccess;
+use crate::pools::Pools;
+
+pub(crate) use files::{LockedDisk, delete_leftovers};
+pub(crate) use outcomes::Outcomes;
+
+/// The interval between two attempts to erase a disk that is present.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Why a removed disk has not been erased completely. The messages are phrases for the operator.
+#[derive(Debug, thiserror::Error)]
+enum Obstacle {
+    #[error("it is not connected")]
+    Absent,
+    #[error("it belongs to another node now")]
+    Moved,
+    #[error("the metadata is in doubt (see `stonecrop admin metadata list`)")]
+    Doubt,
+    #[error("no other disk of its node has the keys and the metadata")]
+    NoHeir,
+    #[error("its shards are kept until all missing data is rebuilt, and only its keys and metadata are gone")]
+    ShardsNeeded,
+    #[error("it is slow or does not respond")]
+    Timeout,
+    #[error("{}", .0.with_causes())]
+    Failed(#[from] crate::Error),
+}
+
+impl Monitor {
+    /// Erases the removed disks that are among `sites`, and records the outcome for each removed disk.
+    pub(super) async fn erase_removed(&mut self, sites: &[Site]) {
+        let removed = self.disks.roster().disks.iter().filter(|(_, entry)| entry.state.is_removed());
+        for id in Vec::from_iter(removed.map(|(id, _)| *id)) {
+            let is_in_use = self.publisher.current().disks().get(&id).is_some_and(|it| it.node == self.disks.node())
+                || self.consensus.is_witness(id);
+            if is_in_use || !self.erasures.is_due(id, self.env.clock.monotonic()) {
+                continue;
+            }
+            let Some(Site { path, .. }) = sites.iter().find(|site| site.disk() == Some(id)) else {
+                self.erasures.record(id, Err(Obstacle::Absent.to_string()), Duration::ZERO);
+                continue;
+            };
+            let outcome = self.erase(id, path).await.map_err(|obstacle| obstacle.to_string());
+            if self.erasures.record(id, outcome.clone(), self.env.clock.monotonic() + RETRY_INTERVAL) {
+                match outcome {
+                    Ok(()) => tracing::info!(disk = %id, path = %path.display(), "removed disk is erased"),
+                    Err(reason) => tracing::warn!(disk = %id, reason, "removed disk is not erased yet"),
+                }
+            }
+        }
+    }
+
+    async fn erase(&self, id: DiskId, path: &Path) -> std::result::Result<(), Obstacle> {
+        // This check only spares the disk of another node the lock.
+        self.check_removed(id, self.consensus.newest().view.as_ref())?;
+        let heir = self.heir().ok_or(Obstacle::NoHeir)?;
+        if let Some(local) = self.consensus.local() {
+            local.raft.engine().close_mirror(&meta_directory(path)).await.map_err(crate::Error::from)?;
+        }
+        let (env, at) = (self.env.clone(), path.to_path_buf());
+        let identity = DiskIdentity { cluster_id: self.cluster_id, disk_id: id.0 };
+        let locked = self.probes.run(path, move || LockedDisk::lock(env, at, identity)).await;
+        let disk = Arc::new(locked.ok_or(Obstacle::Timeout)??);
+        let view = self.consensus.read().await.map_err(crate::Error::from)?.view;
+        self.check_removed(id, view.as_ref())?;
+        let own = disk.clone();
+        self.probes.run(path, move || own.erase_secrets(Some(&heir))).await.ok_or(Obstacle::Timeout)??;
+        if self.may_need_shards(id, view).await? {
+            return Err(Obstacle::ShardsNeeded);
+        }
+        Ok(self.probes.run(path, move || disk.erase_shards()).await.ok_or(Obstacle::Timeout)??)
+    }
+
+    fn check_removed(&self, id: DiskId, view: &dyn View) -> std::result::Result<(), Obstacle> {
+        let fleet = Fleet::read(view)?;
+        let entries = Vec::from_iter(fleet.all_disks().filter(|(_, other, _)| *other == id));
+        if entries.is_empty() || entries.iter().any(|(_, _, entry)| !entry.state.is_removed()) {
+            return Err(Obstacle::Moved);
+        }
+        if Doubts::read(view)?.holds_collection() { Err(Obstacle::Doubt) } else { Ok(()) }
+    }
+
+    /// Returns the directory of an open disk that stays, and has a complete mirror if this node has metadata.
+    fn heir(&self) -> Option<PathBuf> {
+        let (topology, mirrors) = (self.publisher.current(), self.consensus.mirrors());
+        let has_metadata = |path: &Path| {
+            self.consensus.local().is_none()
+                || mirrors.iter().any(|it| it.in_service && it.complete && it.directory == meta_directory(path))
+        };
+        let open = topology.disks().iter().filter(|(_, disk)| disk.local().is_some());
+        let mut staying = open.filter(|(id, _)| self.disks.desired_state(**id) != DesiredState::Removed);
+        staying.find(|(_, disk)| has_metadata(&disk.path)).map(|(_, disk)| disk.path.clone())
+    }
+
+    async fn may_need_shards(&self, id: DiskId, view: Arc<dyn View>) -> Result<bool> {
+        let disks = BTreeSet::from([id]);
+        match self.consensus.as_ref() {
+            MetadataAccess::Local(_) => self.env.blocking(move || may_need_shards(view.as_ref(), &disks)).await,
+            MetadataAccess::Remote(remote) => {
+                Ok(slots_may_need(view.as_ref(), &disks)? || remote.has_handoffs_on(id).await?)
+            }
+        }
+    }
+}
+
+/// Returns whether an object may need the shards on `disks`, according to the complete metadata in `view`. Blocks.
+pub(crate) fn may_need_shards(view: &dyn View, disks: &BTreeSet<DiskId>) -> Result<bool> {
+    Ok(slots_may_need(view, disks)? || 0 < substitutes_on(view, disks)?)
+}
+
+/// Returns whether a slot is on `disks`, or lacks shards that they may have held.
+fn slots_may_need(view: &dyn View, disks: &BTreeSet<DiskId>) -> Result<bool> {
+    let may_need = |slot: Slot| {
+        matches!(slot, Slot::Vacant | Slot::Rebuilding(_)) || slot.read_sources().any(|disk| disks.contains(&disk))
+    };
+    Ok(Pools::read(view)?.is_none_or(|pools| pools.tables().flat_map(|table| table.slots()).any(may_need)))
+}
