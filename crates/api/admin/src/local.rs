@@ -30,15 +30,8 @@ pub struct Local {
     pub credentials: Arc<dyn Fn() -> PendingPath + Send + Sync>,
 }
 
-impl Local {
-    /// Returns whether a request originates on this machine. A loopback peer is not sufficient: a local proxy forwards
-    /// remote requests, and a web page in a local browser can resolve its own host name to this machine (DNS
-    /// rebinding).
-    pub(crate) fn is_local(&self, headers: &HeaderMap, extensions: &Extensions) -> bool {
-        (self.peer)(extensions).is_some_and(|peer| is_local(peer, headers))
-    }
-}
-
+/// Returns whether a request appears to originate on this machine. A proxy that adds no header passes the test, so the
+/// result must guard nothing but the path of a file.
 fn is_local(peer: IpAddr, headers: &HeaderMap) -> bool {
     let is_passed_on = headers.keys().any(|name| name.as_str().starts_with("x-forwarded-") || name == "x-real-ip");
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
@@ -63,7 +56,7 @@ pub(crate) fn local_routes(local: Local) -> Router {
 
 async fn credentials_file(State(local): State<Local>, request: Request) -> ApiResult<CredentialsFile> {
     let refused = |message| Err(Refused::new(StatusCode::NOT_FOUND, Code::NoSuchRoute, message));
-    if !local.is_local(request.headers(), request.extensions()) {
+    if !(local.peer)(request.extensions()).is_some_and(|peer| is_local(peer, request.headers())) {
         return refused("the server reports the location of the root credentials only to local clients");
     }
     match (local.credentials)().await {

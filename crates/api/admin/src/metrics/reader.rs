@@ -18,7 +18,6 @@ use ring::hmac;
 use serde::{Deserialize, Serialize};
 
 use super::routes::MetricsAccess;
-use crate::local::Local;
 use crate::permission::Caller;
 
 /// The issuer claim of metrics tokens, as in MinIO's tokens.
@@ -85,25 +84,21 @@ fn subject(token: &str) -> Option<String> {
 pub(super) struct Readers {
     env: Env,
     directory: Arc<Directory>,
-    /// Recognizes local clients, which need no metrics token. With `None`, every client needs a token.
-    local: Option<Local>,
 }
 
 impl Readers {
-    pub(super) fn new(env: Env, directory: Arc<Directory>, local: Option<Local>) -> Self {
-        Self { env, directory, local }
+    pub(super) fn new(env: Env, directory: Arc<Directory>) -> Self {
+        Self { env, directory }
     }
 
-    /// Authorizes a request for a page. No policy applies to a public page, or to a local client without a token.
+    /// Authorizes a request for a page. No policy applies to a public page. A loopback peer needs a token too,
+    /// because it may be a proxy.
     pub(super) async fn permit(&self, access: MetricsAccess, head: &Parts) -> Option<Permit> {
-        let Parts { headers, extensions, .. } = head;
-        let exempt = || authorize_exempt(&Principal::anonymous(), Action::AdminPrometheus);
-        let token = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-        match token.and_then(|token| token.strip_prefix("Bearer ")) {
-            _ if access == MetricsAccess::Public => Some(exempt()),
-            Some(token) => self.bearer(token.trim(), extensions).await?.permit(Action::AdminPrometheus),
-            None => self.local.as_ref()?.is_local(headers, extensions).then(exempt),
+        if access == MetricsAccess::Public {
+            return Some(authorize_exempt(&Principal::anonymous(), Action::AdminPrometheus));
         }
+        let token = head.headers.get(AUTHORIZATION)?.to_str().ok()?.strip_prefix("Bearer ")?;
+        self.bearer(token.trim(), &head.extensions).await?.permit(Action::AdminPrometheus)
     }
 
     /// Returns the owner of the access key that has signed `token`, if the token is valid.

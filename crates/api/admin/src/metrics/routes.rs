@@ -26,7 +26,7 @@ use crate::local::{Local, local_routes};
 /// The permitted readers of a metrics page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricsAccess {
-    /// Remote clients need a token for bucket names, and for any page at the S3 address.
+    /// Clients need a token for bucket names, and for any page at the S3 address.
     Token,
     /// No client needs a token.
     Public,
@@ -46,28 +46,28 @@ struct Pages {
 }
 
 impl Endpoint {
-    fn new(env: Env, metrics: Metrics, state: AdminState, local: Option<Local>) -> Arc<Self> {
-        let readers = Readers::new(env.clone(), state.directory.clone(), local);
+    fn new(env: Env, metrics: Metrics, state: AdminState) -> Arc<Self> {
+        let readers = Readers::new(env.clone(), state.directory.clone());
         let pages = Pages { metrics, gate: state.gate.clone(), observer: Observer::new(env, state) };
         Arc::new(Self { readers, pages: Guarded::new(Arc::new(pages)) })
     }
 }
 
 /// Returns the routes of the admin address that need no signature: `/metrics`, health checks and the OpenAPI document.
-/// Bucket names and access key IDs are served only to local clients and to clients with a token.
+/// Bucket names and access key IDs are served only to clients with a token.
 pub fn admin_routes(env: Env, metrics: Metrics, state: AdminState, local: Local, access: MetricsAccess) -> Router {
     let health = health_routes(&state.cluster);
     let pages = minio_totals(MetricsAccess::Public)
         .merge(minio_buckets(access))
         .route("/metrics", guard(MetricsAccess::Public, node))
         .route("/metrics/buckets", guard(MetricsAccess::Token, buckets))
-        .with_state(Endpoint::new(env, metrics, state, Some(local.clone())));
+        .with_state(Endpoint::new(env, metrics, state));
     health.merge(pages).merge(open_routes::<()>()).merge(local_routes(local))
 }
 
 /// Returns MinIO's metrics routes for the S3 address. `access` applies to all of them, because that address is public.
 pub fn minio_routes(env: Env, metrics: Metrics, state: AdminState, access: MetricsAccess) -> Router {
-    minio_totals(access).merge(minio_buckets(access)).with_state(Endpoint::new(env, metrics, state, None))
+    minio_totals(access).merge(minio_buckets(access)).with_state(Endpoint::new(env, metrics, state))
 }
 
 /// Returns the metrics for the admin address of the storage node at `address`. They describe only that node.
