@@ -152,7 +152,7 @@ groups:
         expr: increase(stonecrop_audit_events_total{outcome="dropped"}[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} drops audit events: the queue is full, or cannot be written"
+          summary: "{{ $labels.instance }} drops audit events: its log has the reason"
       - alert: StonecropRequestsThrottled
         expr: stonecrop_rejected_requests_per_second > 1
         for: 15m

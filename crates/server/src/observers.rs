@@ -8,7 +8,7 @@ use env::Env;
 use https::{Client, Reach};
 use jobs::Group;
 use s3::Observer;
-use telemetry::{Audit, Origin, Traces};
+use telemetry::{Audit, Directories, Origin, Traces};
 
 use crate::config::ObserversConfig;
 
@@ -18,7 +18,7 @@ pub(crate) async fn start(
     env: &Env,
     group: &Group,
     config: &ObserversConfig,
-    cluster: &Cluster,
+    cluster: &Arc<Cluster>,
     directories: &[PathBuf],
     authorities: &[u8],
 ) -> anyhow::Result<Vec<Arc<dyn Observer>>> {
@@ -30,7 +30,9 @@ pub(crate) async fn start(
     let client = Client::new(env, Reach::Everywhere, &roots);
     let origin = Origin { cluster: cluster.id(), node: cluster.node().0 };
     if let Some(config) = config.audit.clone() {
-        let audit = Arc::new(Audit::open(env, client.clone(), origin, config, directories.to_vec()).await);
+        let cluster = cluster.clone();
+        let staying: Directories = Box::new(move || staying_directories(&cluster));
+        let audit = Arc::new(Audit::open(env, client.clone(), origin, config, (directories.to_vec(), staying)).await);
         observers.push(audit.clone());
         group.draining_service("audit-log", |job, stop| audit.run(job, stop));
     }
@@ -40,4 +42,12 @@ pub(crate) async fn start(
         group.draining_service("traces", |job, stop| traces.run(job, stop));
     }
     Ok(observers)
+}
+
+/// Returns the directories of this node's open disks. Draining disks are omitted unless there is no other.
+fn staying_directories(cluster: &Cluster) -> Vec<PathBuf> {
+    let topology = cluster.topology();
+    let open = || topology.disks().values().filter(|disk| disk.local().is_some());
+    let has_staying = open().any(|disk| !disk.state().is_draining());
+    open().filter(|disk| !has_staying || !disk.state().is_draining()).map(|disk| disk.path.clone()).collect()
 }

@@ -67,6 +67,7 @@ pub(crate) fn state(
         Reports { store: store.clone(), sites: sites.clone(), maintenance: maintenance.clone(), backup_age_max };
     let warnings = Warnings {
         adoption: adoption.clone(),
+        frontend: frontend.clone(),
         sites,
         notifier: notifier.clone(),
         maintenance: maintenance.clone(),

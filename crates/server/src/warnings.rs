@@ -19,6 +19,7 @@ const REASON_LENGTH_MAX: usize = 400;
 #[derive(Clone)]
 pub(crate) struct Warnings {
     pub(crate) adoption: crate::minio_volume::Adoption,
+    pub(crate) frontend: Arc<s3::Frontend>,
     pub(crate) sites: Arc<Sites>,
     pub(crate) notifier: Arc<notify::Notifier>,
     pub(crate) maintenance: Maintenance,
@@ -40,7 +41,8 @@ impl Warnings {
             self.targets(),
             self.backups()
         );
-        let mut all = self.adoption.warnings();
+        let refusal = self.frontend.refusal().map(|reason| format!("this node refuses all clients, because {reason}"));
+        let mut all = Vec::from_iter(refusal.into_iter().chain(self.adoption.warnings()));
         for (kind, found) in [
             ("the metadata", metadata.map_err(anyhow::Error::from)),
             ("compressed data", self.maintenance.undecodable_warnings().await.map_err(anyhow::Error::from)),

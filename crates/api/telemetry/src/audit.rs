@@ -1,7 +1,9 @@
 //! [`Audit`]: the audit log. It records one event per request and queues it on disk until the webhook accepts it.
 
+use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use env::Env;
@@ -28,7 +30,21 @@ pub struct AuditConfig {
     pub webhook: Destination,
     /// Maximum size of the on-disk queue of audit events, in bytes.
     pub queue_size_max: u64,
+    /// What happens while events cannot be queued.
+    pub overflow: Overflow,
 }
+
+/// The behaviour of the audit log while its queue is full or cannot be written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overflow {
+    /// The events wait in memory, and the frontend refuses further requests.
+    Refuse,
+    /// The events are dropped.
+    Drop,
+}
+
+/// Returns the storage directories that should hold the queue now. It must not block.
+pub type Directories = Box<dyn Fn() -> Vec<PathBuf> + Send + Sync>;
 
 /// The audit log of one node. Queued events are delivered in order, at least once.
 pub struct Audit {
@@ -38,32 +54,56 @@ pub struct Audit {
     webhook: Destination,
     buffer: Buffer,
     queue: Arc<Mutex<Queue>>,
+    directories: Directories,
+    overflow: Overflow,
+    /// Whether the last attempt to queue events has failed.
+    is_stuck: AtomicBool,
 }
 
 impl Observer for Audit {
     fn observe(&self, request: &ObservedRequest) {
+        // The refused requests would displace the events of those that were served.
+        if request.summary.status == Some(StatusCode::SERVICE_UNAVAILABLE.as_u16()) && self.refusal().is_some() {
+            return;
+        }
         if !self.buffer.push(event::encode(self.origin, request)) {
             count("dropped", 1);
         }
     }
+
+    fn refusal(&self) -> Option<&'static str> {
+        let is_full = || self.is_stuck.load(Ordering::Relaxed) || self.buffer.is_half_full();
+        (self.overflow == Overflow::Refuse && is_full()).then_some("the audit queue is full or cannot be written")
+    }
 }
 
 impl Audit {
-    /// Opens the audit log and its on-disk queue in the node's storage `directories`.
+    /// Opens the audit log and its on-disk queue in the storage directories `loaded`. The queue then moves to
+    /// `directories`, and follows their changes.
     pub async fn open(
         env: &Env,
         client: Client,
         origin: Origin,
         config: AuditConfig,
-        directories: Vec<PathBuf>,
+        (loaded, directories): (Vec<PathBuf>, Directories),
     ) -> Self {
-        let AuditConfig { webhook, queue_size_max } = config;
+        let AuditConfig { webhook, queue_size_max, overflow } = config;
         let files = env.files.clone();
-        let queue = env.blocking(move || Queue::open(files, &directories, queue_size_max)).await;
+        let queue = env.blocking(move || Queue::open(files, &loaded, queue_size_max)).await;
         // Register the counter of dropped audit events at zero, so that monitoring detects its first increase.
         count("dropped", 0);
         let queue = Arc::new(Mutex::new(queue));
-        Self { env: env.clone(), client, origin, webhook, buffer: Buffer::default(), queue }
+        Self {
+            env: env.clone(),
+            client,
+            origin,
+            webhook,
+            buffer: Buffer::default(),
+            queue,
+            directories,
+            overflow,
+            is_stuck: AtomicBool::new(false),
+        }
     }
 
     /// Queues and delivers audit events until `stop` is cancelled. Events still undelivered after a short grace period
@@ -81,24 +121,63 @@ impl Audit {
     }
 
     async fn write(&self, job: JobHandle, written: mpsc::Sender<()>, stop: &CancellationToken) {
-        let (mut is_last, mut is_dropping) = (false, false);
+        let (mut is_last, mut places, mut waiting) = (false, Vec::new(), VecDeque::new());
         while !is_last {
             is_last = stop.run_until_cancelled(self.env.clock.sleep(WRITE_PERIOD)).await.is_none();
-            for events in self.buffer.take() {
-                let lines = events.concat();
-                let appended = self.with_queue(move |queue| queue.append(lines.as_bytes())).await;
-                if let Err(error) = &appended {
-                    count("dropped", events.len());
-                    if !is_dropping {
-                        tracing::error!(%error, "audit events are being dropped");
-                    }
-                }
-                job.record(&appended);
-                is_dropping = appended.is_err();
-                // Wake the delivery task. A full channel is harmless, because one pending wakeup is enough.
+            let current = (self.directories)();
+            if current != places && !current.is_empty() {
+                places.clone_from(&current);
+                self.with_queue(move |queue| queue.move_to(&current)).await;
                 let _ = written.try_send(());
             }
+            let may_wait = self.overflow == Overflow::Refuse && !is_last;
+            if self.overflow == Overflow::Refuse && is_last {
+                self.with_queue(Queue::lift_limit).await;
+            }
+            // While batches wait, new events stay in the buffer, which is bounded.
+            if waiting.is_empty() || is_last {
+                waiting.extend(self.buffer.take());
+            }
+            while let Some(events) = waiting.pop_front() {
+                let is_queued = self.append(&job, &events).await;
+                // Wake the delivery task. A full channel is harmless, because one pending wakeup is enough.
+                let _ = written.try_send(());
+                if !is_queued && !may_wait {
+                    count("dropped", events.len());
+                } else if !is_queued && !self.send_unqueued(&job, &events, stop).await {
+                    waiting.push_front(events);
+                    break;
+                }
+            }
         }
+    }
+
+    /// Appends `events` to the queue. Returns whether it has.
+    async fn append(&self, job: &JobHandle, events: &[Box<str>]) -> bool {
+        let lines = events.concat();
+        let appended = self.with_queue(move |queue| queue.append(lines.as_bytes())).await;
+        let was_stuck = self.is_stuck.swap(appended.is_err(), Ordering::Relaxed);
+        match (&appended, self.overflow) {
+            (Err(error), Overflow::Refuse) if !was_stuck => {
+                tracing::error!(%error, "requests are refused until audit events can be queued")
+            }
+            (Err(error), Overflow::Drop) if !was_stuck => tracing::error!(%error, "audit events are being dropped"),
+            _ => {}
+        }
+        job.record(&appended);
+        appended.is_ok()
+    }
+
+    /// Delivers `events` directly if the queue is empty, so that full disks do not prevent the deletions that free them.
+    /// Returns whether it has.
+    async fn send_unqueued(&self, job: &JobHandle, events: &[Box<str>], stop: &CancellationToken) -> bool {
+        if 0 < self.with_queue(|queue| queue.size()).await {
+            return false;
+        }
+        let lines = Vec::from_iter(events.iter().map(|event| event.as_bytes().to_vec()));
+        let is_sent = stop.run_until_cancelled(self.send(job, &lines)).await.is_some();
+        self.is_stuck.store(!is_sent, Ordering::Relaxed);
+        is_sent
     }
 
     /// Delivers queued batches of audit events. Returns once the task that writes the queue has ended and the queue is

@@ -32,6 +32,11 @@ impl Buffer {
         fits
     }
 
+    /// Returns whether at least half of the capacity is in use.
+    pub(crate) fn is_half_full(&self) -> bool {
+        SIZE_MAX / 2 <= self.0.lock().size
+    }
+
     /// Removes all buffered audit events or spans, and returns them in batches.
     pub(crate) fn take(&self) -> Vec<Vec<Box<str>>> {
         let records = std::mem::take(&mut *self.0.lock());

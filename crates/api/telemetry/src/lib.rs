@@ -3,8 +3,8 @@
 //! [`Audit`] and [`Traces`] observe the S3 frontend. Each encodes requests into its `buffer`, which a background task
 //! drains. Audit events pass through a `queue` on disk. Spans are sent directly to their [`Destination`].
 //!
-//! Invariants: no request waits for a receiver or for the queue. Records that do not fit are dropped and counted. This
-//! crate never sees the secrets of a request.
+//! Invariants: no request waits for a receiver or for the queue. While audit events cannot be queued, the
+//! frontend refuses requests. Other records that do not fit are dropped and counted. This crate never sees the secrets of a request.
 
 mod audit;
 mod buffer;
@@ -15,7 +15,7 @@ mod queue;
 mod span;
 mod traces;
 
-pub use audit::{Audit, AuditConfig};
+pub use audit::{Audit, AuditConfig, Directories, Overflow};
 pub use destination::Destination;
 pub use event::Origin;
 pub use log_line::json_line;

@@ -1,6 +1,6 @@
 //! [`Queue`]: an on-disk queue of JSON lines with one file per batch (`docs/formats/audit-queue.md`). All calls block.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -38,15 +38,52 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
-    /// Loads the queued batches from all storage `directories`. Queue directories are created only here, because a
-    /// storage directory may later be an empty mount point or a new disk that must stay blank.
+    /// Loads the queued batches from all storage `directories`.
     pub(crate) fn open(files: Arc<dyn Files>, directories: &[PathBuf], size_max: u64) -> Self {
-        let (mut folders, mut batches) = (VecDeque::new(), Vec::new());
+        let mut queue = Self {
+            files,
+            folders: VecDeque::new(),
+            batches: VecDeque::new(),
+            is_open: false,
+            next_number: 0,
+            size_max,
+        };
+        queue.load(directories);
+        queue
+    }
+
+    /// Continues in the storage `directories`, and moves the batches of other directories there as far as possible.
+    pub(crate) fn move_to(&mut self, directories: &[PathBuf]) {
+        self.load(directories);
+        let Some(folder) = self.folders.front() else { return };
+        let mut skipped = Vec::from_iter(self.folders.iter().cloned());
+        for batch in &mut self.batches {
+            if skipped.iter().any(|other| batch.path.starts_with(other)) {
+                continue;
+            }
+            if let Err(error) = move_batch(self.files.as_ref(), batch, folder) {
+                tracing::warn!(path = %batch.path.display(), %error, "cannot move queued audit events to another disk");
+                skipped.extend(batch.path.parent().map(Path::to_owned));
+            }
+        }
+    }
+
+    /// Removes the limit on the size of the queue.
+    pub(crate) fn lift_limit(&mut self) {
+        self.size_max = u64::MAX;
+    }
+
+    /// Makes `directories` the places of new batches, and appends their unknown batches to the queue. Queue directories
+    /// are created only here, because a storage directory may later be an empty mount point or a new disk that must stay
+    /// blank.
+    fn load(&mut self, directories: &[PathBuf]) {
+        let (known, mut batches) = (std::mem::take(&mut self.folders), Vec::new());
         for directory in directories {
-            match find_batches(files.as_ref(), directory) {
+            let folder = directory.join(FOLDER);
+            match if known.contains(&folder) { Ok(Vec::new()) } else { find_batches(self.files.as_ref(), directory) } {
                 Ok(found) => {
                     batches.extend(found);
-                    folders.push_back(directory.join(FOLDER));
+                    self.folders.push_back(folder);
                 }
                 Err(error) => {
                     tracing::warn!(directory = %directory.display(), %error, "cannot store the audit queue on this disk")
@@ -54,8 +91,10 @@ impl Queue {
             }
         }
         batches.sort_by_key(|batch| batch.number);
-        let next_number = batches.last().map_or(0, |batch| batch.number.saturating_add(1));
-        Self { files, folders, batches: batches.into(), is_open: false, next_number, size_max }
+        self.next_number = self.next_number.max(batches.last().map_or(0, |batch| batch.number.saturating_add(1)));
+        let queued = BTreeSet::from_iter(self.batches.iter().map(|batch| batch.path.clone()));
+        self.batches.extend(batches.into_iter().filter(|batch| !queued.contains(&batch.path)));
+        self.is_open = false;
     }
 
     /// Returns the number of bytes in the audit queue.
@@ -133,6 +172,19 @@ fn find_batches(files: &dyn Files, directory: &Path) -> io::Result<Vec<Batch>> {
     Ok(batches)
 }
 
+/// Moves the file of `batch` to `folder`. After a crash, both folders may have it.
+fn move_batch(files: &dyn Files, batch: &mut Batch, folder: &Path) -> io::Result<()> {
+    let target = folder.join(format!("{:020}{SUFFIX}", batch.number));
+    if files.exists(&target)? {
+        return Err(io::ErrorKind::AlreadyExists.into());
+    }
+    let lines = read(files, batch)?.concat();
+    let written = write(files, &target, 0, &lines).and_then(|()| files.sync_directory(folder));
+    written.inspect_err(|_| drop(files.remove(&target)))?;
+    batch.size = lines.len() as u64;
+    files.remove(&std::mem::replace(&mut batch.path, target))
+}
+
 /// Writes and syncs `lines`. The file is reopened on every call, which detects a removed disk.
 fn write(files: &dyn Files, path: &Path, offset: u64, lines: &[u8]) -> io::Result<()> {
     let file = files.open(path, if offset == 0 { OpenMode::CreateNew } else { OpenMode::ReadWrite })?;
@@ -192,6 +244,20 @@ mod tests {
         queue.remove_oldest();
         queue.append(b"4\n").unwrap();
         assert_eq!(drain(&mut queue), ["2\n4\n"]);
+    }
+
+    #[test]
+    fn the_queue_leaves_a_disk_with_its_lines_also_during_a_delivery() {
+        let (old, new) = (tempdir().unwrap(), tempdir().unwrap());
+        let mut queue = open(&[&old], 100);
+        queue.append(b"1\n").unwrap();
+        assert_eq!(queue.oldest().unwrap().unwrap(), [b"1\n"]);
+        queue.append(b"2\n").unwrap();
+        queue.move_to(&[new.path().to_owned()]);
+        queue.remove_oldest();
+        queue.append(b"3\n").unwrap();
+        assert_eq!(open(&[&old], 100).size(), 0);
+        assert_eq!(drain(&mut open(&[&new], 100)), ["2\n", "3\n"]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue, Uri};
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
-use telemetry::{AuditConfig, Destination, TracesConfig};
+use telemetry::{AuditConfig, Destination, Overflow, TracesConfig};
 
 use super::{Error, secret};
 
@@ -23,7 +23,7 @@ const TRACES_PATH: &str = "/v1/traces";
 pub(super) struct ObserverSettings {
     /// Send an audit event for each request to this webhook.
     ///
-    /// Events are queued on disk until the webhook accepts them, and can arrive more than once. New events are dropped
+    /// Events are queued on disk until the webhook accepts them, and can arrive more than once. Clients get 503
     /// while the queue is full (--audit-queue-size).
     #[arg(long, value_name = "URL", env = "STONECROP_AUDIT_WEBHOOK", hide_env_values = true)]
     audit_webhook: Option<String>,
@@ -45,10 +45,12 @@ pub(super) struct ObserverSettings {
     audit_token_file: Option<PathBuf>,
 
     /// Limit the disk space for queued audit events, 1MiB to 64GiB [default: 256MiB].
-    ///
-    /// New events are dropped while the queue is full.
     #[arg(long, value_name = "SIZE", env = "STONECROP_AUDIT_QUEUE_SIZE")]
     audit_queue_size: Option<String>,
+
+    /// Drop audit events while the queue is full, and continue to serve requests.
+    #[arg(long, env = "STONECROP_AUDIT_DROP_WHEN_FULL")]
+    audit_drop_when_full: bool,
 
     /// Serve MinIO's metrics pages without a token, also at the S3 address. They show the names and sizes of buckets.
     #[arg(long, env = "STONECROP_PUBLIC_METRICS")]
@@ -98,8 +100,14 @@ impl ObserverSettings {
     fn audit(&self, files: &dyn Files) -> Result<Option<AuditConfig>, Error> {
         let token = secret(files, self.audit_token.clone(), self.audit_token_file.clone())?;
         let Some(url) = &self.audit_webhook else {
-            let lacking = Error::Together("--audit-token and --audit-queue-size need --audit-webhook URL");
-            return if token.is_some() || self.audit_queue_size.is_some() { Err(lacking) } else { Ok(None) };
+            let lacking = Error::Together(
+                "--audit-token, --audit-drop-when-full and --audit-queue-size need --audit-webhook URL",
+            );
+            return if token.is_some() || self.audit_queue_size.is_some() || self.audit_drop_when_full {
+                Err(lacking)
+            } else {
+                Ok(None)
+            };
         };
         let takes =
             "--audit-webhook takes an http:// or https:// URL without a user name: pass credentials with --audit-token";
@@ -115,7 +123,8 @@ impl ObserverSettings {
         let queue_size_max = read_size(size).ok().filter(|size| (1 << 20..=64 << 30).contains(size));
         let queue_size_max =
             queue_size_max.ok_or_else(|| Error::value("--audit-queue-size takes 1MiB to 64GiB", size))?;
-        Ok(Some(AuditConfig { webhook: Destination { url, headers }, queue_size_max }))
+        let overflow = if self.audit_drop_when_full { Overflow::Drop } else { Overflow::Refuse };
+        Ok(Some(AuditConfig { webhook: Destination { url, headers }, queue_size_max, overflow }))
     }
 
     fn traces(&self) -> Result<Option<TracesConfig>, Error> {

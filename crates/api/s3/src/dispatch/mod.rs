@@ -173,7 +173,7 @@ impl Frontend {
         let known = target.as_ref().ok().cloned();
         let is_root = website.is_none() && matches!(target, Ok(Target::Service));
         let pointer = config.console.filter(|_| is_root).and_then(|console| console.page(&head, &config.plain_hosts));
-        let found = self.check_write_pause(&head, known.as_ref()).and(found);
+        let found = self.check_write_pause(&head, known.as_ref()).and(self.check_observers()).and(found);
         let reply = match (found, website) {
             #[cfg(feature = "tables")]
             (found, None) if let Some(entrance) = self.entrance_of(&head) => {
@@ -223,6 +223,16 @@ impl Frontend {
             cors::allow_cors(&self.context, (&method, &sent), context.settings().as_deref(), headers);
         }
         log.attach(response)
+    }
+
+    /// Returns why all requests are refused, as a phrase, while an observer cannot record them.
+    pub fn refusal(&self) -> Option<&'static str> {
+        self.recorders.observers.iter().find_map(|observer| observer.refusal())
+    }
+
+    fn check_observers(&self) -> Result<()> {
+        let Some(reason) = self.refusal() else { return Ok(()) };
+        Err(Error::with_message(ErrorCode::ServiceUnavailable, format!("Please try again later: {reason}.")))
     }
 
     /// Refuses a request that may write, while writes are paused.

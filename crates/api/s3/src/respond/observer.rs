@@ -46,6 +46,11 @@ const OWN_PARAMETERS: &str = "accessKey all bucket dry-run dry_run expire group 
 pub trait Observer: Send + Sync {
     /// Receives one finished request. It is called on the thread that served the request, so it must not block.
     fn observe(&self, request: &ObservedRequest);
+
+    /// Returns why the frontend must refuse requests now, as a phrase, if this observer could not record them.
+    fn refusal(&self) -> Option<&'static str> {
+        None
+    }
 }
 
 /// A finished request.
