@@ -3,7 +3,7 @@
 //! The holder of a [`Reservation`] waits only for disks, never for a client. Slow uploads are buffered in a separate
 //! share ([`MemoryBudget::hold`]). Data that was read for a stalled download is dropped when other requests need the
 //! memory ([`MemoryBudget::add_reclaimable`]). Small requests also have a separate share, so they never queue behind
-//! large ones.
+//! large ones. So do reconstructions, whose readers already hold memory when they find that they need more.
 //!
 //! An upload waits for memory only until a timeout, and then fails with `SlowDown`.
 
@@ -63,6 +63,8 @@ struct Shares {
     held: Share,
     /// Memory for data that was passed to client connections, which cannot be reclaimed.
     sent: Share,
+    /// The further shards that reconstructions read and compute. It adds an eighth to the budget.
+    decoding: Share,
     /// Limits concurrent copies. It has the size of the whole budget, and stands for no memory of its own.
     copies: Share,
     spills: Semaphore,
@@ -136,6 +138,7 @@ impl MemoryBudget {
             small: Share::new(bytes / 16),
             held: Share::new(held),
             sent: Share::new(bytes / 16 * 3),
+            decoding: Share::new(bytes / 8),
             copies: Share::new(bytes),
             spills: Semaphore::new(SPILLS_MAX),
             wanting: AtomicUsize::new(0),
@@ -197,7 +200,12 @@ impl MemoryBudget {
         if let Some(reservation) = self.try_reserve(bytes) {
             return Ok(reservation);
         }
-        let mut turn = std::pin::pin!(self.share_for(bytes).take(bytes));
+        self.take_reclaiming(self.share_for(bytes), bytes).await
+    }
+
+    /// Waits for `bytes` of `share`, and reclaims the memory of stalled downloads meanwhile.
+    async fn take_reclaiming(&self, share: &Share, bytes: usize) -> Result<Reservation> {
+        let mut turn = std::pin::pin!(share.take(bytes));
         loop {
             self.reclaim();
             // Subscribe before the check, so that a holder of reclaimable memory that registers after the check is not
@@ -220,6 +228,22 @@ impl MemoryBudget {
     /// None at present; the semaphores are never closed.
     pub(crate) async fn reserve_in_order(&self, bytes: usize) -> Result<Reservation> {
         self.shares.large.take(bytes).await
+    }
+
+    /// Reserves `bytes` for a reconstruction if they are available now. It borrows as small requests do.
+    pub(crate) fn try_reserve_decoding(&self, bytes: usize) -> Option<Reservation> {
+        let taken = self.shares.decoding.try_take(bytes);
+        taken.or_else(|| if self.is_short() { None } else { self.shares.large.try_take(bytes) })
+    }
+
+    /// Waits for `bytes` for a reconstruction. The holders of this share wait for no other memory, so the caller may
+    /// hold some.
+    ///
+    /// # Errors
+    ///
+    /// None at present; the semaphores are never closed.
+    pub(crate) async fn reserve_decoding(&self, bytes: usize) -> Result<Reservation> {
+        self.take_reclaiming(&self.shares.decoding, bytes).await
     }
 
     /// Runs an upload's consecutive waits for memory under one timeout. `stalled` is the time for which the upload has
@@ -356,8 +380,8 @@ impl MemoryBudget {
 
     /// Returns the bytes of the memory budget that are reserved.
     pub(crate) fn used(&self) -> usize {
-        let Shares { large, small, held, sent, .. } = &*self.shares;
-        [large, small, held, sent].map(Share::used).iter().sum()
+        let Shares { large, small, held, sent, decoding, .. } = &*self.shares;
+        [large, small, held, sent, decoding].map(Share::used).iter().sum()
     }
 }
 

@@ -35,9 +35,8 @@ pub(crate) async fn read(
     let (stripe, sizes) = (&Stripe::of(layout, number), Layout::of(layout));
     let (plain_size, stored_size) = (sizes.stripe_size(number), sizes.stored_size(number));
     let shard_size = sizes.shard_size(number);
-    let read_stored = |bytes| async move {
-        read_stripe(&store.shards, stripe, &StripeRange { number, bytes, shard_size }, cache).await
-    };
+    let read_stored =
+        |bytes| async move { read_stripe(store, stripe, &StripeRange { number, bytes, shard_size }, cache).await };
     // One read is enough if all frames are needed, or if the stripe is no larger than the block of its table.
     let needs_all_frames =
         bytes.start < FRAME_SIZE && bytes.end.div_ceil(FRAME_SIZE) == plain_size.div_ceil(FRAME_SIZE);

@@ -70,5 +70,5 @@ async fn read_in_stripe(
     if compressed::is_compressed(layout, range.number) {
         return Box::pin(compressed::read(store, layout, range.number, range.bytes.clone(), cache_use)).await;
     }
-    read_stripe(&store.shards, &Stripe::of(layout, range.number), range, cache_use).await
+    read_stripe(store, &Stripe::of(layout, range.number), range, cache_use).await
 }

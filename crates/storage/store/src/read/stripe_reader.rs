@@ -8,6 +8,8 @@
 //! If a requested shard is on a disk that is known to be slow, the read reconstructs it without waiting for a hedge
 //! (`shards/choice.rs`). The slow shard remains a spare.
 //!
+//! The caller reserves memory for the range. A reconstruction needs up to `k` + 1 times as much, and waits for the rest.
+//!
 //! Before a read fails, it retries the shards on unreachable nodes once ([`Effort::LastResort`]).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,10 +19,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use env::{Buffer, Buffers, Bug, CoveragePoint};
 use erasure::{BLOCK_SIZE, Codec};
-use futures_util::StreamExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 
+use crate::body_store::BodyStore;
+use crate::budget::{MemoryBudget, Reservation};
 use crate::error::{Error, Result};
 use crate::latency::Ranking;
 use crate::layout::{ShardRange, StripeRange};
@@ -45,11 +49,12 @@ const BULK_HEDGE_DELAY: Duration = Duration::from_secs(1);
 ///
 /// `Unavailable` when fewer than `k` shards can be read in time.
 pub(crate) async fn read_stripe(
-    shards: &Shards,
+    store: &BodyStore,
     stripe: &Stripe,
     range: &StripeRange,
     cache_use: CacheUse,
 ) -> Result<Vec<Bytes>> {
+    let shards = &store.shards;
     let mut read = StripeRead::new(shards, stripe, range, cache_use);
     let uncached = read.take_from_cache();
     if uncached.is_empty() {
@@ -57,7 +62,7 @@ pub(crate) async fn read_stripe(
     }
     let ranking = shards.rank_reads(stripe, uncached.len());
     read.begin(uncached, &ranking);
-    let outcome = read.run(&ranking).await;
+    let outcome = read.run(&ranking, &store.budget).await;
     shards.report_faults(stripe, &read.faults);
     outcome
 }
@@ -81,6 +86,8 @@ struct StripeRead<'a> {
     /// Whether the read has stopped waiting for a requested shard, because its disk is slow.
     is_bypassing: bool,
     effort: Effort,
+    /// The memory for a reconstruction.
+    memory: Option<Reservation>,
     /// The shard cache, unless the read bypasses it.
     cache: Option<&'a ShardCache>,
 }
@@ -113,6 +120,7 @@ impl<'a> StripeRead<'a> {
             slow: BTreeSet::new(),
             is_bypassing: false,
             effort: Effort::Normal,
+            memory: None,
             cache: (cache_use == CacheUse::Cached).then(|| shards.cache()),
         }
     }
@@ -141,17 +149,24 @@ impl<'a> StripeRead<'a> {
         }
     }
 
-    async fn run(&mut self, ranking: &Ranking) -> Result<Vec<Bytes>> {
+    async fn run(&mut self, ranking: &Ranking, budget: &MemoryBudget) -> Result<Vec<Bytes>> {
         let mut hedge = self.shards.hedge_delay(ranking);
         let mut deadline = self.shards.stripe_deadline();
         let mut is_late = false;
+        let mut reserving: Option<BoxFuture<'_, Result<Reservation>>> = None;
         let bulk_since = (BULK_SIZE_MIN <= self.span.len()).then(|| self.shards.env().clock.monotonic());
         loop {
             if self.wanted.iter().all(|shard| self.arrived.contains_key(&shard.index)) {
                 return Ok(self.pieces());
             }
             let decoding = self.is_bypassing || !self.faults.is_empty() || self.effort == Effort::LastResort;
-            if decoding {
+            if decoding && self.memory.is_none() && reserving.is_none() {
+                let size = self.decoding_size();
+                self.memory = budget.try_reserve_decoding(size);
+                reserving = self.memory.is_none().then(|| budget.reserve_decoding(size).boxed());
+            }
+            let awaits_memory = reserving.is_some();
+            if decoding && !awaits_memory {
                 if self.geometry_data() <= self.covering() {
                     return self.decode().await;
                 }
@@ -159,12 +174,18 @@ impl<'a> StripeRead<'a> {
             }
             tokio::select! {
                 biased;
-                arrival = self.pending.next() => match arrival {
+                arrival = self.pending.next(), if !awaits_memory || !self.running.is_empty() => match arrival {
                     Some(arrival) => self.arrive(arrival),
                     None if self.retry_unreachable() => {}
                     None => return Err(self.unavailable()),
                 },
-                () = &mut hedge, if self.stripe.indices().any(|index| self.is_spare(index)) => {
+                Some(reservation) = OptionFuture::from(reserving.as_mut()) => {
+                    self.memory = Some(reservation?);
+                    reserving = None;
+                    hedge = self.shards.hedge_delay(ranking);
+                    deadline = self.shards.stripe_deadline();
+                }
+                () = &mut hedge, if !awaits_memory && self.stripe.indices().any(|index| self.is_spare(index)) => {
                     // If most disks are late, they are probably overloaded, so hedge only after a second delay.
                     let late_together = 1 < self.wanted.len() && self.arrived.len() * 2 < self.wanted.len();
                     let is_queued = bulk_since.is_some_and(|since| self.is_queued(since));
@@ -177,6 +198,16 @@ impl<'a> StripeRead<'a> {
                 () = &mut deadline => return Err(self.unavailable()),
             }
         }
+    }
+
+    /// Returns the bytes that a reconstruction holds in addition to the requested ones: its `k` sources and its results.
+    fn decoding_size(&self) -> usize {
+        let is_expected = |index| {
+            self.arrived.contains_key(index) || (self.running.contains_key(index) && !self.slow.contains(index))
+        };
+        let missing = self.wanted.iter().filter(|shard| !is_expected(&shard.index)).count().max(1);
+        let requested: usize = self.wanted.iter().map(|shard| shard.bytes.len()).sum();
+        ((self.geometry_data() + missing) * self.span.len()).saturating_sub(requested)
     }
 
     /// Returns whether a bulk read that began at `since` just waits for its turn at working disks. The hedge delay

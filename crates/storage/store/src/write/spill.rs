@@ -98,7 +98,7 @@ impl<'a> Spill<'a> {
     pub(crate) async fn read(&self, target: &mut [u8]) -> Result<usize> {
         let mut filled = 0;
         for Piece { stripe, range, first_chunk, size } in &self.pieces {
-            let encrypted = read_stripe(&self.store.shards, stripe, range, CacheUse::Cached).await?;
+            let encrypted = read_stripe(self.store, stripe, range, CacheUse::Cached).await?;
             let (cipher, buffers, first_chunk) = (self.cipher.clone(), self.store.env().buffers.clone(), *first_chunk);
             let space = size + cipher.format().overhead();
             let decrypt = move || {

@@ -1,12 +1,13 @@
-//! Uploads on a node whose memory for bodies is exhausted.
+//! Uploads and reads on a node whose memory for bodies is exhausted.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use env::SimFiles;
+use futures_util::future::join_all;
 use futures_util::stream;
 use store::bucket::NewBucket;
-use store::{Error, PutRequest, StoreConfig, StreamBody};
+use store::{ByteRange, Error, GetRequest, PutRequest, StoreConfig, StreamBody};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
@@ -36,6 +37,40 @@ async fn an_upload_in_progress_that_gets_no_memory_is_refused_with_slow_down() {
     assert!(matches!(third, Err(Error::SlowDown)), "{third:?}");
     assert!(first.is_ok() && second.is_ok(), "{first:?}, {second:?}");
     assert_eq!(node.maintenance.status().memory_used, 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reconstructions_reserve_their_sources_and_wait_for_each_other() {
+    let config = StoreConfig { memory_size_max: 3 << 20, ..Node::config() };
+    let (unit, count) = (config.shard_unit, 20);
+    let node = Node::open_with(SimFiles::new(1), 7, "4+3", config).await;
+    node.store.buckets().create(NewBucket::new("bucket", "owner")).await.unwrap();
+    let body = bytes(1, 4 * unit);
+    node.put("key", body.clone()).await.unwrap();
+    node.lose(&[0, 1, 2]).await;
+    let extents = || (3..7).map(|disk| disk_path(disk).join("extents"));
+    extents().for_each(|directory| node.files.hang(&directory));
+
+    let read = async |number: usize| {
+        let start = number % 4 * unit;
+        let range = Some(ByteRange::Between(start as u64, (start + unit - 1) as u64));
+        let (_, read) = node.get_with("key", GetRequest { range, ..GetRequest::default() }).await.unwrap();
+        assert!(read == body[start..start + unit], "read {number}");
+    };
+    let observe = async {
+        // The reads themselves reserve one shard each, and a reconstruction four more.
+        let is_reserved = async {
+            while node.maintenance.status().memory_used < (count + 4) * unit {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+        };
+        let reserved = tokio::time::timeout(Duration::from_secs(15), is_reserved).await;
+        extents().for_each(|directory| node.files.release(&directory));
+        reserved
+    };
+    let (_, reserved) = tokio::join!(join_all((0..count).map(read)), observe);
+    assert!(reserved.is_ok(), "no reconstruction has reserved memory");
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
