@@ -5,7 +5,6 @@ import os
 import subprocess
 
 import pytest
-from botocore.exceptions import ClientError
 
 from support.cluster import ACCESS_KEY, SECRET_KEY, Cluster
 from support.stonecrop import binary, body, wait_until
@@ -241,10 +240,10 @@ def test_a_node_of_five_leaves_for_good_and_too_many_may_not(cluster, operator):
     assert status.startswith("UNAVAILABLE: this node was removed from the cluster.") and "quorum" not in status
     assert len(operator.ask("info")["nodes"]) == 4
     assert unread(cluster.client(1)) == []
-    with pytest.raises(ClientError) as error:
-        cluster.client(5, retries={"total_max_attempts": 1}).get_object(Bucket=BUCKET, Key="object-1")
-    assert error.value.response["ResponseMetadata"]["HTTPStatusCode"] == 503, "no member answers it any more"
-    with pytest.raises(RuntimeError, match="node 5 was removed from the cluster: empty its directories and join again"):
+    wait_until(lambda: "node 5 was removed from the cluster: empty its directories and join again" in cluster.log(5), what="its exit")
+    left = {path.name for path in (cluster.directory / "node5").glob("disk*/**/*")}
+    assert "joined" in left and not left & {"meta", "node", "encryption-key.toml"} and not any(name.endswith(".extent") for name in left)
+    with pytest.raises(RuntimeError, match="was removed from the cluster"):
         cluster.run("restart", 5)
     # With the moves paused, node 4 cannot leave before the removal is cancelled.
     operator.order("rebalance", "pause")

@@ -14,7 +14,7 @@ from support.browser import HOSTILE, client
 from support.cluster import join_token
 from support.commands import Commands
 from support.console_classes import OBJECTS, contents, fill, pools, wait_for_rewrite
-from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, flip_extent_bytes, free_port, wait_until
+from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, binary, body, flip_extent_bytes, free_port, wait_until
 
 STORED = sum(map(len, OBJECTS.values()))
 
@@ -77,6 +77,29 @@ def test_errors_and_a_replacement_are_shown_after_a_restart(make_server, open_ta
     tab.dialog("Replace", "Add and drain", {"Directory": str(server.disks[2])})
     tab.sees("The disk was replaced.")
     wait_until(lambda: "replaced" in events(server, server.disks[2]))
+
+
+def test_disks_that_objects_need_are_given_up_only_on_request_and_can_return(make_server, open_tab):
+    server = make_server(disks=7, flags=["--erasure", "6+1"]).start()
+    server.client().create_bucket(Bucket="kept")
+    server.client().put_object(Bucket="kept", Key="large", Body=body(300_000))
+    needed = [server.root / f"disk{number}" for number in (6, 7)]
+    away = [disk.rename(disk.with_suffix(".away")) for disk in needed]
+    wait_until(lambda: all("absent" in events(server, disk) for disk in needed))
+    tab = open_tab(server).log_in()
+    tab.follow("Reconnect the disk")
+    tab.sees("Do not empty or format it")
+    assert not re.search("Replace|Remove|is rebuilt", tab.main.inner_text())
+    for words in ["delete", disk_at(server, needed[0])["id"]], ["add", "1", str(needed[0])]:
+        refused = admin(server.admin_port, "disk", *words)
+        assert refused.returncode == 1 and b"--accept-loss" in refused.stderr and not needed[0].exists()
+    for disk in needed:
+        said(server, "disk", "add", "1", str(disk), "--accept-loss")
+    wait_until(lambda: b"first add it" in admin(server.admin_port, "heal", "lost").stderr)
+    for disk in away:
+        said(server, "disk", "add", "1", str(disk))
+    wait_until(lambda: asked(server, "info")["verdict"]["reads"] is not None and not asked(server, "info").get("unreadable"))
+    assert server.client().get_object(Bucket="kept", Key="large")["Body"].read() == body(300_000)
 
 
 def test_a_failed_disk_is_replaced_and_the_redundancy_raised_in_the_console(make_server, open_tab):

@@ -115,7 +115,7 @@ def test_unsuitable_keys_and_disks_are_refused(make_server, tmp_path):
     assert "is draining" in rotate(server, tmp_path / "key", code=1)
     run(server, "admin", "disk", "remove", disk["id"])
     assert "Objects use the key photos" in rotate(server, tmp_path / "key")
-    assert [path.read_text() == (tmp_path / "key").read_text() for path in server.disks[0].glob(f"{MASTER}*")] == [False]
+    assert not list(server.disks[0].glob(f"{MASTER}*"))
     assert is_readable(server.client())
 
 

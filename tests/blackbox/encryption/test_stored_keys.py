@@ -22,7 +22,9 @@ def test_a_node_that_moves_to_a_new_disk_keeps_its_keys(make_server):
     [disk] = json.loads(run(server, "admin", "info", "--json", **as_root))["disks"]
     assert "no parity" in run(server, "admin", "disk", "add", 1, new, **as_root)
     run(server, "admin", "disk", "drain", disk["id"], "--wait", **as_root)
-    assert "Wipe the disk" in run(server, "admin", "disk", "remove", disk["id"], **as_root)
+    assert "removed and erased" in run(server, "admin", "disk", "remove", disk["id"], **as_root)
+    assert not any(keys[1].encode() in path.read_bytes() for path in old.rglob("*") if path.is_file())
+    assert not (old / MASTER).exists() and not (old / "meta").exists()
     server.stop()
     shutil.rmtree(old)
     server.disks = [new]

@@ -85,6 +85,26 @@ def test_events_name_new_sessions_and_restored_keys(make_server, receiver):
         assert effect in restored["effects"] and effect not in dry_run["effects"]
 
 
+def test_a_full_queue_refuses_requests_and_loses_no_event(make_server, receiver):
+    receiver.answer = lambda body: 500
+    own = make_server(flags=["--audit-webhook", receiver.url, "--audit-queue-size", "1MiB"]).start()
+    served = []
+
+    def is_refused():
+        path = f"/photos/{len(served)}{'k' * 900}"
+        status = HTTP.request("GET", own.endpoint + path).status
+        served.extend([path] * (status != 503))
+        return status == 503
+
+    assert any(is_refused() for _ in range(5000))
+    wait_until(lambda: b"the audit queue is full" in admin(own.admin_port, "info").stdout)
+    own.stop()
+    receiver.answer = lambda body: 200
+    own.start()
+    wait_until(lambda: not is_refused())
+    wait_until(lambda: set(served) <= {event["requestPath"] for event in receiver.taken()})
+
+
 def test_events_outlast_a_redirect_a_crash_and_a_size_limit(make_server, receiver):
     receiver.answer = lambda body: 307
     own = make_server(disks=2, flags=["--audit-webhook", f"{receiver.url}/hush"]).start()

@@ -73,7 +73,9 @@ def reading(user):
         reader.result()
 
 
-def scrape(server, path="/metrics/buckets", **headers):
+def scrape(server, path="/metrics/buckets", has_token=True):
+    token = has_token and json.loads(admin(server.admin_port, "metrics-token", "--json").stdout)["token"]
+    headers = {"Authorization": f"Bearer {token}"} if token else {}
     return HTTP.request("GET", f"http://127.0.0.1:{server.admin_port}{path}", headers=headers).data.decode()
 
 
@@ -213,7 +215,7 @@ def test_reports_are_bounded_and_key_ids_are_protected(make_server):
     assert [(one["key"], one["user"]) for one in status["throttled"]] == [(user.keys[0], user.user)]
     assert float(re.search(rf'key_rejected_requests_per_second{{key="{user.keys[0]}",account="root"}} (.*)', named)[1]) > 0
     assert float(re.search("\nstonecrop_rejected_requests_per_second (.*)", public)[1]) > 0
-    for page in (public, scrape(root.server, Via="proxy"), scrape(root.server, "/minio/v2/metrics/bucket")):
+    for page in (public, scrape(root.server, has_token=False), scrape(root.server, "/minio/v2/metrics/bucket")):
         assert user.keys[0] not in page
     assert all("admin:ServerTrace" in user.refusal(f"limit {command}") for command in ("list", "status"))
 

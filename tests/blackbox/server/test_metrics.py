@@ -86,14 +86,14 @@ def busy(tmp_path_factory):
 @pytest.mark.basic
 def test_every_metric_has_a_type_and_says_what_it_is(busy):
     for path in ("/metrics", "/metrics/buckets", "/minio/v2/metrics/cluster", "/minio/v2/metrics/node", "/minio/v2/metrics/bucket"):
-        page = scrape(busy.admin_port, path)
+        page = scrape(busy.admin_port, path, token=jwt())
         names = {page.family(name) for name in page.labels}
         assert len(names) > 5 and names == set(page.types) == set(page.help), path
 
 
 @pytest.mark.parametrize("path", ["/metrics", "/metrics/buckets", "/minio/v2/metrics/cluster", "/minio/v2/metrics/node"])
 def test_no_series_is_exported_twice(busy, path):
-    lines = get(busy.admin_port, path)[1].splitlines()
+    lines = get(busy.admin_port, path, token=jwt())[1].splitlines()
     series = [line.rsplit(" ", 1)[0] for line in lines if line and not line.startswith("#")]
     assert series and [name for name in series if series.count(name) > 1] == []
 
@@ -102,7 +102,7 @@ def test_no_series_is_exported_twice(busy, path):
 def test_the_manual_has_the_type_labels_unit_and_endpoint_of_each_exported_metric(busy, path):
     rows = [[cell.strip(" `") for cell in line.split("|")[1:6]] for line in MANUAL.read_text().splitlines()]
     documented = {row[0]: row[1:] for row in rows if row}
-    page = scrape(busy.admin_port, path)
+    page = scrape(busy.admin_port, path, token=jwt())
     assert len(page.types) > 5
     for (name, *labels), value in page.values.items():
         kind, expected, unit, endpoint = documented[page.family(name)]
@@ -113,7 +113,7 @@ def test_the_manual_has_the_type_labels_unit_and_endpoint_of_each_exported_metri
 
 
 def test_capacity_usage_and_buckets_are_told(busy):
-    page, buckets = scrape(busy.admin_port, "/metrics"), scrape(busy.admin_port, "/metrics/buckets")
+    page, buckets = scrape(busy.admin_port, "/metrics"), scrape(busy.admin_port, "/metrics/buckets", token=jwt())
     value = lambda name: page.values[name,]
     assert (value("stonecrop_buckets"), value("stonecrop_objects"), value("stonecrop_object_bytes")) == (2, 3, 300_000)
     assert value("stonecrop_capacity_used_bytes") >= 300_000 and value("stonecrop_capacity_available_bytes") > 1 << 20
@@ -146,7 +146,7 @@ def jwt(secret=SECRET_KEY, **claims):
     return (signed + b"." + encode(hmac.digest(secret.encode(), signed, hashlib.sha512))).decode()
 
 
-def test_names_are_told_on_this_machine_and_to_who_has_a_token(busy):
+def test_bucket_names_need_a_token(busy):
     token = json.loads(admin(busy.admin_port, "metrics-token", "--json").stdout)["token"]
     for good in (token, jwt()):
         assert "photos" in scrape(busy.port, "/minio/v2/metrics/bucket", token=good).text
@@ -157,8 +157,8 @@ def test_names_are_told_on_this_machine_and_to_who_has_a_token(busy):
         for port, path in ((busy.port, "/minio/v2/metrics/bucket"), (busy.admin_port, "/metrics/buckets")):
             status, text = get(port, path, token=bad)
             assert status == 403 and "metrics-token" in text and "photos" not in text
-    for passed_on in ({"X-Forwarded-For": "10.0.0.1"}, {"Host": "evil.example.com"}):
-        assert get(busy.admin_port, "/metrics/buckets", headers=passed_on)[0] == 403
+    for path in ("/metrics/buckets", "/minio/v2/metrics/bucket"):
+        assert get(busy.admin_port, path)[0] == 403, "a loopback peer may be a proxy"
 
 
 def rules():
@@ -173,7 +173,7 @@ def panels():
 
 @pytest.mark.parametrize("what,questions", [("alerts", rules()), ("dashboard", panels())])
 def test_what_is_asked_for_is_there_with_its_type_and_labels(busy, what, questions):
-    page = Scrape(get(busy.admin_port, "/metrics")[1] + get(busy.admin_port, "/metrics/buckets")[1])
+    page = Scrape(get(busy.admin_port, "/metrics")[1] + get(busy.admin_port, "/metrics/buckets", token=jwt())[1])
     assert len(questions) > 10
     for title, question in questions.items():
         asked = re.findall(r"(\w+\()?\b((?:stonecrop|process)_\w+)(?:\{([^}]*)\})?(\[)?", question)

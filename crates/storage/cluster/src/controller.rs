@@ -444,6 +444,13 @@ mod tests {
         assert!(is_kept(&pools, 0) && !is_kept(&pools, 5));
     }
 
+    #[test]
+    fn a_group_lacks_shards_once_more_disks_than_its_parity_are_silent() {
+        let pools = opened_pools(&[TestPool::standard((4, 2), 6)], 6);
+        let lacks = |silent| lacks_shards(&pools.standard().table, |disk| silent <= disk.0);
+        assert_eq!([lacks(2), lacks(3)], [false, true]);
+    }
+
     #[tokio::test]
     async fn a_node_stays_if_its_removal_is_cancelled_during_the_round() {
         let mut controller = controller().await;

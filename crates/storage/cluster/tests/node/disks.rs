@@ -197,7 +197,7 @@ async fn disk_that_stays_away_is_declared_lost_when_others_can_take_over() {
 }
 
 /// Applies `command` to disk 7 of 7, and keeps the disk absent until it is declared lost. Returns its ID.
-async fn lose_after(world: &World, node: &Cluster, command: DiskCommand) -> DiskId {
+pub(crate) async fn lose_after(world: &World, node: &Cluster, command: DiskCommand) -> DiskId {
     let disk = disk_at(&node.topology(), 7);
     node.command_disk(&disk.to_string(), command).await.unwrap();
     if command != DiskCommand::Offline {

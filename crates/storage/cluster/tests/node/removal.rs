@@ -1,14 +1,110 @@
-//! Tests the removal of a disk, interleaved with other commands.
+//! Tests the removal and the erasure of disks and nodes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use cluster::{Cluster, DiskCommand, Error, Topology};
-use env::{DeferringSpawn, Env};
+use cluster::{Cluster, Discarded, DiskCommand, Doubt, DoubtId, Doubts, Error, NodeCommand, Role, Topology};
+use env::{DeferringSpawn, Env, Files, OpenMode};
+use meta::level::HIGHEST;
 use placement::Slot;
 use tokio::sync::mpsc;
 
-use crate::disks::in_flight;
-use crate::world::{World, config, disk_at, slots};
+use crate::disks::{in_flight, lose_after};
+use crate::machines::{MEMBER, Machines, wait_for_voters, wait_until};
+use crate::world::{World, config, config_of, create_bucket, disk_at, has_bucket, path, slots};
+
+/// Returns whether disk 7 has its credentials, and whether it has its shards.
+fn remains(world: &World) -> [bool; 2] {
+    ["credentials.toml", "extents/roots"].map(|name| world.files.exists(&path(7).join(name)).unwrap())
+}
+
+async fn open_with_credentials(world: &World) -> Cluster {
+    let node = world.open(7).await;
+    world.files.open(&path(7).join("credentials.toml"), OpenMode::CreateNew).unwrap();
+    create_bucket(&node, "kept").await.unwrap();
+    node
+}
+
+async fn wait_until_remains(world: &World, expected: [bool; 2]) {
+    wait_until("the erasure", async || {
+        world.let_rounds_pass().await;
+        remains(world) == expected
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_disk_is_erased_unless_the_metadata_is_in_doubt_and_founds_no_store() {
+    let world = World::new(52);
+    let node = open_with_credentials(&world).await;
+    let disk = disk_at(&node.topology(), 7);
+    node.command_disk(&disk.to_string(), DiskCommand::Drain).await.unwrap();
+    world.wait_for(&node, |topology| !in_flight(topology).is_empty()).await;
+    node.settle(&in_flight(&node.topology())).await.unwrap();
+    Doubts::raise(&node, DoubtId(1), Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
+    node.command_disk(&disk.to_string(), DiskCommand::Remove).await.unwrap();
+    world.wait_for(&node, |topology| !topology.disks().contains_key(&disk)).await;
+    world.let_rounds_pass().await;
+    assert!(node.await_erasure(&disk.to_string()).await.unwrap_err().contains("doubt"));
+    assert_eq!(remains(&world), [true, true]);
+
+    Doubts::confirm(&node, &[DoubtId(1)].into()).await.unwrap();
+    node.close().await.unwrap();
+    let node = world.later().open(7).await;
+    wait_until_remains(&world, [false, false]).await;
+    node.close().await.unwrap();
+    let alone = world.later().later().try_open(&config_of(vec![7])).await;
+    assert!(matches!(alone, Err(Error::MetadataMissing { .. })), "{:?}", alone.err());
+
+    let node = world.later().later().later().open(7).await;
+    assert_eq!(node.add_disk(1, &path(7), None).await.unwrap(), disk.to_string());
+    world.let_rounds_pass().await;
+    assert!(remains(&world)[1] && has_bucket(&node, "kept").await);
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_disk_that_was_removed_while_absent_keeps_its_shards_until_they_are_rebuilt() {
+    let world = World::new(53);
+    let node = open_with_credentials(&world).await;
+    let disk = lose_after(&world, &node, DiskCommand::Undrain).await.to_string();
+    node.refuse_loss(Discarded::Disk(&disk)).await.unwrap();
+    node.command_disk(&disk, DiskCommand::Remove).await.unwrap();
+    world.let_rounds_pass().await;
+    world.files.reattach(&path(7));
+    wait_until_remains(&world, [false, true]).await;
+    world.tick(Duration::from_secs(60));
+    world.let_rounds_pass().await;
+    assert!(node.await_erasure(&disk).await.unwrap_err().contains("shards are kept"));
+    assert_eq!(remains(&world), [false, true]);
+    node.settle(&in_flight(&node.topology())).await.unwrap();
+    wait_until_remains(&world, [false, false]).await;
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_removed_node_ends_erases_its_disk_and_never_starts_on_it() {
+    let mut machines = Machines::new(3);
+    machines.roles[2] = Role::Metadata;
+    let first = machines.found(HIGHEST).await;
+    let second = machines.join(&first, 1, HIGHEST).await.unwrap();
+    let leaving = machines.join(&first, 2, HIGHEST).await.unwrap();
+    wait_for_voters(&first).await;
+    let has = |name| machines.disk(2).join(name).exists();
+    let leaving = machines.restart(leaving, 2, HIGHEST).await;
+    assert!(has("node") && has("meta"));
+    first.command_node(leaving.node().0, NodeCommand::Remove).await.unwrap();
+    let end = tokio::time::timeout(Duration::from_secs(60), leaving.failed()).await.unwrap();
+    assert!(matches!(end, Error::Removed { .. }), "{end}");
+    leaving.close().await.unwrap();
+    assert!(!has("node") && !has("meta"));
+    for start in [machines.start(2, HIGHEST, MEMBER).await, machines.join(&first, 2, HIGHEST).await] {
+        let refusal = start.err().unwrap().to_string();
+        assert!(refusal.contains("none has metadata"), "{refusal}");
+    }
+    second.close().await.unwrap();
+    first.close().await.unwrap();
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
