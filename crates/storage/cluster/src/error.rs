@@ -48,7 +48,7 @@ pub enum Error {
     #[error(
         "none of the available storage directories ({present}) contains the cluster's metadata: reattach the missing \
          disks, and specify all storage directories (specified but unavailable: {missing:?}). If they are lost and \
-         the cluster has other nodes, empty the directories, join as a new node, and remove the old one"
+         the cluster has other nodes, join as a new node with other, empty directories, and remove the old one"
     )]
     MetadataMissing {
         /// The number of this cluster's directories that were found.
@@ -444,7 +444,7 @@ pub enum Error {
         node: placement::NodeId,
     },
     /// The node was removed from the cluster. It can join again with empty directories.
-    #[error("node {} was removed from the cluster: empty its directories and join again", node.0)]
+    #[error("node {} was removed from the cluster: once the cluster is HEALTHY, empty its directories to join again", node.0)]
     Removed {
         /// The node.
         node: placement::NodeId,

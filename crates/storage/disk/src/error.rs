@@ -71,7 +71,10 @@ pub enum Error {
         path: PathBuf,
     },
     /// Both superblock copies are damaged. Replace the disk with an empty one, which repair then fills.
-    #[error("both superblocks of {path:?} are corrupt: empty the directory so that its data can be rebuilt")]
+    #[error(
+        "both superblocks of {path:?} are corrupt: put an empty directory in its place, so that its data can be rebuilt, \
+         and keep the old one until the status is HEALTHY"
+    )]
     DamagedSuperblock {
         /// The storage directory.
         path: PathBuf,

@@ -62,8 +62,8 @@ impl Proof {
     /// Returns the message of a node that serves only reads. `id` names one of its current mirrors.
     pub(super) fn read_only(&self, id: &str, config: &ClusterConfig) -> String {
         format!(
-            "this node accepts no changes, because {self}. It resumes by itself when the missing disks return or are \
-             replaced. To continue without them, restart it once {USUALLY}: {}",
+            "this node accepts no changes, because {self}. Reconnect the missing disks, and it resumes by itself. \
+             Objects may need them. To continue without them, restart it once {USUALLY}: {}",
             accept_command(id, config)
         )
     }
