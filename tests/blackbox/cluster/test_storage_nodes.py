@@ -180,7 +180,8 @@ def test_a_storage_node_replaces_its_disk(nodes):
     new.mkdir()
     operator("admin", "disk", "add", nodes.number(node), str(new), "--wait")
     operator("admin", "disk", "drain", old, "--wait")
-    operator("admin", "--yes", "disk", "delete", old)
+    assert "removed and erased" in operator("admin", "--yes", "disk", "delete", old)
+    assert not (node.disks[0] / "node").exists() and not list(node.disks[0].glob("extents/*"))
     node.stop()
     node.disks = [new]
     node.start()
@@ -228,7 +229,8 @@ def test_a_running_storage_node_is_drained_and_removed(make_server):
     own = Nodes(make_server, 4)
     objects, leaving = put_objects(own.s3, 12, SIZE), own.storage[0]
     own.operator("admin", "--yes", "node", "delete", own.number(leaving), "--wait")
-    leaving.kill()
+    wait_until(lambda: leaving.process.poll() is not None, what="the exit of the removed node")
+    assert not (leaving.disks[0] / "node").exists()
     assert "removed" in refusal(leaving)
     own.storage[1].kill()
     check_objects(own.s3, objects)

@@ -168,8 +168,8 @@ impl Audit {
         appended.is_ok()
     }
 
-    /// Delivers `events` directly if the queue is empty, so that full disks do not prevent the deletions that free them.
-    /// Returns whether it has.
+    /// Delivers `events` directly if the queue is empty, so that full disks do not prevent the deletions that free
+    /// them. Returns whether it has.
     async fn send_unqueued(&self, job: &JobHandle, events: &[Box<str>], stop: &CancellationToken) -> bool {
         if 0 < self.with_queue(|queue| queue.size()).await {
             return false;

@@ -4,7 +4,8 @@
 //! drains. Audit events pass through a `queue` on disk. Spans are sent directly to their [`Destination`].
 //!
 //! Invariants: no request waits for a receiver or for the queue. While audit events cannot be queued, the
-//! frontend refuses requests. Other records that do not fit are dropped and counted. This crate never sees the secrets of a request.
+//! frontend refuses requests. Other records that do not fit are dropped and counted. This crate never sees the
+//! secrets of a request.
 
 mod audit;
 mod buffer;

@@ -74,8 +74,8 @@ impl Queue {
     }
 
     /// Makes `directories` the places of new batches, and appends their unknown batches to the queue. Queue directories
-    /// are created only here, because a storage directory may later be an empty mount point or a new disk that must stay
-    /// blank.
+    /// are created only here, because a storage directory may later be an empty mount point or a new disk that must
+    /// stay blank.
     fn load(&mut self, directories: &[PathBuf]) {
         let (known, mut batches) = (std::mem::take(&mut self.folders), Vec::new());
         for directory in directories {

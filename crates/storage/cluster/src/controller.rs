@@ -290,8 +290,8 @@ impl Controller {
     }
 
     /// Returns whether slots or manifests still reference disks of `node`. Manifests are checked only for disks that
-    /// respond. Shards on the other disks count as lost, and are rebuilt. If a group cannot be rebuilt, the node stays until
-    /// those disks return or an operator gives them up.
+    /// respond. Shards on the other disks count as lost, and are rebuilt. If a group cannot be rebuilt, the node stays
+    /// until those disks return or an operator gives them up.
     async fn is_needed(&mut self, fleet: &Fleet, down: &BTreeSet<NodeId>, node: NodeId) -> Result<bool> {
         let disks = || fleet.rosters.get(&node).into_iter().flat_map(|roster| &roster.disks);
         if 0 < self.tables.slots_of(&disks().map(|(id, _)| *id).collect()).await? {

@@ -444,7 +444,10 @@ pub enum Error {
         node: placement::NodeId,
     },
     /// The node was removed from the cluster. It can join again with empty directories.
-    #[error("node {} was removed from the cluster: once the cluster is HEALTHY, empty its directories to join again", node.0)]
+    #[error(
+        "node {} was removed from the cluster: once the cluster is HEALTHY, empty its directories to join again",
+        node.0
+    )]
     Removed {
         /// The node.
         node: placement::NodeId,

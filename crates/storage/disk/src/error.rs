@@ -72,8 +72,8 @@ pub enum Error {
     },
     /// Both superblock copies are damaged. Replace the disk with an empty one, which repair then fills.
     #[error(
-        "both superblocks of {path:?} are corrupt: put an empty directory in its place, so that its data can be rebuilt, \
-         and keep the old one until the status is HEALTHY"
+        "both superblocks of {path:?} are corrupt: put an empty directory in its place, so that its data can be \
+         rebuilt, and keep the old one until the status is HEALTHY"
     )]
     DamagedSuperblock {
         /// The storage directory.

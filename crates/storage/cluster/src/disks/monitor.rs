@@ -241,14 +241,18 @@ impl Monitor {
         let topology = self.publisher.current();
         let own = topology.disks().iter().filter(|(_, disk)| disk.node == self.disks.node() && disk.local().is_none());
         let removed = own.filter(|(id, _)| self.disks.desired_state(**id) == DesiredState::Removed);
-        let removed: Vec<_> = removed.map(|(id, disk)| (*id, meta_directory(&disk.path))).collect();
-        for (id, mirror) in removed {
+        let removed: Vec<_> = removed.map(|(id, disk)| (*id, disk.path.clone())).collect();
+        for (id, path) in removed {
             let closed = match self.consensus.local() {
-                Some(local) => local.raft.engine().close_mirror(&mirror).await,
+                Some(local) => local.raft.engine().close_mirror(&meta_directory(&path)).await,
                 None => Ok(()),
             };
             match closed {
-                Ok(()) => self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|other, _| *other != id)),
+                Ok(()) => {
+                    self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|other, _| *other != id));
+                    // During the backoff, the disk would count as absent and not be erased.
+                    self.retries.remove(&path);
+                }
                 Err(error) => tracing::warn!(disk = %id, %error, "cannot close the mirror of a removed disk"),
             }
         }

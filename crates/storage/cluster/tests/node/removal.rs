@@ -21,7 +21,7 @@ fn remains(world: &World) -> [bool; 2] {
 async fn open_with_credentials(world: &World) -> Cluster {
     let node = world.open(7).await;
     world.files.open(&path(7).join("credentials.toml"), OpenMode::CreateNew).unwrap();
-    create_bucket(&node, "kept").await.unwrap();
+    create_bucket(&node, "kept").await.unwrap().unwrap();
     node
 }
 
@@ -98,10 +98,10 @@ async fn a_removed_node_ends_erases_its_disk_and_never_starts_on_it() {
     assert!(matches!(end, Error::Removed { .. }), "{end}");
     leaving.close().await.unwrap();
     assert!(!has("node") && !has("meta"));
-    for start in [machines.start(2, HIGHEST, MEMBER).await, machines.join(&first, 2, HIGHEST).await] {
-        let refusal = start.err().unwrap().to_string();
-        assert!(refusal.contains("none has metadata"), "{refusal}");
-    }
+    let refusal = machines.start(2, HIGHEST, MEMBER).await.err().unwrap();
+    assert!(matches!(refusal, Error::MetadataMissing { .. }), "{refusal}");
+    let refusal = machines.join(&first, 2, HIGHEST).await.err().unwrap().to_string();
+    assert!(refusal.contains("none has metadata"), "{refusal}");
     second.close().await.unwrap();
     first.close().await.unwrap();
 }

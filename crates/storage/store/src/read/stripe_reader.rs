@@ -8,7 +8,7 @@
 //! If a requested shard is on a disk that is known to be slow, the read reconstructs it without waiting for a hedge
 //! (`shards/choice.rs`). The slow shard remains a spare.
 //!
-//! The caller reserves memory for the range. A reconstruction needs up to `k` + 1 times as much, and waits for the rest.
+//! The caller reserves memory for the range. A reconstruction needs `k` + 1 times as much, and waits for the rest.
 //!
 //! Before a read fails, it retries the shards on unreachable nodes once ([`Effort::LastResort`]).
 
@@ -200,7 +200,7 @@ impl<'a> StripeRead<'a> {
         }
     }
 
-    /// Returns the bytes that a reconstruction holds in addition to the requested ones: its `k` sources and its results.
+    /// Returns the bytes that a reconstruction holds beyond the requested ones: its `k` sources and its results.
     fn decoding_size(&self) -> usize {
         let is_expected = |index| {
             self.arrived.contains_key(index) || (self.running.contains_key(index) && !self.slow.contains(index))

@@ -29,8 +29,8 @@ pub(super) fn state(disk: &Disk) -> (Tone, &str) {
 }
 
 /// The advice for a disk that unreadable objects may need.
-const RECONNECT: &str = "Reconnect this disk: some objects cannot be read, and it may have their shards. Do not empty or \
-    format it. Without the missing disks, these objects are lost, and cannot be rebuilt.";
+const RECONNECT: &str = "Reconnect this disk: some objects cannot be read, and it may have their shards. Do not empty \
+    or format it. Without the missing disks, these objects are lost, and cannot be rebuilt.";
 
 /// Returns whether `disk` is out of service while objects cannot be read, so that it may have their missing shards.
 pub(super) fn may_be_needed(cluster: &Overview, disk: &Disk) -> bool {

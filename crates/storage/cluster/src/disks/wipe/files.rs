@@ -9,7 +9,7 @@ use env::{Env, FileLock, Files, OpenMode};
 use crate::disks::{marker, small_file};
 use crate::error::{Error, Result};
 
-/// The start of the name of a directory that is being deleted. No reader thus finds a part of a mirror or of the shards.
+/// The start of the name of a directory that is being deleted. No reader thus finds a partial mirror or index.
 const DOOMED: &str = "erased.tmp-";
 
 /// The files with secrets that other disks or the metadata also have, or that the server obtains again.
