@@ -1,6 +1,6 @@
 //! The space, errors and events of a disk.
 
-use admin_wire::cluster::Disk;
+use admin_wire::cluster::{Disk, DiskState};
 use admin_wire::disks::DiskSpace;
 use maud::{Html, html};
 use s3_client::{count, size};
@@ -60,7 +60,13 @@ pub(super) fn details(disk: &Disk) -> Html {
             dt { "Errors" }
             dd {
                 @if errors.total() == 0 { "None" }
-                @else { (errors) small { "Includes repaired errors. Replace the disk if the numbers keep rising." } }
+                @else {
+                    (errors)
+                    small {
+                        "Includes repaired errors."
+                        @if disk.state == DiskState::In { " Replace the disk if the numbers keep rising." }
+                    }
+                }
             }
         }
     }
