@@ -36,6 +36,10 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
     let small_objects = bundles::small_objects(state.maintenance.packer(), state.cluster.health().can_commit);
     let ((heal, rewrite, warnings), rebalance, small_objects) =
         tokio::join!(metadata, state.maintenance.rebalance_report(), small_objects);
+    // The removal of this node makes the calls above wait for their timeouts, and it may exit before the next request.
+    if state.cluster.is_removed().await? {
+        overview = state.cluster.overview().await?;
+    }
     overview.health_status = overview.health_status.with_warnings(warnings).with_notes(&(state.notes)());
     if let Some(rewrite) = &rewrite {
         overview.health_status = rewrite.add_to(overview.health_status);

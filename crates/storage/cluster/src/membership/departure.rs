@@ -34,7 +34,11 @@ pub(crate) struct Departure {
 
 impl Cluster {
     /// Returns whether this node has left the cluster. It receives no entry that records this, so it asks its peers.
-    pub(crate) async fn is_removed(&self) -> Result<bool> {
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Meta`](crate::Error::Meta).
+    pub async fn is_removed(&self) -> Result<bool> {
         Ok(self.is_leaving()? && self.links.peers.report_removal().await)
     }
 
