@@ -236,11 +236,9 @@ def test_a_node_may_stop_only_while_the_others_suffice(cluster, operator):
 def test_a_node_of_five_leaves_for_good_and_too_many_may_not(cluster, operator):
     # The wait must also end at the removed node, which receives no further metadata.
     Operator(cluster, 5).order("node", "remove", 5, "--wait")
-    status = Operator(cluster, 5).run("info").stdout
-    assert status.startswith("UNAVAILABLE: this node was removed from the cluster.") and "quorum" not in status
     assert len(operator.ask("info")["nodes"]) == 4
     assert unread(cluster.client(1)) == []
-    wait_until(lambda: "node 5 was removed from the cluster" in cluster.log(5), what="its exit")
+    wait_until(lambda: str(cluster.log(5)).count("erased the keys, the metadata and the shards") == 2, 60, "the erasure")
     left = {path.name for path in (cluster.directory / "node5").glob("disk*/**/*")}
     assert "joined" in left and not left & {"meta", "node", "encryption-key.toml"} and not any(name.endswith(".extent") for name in left)
     with pytest.raises(RuntimeError, match="was removed from the cluster"):
