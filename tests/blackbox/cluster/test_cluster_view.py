@@ -87,6 +87,7 @@ def test_disks_that_objects_need_are_given_up_only_on_request_and_can_return(mak
     away = [disk.rename(disk.with_suffix(".away")) for disk in needed]
     wait_until(lambda: all("absent" in events(server, disk) for disk in needed))
     tab = open_tab(server).log_in()
+    assert "Reconnect any missing disks" in said(server, "info")
     tab.follow("Reconnect the disk")
     tab.sees("Do not empty or format it")
     assert not re.search("Replace|Remove|is rebuilt", tab.main.inner_text())

@@ -21,7 +21,9 @@ use placement::{FaultTolerance, Losses};
 pub(crate) use evidence::Evidence;
 pub use findings::too_few;
 pub use unreadable::UnreadableObjects;
-use words::{BEING_REBUILT, DECLARED, REMOVED, UNDECLARED, WAITING_FOR_REPAIR, first_of, outlook, outlook_of_new};
+use words::{
+    BEING_REBUILT, DECLARED, RECONNECT, REMOVED, UNDECLARED, WAITING_FOR_REPAIR, first_of, outlook, outlook_of_new,
+};
 
 /// The health state of the cluster, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -258,6 +260,7 @@ impl HealthStatus {
         let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
         let findings = if parts.is_empty() { String::new() } else { format!("{}. ", parts.join("; ")) };
         let outlook = match (self.has_redundant_volumes, self.relies_on_volumes) {
+            _ if self.state == HealthState::Unavailable && self.is_ready() => RECONNECT.to_owned(),
             (true, true) => format!("{DECLARED} Does not tolerate the loss of a whole volume."),
             (true, false) if self.state == HealthState::Healthy => format!("{} {DECLARED}", self.outlook),
             (false, true) if self.tolerance_of_new.is_none() => format!("{} {UNDECLARED}", self.outlook),

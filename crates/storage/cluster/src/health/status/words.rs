@@ -16,6 +16,9 @@ pub(super) const WAITING_FOR_REPAIR: &str = "some objects are waiting for repair
 /// The phrase in the health status of a node that has left the cluster.
 pub(super) const REMOVED: &str = "this node was removed from the cluster";
 
+/// The sentence in the health status while objects lack shards that absent disks may have.
+pub(super) const RECONNECT: &str = "Reconnect any missing disks and nodes, and do not empty them.";
+
 /// The remark in the health status for a class STANDARD without parity.
 pub(super) const NO_PARITY: &str =
     "objects have no parity (with K+M disks, `stonecrop admin class set STANDARD --erasure K+M` adds parity)";
