@@ -191,6 +191,7 @@ def test_a_node_that_cannot_be_started_so_is_told_why(cluster, make_server, flag
 def test_a_member_is_neither_begun_again_nor_moved_to_another_cluster(cluster, make_server):
     first = make_server(flags=["--node-address", f"127.0.0.1:{free_port()}", "--init"]).start()
     token = join_token(first.output_path)
+    first.client().create_bucket(Bucket="used")
     first.stop()
     assert first.spawn().process.wait(20) == REFUSED
     assert "already belongs to a cluster: start without --init" in first.log()

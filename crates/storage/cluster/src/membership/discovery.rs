@@ -8,6 +8,9 @@
 //! 5. Otherwise the machine retries indefinitely.
 //! 6. A blank machine that remembers a cluster never agrees to a new one. A single node with data takes part only as
 //!    the first machine, and its store becomes the cluster.
+//! 7. The only member of a cluster is an outsider if members respond, and none is of its cluster. If no member
+//!    responds, it serves once all machines that are listed before it have responded as blank. Of several such members,
+//!    only the earliest in the list therefore serves.
 //!
 //! A machine chooses a random ID at startup and never becomes blank again while it runs. All machines were therefore
 //! blank at one instant between the two rounds: no other cluster exists, and no other machine can create one. A first
@@ -19,7 +22,7 @@ use std::time::Duration;
 
 use disk::Disk;
 use env::Env;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
@@ -27,9 +30,10 @@ use tokio::sync::watch;
 
 use crate::config::{ClusterConfig, Discovery, Entry};
 use crate::disks::Site;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::links::{Links, listen};
 use crate::membership::bootstrap::refuse_unreadable;
+use crate::membership::occupant::Occupant;
 use crate::membership::role::Role;
 use crate::membership::second_store::SecondStore;
 use crate::rpc::{
@@ -45,6 +49,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The number of discovery rounds between warnings that list the missing machines.
 const ROUNDS_OF_SILENCE: u32 = 10;
+
+/// The `first` of a machine that waits by rule 7. No machine has this ID, so none creates a cluster meanwhile.
+const UNDECIDED: u128 = 0;
 
 /// The discovery state that a machine reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -220,14 +227,122 @@ pub(super) async fn find_entry(
     Ok(entry.map(|entry| node.entry = entry).is_some())
 }
 
-/// Returns whether the listed machines include a member of another cluster than `cluster_id`, and none of that one.
-pub(super) async fn meets_only_strangers(env: &Env, config: &ClusterConfig, links: &Links, cluster_id: u128) -> bool {
-    let Some(discovery) = config.node.as_ref().and_then(|node| node.discovery.as_ref()) else { return false };
-    let addresses = resolve(env, &discovery.listed).await.concat();
-    let met =
-        join_all(addresses.into_iter().map(|address| query(env, &links.levels, &discovery.secret, address))).await;
-    let members = Vec::from_iter(met.into_iter().flatten().map(|met| met.state).filter(|state| state.ids().is_none()));
-    !members.is_empty() && !members.contains(&Standing::Member { cluster_id })
+/// Returns whether the listed machines belong to another cluster than `cluster_id`, of which `sites` are the only
+/// member. Waits until rule 7 decides that.
+///
+/// # Errors
+///
+/// [`Error`](crate::Error) when the address cannot be bound.
+pub(super) async fn is_outsider(
+    env: &Env,
+    config: &ClusterConfig,
+    links: &Links,
+    cluster_id: u128,
+    sites: &[Site],
+) -> Result<bool> {
+    let Some(node) = &config.node else { return Ok(false) };
+    let Some(discovery) = &node.discovery else { return Ok(false) };
+    let (own, levels) = (env.random_u128(), &links.levels);
+    let earlier_count = discovery.listed.iter().take_while(|name| **name != node.address).count();
+    let ask = async || {
+        let met = query_all(env, levels, discovery, &resolve(env, &discovery.listed).await).await;
+        judge((own, cluster_id), earlier_count, &met)
+    };
+    if let Some(is_outsider) = ask().await {
+        return Ok(is_outsider);
+    }
+    // The node file may not list the other members yet.
+    if matches!(Occupant::of(env, config, cluster_id, sites).await, Occupant::Member(_)) {
+        return Ok(false);
+    }
+    let state = Standing::blank(own, Some(UNDECIDED), node.role);
+    let responder = Responder::start(env, levels, &node.address, &discovery.secret, state).await?;
+    let mut round = 0_u32;
+    let is_outsider = loop {
+        if let Some(is_outsider) = ask().await {
+            break is_outsider;
+        }
+        if round.is_multiple_of(ROUNDS_OF_SILENCE) {
+            tracing::warn!(
+                machines = discovery.listed.join(" "),
+                "this machine is the only member of its cluster: waiting for the machines that are listed before it, \
+                 which may have another. To serve without them, start without --join"
+            );
+        }
+        round = round.wrapping_add(1);
+        env.clock.sleep(INTERVAL).await;
+    };
+    responder.stop().await?;
+    Ok(is_outsider)
+}
+
+/// Applies rule 7 for the machine `own`. Returns whether it is an outsider, or `None` if it must ask again. Its own
+/// name is not among the first `earlier_count` names, unless it is spelled differently.
+fn judge((own, cluster_id): (u128, u128), earlier_count: usize, met: &[Vec<Option<Met>>]) -> Option<bool> {
+    let states = met.iter().flatten().flatten().map(|met| met.state);
+    let members = Vec::from_iter(states.filter(|state| state.ids().is_none()));
+    if !members.is_empty() {
+        return Some(!members.contains(&Standing::Member { cluster_id }));
+    }
+    for addresses in &met[..earlier_count] {
+        // A name without an address is silent.
+        addresses.first()?;
+        for met in addresses {
+            match met.as_ref()?.state.ids()? {
+                (machine, _) if machine == own => return Some(false),
+                (_, Some(UNDECIDED)) => return None,
+                _ => {}
+            }
+        }
+    }
+    Some(false)
+}
+
+/// The listener that responds to discovery queries before the machine serves as a member.
+struct Responder {
+    introduction: Arc<Introduction>,
+    stopping: watch::Sender<bool>,
+    ended: BoxFuture<'static, Result<()>>,
+}
+
+impl Responder {
+    async fn start(
+        env: &Env,
+        levels: &Arc<FeatureLevels>,
+        address: &str,
+        secret: &ClusterSecret,
+        state: Standing,
+    ) -> Result<Self> {
+        let credentials = passing_credentials(env)?;
+        let introduction = Arc::new(Introduction {
+            secret: secret.clone(),
+            fingerprint: fingerprint(&credentials.authority),
+            state: Mutex::new(state),
+        });
+        let server = Server::new(env.clone(), levels.clone(), Arc::new(Tls::new(env, &credentials)?));
+        server.register(&[Method::Introduce], introduction.clone());
+        let listener = listen(env, address).await?;
+        let stopping = watch::Sender::new(false);
+        let listener = env.spawn.task("discovery", Box::pin(server.run(listener, stopping.subscribe())));
+        let ended = Box::pin(async move { listener.join().await.map_err(Error::from) });
+        Ok(Self { introduction, stopping, ended })
+    }
+
+    async fn stop(self) -> Result<()> {
+        self.stopping.send_replace(true);
+        self.ended.await
+    }
+}
+
+/// Queries the addresses of the listed `names`.
+async fn query_all(
+    env: &Env,
+    levels: &FeatureLevels,
+    discovery: &Discovery,
+    names: &[Vec<String>],
+) -> Vec<Vec<Option<Met>>> {
+    let query = |address: &String| query(env, levels, &discovery.secret, address.clone());
+    join_all(names.iter().map(|addresses| join_all(addresses.iter().map(query)))).await
 }
 
 async fn discover(
@@ -238,17 +353,7 @@ async fn discover(
     (sites, holding): (&[Site], Holding<'_>),
 ) -> Result<Option<Entry>> {
     let own = env.random_u128();
-    let credentials = passing_credentials(env)?;
-    let introduction = Arc::new(Introduction {
-        secret: discovery.secret.clone(),
-        fingerprint: fingerprint(&credentials.authority),
-        state: Mutex::new(Standing::blank(own, None, role)),
-    });
-    let server = Server::new(env.clone(), levels.clone(), Arc::new(Tls::new(env, &credentials)?));
-    server.register(&[Method::Introduce], introduction.clone());
-    let listener = listen(env, address).await?;
-    let stopping = watch::Sender::new(false);
-    let listener = env.spawn.task("discovery", Box::pin(server.run(listener, stopping.subscribe())));
+    let responder = Responder::start(env, levels, address, &discovery.secret, Standing::blank(own, None, role)).await?;
     let machines = discovery.listed.join(" ");
     match holding {
         Holding::Nothing => tracing::info!(machines, "storage directories are new: starting cluster discovery"),
@@ -259,9 +364,8 @@ async fn discover(
              machines have empty directories"
         ),
     }
-    let entry = agree(env, levels, discovery, (own, role), &introduction, (sites, holding)).await;
-    stopping.send_replace(true);
-    listener.join().await?;
+    let entry = agree(env, levels, discovery, (own, role), &responder.introduction, (sites, holding)).await;
+    responder.stop().await?;
     Ok(entry)
 }
 
@@ -277,8 +381,7 @@ async fn agree(
     let mut before = Vec::new();
     for round in 0_u32.. {
         let names = resolve(env, &discovery.listed).await;
-        let query = |address: &String| query(env, levels, &discovery.secret, address.clone());
-        let met = join_all(names.iter().map(|addresses| join_all(addresses.iter().map(query)))).await;
+        let met = query_all(env, levels, discovery, &names).await;
         let first = match (holding, first_of(&met)) {
             (Holding::Record(_), _) if has_disk(env, sites).await => return None,
             (Holding::Record(_), _) => None,
@@ -400,6 +503,24 @@ mod tests {
         }
         let another = [vec![blank(1, 1)], vec![blank(3, 1)]];
         assert_eq!(decide(1, &another, &[vec![blank(1, 1)], vec![blank(2, 1)]]), Step::QueryAgain, "one is new");
+    }
+
+    #[test]
+    fn the_only_member_of_a_cluster_serves_once_the_earlier_machines_are_blank() {
+        let [ours, theirs] = [9, 8].map(|cluster_id| met(Standing::Member { cluster_id }));
+        let own = blank(1, UNDECIDED);
+        for (earlier_count, met, expected, name) in [
+            (0, vec![vec![None], vec![None]], Some(false), "it is the first"),
+            (0, vec![vec![None], vec![theirs]], Some(true), "a later one has a cluster"),
+            (1, vec![vec![None], vec![own]], None, "the first is silent"),
+            (1, vec![vec![], vec![own]], None, "the first has no address"),
+            (1, vec![vec![blank(2, UNDECIDED)], vec![own]], None, "the first waits too"),
+            (1, vec![vec![blank(2, 2)], vec![own], vec![None]], Some(false), "the first is blank"),
+            (1, vec![vec![theirs], vec![own], vec![ours]], Some(false), "another has joined it"),
+            (2, vec![vec![own], vec![None]], Some(false), "its name is spelled differently"),
+        ] {
+            assert_eq!(judge((1, 9), earlier_count, &met), expected, "{name}");
+        }
     }
 
     #[derive(Clone, Copy)]

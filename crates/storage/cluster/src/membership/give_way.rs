@@ -1,8 +1,8 @@
 //! Sets an unused store aside, so that its directories count as empty. No file is deleted.
 //!
 //! 1. The superblocks of all directories move to the subdirectory [`PENDING`]. The last move is the commit point.
-//! 2. All other files follow, including the generated root credentials and keys, and the subdirectory gets its final
-//!    name.
+//! 2. The other files of the store follow, including the generated root credentials and keys, and the subdirectory gets
+//!    its final name. Files that the server does not write stay.
 //!
 //! After a crash, a start undoes step 1 if a directory still has a superblock of that store, and otherwise completes
 //! step 2. It changes only directories without a superblock, so a leftover subdirectory never affects a store.
@@ -24,6 +24,27 @@ use crate::membership::occupant::Occupant;
 const PENDING: &str = "unused-store.new";
 const SUPERBLOCKS: [&str; 2] = ["superblock-0", "superblock-1"];
 const LOCK: &str = "lock";
+/// The other entries of a storage directory. Each may also have the suffix `.new`.
+const OWN_NAMES: [&str; 16] = [
+    "acme-account.json",
+    "acme-certificate.pem",
+    "added-disks",
+    "clock",
+    "credentials.toml",
+    "directory-stamp",
+    "extents",
+    "history",
+    "joined",
+    "meta",
+    "node",
+    "self-signed-key.pem",
+    "self-signed.crt",
+    "speedtest",
+    "witness-a",
+    "witness-b",
+];
+/// The starts of the names that the server generates.
+const OWN_PREFIXES: [&str; 4] = ["account-keys-", "encryption-key.toml", "meta.aside-", "superblock-"];
 
 /// Sets the store in `directory` aside if it is unused. Returns whether the directory has no store now.
 ///
@@ -47,7 +68,8 @@ pub(super) async fn give_way(env: &Env, config: &ClusterConfig, sites: &[Site]) 
     let locking = move || locked.iter().map(|path| lock(files.as_ref(), path)).collect::<Result<Vec<_>>>();
     let _locks = env.blocking(locking).await?;
     // Only under the locks can no server use the store any more.
-    if !matches!(Occupant::of(env, config, cluster_id, sites).await, Occupant::Nothing | Occupant::Unused) {
+    let occupant = Occupant::of(env, config, cluster_id, sites).await;
+    if !matches!(occupant, Occupant::Nothing | Occupant::Unused | Occupant::Founder { is_unused: true }) {
         return Ok(false);
     }
     let move_env = env.clone();
@@ -97,12 +119,17 @@ pub(super) async fn resume(env: &Env, sites: &[Site]) -> Result<bool> {
 /// Performs step 2 in the directory `path`. Blocks.
 fn complete(env: &Env, path: &Path) -> io::Result<()> {
     let (files, pending) = (env.files.as_ref(), path.join(PENDING));
-    move_entries(files, (path, &pending), |name| name != LOCK && !name.starts_with(SET_ASIDE_PREFIX))?;
+    move_entries(files, (path, &pending), is_own)?;
     let target = path.join(format!("{SET_ASIDE_PREFIX}-{:08x}", env.random_u128() >> 96));
     files.rename(&pending, &target)?;
     files.sync_directory(path)?;
     tracing::warn!(directory = %target.display(), "an unused store was set aside with its credentials, and can be deleted");
     Ok(())
+}
+
+fn is_own(name: &str) -> bool {
+    OWN_NAMES.contains(&name.strip_suffix(".new").unwrap_or(name))
+        || OWN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Moves the chosen entries of one directory to another. Durable on return. Blocks.

@@ -32,7 +32,10 @@ pub(super) enum Occupant {
     /// Any other single node.
     Single,
     /// The node that has created a cluster, and is still its only member. It issues its own node file.
-    Founder,
+    Founder {
+        /// Whether it would be [`Self::Unused`] as a single node.
+        is_unused: bool,
+    },
     /// A member of a cluster, with a new node file from the certificate authority in its metadata.
     Member(Box<NodeFile>),
     /// The metadata of a cluster in which no node has these disks.
@@ -82,13 +85,14 @@ impl Occupant {
                 storage_key: None,
             })));
         }
+        let is_complete = stored.is_complete && fleet.all_disks().all(|(_, disk, _)| disks.contains(&disk));
+        let is_unused = is_complete && !is_used(view.as_ref())?;
         if nodes.iter().any(|(_, address)| !address.is_empty()) {
             // A joining node may have received only the founder's first entries.
             let is_own = owner.is_some() || nodes.iter().any(|(_, known)| Some(known) == address.as_ref());
-            return Ok(if is_own { Self::Founder } else { Self::Stranger });
+            return Ok(if is_own { Self::Founder { is_unused } } else { Self::Stranger });
         }
-        let is_complete = stored.is_complete && fleet.all_disks().all(|(_, disk, _)| disks.contains(&disk));
-        Ok(match is_complete && !is_used(view.as_ref())? {
+        Ok(match is_unused {
             true if nodes.is_empty() => Self::Nothing,
             true => Self::Unused,
             false if nodes.is_empty() => Self::Stranger,

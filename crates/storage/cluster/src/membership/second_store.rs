@@ -38,8 +38,8 @@ pub enum SecondStore {
     /// The node was told to join, and has a store of its own.
     #[error(
         "{path:?} has a store of its own, which cannot join a cluster. To join, specify other, empty directories, and \
-         copy the objects with `stonecrop mirror`. To make this store the cluster, start it once with --init and \
-         --node-address instead of --join, on one machine only"
+         copy the objects with `stonecrop mirror`. To make this store the cluster, start it once with \
+         --node-address and without --join, on one machine only, and give the other machines empty directories"
     )]
     OwnStore {
         /// A directory.

@@ -125,6 +125,69 @@ async fn a_used_store_becomes_the_cluster_only_as_the_first_machine() {
     assert!(matches!(refusal(open(listing(&machines, 2, &[0, 1, 2])).await), SecondStore::OwnStore { .. }));
 }
 
+/// Returns the settings of `machine` with an address, and without `--join`.
+fn addressed(machines: &Machines, machine: usize) -> ClusterConfig {
+    let mut config = listing(machines, machine, &[machine]);
+    config.node = config.node.map(|node| NodeConfig { entry: MEMBER, discovery: None, ..node });
+    config
+}
+
+/// Makes the store of `machine` a cluster of one node.
+async fn make_founder(machines: &Machines, machine: usize) {
+    open(listing(machines, machine, &[])).await.unwrap().close().await.unwrap();
+    open(addressed(machines, machine)).await.unwrap().close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_clusters_of_one_node_that_start_together_only_the_first_serves() {
+    let machines = Machines::new(3);
+    make_used_store(&machines, 2).await;
+    for machine in 0..3 {
+        make_founder(&machines, machine).await;
+    }
+    let start = |machine| open(listing(&machines, machine, &[0, 1, 2]));
+    let late = async {
+        Env::real().clock.sleep(std::time::Duration::from_secs(2)).await;
+        start(0).await
+    };
+    let (first, unused, used) = tokio::join!(late, start(1), start(2));
+    assert_eq!(first.as_ref().unwrap().id(), unused.unwrap().id());
+    assert!(matches!(refusal(used), SecondStore::OwnStore { .. }));
+    assert!(has_bucket(&open(addressed(&machines, 2)).await.unwrap(), "own").await, "the advice of the refusal works");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_founder_that_is_listed_later_is_joined_by_empty_machines() {
+    let machines = Machines::new(2);
+    make_used_store(&machines, 1).await;
+    make_founder(&machines, 1).await;
+    for _ in 0..2 {
+        let [first, second] = open_both(&machines).await;
+        assert!(has_bucket(&first, "own").await);
+        first.close().await.unwrap();
+        second.close().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unused_cluster_of_one_node_gives_way_to_a_token() {
+    let machines = Machines::new(2);
+    let first = machines.found(HIGHEST).await;
+    make_founder(&machines, 1).await;
+    assert_eq!(machines.join(&first, 1, HIGHEST).await.unwrap().id(), first.id());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_gives_way_without_the_files_of_the_operator() {
+    let (machines, env) = (Machines::new(1), Env::real());
+    make_founder(&machines, 0).await;
+    env.files.create_directories(&machines.disk(0).join("metadata-backup")).unwrap();
+    assert!(cluster::set_aside_if_unused(&env, machines.disk(0)).await.unwrap());
+    let mut names = env.files.list(&machines.disk(0)).unwrap();
+    names.retain(|name| !name.starts_with("unused-store-"));
+    assert_eq!(names, ["lock", "metadata-backup"]);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_machine_that_remembers_its_cluster_agrees_to_no_new_one() {
     let machines = Machines::new(2);
