@@ -14,7 +14,7 @@ use crate::{Finding, FindingKind, KeyError, Result, StaticKey, Version};
 const NO_KEY: &str = "its key is missing: set MINIO_KMS_SECRET_KEY as MinIO had it, or to its MINIO_KMS_MASTER_KEY as \
                       NAME:BASE64. With KES, import from a running MinIO";
 const PURGED: &str = "its deletion was not yet replicated; the copy lacks it, so an older version can be current";
-const TIED: &str = "equally many drives have different tags, locks or headers; the copy has the stricter lock";
+const TIED: &str = "the drives do not decide between different tags, locks or headers; the copy has the stricter lock";
 /// The prefix of the tags that S3 reserves and MinIO accepts.
 const RESERVED_TAG: &str = "aws:";
 /// The ID of a delete marker that replaces versions without any record.

@@ -41,8 +41,8 @@ pub(crate) enum Verdict {
     Leftover,
     /// The version has no read quorum, but its ID may have had a write quorum, here or in another deployment.
     Lost,
-    /// The version exists, but its two most frequent sets of tags and locks have equal votes. The stricter
-    /// lock decides, and then the first drive, as in MinIO.
+    /// The version exists, but its two most frequent sets of tags and locks have equal votes, or may both have had a
+    /// majority with the drives that cannot vote. The stricter lock decides, then the votes, and then the first drive.
     Tied,
     Agreed,
 }
@@ -68,8 +68,9 @@ impl Ballot {
 
     pub(crate) fn decide(mut self, set: &Set) -> Vec<Candidate> {
         let mut ids = BTreeMap::<String, Vec<Candidate>>::new();
+        let unknown_count = self.possible_count(set, &[]);
         for (write, votes) in std::mem::take(&mut self.writes) {
-            ids.entry(write.id.clone()).or_default().push(votes.count(write));
+            ids.entry(write.id.clone()).or_default().push(votes.count(write, unknown_count, set.majority()));
         }
         ids.into_values().flat_map(|writes| self.judge(set, writes)).collect()
     }
@@ -107,23 +108,25 @@ impl Ballot {
 
 impl Votes {
     /// Returns the write with its most frequent metadata, and the verdict that applies if it has a quorum.
-    fn count(self, write: Write) -> Candidate {
+    fn count(self, write: Write, unknown_count: usize, majority: usize) -> Candidate {
         let Self { position, shards, metadata: mut ranking } = self;
         let total = |systems: &BTreeMap<Entries, usize>| systems.values().sum::<usize>();
+        let reach = |systems: &BTreeMap<Entries, usize>| (total(systems) + unknown_count).min(majority);
         ranking.reverse();
-        ranking.sort_by_key(|(user, systems)| (total(systems), lock_strength(user)));
+        ranking.sort_by_key(|(user, systems)| (reach(systems), lock_strength(user), total(systems)));
         let (user, systems) = ranking.pop().expect("a write has a vote");
-        let is_tied = ranking.last().is_some_and(|(_, second)| total(second) == total(&systems));
+        let is_tied = ranking.last().is_some_and(|(_, second)| reach(second) == reach(&systems));
         let (system, _) = systems.into_iter().max_by_key(|(_, count)| *count).expect("a write has a vote");
         let verdict = if is_tied { Verdict::Tied } else { Verdict::Agreed };
         Candidate { write, verdict, position, user, system, shards }
     }
 }
 
-/// Orders metadata by its legal hold, and then by the end of its retention, which MinIO stores in UTC.
-fn lock_strength(user: &Entries) -> (bool, Option<Vec<u8>>) {
+/// Orders metadata by its legal hold, the end of its retention, which MinIO stores in UTC, and its mode.
+fn lock_strength(user: &Entries) -> (bool, Option<Vec<u8>>, bool) {
     let is_held = user.get("x-amz-object-lock-legal-hold").is_some_and(|hold| hold.eq_ignore_ascii_case(b"ON"));
-    (is_held, user.get("x-amz-object-lock-retain-until-date").cloned())
+    let is_compliance = user.get("x-amz-object-lock-mode").is_some_and(|mode| mode.eq_ignore_ascii_case(b"COMPLIANCE"));
+    (is_held, user.get("x-amz-object-lock-retain-until-date").cloned(), is_compliance)
 }
 
 /// Joins the writes of one ID whose shards are interchangeable. The write of the first drive represents them.

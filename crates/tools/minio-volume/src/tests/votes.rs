@@ -75,6 +75,29 @@ fn the_majority_decides_tags_and_a_tie_keeps_the_version() {
 }
 
 #[test]
+fn stale_drives_do_not_outvote_a_lock_that_may_have_had_a_majority() {
+    let plain = &Put::new(1, 1, "body");
+    let held = &Put { user: vec![("X-Amz-Object-Lock-Legal-Hold", b"ON")], ..plain.clone() };
+    let deployment = Deployment::new(1, "3+3");
+    deployment.write(0..4, "key", &[held]);
+    deployment.write(4..6, "key", &[plain]);
+    deployment.create(1..4, "bucket/key/xl.meta", b"");
+    let key = deployment.open().key("bucket", "key").unwrap();
+    assert_eq!(key.versions[0].headers["x-amz-object-lock-legal-hold"], "ON");
+    assert!(key.findings.iter().any(|finding| finding.kind == Tied));
+}
+
+#[test]
+fn compliance_wins_a_tie_with_governance() {
+    let [governance, compliance] = &[&b"GOVERNANCE"[..], b"COMPLIANCE"].map(|mode| Put {
+        user: vec![("X-Amz-Object-Lock-Mode", mode), ("X-Amz-Object-Lock-Retain-Until-Date", b"2099-01-01T00:00:00Z")],
+        ..Put::new(1, 1, "body")
+    });
+    let versions = changed(&[compliance], 2, &[governance]).open().key("bucket", "key").unwrap().versions;
+    assert_eq!(versions[0].headers["x-amz-object-lock-mode"], "COMPLIANCE");
+}
+
+#[test]
 fn equal_times_keep_their_order_and_pools_share_an_id() {
     let [first, second] =
         &[(9, "first"), (1, "second")].map(|(id, body)| Put { is_inline: true, ..Put::new(id, 1, body) });
