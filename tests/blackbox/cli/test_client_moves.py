@@ -267,3 +267,16 @@ def test_a_copy_does_not_override_a_default_encryption_that_the_user_cannot_read
     user = Identity(server, ACCESS_KEY, SECRET_KEY).user("copier", allow(["s3:GetObject", "s3:PutObject"]))
     run("cp", f"s3://{bucket}/key", f"s3://{other}", AWS_ACCESS_KEY_ID=user.access_key, AWS_SECRET_ACCESS_KEY=user.secret_key)
     assert s3.head_object(Bucket=other, Key="key")["ServerSideEncryption"] == "aws:kms"
+
+
+def test_a_copy_stays_encrypted_if_the_user_cannot_read_that_the_target_has_no_default(run, server, s3, bucket):
+    fill(s3, bucket, {"key": b"secret"}, ServerSideEncryption="AES256")
+    other = f"{bucket}-other"
+    s3.create_bucket(Bucket=other)
+    actions = ["s3:GetObject", "s3:PutObject", "s3:AbortMultipartUpload"]
+    user = Identity(server, ACCESS_KEY, SECRET_KEY).user("limited", allow(actions))
+    keys_of_user = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}
+    for key, source in {"copied": "s3://", "relayed": "twin/"}.items():
+        run("cp", f"{source}{bucket}/key", f"s3://{other}/{key}", **keys_of_user)
+        assert s3.head_object(Bucket=other, Key=key).get("ServerSideEncryption") == "AES256", key
+    assert "Uploads" not in s3.list_multipart_uploads(Bucket=other)

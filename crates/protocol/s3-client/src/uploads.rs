@@ -103,6 +103,23 @@ impl Service {
         Ok(Upload { deferred_tags, ..Upload::new(name.bucket, name.key, id) })
     }
 
+    /// Returns whether the service would encrypt an object at `name` by default. Starts and aborts a multipart upload,
+    /// which needs no permission to read the bucket's settings. The empty upload stays if the abort is denied.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::buckets`].
+    pub async fn probe_encryption(&self, name: ObjectName<'_>) -> Result<bool> {
+        let path = format!("{}?uploads", object_path(name.bucket, name.key, None));
+        let response = self.pool.request(&Call::new(Method::POST, path)).await?;
+        let begun = document(response.body(), "InitiateMultipartUploadResult", "CreateMultipartUpload")?;
+        // Without an ID, the abort could be taken for a deletion of the object.
+        if !text(&begun, "UploadId").is_empty() {
+            drop(self.abort_upload(&Upload::new(name.bucket, name.key, text(&begun, "UploadId"))).await);
+        }
+        Ok(response.headers().contains_key("x-amz-server-side-encryption"))
+    }
+
     /// Uploads one part of a multipart upload.
     ///
     /// # Errors

@@ -59,7 +59,7 @@ pub(crate) struct Mover {
     records: PathBuf,
     /// The local folders whose entries in their parent directories are known to be durable.
     durable_folders: Arc<Mutex<BTreeSet<PathBuf>>>,
-    /// A cache of whether each target bucket may have a default encryption, by bucket name.
+    /// A cache of whether each target bucket has a default encryption, by bucket name.
     encrypting_buckets: Arc<Mutex<BTreeMap<String, bool>>>,
 }
 

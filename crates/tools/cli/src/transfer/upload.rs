@@ -47,7 +47,7 @@ impl Mover {
             if self.options.preserves { tags_of(source).await.map_err(source.error())? } else { HeaderMap::new() };
         let (mut source, encryption) = Source::object(source, size, self.options.part_size).await?;
         let inherits = self.options.relays_encryption && !encryption.is_empty() && !self.options.encrypts(target);
-        if inherits && !self.may_encrypt_by_default(target).await {
+        if inherits && !self.encrypts_by_default(target).await {
             source = source.with_headers(encryption);
         }
         if let Source::Whole { .. } = source {
@@ -181,13 +181,13 @@ impl Mover {
     }
 
     /// Runs a server-side copy of an object with its metadata. The copy is encrypted like its source, unless it goes to
-    /// another bucket that may have a default encryption.
+    /// another bucket that has a default encryption.
     pub(crate) async fn copy_within(&self, source: ObjectName<'_>, target: &Remote) -> Result<()> {
         let service = &target.service;
         let description =
             service.head(source).await.map_err(target.with_bucket(source.bucket).at(source.key).error())?;
         let mut headers = if self.options.encrypts(target) { HeaderMap::new() } else { description.encryption() };
-        if !headers.is_empty() && source.bucket != target.bucket && self.may_encrypt_by_default(target).await {
+        if !headers.is_empty() && source.bucket != target.bucket && self.encrypts_by_default(target).await {
             headers.clear();
         }
         if description.size <= COPY_SIZE_MAX {
@@ -211,16 +211,19 @@ impl Mover {
         completed.map_err(target.error())
     }
 
-    /// Returns whether the bucket of `target` has a default encryption, or denies access to that setting. The headers
-    /// of the source would override that default, possibly with a weaker method.
-    async fn may_encrypt_by_default(&self, target: &Remote) -> bool {
+    /// Returns whether the bucket of `target` is known to have a default encryption. The headers of the source would
+    /// override that default, possibly with a weaker method.
+    async fn encrypts_by_default(&self, target: &Remote) -> bool {
         let known = self.encrypting_buckets.lock().get(&target.bucket).copied();
         if let Some(encrypts) = known {
             return encrypts;
         }
         let encrypts = match target.service.bucket_document(&target.bucket, "encryption").await {
             Ok(default) => default.is_some(),
-            Err(error) => error.has_code(&["AccessDenied"]),
+            Err(error) if error.has_code(&["AccessDenied"]) => {
+                target.service.probe_encryption(target.name()).await.unwrap_or(false)
+            }
+            Err(_) => false,
         };
         self.encrypting_buckets.lock().insert(target.bucket.clone(), encrypts);
         encrypts
