@@ -8,6 +8,7 @@ use bytes::Bytes;
 use env::UnixMillis;
 use http::{HeaderMap, Method, Response, StatusCode};
 use md5::{Digest, Md5};
+use s3_wire::replica::IMPORTING;
 use s3_wire::replica::SNOWBALL_EXTRACT;
 use s3_wire::table_files::KEEP_TABLES;
 use s3_wire::timestamp;
@@ -18,6 +19,7 @@ use crate::checksum::Checksum;
 use crate::fallback::{Feature, TAGGING};
 use crate::object_size::{content_size, stated_size};
 use crate::pool::Download;
+use crate::replicas::is_of_minio;
 use crate::service::{bucket_path, document, header, object_path, text};
 use crate::sign::Call;
 use crate::{ETags, Error, Result, Service};
@@ -78,9 +80,8 @@ impl Description {
 
     /// Returns whether the object has an SSE-KMS encryption that refuses anonymous readers. That of MinIO admits them.
     pub fn has_restricting_kms(&self) -> bool {
-        let starts =
-            |name: &str, text: &[u8]| self.headers.get(name).is_some_and(|value| value.as_bytes().starts_with(text));
-        starts(ENCRYPTION[0], b"aws:kms") && !starts("server", b"MinIO")
+        let has_kms = self.headers.get(ENCRYPTION[0]).is_some_and(|value| value.as_bytes().starts_with(b"aws:kms"));
+        has_kms && !is_of_minio(&self.headers)
     }
 
     /// Returns the headers that give a copy in the same service the same SSE-S3 or SSE-KMS encryption.
@@ -283,7 +284,7 @@ impl Service {
         let is_from_s3 = !header(&response, "x-amz-request-id").is_empty();
         let is_versioned = header(&response, "x-amz-delete-marker") == "true"
             || !header(&response, "x-amz-version-id").is_empty()
-            || header(&response, "server").starts_with("MinIO");
+            || is_of_minio(response.headers());
         match response.status() {
             StatusCode::NO_CONTENT => Ok(is_versioned),
             StatusCode::OK if is_from_s3 && response.body().trim_ascii().is_empty() => Ok(is_versioned),
@@ -308,6 +309,16 @@ impl Service {
     pub async fn delete_same_outside_tables(&self, name: ObjectName<'_>, etag: Option<&str>) -> Result<()> {
         let call = Call::new(Method::DELETE, object_path(name.bucket, name.key, name.version));
         self.delete_if(call.with_header(KEEP_TABLES, "true")?, etag).await
+    }
+
+    /// Like [`Service::delete_same`], but Stonecrop does not count the deletion as a change by a client.
+    ///
+    /// # Errors
+    ///
+    /// Same as [`Service::buckets`].
+    pub async fn delete_same_for_import(&self, name: ObjectName<'_>, etag: Option<&str>) -> Result<()> {
+        let call = Call::new(Method::DELETE, object_path(name.bucket, name.key, name.version));
+        self.delete_if(call.with_header(IMPORTING, "true")?, etag).await
     }
 
     async fn delete_if(&self, mut call: Call, etag: Option<&str>) -> Result<()> {

@@ -11,7 +11,7 @@ use s3_wire::timestamp;
 use s3_wire::uri::encode;
 use s3_wire::xml::Element;
 
-use crate::service::{bucket_path, document, header, object_path, text};
+use crate::service::{bucket_path, document, object_path, text};
 use crate::sign::Call;
 use crate::{Description, Error, Object, ObjectName, Result, Service};
 
@@ -249,15 +249,22 @@ impl Service {
         Ok((true, says(lock, "ObjectLockConfiguration", "ObjectLockEnabled")))
     }
 
-    /// Returns whether the `Server` header identifies the service as MinIO. Probes `bucket`, or else ListBuckets.
+    /// Returns whether the `Server` header identifies the service as MinIO or a fork of it. Probes `bucket`, or else
+    /// ListBuckets.
     ///
     /// # Errors
     ///
     /// Same as [`Service::buckets`].
     pub async fn is_minio(&self, bucket: Option<&str>) -> Result<bool> {
         let call = bucket.map_or(Call::new(Method::GET, "/"), |bucket| Call::new(Method::HEAD, bucket_path(bucket)));
-        Ok(header(&self.pool.request(&call).await?, "server").starts_with("MinIO"))
+        Ok(is_of_minio(self.pool.request(&call).await?.headers()))
     }
+}
+
+/// Returns whether a response is from MinIO, or from its fork Silo.
+pub(crate) fn is_of_minio(headers: &HeaderMap) -> bool {
+    let server = headers.get("server").map_or(&b""[..], |name| name.as_bytes());
+    server.starts_with(b"MinIO") || server.starts_with(b"Silo")
 }
 
 /// Reads a version's retention or legal hold. Returns `None` if the version has no such lock, or does not exist, or

@@ -10,6 +10,7 @@ use md5::{Digest, Md5};
 use sha1::Sha1;
 use sha2::Sha256;
 
+use crate::replicas::is_of_minio;
 use crate::{ChecksumKind, Description, ETags, Error, ObjectName, Result, Service, Summing, is_md5};
 
 /// Maximum number of concurrent requests for the part sizes of a multipart object.
@@ -188,7 +189,7 @@ impl Verifier {
 /// the part at that position and not with the part of that number.
 fn complete_sizes(sizes: &[Option<u64>], found: &Description) -> Option<Vec<u64>> {
     let remainder = sizes.iter().flatten().try_fold(found.size, |left, size| left.checked_sub(*size))?;
-    let is_minio = found.headers.get("server").is_some_and(|name| name.as_bytes().starts_with(b"MinIO"));
+    let is_minio = is_of_minio(&found.headers);
     let is_last_unknown = sizes.last()?.is_none();
     let is_certain = match sizes.iter().filter(|size| size.is_none()).count() {
         0 => remainder == 0,
@@ -239,6 +240,7 @@ mod tests {
             ("other", vec![Some(4), None], Some(vec![4, 5])),
             ("other", vec![Some(4), None, Some(2)], None),
             ("MinIO", vec![Some(4), None, Some(2)], Some(vec![4, 3, 2])),
+            ("Silo", vec![Some(4), None, Some(2)], Some(vec![4, 3, 2])),
             ("MinIO", vec![Some(4), None, None], None),
             ("MinIO", vec![Some(4), Some(4)], None),
             ("MinIO", vec![Some(10), None], None),

@@ -1,5 +1,8 @@
 //! The headers of replication and migration requests from one object store to another.
 
+/// The header of a DeleteObject request that an import sends. Such a deletion is no change by a client.
+pub const IMPORTING: &str = "x-stonecrop-importing";
+
 /// The header with the original last-modified time of a replicated version, in RFC 3339 format.
 pub const SOURCE_MTIME: &str = "x-minio-source-mtime";
 /// The header with the original ETag of a replicated version.

@@ -1,7 +1,8 @@
 //! The import mark: the totals that a bucket had when an import last ended (decision 0022).
 //!
 //! Other totals show that something else has changed the bucket since, as clients do after their switch. Another
-//! import would undo these changes.
+//! import would undo these changes. The totals show nothing while an import runs, or after an interrupted one. Each
+//! deletion by a client then outdates the mark, so that the next import does not restore the object.
 
 use std::ops::Bound;
 
@@ -13,17 +14,21 @@ use crate::error::Result;
 const KIND: ConfigurationKind = ConfigurationKind::new(55).expect("not zero");
 /// A mark that differs from all totals.
 const OUTDATED: &[u8] = b"outdated";
+/// The mark from the start of an import's changes to their end.
+const RUNNING: &[u8] = b"running";
+/// The feature level from which [`RUNNING`] is written.
+const RUNNING_LEVEL: level::FeatureLevel = 9;
 
 impl Buckets<'_> {
-    /// Marks the bucket's present totals as the result of an import. An existing mark stays, because an import removes
-    /// it before it changes anything. Does nothing below the feature level of marks.
+    /// Marks the bucket's present totals as the result of an import. Any mark but that of a running import
+    /// stays. Does nothing below the feature level of marks.
     ///
     /// # Errors
     ///
     /// Those of [`Buckets::set_configuration`].
     pub async fn mark_imported(self, bucket: &Bucket) -> Result<()> {
         let level = self.cluster.consensus().newest().view.level();
-        if level < level::IMPORT_MARKS || self.configuration(bucket, KIND).await?.is_some() {
+        if level < level::IMPORT_MARKS || self.configuration(bucket, KIND).await?.is_some_and(|mark| mark != RUNNING) {
             return Ok(());
         }
         let mark = self.present_mark(bucket).await?;
@@ -39,33 +44,46 @@ impl Buckets<'_> {
     pub async fn has_changed_since_import(self, bucket: &Bucket) -> Result<Option<bool>> {
         let present = self.present_mark(bucket).await?;
         Ok(match self.configuration(bucket, KIND).await? {
-            Some(mark) => Some(mark != present),
-            None if self.replaces_import(bucket).await? => Some(true),
-            None => present.iter().all(|byte| *byte == 0).then_some(false),
+            Some(mark) if mark != RUNNING => Some(mark != present),
+            _ if self.replaces_import(bucket).await? => Some(true),
+            _ => present.iter().all(|byte| *byte == 0).then_some(false),
         })
     }
 
-    /// Removes the import mark, if the bucket has one.
+    /// Replaces the import mark with that of a running import, or removes it below the feature level of that mark.
     ///
     /// # Errors
     ///
     /// Those of [`Buckets::set_configuration`].
     pub async fn unmark_imported(self, bucket: &Bucket) -> Result<()> {
         self.adopt_import_record(bucket).await?;
-        if self.configuration(bucket, KIND).await?.is_some() {
-            self.set_configuration(bucket, KIND, None).await?;
+        let running = (RUNNING_LEVEL <= self.cluster.consensus().newest().view.level()).then_some(RUNNING);
+        if self.configuration(bucket, KIND).await?.as_deref() != running {
+            self.set_configuration(bucket, KIND, running.map(<[u8]>::to_vec)).await?;
         }
         Ok(())
     }
 
-    /// Makes the import mark differ, if the bucket has one. Call it after a change of tags or locks, which leaves the
+    /// Outdates the mark of a running or interrupted import. Call it before a client deletes objects.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Buckets::set_configuration`].
+    pub async fn outdate_running_import(self, bucket: &Bucket) -> Result<()> {
+        if self.configuration(bucket, KIND).await?.is_some_and(|mark| mark == RUNNING) {
+            self.set_configuration(bucket, KIND, Some(OUTDATED.to_vec())).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes the import mark differ, if an import has ended. Call it after a change of tags or locks, which leaves the
     /// totals unchanged.
     ///
     /// # Errors
     ///
     /// Those of [`Buckets::set_configuration`].
     pub async fn outdate_import_mark(self, bucket: &Bucket) -> Result<()> {
-        if self.configuration(bucket, KIND).await?.is_some_and(|mark| mark != OUTDATED) {
+        if self.configuration(bucket, KIND).await?.is_some_and(|mark| mark != OUTDATED && mark != RUNNING) {
             self.set_configuration(bucket, KIND, Some(OUTDATED.to_vec())).await?;
         }
         Ok(())

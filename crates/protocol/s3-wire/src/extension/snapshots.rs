@@ -272,9 +272,9 @@ pub enum ImportStep {
     /// Fails if the objects have changed since the mark was set.
     #[default]
     Check,
-    /// Checks, and then removes the mark.
+    /// Checks, and then marks the import as running.
     Begin,
-    /// Removes the mark without a check.
+    /// Marks the import as running without a check.
     Force,
     /// Sets the mark.
     End,

@@ -8,7 +8,7 @@ pub(super) fn advice(StartCommand { node, named, directories }: &StartCommand) -
     let count = directories.len();
     let risk = "and would not find the store if the named ones are lost";
     let finding = match named {
-        Some(0) => format!("the start command of node {node} names none of its disks, and would not find the store"),
+        Some(0) => format!("the start command of node {node} names none of its disks, and may not find the store"),
         Some(named) => format!("the start command of node {node} names only {named} of its {count} disks, {risk}"),
         None => format!("the start command of node {node} may not name all of its {count} disks, {risk}"),
     };

@@ -243,7 +243,7 @@ impl Import {
         }
         for extra in if deletes { &plan.extra[..] } else { &[] } {
             let (target, etag) = (pair.target.at_version(extra), (!extra.is_marker()).then_some(extra.etag.as_str()));
-            target.service.delete_same(target.name(), etag).await.map_err(target.error())?;
+            target.service.delete_same_for_import(target.name(), etag).await.map_err(target.error())?;
             self.report.deleted.fetch_add(1, Relaxed);
         }
         Ok(())

@@ -11,6 +11,7 @@ use s3_wire::extension::snapshots::{FindImport, ImportStep, MarkImport};
 use s3_wire::snapshots::ImportMark;
 
 use super::objects::Pair;
+use super::settings::SETTINGS;
 use super::{Import, is_lasting};
 use crate::services::place::Remote;
 use crate::{Error, Result};
@@ -18,6 +19,9 @@ use crate::{Error, Result};
 /// The detail of a setting that [`Import::may_change`] protects.
 pub(super) const CHANGED_SETTING: &str =
     "the setting was changed in the target after an earlier import: --allow-changed-target permits a change";
+
+/// The entry of an import record which shows that a setting without a digest was absent at the first import.
+const BASELINE: &str = "baseline";
 
 const RISK: &str = "If clients have switched to it, an import restores what they have deleted, and --exact deletes \
                     what they have written";
@@ -102,7 +106,31 @@ impl Import {
 
     /// Returns whether the import may write the setting `name`, which has the values `found` in the target.
     pub(super) fn may_change(&self, pair: &Pair, name: &str, found: &[String]) -> bool {
-        self.options.allows_changed_target || pair.digests.lock().get(name).is_none_or(|known| *known == digest(found))
+        let digests = pair.digests.lock();
+        let is_unchanged = match digests.get(name) {
+            Some(known) => *known == digest(found),
+            // A resumed conversion may find a part of the rules that it has set.
+            None => found.is_empty() || !digests.contains_key(BASELINE) || self.report.is_conversion(),
+        };
+        self.options.allows_changed_target || is_unchanged
+    }
+
+    /// Records the settings that the target has at its first import, so that a later one recognizes any other.
+    pub(super) async fn record_baseline(&self, pair: &Pair) -> Result<()> {
+        if pair.digests.lock().contains_key(BASELINE) {
+            return Ok(());
+        }
+        for setting in &SETTINGS {
+            // The import reports a setting that it needs and cannot read.
+            let present = pair.target.service.known_document(&pair.target.bucket, setting.name).await.ok().flatten();
+            let found = setting.content(present.as_deref());
+            let is_known = pair.digests.lock().contains_key(setting.name);
+            if !found.is_empty() && !is_known {
+                self.record_setting(pair, setting.name, &found).await?;
+            }
+        }
+        // The entry applies from the next import on, so this one may still replace a quota.
+        record(&pair.target, Some((BASELINE.to_owned(), digest(&[])))).await.map(drop)
     }
 
     /// Records that the import leaves the setting `name` with the values `found`.

@@ -1,0 +1,51 @@
+"""An import recognizes its source, and a repeated one undoes no change in the target."""
+
+import pytest
+
+from support.gateway import Gateway, refusal
+from support.migration import imported, run, start, versions
+
+
+def test_a_running_silo_is_imported_like_minio(old, new, old_bucket):
+    def as_silo(request):
+        status, headers, body = request.forward()
+        return status, headers | {"server": "Silo"}, body
+
+    with Gateway(old) as source:
+        source.rule = as_silo
+        start(new, "import", source.endpoint, "--bucket", old_bucket).communicate()
+        assert any("/minio/admin/" in seen.path for seen in source.seen)
+
+
+def test_an_exact_import_keeps_a_setting_that_was_first_made_in_the_target(old, new, old_bucket):
+    old.client().put_object(Bucket=old_bucket, Key="key")
+    imported(new, old, "--bucket", old_bucket)
+    for server, days in ((new, 3650), (old, 1)):
+        rule = {"ID": "expiry", "Status": "Enabled", "Filter": {"Prefix": ""}, "Expiration": {"Days": days}}
+        server.client().put_bucket_lifecycle_configuration(Bucket=old_bucket, LifecycleConfiguration={"Rules": [rule]})
+    for flags, code, days in (([], 1, 3650), (["--allow-changed-target"], 0, 1)):
+        imported(new, old, "--bucket", old_bucket, "--exact", *flags, code=code)
+        assert new.client().get_bucket_lifecycle_configuration(Bucket=old_bucket)["Rules"][0]["Expiration"] == {"Days": days}
+
+
+@pytest.mark.parametrize("deletion", ["one", "several"])
+def test_an_import_after_an_interrupted_one_restores_no_deleted_object(old, new, old_bucket, deletion):
+    def interrupted(*flags):
+        with Gateway(new) as target:
+            target.rule = lambda it: refusal(400, "Cut") if "step=end" in it.path else None
+            run(new, "import", f"{old.endpoint}/{old_bucket}", "--endpoint", target.endpoint, *flags)
+
+    for key in ("kept", "deleted", "extra"):
+        old.client().put_object(Bucket=old_bucket, Key=key)
+    interrupted()
+    # The deletions of an import are no changes of clients.
+    old.client().delete_object(Bucket=old_bucket, Key="extra")
+    interrupted("--exact")
+    old.client().put_object(Bucket=old_bucket, Key="late")
+    interrupted()
+    if deletion == "one":
+        new.client().delete_object(Bucket=old_bucket, Key="deleted")
+    else:
+        new.client().delete_objects(Bucket=old_bucket, Delete={"Objects": [{"Key": "deleted"}]})
+    assert "--allow-changed-target" in run(new, "import", f"{old.endpoint}/{old_bucket}", code=1)
+    assert set(versions(new.client(), old_bucket)) == {"kept", "late"}
