@@ -256,3 +256,11 @@ def test_an_object_that_was_written_behind_a_step_is_reported(own, s3, bucket, a
     response = Visitor(own).log_in().ask("POST", f"objects?bucket={bucket}", **step)
     assert response.status == 409 and "written meanwhile remain in “old/”" in response.data.decode()
     assert [entry["Key"] for entry in s3.list_objects_v2(Bucket=bucket, Prefix="old/")["Contents"]] == ["old/a"]
+
+
+def test_a_page_of_skipped_objects_hides_no_object_that_was_written_behind_a_step(own, s3, bucket):
+    fill(s3, bucket, 1001)
+    step = {"do": "rename", "folder": "logs/", "name": "new", "confirmed": "yes", "cursor": "logs/m", "changed": "1"}
+    visitor = Visitor(own).log_in()
+    statuses = [visitor.ask("POST", f"objects?bucket={bucket}", **step, skipped=skipped).status for skipped in ("1000", "1001")]
+    assert statuses == [409, 303]

@@ -128,11 +128,22 @@ impl Bulk<'_> {
     }
 }
 
-/// Fails if the selected folders have more objects than the `skipped` ones. Those were written behind the traversal.
+/// Fails if the selection has more objects than the `skipped` ones. Those were written behind the traversal.
 async fn check_emptied(request: &PageRequest, Selection(items): &Selection, skipped: u64) -> Result<()> {
     let mut left = 0;
+    // The skipped objects beside the folders explain nothing in them.
+    let has_folders = items.iter().any(|item| item.is_folder);
+    for object in items.iter().filter(|item| !item.is_folder && has_folders && 0 < skipped) {
+        let page = Listing::keys(request, &[("prefix", &object.key), ("max-keys", "1")]).await?;
+        left += u64::from(page.last_key().as_ref() == Some(&object.key));
+    }
     for folder in items.iter().filter(|item| item.is_folder) {
-        left += Listing::keys(request, &[("prefix", &folder.key)]).await?.entries.len() as u64;
+        let mut next = Some(String::new());
+        while let Some(after) = next {
+            let page = Listing::keys(request, &[("prefix", &folder.key), ("marker", &after)]).await?;
+            left += page.entries.len() as u64;
+            next = page.last_key().filter(|_| page.has_more && left <= skipped);
+        }
         if skipped < left {
             let message = format!(
                 "Objects that were written meanwhile remain in “{}”. Stop their writer, and repeat the operation.",
