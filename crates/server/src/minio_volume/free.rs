@@ -172,6 +172,12 @@ impl Freeing {
             self.adoption.arguments(),
             Vec::from_iter(self.adoption.choices().iter().map(|(command, _)| format!("`{command}`"))).join(" or ")
         );
+        let (profile, parity) = (self.cluster.topology().standard_table().profile(), surveyed.survey.parity);
+        ensure!(
+            parity <= usize::from(profile.parity()) || self.adoption.config.cluster.profile.is_some(),
+            "MinIO's files have {parity} parity shards, and the store has the code {profile}: raise its parity with \
+             `stonecrop admin class set STANDARD`, or keep it by starting the server with --erasure {profile}"
+        );
         let omission_count = record.omission_count.max(surveyed.survey.findings.omission_count());
         let omitted = omitted(&Record { omission_count, ..record }).join(" and ");
         ensure!(

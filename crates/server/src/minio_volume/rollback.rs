@@ -24,7 +24,7 @@ impl Adoption {
         }
         let stamp = self.sensor.read().await;
         if serving(cluster)?.is_some_and(|record| is_newer(&stamp, &record.stamp)) {
-            let has_rested = Stamp::REST <= self.sensor.age(&stamp);
+            let has_rested = Stamp::REST <= self.proven_age(&stamp).await;
             self.compare(cluster, &stamp).await?;
             if has_rested { record_stamp(cluster, &stamp).await } else { self.pause_writes() }
         }
@@ -52,7 +52,7 @@ impl Adoption {
         let mut known = record.stamp;
         loop {
             let mut stamp = self.sensor.read().await;
-            let mut age = self.sensor.age(&stamp);
+            let mut age = self.proven_age(&stamp).await;
             if !is_newer(&stamp, &known) {
                 self.resume_writes();
                 self.sensor.changed(&known).await;

@@ -96,11 +96,16 @@ impl Adoption {
         Ok(())
     }
 
+    /// Returns the age of `stamp`, or zero if its times are those of a file server's clock.
+    pub(super) async fn proven_age(&self, stamp: &Stamp) -> Duration {
+        let has_other_clock = self.blocking(|this| Stamp::has_other_clock(this.drives())).await;
+        if has_other_clock { Duration::ZERO } else { self.sensor.age(stamp) }
+    }
+
     /// Surveys the volume while no MinIO uses it. Waits first if one has run since the stamp `known`.
     pub(super) async fn survey_at_rest(&self, mut known: Stamp) -> anyhow::Result<Surveyed> {
         let mut stamp = self.sensor.read().await;
-        let has_other_clock = self.blocking(|this| Stamp::has_other_clock(this.drives())).await;
-        let mut age = if has_other_clock { Duration::ZERO } else { self.sensor.age(&stamp) };
+        let mut age = self.proven_age(&stamp).await;
         loop {
             if is_newer(&stamp, &known) {
                 if self.sensor.must_wait(&stamp, age).await {

@@ -163,7 +163,12 @@ impl Sweep<'_> {
             return Ok(());
         }
         self.files.create_directories(target.parent().unwrap_or(&target))?;
-        self.files.rename(path, &target).with_context(|| format!("cannot move {path:?}"))
+        match self.files.rename(path, &target) {
+            // A bind mount has the device number of the drive.
+            Err(error) if error.kind() == ErrorKind::CrossesDevices => self.keep(path),
+            moved => moved.with_context(|| format!("cannot move {path:?}"))?,
+        }
+        Ok(())
     }
 
     /// Returns whether `path` is a drive of another MinIO, or a disk of Stonecrop.
