@@ -13,6 +13,7 @@ use store::{FsckReport, Problem};
 
 use crate::arguments::FsckArguments;
 use crate::config::ranges;
+use crate::config::state::store_record;
 use crate::fsck_keys::KeyReport;
 use crate::minio_volume::disks::locate;
 use crate::stack::{Stack, StackConfig};
@@ -53,8 +54,10 @@ pub(crate) fn run(arguments: &FsckArguments) -> anyhow::Result<ExitCode> {
     let checked = runtime.block_on(async {
         let env = env::Env::real().with_disk_deadlines();
         let named = ranges::expand(arguments.disks.clone(), env.files.as_ref())?;
-        let disks = locate(env.files.as_ref(), &named).disks;
-        let stack = Stack::open(env, StackConfig::offline(&disks)).await?;
+        let located = locate(env.files.as_ref(), &named);
+        let mut config = StackConfig::offline(&located.disks);
+        config.cluster.record = store_record(env.files.as_ref(), &named, &located.drives);
+        let stack = Stack::open(env, config).await?;
         let keys = KeyReport::check(&stack, arguments.key_file.as_deref()).await;
         let looked_at = match keys {
             Ok(keys) => Checked::new(stack.maintenance.fsck().await, keys, &stack.cluster),

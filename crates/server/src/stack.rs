@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use admin::NamedDirectories;
 use admission::Shares;
 use anyhow::Context;
 use cluster::{Cluster, ClusterConfig, LocalMetadata, Provenance, Purpose};
@@ -46,8 +47,7 @@ pub(crate) struct Stack {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) store: Store,
     pub(crate) maintenance: Maintenance,
-    /// The configured storage directories, without symbolic links. `None` if a record leads to all disks.
-    pub(crate) named_directories: Option<Arc<[PathBuf]>>,
+    pub(crate) named_directories: NamedDirectories,
     /// Whether no other node had disks when this one started.
     pub(crate) is_alone_at_start: bool,
     background: Option<Background>,
@@ -62,7 +62,8 @@ impl Stack {
         let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
         let is_alone_at_start = cluster.topology().disks().values().all(|disk| disk.node == cluster.node());
         let named = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path));
-        let named_directories = record.is_none_or(|record| !record.is_written()).then(|| named.collect());
+        let is_recorded = record.is_some_and(|record| record.is_written());
+        let named_directories = NamedDirectories { paths: named.collect(), is_recorded };
         if config.store.provenance == Provenance::Copy && LocalMetadata::of(&cluster).is_read_only() {
             tracing::warn!("a read-only start cannot record --copy: keep the flag until the node has accepted changes");
         }

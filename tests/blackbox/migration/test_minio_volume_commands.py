@@ -8,6 +8,8 @@ import subprocess
 import tarfile
 
 import pytest
+from support import migration
+from support.mounts import CAN_MOUNT, NAMESPACE
 from support.stonecrop import ROOT, binary, wait_until
 
 VOLUMES = ROOT / "tests/minio-volumes"
@@ -183,3 +185,38 @@ def test_free_keeps_the_plain_files_that_were_changed_by_hand(on_volume):
     run(server.start(), "free", "--yes", "--discard-omitted")
     assert set(files(server)) == {*changed, *formats(server)}
     assert server.client().get_object(Bucket="plain", Key="a0")["Body"].read() == b"a0"
+
+
+@pytest.mark.skipif(not CAN_MOUNT, reason="needs a mount namespace")
+def test_free_leaves_the_plain_files_of_a_bucket_that_is_a_bind_mount(on_volume):
+    server = on_volume("fs")
+    bucket, command = server.disks[0] / "plain", server.command
+    server.command = lambda: [*NAMESPACE, "sh", "-c", 'mount --bind "$0" "$0" && exec "$@"', str(bucket), *command()]
+    assert "in place" in run(server.start(), "free", "--yes", "--discard-omitted")
+    assert (bucket / "a0").read_bytes() == b"a0"
+
+
+def test_free_keeps_the_copy_with_more_parity_unless_the_command_selects_less(on_volume):
+    server = on_volume("four")
+    server.flags = ["--erasure", "3+1"]
+    server.start().stop()
+    server.flags = []
+    assert "--erasure 3+1" in run(server.start(), "free", "--yes", "--discard-omitted", code=1)
+    server.stop()
+    server.flags = ["--erasure", "3+1"]
+    run(server.start(), "free", "--yes", "--discard-omitted")
+
+
+def test_a_freed_volume_finds_the_disk_that_has_replaced_its_own(on_volume):
+    server = on_volume("single").start()
+    added = server.root / "added"
+    keys = {"AWS_ACCESS_KEY_ID": "root", "AWS_SECRET_ACCESS_KEY": "rootsecret"}
+    run(server, "free", "--yes", "--discard-omitted")
+    [named] = [disk["id"] for disk in json.loads(migration.run(server, "admin", "info", "--json", **keys))["disks"]]
+    migration.run(server, "admin", "disk", "add", "1", str(added), "--yes", **keys)
+    migration.run(server, "admin", "disk", "drain", named, "--wait", **keys)
+    migration.run(server, "admin", "disk", "delete", named, "--yes", **keys)
+    server.stop()
+    shutil.rmtree(server.disks[0] / ".stonecrop")
+    server.start()
+    assert "plain" in migration.run(server, "ls", "s3://", **keys)

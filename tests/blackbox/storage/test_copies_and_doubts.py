@@ -10,7 +10,7 @@ import pytest
 
 from support.classes import Operator
 from support.future_shards import give_future_shards
-from support.stonecrop import body, wait_until
+from support.stonecrop import binary, body, wait_until
 from support.tiers import Tiered
 from support.two_sites import add_site, commands
 
@@ -132,7 +132,7 @@ def test_a_grown_store_without_a_state_directory_prints_its_start_command_until_
 
 
 @pytest.mark.parametrize("has_record", [True, False])
-def test_the_removal_of_the_only_named_disk_needs_a_new_start_command_only_without_a_record(make_server, has_record):
+def test_the_removal_of_the_only_named_disk_prints_a_start_command_that_a_record_makes_optional(make_server, has_record):
     server = make_server(environment={} if has_record else {"XDG_STATE_HOME": "/dev/null"}).start()
     operator, added = Operator(server), server.root / "added"
     server.client().create_bucket(Bucket="kept")
@@ -140,13 +140,14 @@ def test_the_removal_of_the_only_named_disk_needs_a_new_start_command_only_witho
     operator("admin", "disk", "add", "1", str(added), "--yes")
     operator("admin", "disk", "drain", named, "--wait")
     printed = operator("admin", "disk", "delete", named)
+    assert "names none of its disks" in printed and printed.endswith(f"stonecrop server {added}\n")
     if not has_record:
-        assert "names none of its disks" in printed and printed.endswith(f"stonecrop server {added}\n")
         return
-    assert "start command" not in printed
     server.restart().client().head_bucket(Bucket="kept")
     server.stop()
     server.blank_disk(0)
+    checked = subprocess.run([binary(), "fsck", *server.disks], env={"XDG_STATE_HOME": str(server.state_home)}, capture_output=True)
+    assert checked.returncode == 0, checked
     server.start().client().head_bucket(Bucket="kept")
     server.stop()
     shutil.rmtree(added)

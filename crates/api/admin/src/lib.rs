@@ -36,5 +36,6 @@ pub use local::{Local, PeerAddress};
 pub use metrics::{History, Metrics, MetricsAccess, admin_routes, minio_routes, storage_metrics};
 pub use peers::{share_activity, share_jobs};
 pub use refused::refuse;
+pub use start_command::NamedDirectories;
 pub use storage_node::storage_routes;
 pub use v1::command_routes;

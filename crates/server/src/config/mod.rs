@@ -31,7 +31,7 @@ pub(crate) mod origins;
 pub(crate) mod packaged;
 pub(crate) mod ranges;
 mod root;
-mod state;
+pub(crate) mod state;
 mod targets;
 mod tls;
 mod variables;

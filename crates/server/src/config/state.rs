@@ -6,6 +6,7 @@ use cluster::StoreRecord;
 use env::Files;
 
 use super::{Config, environment};
+use crate::minio_volume::disks::is_convertible;
 
 /// Returns the directory of systemd's `StateDirectory=`, or the first of several.
 pub(super) fn service_directory() -> Option<PathBuf> {
@@ -25,8 +26,13 @@ fn absolute(path: impl Into<PathBuf>) -> Option<PathBuf> {
 impl Config {
     /// Returns the record of this command's store, unless the user has no state directory.
     pub(crate) fn store_record(&self, files: &dyn Files) -> Option<StoreRecord> {
-        let record = StoreRecord::new(files, &service_directory().or_else(user_directory)?, &self.named_directories);
-        // MinIO's files show that the drives are mounted, and a conversion may be discarded and repeated.
-        Some(if self.volume.drives.is_empty() { record } else { record.unconsulted() })
+        store_record(files, &self.named_directories, &self.volume.drives)
     }
+}
+
+/// Returns the record of the store in the directories `named`, which may be the `drives` of a MinIO volume.
+pub(crate) fn store_record(files: &dyn Files, named: &[PathBuf], drives: &[PathBuf]) -> Option<StoreRecord> {
+    let record = StoreRecord::new(files, &service_directory().or_else(user_directory)?, named);
+    // MinIO's files show that the drives are mounted, and a conversion may be discarded and repeated.
+    Some(if drives.iter().any(|drive| is_convertible(files, drive)) { record.unconsulted() } else { record })
 }

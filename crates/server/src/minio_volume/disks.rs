@@ -10,6 +10,8 @@ use minio_volume::SYSTEM_DIRECTORY;
 use rustix::fs::Access;
 use rustix::io::Errno;
 
+use super::fence::Fence;
+
 /// The storage directory on each drive. No bucket can have this name, so MinIO ignores it.
 pub(crate) const SUBDIRECTORY: &str = ".stonecrop";
 
@@ -48,6 +50,11 @@ fn drive_of(path: &Path) -> &Path {
 /// Returns whether MinIO has used `drive`. An error is ignored, because all other calls to the drive will fail too.
 pub(crate) fn is_of_minio(files: &dyn Files, drive: &Path) -> bool {
     files.exists(&drive.join(SYSTEM_DIRECTORY)).unwrap_or(false)
+}
+
+/// Returns whether `drive` has files of MinIO that can still be converted.
+pub(crate) fn is_convertible(files: &dyn Files, drive: &Path) -> bool {
+    is_of_minio(files, drive) && !matches!(Fence::read(drive), Ok(Some(_)))
 }
 
 /// Returns whether `disk` is known to be empty or missing.

@@ -170,9 +170,13 @@ spec:
               subPath: {{ include "stonecrop.text" . | quote }}
               {{- end }}
             {{- end }}
+            - {name: state, mountPath: /var/lib/stonecrop-state}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
         {{- with .Values.extraContainers }}{{ toYaml . | nindent 8 }}{{ end }}
       volumes:
+        # The image records the store here, and the root file system is read-only.
+        - name: state
+          emptyDir: {}
         {{- if $servesClients }}
         - name: plan
           secret:

@@ -30,7 +30,6 @@ pub(crate) mod trace;
 pub(crate) mod work;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -97,9 +96,8 @@ pub struct AdminState {
     pub reports: Arc<dyn services::ServiceReports>,
     /// The S3 address of this node.
     pub s3_address: SocketAddr,
-    /// The storage directories that the start command of this node names, without symbolic links. `None` if the node
-    /// records its disks in a state directory, so that the command needs no change.
-    pub named_directories: Option<Arc<[PathBuf]>>,
+    /// The storage directories that the start command of this node names.
+    pub named_directories: crate::NamedDirectories,
 }
 
 /// The result of an admin API handler: a JSON body or an error.
