@@ -35,7 +35,7 @@ RUN apt-get update && apt-get install --yes --no-install-recommends ca-certifica
 RUN useradd --system --uid 10001 stonecrop \
     && install -d -o stonecrop /data $(seq -f /data/%g 16) $(seq -f /data%g 4) /export \
         /data/minio /minio_data /mnt/data /storage \
-    && install -d -m 1777 /home/stonecrop \
+    && install -d -m 1777 /home/stonecrop /var/lib/stonecrop-state \
     && ln -s /usr/local/bin/stonecrop /usr/bin/mc && ln -s /usr/local/bin/minio /usr/bin/minio
 # In MinIO's images, sh is bash, and scripts and certificates are mounted below /root.
 RUN ln -sf bash /bin/sh && ln -s /usr/local/bin/docker-entrypoint.sh /usr/bin/ \
@@ -51,6 +51,9 @@ USER $USER_ID
 ENV HOME=/home/stonecrop STONECROP_ADDRESS=0.0.0.0:9000 STONECROP_ADMIN_ADDRESS=0.0.0.0:9001 STONECROP_URL_FILE=/dev/shm/stonecrop.url
 # MinIO's image declares this volume. Compose keeps an anonymous volume only if the next image declares it too.
 VOLUME /data
+# The record of the store must outlive the container.
+ENV XDG_STATE_HOME=/var/lib/stonecrop-state
+VOLUME /var/lib/stonecrop-state
 EXPOSE 9000 9001 9002
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["healthcheck"]

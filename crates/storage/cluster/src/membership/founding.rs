@@ -2,7 +2,8 @@
 //!
 //! 1. Disks with a valid node file are that member. Without one, their metadata shows what they are ([`Occupant`]).
 //! 2. A node that is told to join never serves a store of its own. An unused store is set aside. A used one is refused,
-//!    unless discovery makes it the first node of the cluster.
+//!    unless discovery makes it the first node of the cluster. The only member of a cluster counts as such a store if
+//!    its token or the listed machines belong to another cluster.
 //! 3. Empty directories that had a store ([`StoreRecord`](crate::StoreRecord)) never get a new one. They may join a
 //!    running cluster, unless a file system that had a disk is not mounted.
 //! 4. The record of a single node does not hinder a start with `--join`, which gives that store up on purpose.
@@ -19,7 +20,7 @@ use crate::disks::{Site, marker};
 use crate::error::{Error, Result};
 use crate::links::Links;
 use crate::membership::bootstrap::{BOOTSTRAP_NODE, Identity, cluster_of, create, join, node_file, refuse_unreadable};
-use crate::membership::discovery::{Holding, find_entry, meets_only_strangers};
+use crate::membership::discovery::{Holding, find_entry, is_outsider};
 use crate::membership::give_way::{give_way, resume};
 use crate::membership::occupant::Occupant;
 use crate::membership::role::Role;
@@ -138,8 +139,10 @@ impl Start<'_> {
                 Outcome::Member(file) => Some(*file),
             },
         };
+        let is_alone = self.config.purpose == Purpose::Serve && file.as_ref().is_none_or(|file| file.peers.is_empty());
         if token_cluster.is_some_and(|wanted| wanted != cluster_id) {
-            return Err(Error::WrongCluster { path });
+            let has_given_way = is_alone && give_way(self.env, self.config, sites).await?;
+            return if has_given_way { Ok(None) } else { Err(Error::WrongCluster { path }) };
         }
         // A single node has no node file, and `--init` makes it the first node of a cluster.
         if self.entry() == Some(&Entry::Init) && self.config.purpose == Purpose::Serve && file.is_some() {
@@ -154,9 +157,8 @@ impl Start<'_> {
             let missing = missing.iter().map(|site| site.path.clone()).collect();
             return Err(Error::MetadataMissing { present: present.len(), missing });
         }
-        let is_alone = file.as_ref().is_none_or(|file| file.peers.is_empty());
-        if is_alone && meets_only_strangers(self.env, self.config, self.links, cluster_id).await {
-            return Err(SecondStore::OwnStore { path }.into());
+        if is_alone && is_outsider(self.env, self.config, self.links, cluster_id, sites).await? {
+            return self.set_aside(sites, &path).await.map(|_| None);
         }
         let node = file.as_ref().map_or(BOOTSTRAP_NODE, |file| file.credentials.node);
         Ok(Some(Identity { cluster_id, node, file }))
@@ -186,7 +188,7 @@ impl Start<'_> {
             Occupant::Unknown(error) if is_node => {
                 lost(format!("the metadata cannot be read: {}", error.with_causes()))
             }
-            Occupant::Founder | Occupant::Unknown(_) => Ok(Outcome::First),
+            Occupant::Founder { .. } | Occupant::Unknown(_) => Ok(Outcome::First),
             _ if !serves => Ok(Outcome::First),
             Occupant::Nothing | Occupant::Unused if self.can_join() => self.set_aside(sites, path).await,
             Occupant::Nothing if has_damaged_file => lost("none has metadata".to_owned()),

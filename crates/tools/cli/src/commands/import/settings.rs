@@ -46,7 +46,7 @@ const fn setting(name: &'static str, root: &'static str, file: Option<&'static s
 
 /// All bucket configurations to import, in dependency order. The first [`EARLY_COUNT`] are set before objects are
 /// copied.
-const SETTINGS: [Setting; 15] = [
+pub(super) const SETTINGS: [Setting; 15] = [
     setting("versioning", "VersioningConfiguration", Some("versioning.xml")),
     setting("object-lock", "ObjectLockConfiguration", Some("object-lock.xml")),
     setting("encryption", "ServerSideEncryptionConfiguration", Some("bucket-encryption.xml")),
@@ -98,6 +98,7 @@ impl Import {
             omissions,
         };
         if self.acts() {
+            self.record_baseline(&pair).await?;
             self.import_settings(&pair, exports, Stage::BeforeObjects).await?;
             // The target bucket must be versioned too, or each imported version would replace the previous one.
             if is_versioned && !pair.target.service.versioning_and_lock(name).await.map_err(pair.target.error())?.0 {
@@ -322,7 +323,7 @@ impl Setting {
 
     /// Returns the sorted values of a bucket configuration, so that two configurations can be compared regardless of
     /// formatting.
-    fn content(&self, document: Option<&[u8]>) -> Vec<String> {
+    pub(super) fn content(&self, document: Option<&[u8]>) -> Vec<String> {
         let Some(document) = document.filter(|document| !document.is_empty()) else { return Vec::new() };
         let mut values = Vec::new();
         match (Element::parse(document, self.root), serde_json::from_slice::<Value>(document)) {
