@@ -35,8 +35,8 @@ impl Buckets<'_> {
         self.set_configuration(bucket, KIND, Some(mark)).await
     }
 
-    /// Returns whether the bucket's import mark differs from its totals, or the imported bucket was replaced. Returns `None` if the bucket has objects and
-    /// no mark.
+    /// Returns whether the bucket's import mark differs from its totals, or the imported bucket was replaced.
+    /// Returns `None` if the bucket has objects, and no mark of an import that has ended.
     ///
     /// # Errors
     ///

@@ -24,8 +24,8 @@ struct Record {
 }
 
 impl Buckets<'_> {
-    /// Records that `bucket` is the target of an import, and the name and the digest of a `setting`. Returns the digests
-    /// of all its settings. Durable on return.
+    /// Records that `bucket` is the target of an import, and the name and the digest of a `setting`. Returns the
+    /// digests of all its settings. Durable on return.
     ///
     /// # Errors
     ///

@@ -53,8 +53,8 @@ pub(crate) struct ImportArguments {
     allow_empty_source: bool,
     /// Undo the changes that were made in the target since the last import.
     ///
-    /// This restores the buckets, objects, settings and identities that were deleted there. With --exact, it also deletes
-    /// the objects that clients have written, and replaces their tags, locks and settings.
+    /// This restores the buckets, objects, settings and identities that were deleted there. With --exact, it also
+    /// deletes the objects that clients have written, and replaces their tags, locks and settings.
     #[arg(long)]
     allow_changed_target: bool,
     /// Import only buckets, their settings and identities, without objects.
