@@ -6,7 +6,7 @@ import pytest
 
 from support.backups import flip, packs
 from support.errors import code
-from support.identities import allow
+from support.identities import allow, deny, policy
 from support.replicas import BLOCK, LOCK, RULES, encrypt, promote, publish, rule_status, sites as sites, visit
 from support.snapshots import contents, write
 from support.stonecrop import admin, body
@@ -218,3 +218,17 @@ def test_an_incomplete_restore_names_its_missing_settings_and_the_promotion_appl
     assert set(promote(there, bucket)) == {"default retention", "quota", "lifecycle rules"}
     assert there.s3.get_object_lock_configuration(Bucket=bucket)["ObjectLockConfiguration"] == LOCK
     assert is_full(there, bucket) and rule_status(there, bucket) == "Disabled"
+
+
+def test_any_key_brings_a_changed_denial_and_removes_none(sites):
+    here, there = sites
+    user = there.root.user("narrow", allow(["s3:CreateBucket", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica"]))
+    add_site(here.run, "narrow", there.server.endpoint, keys=(user.access_key, user.secret_key))
+    bucket = here.bucket({"first": b"1", "second": b"2", "third": b"3"})
+    here.run("replicate", bucket, "narrow")
+    for key in ["first", "second"]:
+        denial = deny("s3:GetObject", f"arn:aws:s3:::{bucket}/{key}", Principal="*", Sid="Secret")
+        here.s3.put_bucket_policy(Bucket=bucket, Policy=policy(denial))
+        here.wait(bucket)
+    assert [code(there.s3.get_object, Bucket=bucket, Key=key) for key in ["first", "second"]] == ["AccessDenied"] * 2
+    assert there.s3.get_object(Bucket=bucket, Key="third")["Body"].read() == b"3"

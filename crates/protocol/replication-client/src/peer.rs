@@ -37,6 +37,11 @@ impl Peer {
         self.export(&Export::Pairing).await
     }
 
+    /// Returns the source ids of the pairs that the remote bucket has left. Release 0.8 knows none.
+    pub async fn former_pairs(&self) -> Result<Vec<u128>> {
+        Ok(self.export_if_known(&Export::FormerPairs).await?.unwrap_or_default())
+    }
+
     /// Looks up the first versions in `names`, at least one, in `snapshot` or else in the live remote bucket.
     pub async fn look_up(&self, snapshot: Option<SnapshotPin>, names: &[Name]) -> Result<Vec<Lookup>> {
         let found: Vec<Lookup> = self.export(&Export::Find(snapshot, names.to_vec())).await?;

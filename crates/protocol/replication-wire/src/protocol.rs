@@ -71,6 +71,8 @@ pub enum Export {
     ReceivedSize(Name, u64),
     /// Deletes the pinned snapshots of the bucket's backups and the record of an expired one, so that none is overdue.
     ForgetBackups,
+    /// Returns the source ids of the pairs that the bucket has left.
+    FormerPairs,
 }
 
 /// A request that changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.

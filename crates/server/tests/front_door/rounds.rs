@@ -98,7 +98,15 @@ impl Clusters {
     }
 
     async fn open_to(there: Door, configure: impl FnOnce(&mut SiteOptions)) -> Self {
-        let here = Door::open().await;
+        Box::pin(Self::between(Door::open().await, there, configure)).await
+    }
+
+    /// Returns the same clusters with exchanged roles.
+    async fn reversed(self) -> Self {
+        Box::pin(Self::between(self.there, self.here, |_| ())).await
+    }
+
+    async fn between(here: Door, there: Door, configure: impl FnOnce(&mut SiteOptions)) -> Self {
         let clusters = Self { network: Network::to(&there), here, there, pair_failures_max: Sites::PAIR_FAILURES_MAX };
         let mut options = SiteOptions {
             url: format!("http://{HOST}"),
@@ -568,6 +576,56 @@ async fn an_interrupted_recovery_keeps_the_chosen_side_and_preserves_the_other()
             assert!(before.iter().flatten().all(|version| kept.contains(version)), "{cause}, {recovery:?}");
         }
     }
+}
+
+/// Checks that the buckets become a pair only with a recovery, which leaves them with the keys `expected`.
+async fn check_needs_recovery(clusters: &Clusters, recovery: Recovery, expected: &[&str]) {
+    let refusal = clusters.pair(Overwrites::LastWriterWins).await.unwrap_err();
+    assert!(refusal.to_string().contains("--recover-from"), "{refusal}");
+    clusters.recover(recovery).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert!(clusters.are_equal().await);
+    assert_eq!(clusters.here.keys().await, expected);
+}
+
+#[tokio::test]
+async fn an_ended_pair_that_the_other_site_starts_again_revives_no_deleted_object() {
+    for is_promoted in [false, true] {
+        // The buckets have no version in common any more.
+        let clusters = diverged().await;
+        if is_promoted {
+            clusters.network.peer("bucket").order(&Receive::Promote).await.unwrap();
+            clusters.here.store.records().promote(&clusters.bucket().await).await.unwrap();
+        } else {
+            Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap();
+        }
+        Box::pin(check_needs_recovery(&clusters.reversed().await, Recovery::Remote, &["b", "here"])).await;
+    }
+}
+
+#[tokio::test]
+async fn a_promoted_replica_that_becomes_a_partner_revives_no_deleted_object() {
+    let clusters = Clusters::open().await;
+    for key in ["a", "b"] {
+        clusters.here.store(key, "old").await;
+    }
+    clusters.link(rule(), Existing::Refuse).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap();
+    clusters.network.peer("bucket").order(&Receive::Promote).await.unwrap();
+    clusters.there.remove("a").await;
+    Box::pin(check_needs_recovery(&clusters.reversed().await, Recovery::Local, &["b"])).await;
+}
+
+#[tokio::test]
+async fn a_former_partner_is_merged_with_an_unrelated_bucket() {
+    let old = diverged().await;
+    old.network.peer("bucket").order(&Receive::Promote).await.unwrap();
+    let clusters = Box::pin(Clusters::open_to(old.there, |_| ())).await;
+    clusters.here.store("a", "unrelated").await;
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(clusters.here.keys().await, ["a", "there"]);
 }
 
 #[tokio::test]

@@ -72,13 +72,14 @@ fn messages_between_clusters_are_as_they_were() {
         ReceivedSize: [Export::ReceivedSize(name(), 300)],
         MissingKeys: [Export::MissingKeys(vec!["key".to_owned()])],
         ForgetBackups: [Export::ForgetBackups],
+        FormerPairs: [Export::FormerPairs],
     });
     let since = |name: &str| match name.split([':', '.']).nth(2).unwrap() {
         "Pairing" | "Find" | "Pair" | "Keep" => 6,
         "Inspect" | "Readability" | "CompareSettings" | "Current" | "SettableKinds" => 7,
         "ReceivedSize" | "MissingKeys" | "ForgetBackups" => 8,
         "Offer" | "PromoteWithSettings" | "ClaimForRestore" => 7,
-        "RequireLevel" | "Preserve" => 9,
+        "RequireLevel" | "Preserve" | "FormerPairs" => 9,
         _ => 5,
     };
     exports.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));

@@ -4,7 +4,7 @@
 //!
 //! * `pass` merges a snapshot of one side into the other side, by a three-way merge against the base.
 //! * `round` alternates the direction of the passes, and validates the base.
-//! * `recovery` continues a pair that has lost its base.
+//! * `recovery` continues a pair that has lost its base. `ancestry` recognizes new pairs that need one.
 //! * `conflicts` preserves the versions that lose a merge.
 //! * `buckets` provides one interface to both sides, and `status` reports their replication status.
 //! * `retention` applies a bucket's default retention to the versions that it receives (decision 0033).
@@ -14,6 +14,7 @@
 //! * `repair` restores unreadable versions from the partner.
 //! * `lifecycle` compares the rules of both buckets before they become a pair.
 
+mod ancestry;
 mod buckets;
 mod conflicts;
 mod failures;
@@ -202,6 +203,7 @@ impl Sites {
             }
             self.in_time(lifecycle::check_new_pair(&buckets, &pair.value, &found)).await?;
             let start = async {
+                self.check_copies(&buckets, &mut pair.value, &found, recovery).await?;
                 self.in_time(self.ensure_base(&buckets, &mut pair, &found, recovery)).await?;
                 pair.save(&self.store).await
             };
@@ -217,6 +219,34 @@ impl Sites {
             }
         }
         Err(store::Error::ConcurrentChange.into())
+    }
+
+    /// Refuses to merge differing copies of a bucket without a base, unless `recovery` chooses one.
+    async fn check_copies(
+        &self,
+        buckets: &Buckets<'_>,
+        pair: &mut Pair,
+        found: &Found,
+        recovery: Option<Recovery>,
+    ) -> Result<()> {
+        let joins_bucket = found.pairings[Side::There].is_some() && found.binding(Side::There).is_none();
+        let starts_union = joins_bucket && pair.progress.validity(found) == Validity::Dispensable;
+        if !starts_union || !self.in_time(ancestry::are_copies(buckets)).await? {
+            return Ok(());
+        }
+        if recovery.is_some() {
+            recovery::stop(pair);
+            return Ok(());
+        }
+        // Buckets that are too large for a comparison within the timeout may differ.
+        match self.in_time(ancestry::are_equal(buckets)).await {
+            Ok(true) => Ok(()),
+            Ok(false) | Err(_) => Err(Error::Invalid(
+                "the buckets are copies of each other and may differ, so pairing them could bring back deleted \
+                 objects: name the current side with --recover-from local or remote, or merge them with \
+                 --recover-from both",
+            )),
+        }
     }
 
     /// Applies `recovery` to a pair that has lost its base, and refuses to start such a pair without one.

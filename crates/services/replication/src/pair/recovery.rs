@@ -5,6 +5,7 @@
 //! 1. A pair that has had a base never continues without one, unless the remote bucket no longer exists. Each round
 //!    fails with [`Error::BaseLost`], and stores only that error. The pair continues if the right disks return.
 //! 2. Repeating the pairing command resets nothing. Neither does ending the pair, which leaves a [`FormerPair`].
+//!    Any other new pair of differing [copies](super::ancestry) needs a recovery too, whichever site starts it.
 //! 3. A [`Recovery`] from one side fences both buckets, pins the other side, and copies that pin into a snapshot that
 //!    does not expire. It then stores the pin as the base, by compare-and-swap. Until then the pair stays stopped.
 //! 4. The next pass thus makes the other side equal to the chosen one. The snapshot has all that it removes, and later
@@ -42,11 +43,11 @@ impl FormerPair {
         stored.save(store).await
     }
 
-    /// Gives a new pair a base that no side has if its buckets were paired before, so that it starts as stopped.
+    /// Makes a new pair start as stopped if its buckets were paired before.
     pub(super) async fn recall(store: &Store, pair: &mut Pair) -> Result<()> {
         let stored = Stored::<Self>::find(store, &Self::name(pair.bucket_id)).await?;
         if stored.is_some_and(|stored| stored.value == Self::of(pair)) {
-            pair.progress = based_on(Side::There, SnapshotPin::new(holder(pair.source), 0), 0);
+            stop(pair);
         }
         Ok(())
     }
@@ -58,6 +59,11 @@ impl FormerPair {
     fn name(bucket: BucketId) -> String {
         format!("sites/former-pair/{}", bucket.0)
     }
+}
+
+/// Gives a pair a base that no side has, so that only a recovery continues it.
+pub(super) fn stop(pair: &mut Pair) {
+    pair.progress = based_on(Side::There, SnapshotPin::new(holder(pair.source), 0), 0);
 }
 
 /// Gives a stopped pair the base of `recovery`. The caller saves the pair, which completes the recovery.

@@ -123,6 +123,13 @@ impl<'a> Heir<'a> {
         if !fences && translation::has_denials(policy.as_ref(), self.current.get(&BucketPolicy::KIND)) {
             settable.push(BucketPolicy::KIND);
         }
+        // A changed Deny statement applies beside its predecessor, which this caller may not remove.
+        let joins = !fences && !settable.contains(&BucketPolicy::KIND) && !self.is_own(BucketPolicy::KIND);
+        if let Some((current, offered)) = self.current.get(&BucketPolicy::KIND).zip(policy.as_ref()).filter(|_| joins)
+            && let Some(joined) = translation::joined_denials(current, offered, &self.bucket.name)
+        {
+            self.apply(vec![(BucketPolicy::KIND, Some(joined))]).await?;
+        }
         self.restrict(&settable).await?;
         self.save().await
     }

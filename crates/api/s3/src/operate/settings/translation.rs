@@ -165,6 +165,32 @@ pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> boo
     wanted.iter().all(|statement| statement["Effect"] != "Deny" || present.contains(statement))
 }
 
+/// Returns a policy with the Deny statements of both policies, if `current` lacks one of `offered` and the result is
+/// valid for `bucket`.
+pub(super) fn joined_denials(current: &Value, offered: &Value, bucket: &str) -> Option<Value> {
+    if has_denials(Some(current), Some(offered)) {
+        return None;
+    }
+    let parse = |policy| {
+        let Value::Document(text) = valid_denials(policy, bucket)? else { return None };
+        serde_json::from_str::<Json>(&text).ok()
+    };
+    let (mut old, mut joined) = parse(current).zip(parse(offered))?;
+    // These members change the meaning of a statement.
+    if ["Version", "Dialect"].into_iter().any(|member| old.get(member) != joined.get(member)) {
+        return None;
+    }
+    let mut statements = wildcards::take_list(joined.get_mut("Statement")?);
+    let mut present = statements.clone();
+    present.iter_mut().for_each(normalize);
+    let mut kept = wildcards::take_list(old.get_mut("Statement")?);
+    // This also removes each `Sid`, which must be unique.
+    kept.iter_mut().for_each(normalize);
+    statements.extend(kept.into_iter().filter(|statement| !present.contains(statement)));
+    joined["Statement"] = statements.into();
+    valid_denials(&Value::Document(joined.to_string()), bucket)
+}
+
 /// Normalizes a statement for comparison: removes its `Sid`, sorts lists, and unwraps single-element lists.
 fn normalize(json: &mut Json) {
     match json {
