@@ -12,6 +12,7 @@ use parking_lot::{Mutex, RwLock};
 
 use crate::error::{Error, Result};
 use crate::known::Known;
+use crate::name_grants;
 use crate::record::{SEAL, decode, encode};
 use crate::seal::{SealRecord, Seals};
 use crate::transaction::{Counts, Transaction};
@@ -69,6 +70,10 @@ impl Documents {
                 documents.load_seals().await?;
             }
             loaded => drop(loaded?),
+        }
+        // A node must also start while the metadata accepts no writes.
+        if let Err(error) = documents.change(name_grants::record_unheld).await {
+            tracing::warn!(%error, "cannot record the deleted users and roles that policies still name");
         }
         Ok(documents)
     }
@@ -205,6 +210,7 @@ impl Documents {
         let work = move || {
             let mut transaction = Transaction::counting(reading.view.as_ref(), before)?;
             let result = change(&mut transaction)?;
+            name_grants::record_changes(&mut transaction)?;
             Ok::<_, Error>((result, transaction.counts_after_commit()?, transaction.into_command()?))
         };
         let (result, after, command) = self.env.blocking(work).await?;

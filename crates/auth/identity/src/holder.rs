@@ -9,7 +9,7 @@ use crate::documents::Documents;
 use crate::error::{Error, Result};
 use crate::grants::set_boundary;
 use crate::name::fold;
-use crate::name_grants::check_unfavoured;
+use crate::name_grants::{NameHolder, check_no_heir};
 use crate::record::{Grants, GroupRecord, Record, RoleRecord, UserRecord};
 use crate::transaction::{Transaction, check_limit};
 use crate::{arn, tags};
@@ -46,8 +46,8 @@ pub(crate) trait Holder: Record + 'static {
     /// Returns the entity's name in its original letter case.
     fn name(&self) -> &str;
 
-    /// Returns the entity's ARN in `account`.
-    fn arn(&self, account: &str) -> String;
+    /// Returns the entity's ID, and its ARN in `account`.
+    fn name_holder(&self, account: &str) -> NameHolder;
 
     /// Returns the inline and attached policies.
     fn grants(&mut self) -> &mut Grants;
@@ -76,8 +76,8 @@ macro_rules! holders {
                 &self.name
             }
 
-            fn arn(&self, account: &str) -> String {
-                arn::of(account, $what, &self.path, &self.name)
+            fn name_holder(&self, account: &str) -> NameHolder {
+                NameHolder { id: self.id.clone(), arn: arn::of(account, $what, &self.path, &self.name) }
             }
 
             fn grants(&mut self) -> &mut Grants {
@@ -140,10 +140,7 @@ pub(crate) fn check_free<H: Holder>(transaction: &Transaction<'_>, account: &str
 /// [`Error::EntityAlreadyExists`], [`Error::InvalidInput`], [`Error::LimitExceeded`].
 pub(crate) fn add<H: Holder>(transaction: &mut Transaction<'_>, account: &str, record: &H) -> Result<()> {
     check_free::<H>(transaction, account, record.name())?;
-    // No policy can name a group as its principal.
-    if H::KIND != GroupRecord::KIND {
-        check_unfavoured(transaction, &record.arn(account))?;
-    }
+    check_no_heir(transaction, &record.name_holder(account))?;
     let (limit, what) = H::QUOTA;
     check_limit(transaction.count::<H>(account)?, transaction.quotas.scale(limit), what)?;
     save(transaction, account, record);

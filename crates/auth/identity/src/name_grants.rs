@@ -3,18 +3,21 @@
 //! Bucket policies and trust policies name their principals by ARN, and outlive them. The rule:
 //!
 //! 1. A policy *favours* an ARN if it has it in the `Principal` of an `Allow` or in the `NotPrincipal` of a `Deny`.
-//! 2. A user or role cannot be created under, or renamed to, an ARN that a stored policy favours. A policy therefore
-//!    grants only to the identity that had the ARN when it was saved, whichever release saved it.
-//! 3. A site cannot know whether its policies anticipate an identity of its source. It withholds that identity only if
-//!    it has seen another one under the name, and a policy that the source has not sent favours the ARN.
-//! 4. A backup restores the identities together with their policies, so it is exempt.
+//! 2. When a user or role loses a favoured ARN, the transaction records the buckets and roles whose policies favour it.
+//! 3. No other identity can get the ARN while a policy in one of those places, or of a related fork, still favours it.
+//!    Any other policy anticipates the identity, so a program may save the policy first.
+//! 4. Earlier releases keep no record. Until the upgrade is finished, each start therefore records every favoured ARN
+//!    that has no holder.
+//! 5. A site withholds such an identity of its source, unless the source has sent the policy too.
+//! 6. A backup restores the identities together with their policies, so it is exempt.
 //!
-//! A policy that is saved while the identity is created counts as saved afterwards.
+//! A policy that is saved while the identity is deleted counts as saved afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use iam::Policy;
+use meta::level::FeatureLevel;
 use meta::record::ConfigurationKind;
 use meta::{View, query};
 use serde::{Deserialize, Serialize};
@@ -23,32 +26,79 @@ use serde_json::Value;
 use crate::arn;
 use crate::error::{Error, Result};
 use crate::merge::DocumentSet;
+use crate::provision_state::ProvisionState;
 use crate::record::{self, RoleRecord};
 use crate::transaction::Transaction;
 
 /// The kind of configuration that stores a bucket policy (`docs/formats/metadata-keys.md`).
 const POLICY: ConfigurationKind = ConfigurationKind::new(1).expect("the kind is not zero");
 const ROLES: &str = "iam/role/";
+const USERS: &str = "iam/user/";
 /// The number of buckets or roles that are read at once.
 const BATCH: usize = 256;
+/// The feature level from which every node records the former holders of names.
+const RECORDING_LEVEL: FeatureLevel = 9;
 
 /// A stored policy that can name principals.
 #[derive(Clone)]
 enum Place {
-    /// The policy of the bucket with this name.
-    Bucket(String),
-    /// The trust policy of the role in this document.
-    Role(String),
+    /// The policy of a bucket. Forks and recovered buckets have the `origin` of the bucket that they descend from.
+    Bucket { name: String, origin: u64 },
+    /// The trust policy of a role.
+    Role { document: String, id: String },
 }
 
-/// The policies that favour each ARN. The sessions of a role are listed under the [`sessions_of`] that role.
+impl Place {
+    /// Returns the ID under which the place is recorded. A new bucket or role of the same name has another one.
+    fn id(&self) -> String {
+        match self {
+            Self::Bucket { origin, .. } => origin.to_string(),
+            Self::Role { id, .. } => id.clone(),
+        }
+    }
+}
+
+/// The policies that favour each ARN. The sessions of a role are listed under the common start of their ARNs.
 #[derive(Default)]
 pub(crate) struct NameGrants(BTreeMap<String, Vec<Place>>);
 
-/// The last holder of a favoured name, after a source has deleted it at this site.
+/// The last holder of a favoured ARN.
 #[derive(Serialize, Deserialize)]
 struct FormerHolder {
+    /// The ID of the user or role. It is empty if an earlier release has deleted it.
     id: String,
+    /// The [`Place::id`] of each policy that favoured the ARN.
+    places: BTreeSet<String>,
+}
+
+impl FormerHolder {
+    fn document_name(arn: &str) -> String {
+        format!("iam/former/{}", ProvisionState::digest(arn))
+    }
+}
+
+/// A user or role.
+#[derive(PartialEq)]
+pub(crate) struct NameHolder {
+    pub(crate) id: String,
+    pub(crate) arn: String,
+}
+
+impl NameHolder {
+    /// Returns the user or role in the document `name`.
+    fn of(name: &str, document: &Value) -> Option<Self> {
+        let mut parts = name.split('/').skip(1);
+        let (kind, account) = (parts.next().filter(|kind| matches!(*kind, "user" | "role"))?, parts.next()?);
+        let arn = arn::of(account, kind, document["path"].as_str()?, document["name"].as_str()?);
+        Some(Self { id: document["id"].as_str()?.to_owned(), arn })
+    }
+
+    /// Returns the ARN and, for a role, the common start of the ARNs of its sessions, which omit its path.
+    fn arns(&self) -> impl Iterator<Item = String> {
+        let role = arn::parse(&self.arn, "role");
+        let sessions = role.map(|(account, name)| format!("arn:aws:sts::{account}:assumed-role/{name}"));
+        sessions.into_iter().chain([self.arn.clone()])
+    }
 }
 
 impl NameGrants {
@@ -60,7 +110,8 @@ impl NameGrants {
             for query::Bucket { id, record } in &page.buckets {
                 let Some(text) = query::bucket_configuration(view, *id, POLICY)? else { continue };
                 if let Ok(policy) = Policy::of_bucket(&String::from_utf8_lossy(&text), &record.name) {
-                    grants.add(&policy, &Place::Bucket(record.name.clone()));
+                    let origin = record.origin.unwrap_or(*id).0;
+                    grants.add(&policy, &Place::Bucket { name: record.name.clone(), origin });
                 }
             }
             after = page.buckets.last().filter(|_| page.truncated).map(|last| last.record.name.clone());
@@ -69,8 +120,9 @@ impl NameGrants {
         loop {
             let roles = query::documents(view, ROLES, after.as_deref(), BATCH)?;
             for (name, document) in &roles {
-                if let Ok(policy) = Policy::of_role(&record::decode::<RoleRecord>(name, &document.value)?.trust) {
-                    grants.add(&policy, &Place::Role(name.clone()));
+                let Ok(role) = record::decode::<RoleRecord>(name, &document.value) else { continue };
+                if let Ok(policy) = Policy::of_role(&role.trust) {
+                    grants.add(&policy, &Place::Role { document: name.clone(), id: role.id });
                 }
             }
             after = roles.last().filter(|_| roles.len() == BATCH).map(|(name, _)| name.clone());
@@ -88,79 +140,124 @@ impl NameGrants {
         }
     }
 
-    fn places(&self, arn: &str) -> impl Iterator<Item = &Place> {
-        let of_sessions = sessions_of(arn).and_then(|sessions| self.0.get(&sessions));
-        self.0.get(arn).into_iter().chain(of_sessions).flatten()
+    fn places(&self, arn: &str) -> &[Place] {
+        self.0.get(arn).map(Vec::as_slice).unwrap_or_default()
     }
 }
 
-/// Returns the common start of the ARNs of a role's sessions, which omit its path.
-fn sessions_of(role: &str) -> Option<String> {
-    arn::parse(role, "role").map(|(account, name)| format!("arn:aws:sts::{account}:assumed-role/{name}"))
+/// Returns the policies that `holder` would inherit from a recorded predecessor.
+fn inherited(transaction: &Transaction<'_>, holder: &NameHolder) -> Result<Vec<Place>> {
+    let mut places = Vec::new();
+    for arn in holder.arns() {
+        let former: Option<FormerHolder> = transaction.read(&FormerHolder::document_name(&arn))?;
+        let Some(former) = former.filter(|former| former.id != holder.id) else { continue };
+        let favouring = transaction.name_grants()?.places(&arn).iter();
+        places.extend(favouring.filter(|place| former.places.contains(&place.id())).cloned());
+    }
+    Ok(places)
 }
 
-/// Checks that no policy favours `arn`, which a user or role is about to get.
+/// Checks that a user or role inherits nothing through the ARN that it is about to get.
 ///
 /// # Errors
 ///
 /// [`Error::InvalidInput`].
-pub(crate) fn check_unfavoured(transaction: &Transaction<'_>, arn: &str) -> Result<()> {
-    let Some(place) = transaction.name_grants()?.places(arn).next() else { return Ok(()) };
+pub(crate) fn check_no_heir(transaction: &Transaction<'_>, holder: &NameHolder) -> Result<()> {
+    let Some(place) = inherited(transaction, holder)?.pop() else { return Ok(()) };
     Err(Error::InvalidInput(format!(
-        "The name is not available, because {place} grants access to {arn}, which may mean an earlier holder of the \
-         name. Remove it from that policy first, or choose another name or path."
+        "The name is not available, because {place} grants access to an earlier holder of {}. Remove it from that \
+         policy first, or choose another name or path.",
+        holder.arn
     )))
 }
 
-/// Returns the documents in `merged` that this site must not accept, each with the reason, and records the holders of
-/// the favoured names that it loses. `is_sent` tells whether a document comes from the source.
+/// Records the favoured ARNs that users and roles lose in `transaction`, and forgets those that get a holder.
+pub(crate) fn record_changes(transaction: &mut Transaction<'_>) -> Result<()> {
+    let (mut left, mut arrived) = (Vec::new(), Vec::new());
+    for name in transaction.changed_names().filter(|name| name.starts_with(USERS) || name.starts_with(ROLES)) {
+        // A damaged document has no holder, and can still be replaced.
+        let stored = query::document(transaction.view(), name)?;
+        let before: Option<Value> = stored.and_then(|document| record::decode(name, &document.value).ok());
+        let [before, after] = [before, transaction.read(name)?].map(|document| NameHolder::of(name, &document?));
+        if before != after {
+            left.extend(before);
+            arrived.extend(after);
+        }
+    }
+    for holder in left {
+        holder.arns().try_for_each(|arn| record_former(transaction, &arn, &holder.id))?;
+    }
+    for name in arrived.iter().flat_map(NameHolder::arns).map(|arn| FormerHolder::document_name(&arn)) {
+        if transaction.read::<FormerHolder>(&name)?.is_some() {
+            transaction.erase(name);
+        }
+    }
+    Ok(())
+}
+
+/// Records the favoured ARNs without a holder, unless the upgrade from the releases that keep no record is finished.
+pub(crate) fn record_unheld(transaction: &mut Transaction<'_>) -> Result<()> {
+    if transaction.require_level(RECORDING_LEVEL).is_ok() {
+        return Ok(());
+    }
+    let mut unheld: BTreeSet<String> = transaction.name_grants()?.0.keys().cloned().collect();
+    for prefix in [USERS, ROLES] {
+        transaction.scan(prefix, None, |name, document: Value| {
+            for arn in NameHolder::of(&format!("{prefix}{name}"), &document).iter().flat_map(NameHolder::arns) {
+                unheld.remove(&arn);
+            }
+            !unheld.is_empty()
+        })?;
+    }
+    unheld.iter().try_for_each(|arn| record_former(transaction, arn, ""))
+}
+
+/// Records `id` as the last holder of `arn`, if a policy favours it that the record does not have yet.
+fn record_former(transaction: &mut Transaction<'_>, arn: &str, id: &str) -> Result<()> {
+    let name = FormerHolder::document_name(arn);
+    let places: BTreeSet<String> = transaction.name_grants()?.places(arn).iter().map(Place::id).collect();
+    let recorded: Option<FormerHolder> = transaction.read(&name)?;
+    let is_known = id.is_empty() && recorded.is_some_and(|former| places.is_subset(&former.places));
+    if !places.is_empty() && !is_known {
+        transaction.write(name, &FormerHolder { id: id.to_owned(), places });
+    }
+    Ok(())
+}
+
+/// Returns the documents in `merged` that this site must not accept, each with the reason. `is_sent` tells whether a
+/// document comes from the source.
 pub(crate) fn find_heirs(
-    transaction: &mut Transaction<'_>,
+    transaction: &Transaction<'_>,
     present: &DocumentSet,
     merged: &DocumentSet,
     is_sent: impl Fn(&str) -> bool,
 ) -> Result<BTreeMap<String, String>> {
     let mut heirs = BTreeMap::new();
-    for name in present.keys().chain(merged.keys()).collect::<BTreeSet<_>>() {
-        let [before, after] = [present, merged].map(|side| side.get(name).and_then(|it| holder(name, it)));
-        if before.as_ref().map(|(id, _)| id) == after.as_ref().map(|(id, _)| id) {
+    for (name, document) in merged {
+        let before = present.get(name).and_then(|document| NameHolder::of(name, document));
+        let Some(after) = NameHolder::of(name, document).filter(|after| Some(after) != before.as_ref()) else {
             continue;
-        }
-        let grants = transaction.name_grants()?;
-        let is_local = |place: &&Place| !matches!(place, Place::Role(role) if is_sent(role));
-        let find = |arn: &str| grants.places(arn).find(is_local).map(Place::to_string);
-        let lost = before.filter(|(_, arn)| find(arn).is_some()).map(|(id, _)| FormerHolder { id });
-        let favoured = after.as_ref().and_then(|(id, arn)| Some((id, find(arn)?)));
-        let note = name.replacen("iam/", "iam/former/", 1);
-        let former = lost.or(transaction.read(&note)?);
-        match (former, favoured) {
-            (Some(former), Some((id, place))) if former.id != *id => {
-                heirs.insert(name.clone(), format!("{place} grants access to an earlier holder of the name"));
-                if present.contains_key(name) {
-                    transaction.write(note, &former);
-                }
+        };
+        let mut places = inherited(transaction, &after)?;
+        // A predecessor that leaves in this merge is not recorded yet.
+        if let Some(before) = before {
+            for arn in after.arns().filter(|arn| before.arns().any(|former| former == *arn)) {
+                places.extend_from_slice(transaction.name_grants()?.places(&arn));
             }
-            (Some(_), _) if after.is_some() => transaction.erase(note),
-            (Some(former), _) => transaction.write(note, &former),
-            (None, _) => {}
+        }
+        let is_local = |place: &&Place| !matches!(place, Place::Role { document, .. } if is_sent(document));
+        if let Some(place) = places.iter().find(is_local) {
+            heirs.insert(name.clone(), format!("{place} grants access to an earlier holder of the name"));
         }
     }
     Ok(heirs)
 }
 
-/// Returns the ID and the ARN of the user or role in the document `name`.
-fn holder(name: &str, document: &Value) -> Option<(String, String)> {
-    let mut parts = name.split('/').skip(1);
-    let (kind, account) = (parts.next().filter(|kind| matches!(*kind, "user" | "role"))?, parts.next()?);
-    let arn = arn::of(account, kind, document["path"].as_str()?, document["name"].as_str()?);
-    Some((document["id"].as_str()?.to_owned(), arn))
-}
-
 impl fmt::Display for Place {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Bucket(name) => write!(formatter, "the policy of the bucket {name}"),
-            Self::Role(document) => {
+            Self::Bucket { name, .. } => write!(formatter, "the policy of the bucket {name}"),
+            Self::Role { document, .. } => {
                 write!(formatter, "the trust policy of the role {}", document.rsplit('/').next().unwrap_or_default())
             }
         }

@@ -130,6 +130,16 @@ impl<'a> Transaction<'a> {
         Ok(true)
     }
 
+    /// Returns the view, which lacks this transaction's own writes.
+    pub(crate) fn view(&self) -> &dyn View {
+        self.view
+    }
+
+    /// Returns the names of the documents that this transaction writes or removes.
+    pub(crate) fn changed_names(&self) -> impl Iterator<Item = &str> {
+        self.changes.keys().map(String::as_str)
+    }
+
     /// Returns the ARNs that the policies in the view favour. They are read once.
     pub(crate) fn name_grants(&self) -> Result<&NameGrants> {
         if let Some(grants) = self.name_grants.get() {

@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::grants::set_boundary;
 use crate::holder::{self, Holder, Status, require};
 use crate::name::{self, Listing, fold};
-use crate::name_grants::check_unfavoured;
+use crate::name_grants::check_no_heir;
 use crate::record::{GroupRecord, KeyOwner, UserRecord};
 use crate::transaction::{Page, Transaction};
 use crate::{arn, tags};
@@ -107,7 +107,7 @@ impl Users<'_> {
         self.documents
             .change(move |transaction| {
                 let mut user: UserRecord = require(transaction, &account, &name)?;
-                let (before, former_arn) = (fold(&name), user.arn(&account));
+                let (before, former) = (fold(&name), user.name_holder(&account));
                 user.path = new_path.clone().unwrap_or(user.path);
                 user.name = new_name.clone().unwrap_or(user.name);
                 let after = fold(&user.name);
@@ -115,8 +115,8 @@ impl Users<'_> {
                     holder::check_free::<UserRecord>(transaction, &account, &user.name)?;
                     rename(transaction, &account, &user, &before, &after)?;
                 }
-                if user.arn(&account) != former_arn {
-                    check_unfavoured(transaction, &user.arn(&account))?;
+                if user.name_holder(&account) != former {
+                    check_no_heir(transaction, &user.name_holder(&account))?;
                 }
                 holder::save(transaction, &account, &user);
                 Ok(())
