@@ -75,6 +75,7 @@ fn policies(criterion: &mut Criterion) {
             ownership: ObjectOwnership::BucketOwnerEnforced,
             block: PublicAccessBlock::default(),
             origins: &[],
+            origin_policies: &[],
             is_deleted: false,
         };
         let decide = || evaluate(black_box(&request), &IdentityPolicies::default(), Some(black_box(&resource)));

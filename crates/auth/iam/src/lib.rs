@@ -38,8 +38,8 @@ pub use administrator::{AdminRule, Administrator, Target};
 pub use credential::{AccessKey, Credential, SecretKey};
 pub use error::{Error, Result};
 pub use evaluate::{
-    AccessRequest, Allowed, Decision, Denied, IdentityPolicies, PolicySource, ResourcePolicies, allows_prefix,
-    evaluate, may_exclude_objects, partial,
+    AccessRequest, Allowed, Decision, Denied, IdentityPolicies, OriginPolicy, PolicySource, ResourcePolicies,
+    allows_prefix, evaluate, may_exclude_objects, partial,
 };
 pub use network::Network;
 pub use ownership::{ObjectOwnership, PublicAccessBlock};

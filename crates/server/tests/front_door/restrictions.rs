@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use env::Env;
 use iam::Account;
 use identity::{
-    Error, HolderKind, Identities, KeyHolder, NewRole, SessionRequest, SessionSubject, TemporaryCredential,
+    Directory, Error, HolderKind, Identities, KeyHolder, NewRole, SessionRequest, SessionSubject, TemporaryCredential,
 };
 use replication_wire::protocol::SnapshotPin;
 use serde_json::{Value, json};
@@ -90,8 +91,44 @@ async fn the_denials_of_a_bucket_policy_follow_into_forks_of_forks() {
             assert_eq!(status(door.get(&format!("/{fork}/menu")).anonymously()).await, 403);
         }
     }
+    succeed(door.delete("/bucket?policy")).await;
+    assert_eq!(reads(&door, &ann, "fork-0").await, [403, 200]);
     succeed(door.delete("/fork-0?policy")).await;
     assert_eq!(reads(&door, &ann, "fork-0").await, [200, 200]);
+}
+
+#[tokio::test]
+async fn a_later_denial_of_the_origin_reaches_its_forks_until_their_own_policy_allows() {
+    let door = with_salaries().await;
+    let ann = user(&door, "ann", &[statement("Allow", "*", "*")]).await;
+    succeed(door.put("/bucket/salaries/a").header("x-amz-tagging", "class=secret")).await;
+    succeed(door.post("/bucket?stonecrop-fork&to=first")).await;
+    succeed(door.post("/first?stonecrop-fork&to=second")).await;
+    let mut by_tag = statement("Deny", "s3:GetObject", "bucket/*");
+    by_tag["Condition"] = json!({ "StringEquals": { "s3:ExistingObjectTag/class": "secret" } });
+    let of_ann = |statement| document(&[for_principal(&arn("user/ann"), statement)]);
+    let by_name = of_ann(statement("Deny", "s3:*", "bucket/salaries/*"));
+    for policy in [of_ann(by_tag), by_name.clone()] {
+        succeed(door.put("/bucket?policy").body(policy.clone())).await;
+        for fork in ["first", "second", "second--at-forked"] {
+            assert_eq!(reads(&door, &ann, fork).await, [403, 200], "{fork}: {policy}");
+        }
+        let copy = door.put("/second/mine").header("x-amz-copy-source", "second/salaries/a");
+        let rename = door.put("/second/mine?renameObject").header("x-amz-rename-source", "second/salaries/a");
+        for call in [copy, rename, door.post("/second?stonecrop-fork&to=third")] {
+            assert_eq!(status(call.by_session(&ann)).await, 403, "{policy}");
+        }
+    }
+    succeed(door.put("/second/salaries/b").by_session(&ann)).await;
+    succeed(door.put("/first?policy").body(of_ann(statement("Allow", "s3:GetObject", "first/*")))).await;
+    assert_eq!(reads(&door, &ann, "first").await, [200, 200]);
+    assert_eq!(reads(&door, &ann, "second").await, [403, 200]);
+
+    // Another bucket of the same name is not the origin.
+    succeed(door.post("/bucket?stonecrop-remove")).await;
+    succeed(door.put("/bucket")).await;
+    succeed(door.put("/bucket?policy").body(of_ann(statement("Deny", "s3:*", "bucket/*")))).await;
+    assert_eq!(status(door.get("/second/menu").by_session(&ann)).await, 200);
 }
 
 #[tokio::test]
@@ -212,7 +249,7 @@ async fn a_restore_brings_back_no_withdrawn_acl() {
 }
 
 #[tokio::test]
-async fn a_name_is_refused_while_a_policy_favours_it() {
+async fn a_name_is_refused_while_a_policy_favours_its_former_holder() {
     let door = Door::open().await;
     let (users, roles) = (door.identities.users(), door.identities.roles());
     let is_refused = |outcome: identity::Result<()>| matches!(outcome, Err(Error::InvalidInput(_)));
@@ -233,15 +270,52 @@ async fn a_name_is_refused_while_a_policy_favours_it() {
     ];
     succeed(door.put("/bucket?policy").body(document(&statements))).await;
     role("admin", &arn("user/trusted")).await.unwrap();
-    for name in ["alex", "exempt", "trusted"] {
-        assert!(is_refused(create_user(&door, name).await), "{name}");
+    // The first holder of a name may come after the policies.
+    for name in ["alex", "exempt", "trusted", "denied"] {
+        create_user(&door, name).await.unwrap();
+        users.delete(account(), name.to_owned()).await.unwrap();
+        assert_eq!(is_refused(create_user(&door, name).await), name != "denied", "{name}");
     }
+    role("backup", "*").await.unwrap();
+    roles.delete(account(), "backup".to_owned()).await.unwrap();
     assert!(is_refused(role("backup", "*").await));
-    create_user(&door, "denied").await.unwrap();
     create_user(&door, "Alex").await.unwrap();
     assert!(is_refused(users.update(account(), "Alex".to_owned(), Some("alex".to_owned()), None).await));
     succeed(door.delete("/bucket?policy")).await;
     create_user(&door, "exempt").await.unwrap();
+}
+
+async fn grant_to_alex(door: &Door) {
+    let grant = for_principal(&arn("user/alex"), statement("Allow", "s3:GetObject", "bucket/*"));
+    succeed(door.put("/bucket?policy").body(document(&[grant]))).await;
+}
+
+#[tokio::test]
+async fn a_renamed_user_can_return_and_a_new_bucket_can_anticipate_a_used_name() {
+    let door = Door::open().await;
+    let users = door.identities.users();
+    let rename = async |from: &str, to: &str| users.update(account(), from.to_owned(), Some(to.to_owned()), None).await;
+    for _round in 0..2 {
+        grant_to_alex(&door).await;
+        create_user(&door, "alex").await.unwrap();
+        rename("alex", "bob").await.unwrap();
+        assert!(create_user(&door, "alex").await.is_err());
+        rename("bob", "alex").await.unwrap();
+        users.delete(account(), "alex".to_owned()).await.unwrap();
+        succeed(door.delete("/bucket")).await;
+        succeed(door.put("/bucket")).await;
+    }
+}
+
+#[tokio::test]
+async fn a_start_during_the_upgrade_counts_unheld_names_as_deleted() {
+    for (level, is_available) in [(8, false), (9, true)] {
+        let door = Door::open_with(Env::real(), |config| config.meta.highest_level = level).await;
+        grant_to_alex(&door).await;
+        let root = door.identities.root().credential.clone();
+        Directory::open(door.env.clone(), door.cluster.consensus(), root, None).await.unwrap();
+        assert_eq!(create_user(&door, "alex").await.is_ok(), is_available, "level {level}");
+    }
 }
 
 #[tokio::test]

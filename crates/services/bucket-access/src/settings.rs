@@ -9,7 +9,7 @@ use bucket_config::{
 };
 use encryption::Protection;
 use iam::acl::Acl;
-use iam::{ObjectOwnership, PublicAccessBlock, ResourcePolicies};
+use iam::{ObjectOwnership, OriginPolicy, PublicAccessBlock, ResourcePolicies};
 use parking_lot::Mutex;
 use replication_wire::protocol::SnapshotPin;
 use s3_wire::ErrorCode;
@@ -30,12 +30,14 @@ pub struct BucketAccess {
     /// Whether the bucket is a snapshot that nobody has requested or scheduled: a pinned snapshot, an undo snapshot, a
     /// merge base, or that of an inventory.
     pub is_implicit: bool,
+    /// The current policies of the buckets that this one was forked from.
+    pub origin_policies: Vec<OriginPolicy>,
 }
 
 impl BucketAccess {
-    /// Combines a bucket that is not an implicit snapshot with its settings.
+    /// Combines a bucket that is neither an implicit snapshot nor a fork with its settings.
     pub fn new(bucket: Bucket, settings: Arc<Settings>) -> Self {
-        Self { bucket, settings, is_implicit: false }
+        Self { bucket, settings, is_implicit: false, origin_policies: Vec::new() }
     }
 
     /// Returns the bucket's resource policies: its policy, ACL, ownership controls and public access block.
@@ -50,6 +52,7 @@ impl BucketAccess {
             ownership: settings.ownership(),
             block: settings.public_access.unwrap_or_default(),
             origins: &settings.origins.0,
+            origin_policies: &self.origin_policies,
             is_deleted: bucket.is_deleted(),
         }
     }
@@ -240,7 +243,23 @@ impl SettingsCache {
             Some(_) => return Box::pin(self.snapshot_access(store, bucket)).await,
             None => self.settings(store, &bucket).await?,
         };
-        Ok(BucketAccess::new(bucket, settings))
+        self.with_origins(store, BucketAccess::new(bucket, settings)).await
+    }
+
+    /// Adds the policies of a fork's origins. An unrelated bucket that has taken the name of one does not count.
+    async fn with_origins(&self, store: &Store, mut access: BucketAccess) -> Result<BucketAccess> {
+        for name in &access.settings.origins.0 {
+            let origin = match Box::pin(store.buckets().find_since(name, access.bucket.found_at)).await {
+                Ok(origin) if origin.origin == access.bucket.origin => origin,
+                Ok(_) | Err(store::Error::NoSuchBucket) => continue,
+                Err(error) => return Err(error.into()),
+            };
+            let settings = Box::pin(self.settings(store, &origin)).await?;
+            // A policy in MinIO's dialect concerns only anonymous callers, whom only the fork's own grants admit.
+            let policy = settings.policy.as_ref().map(BucketPolicy::shared).filter(|policy| !policy.is_minio());
+            access.origin_policies.extend(policy.map(|policy| OriginPolicy { bucket: origin.name, policy }));
+        }
+        Ok(access)
     }
 
     async fn snapshot_access(&self, store: &Store, bucket: Bucket) -> Result<BucketAccess> {
@@ -254,7 +273,8 @@ impl SettingsCache {
         let is_implicit = matches!(snapshot.kind, SnapshotKind::Undo | SnapshotKind::ForkBase)
             || SnapshotPin::is_name(name)
             || is_inventory_name(name);
-        Ok(BucketAccess { settings: self.settings(store, &source).await?, bucket, is_implicit })
+        let settings = self.settings(store, &source).await?;
+        self.with_origins(store, BucketAccess { is_implicit, ..BucketAccess::new(bucket, settings) }).await
     }
 
     async fn settings(&self, store: &Store, bucket: &Bucket) -> Result<Arc<Settings>> {

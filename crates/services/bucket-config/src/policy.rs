@@ -1,5 +1,7 @@
 //! The policy of a bucket.
 
+use std::sync::Arc;
+
 use iam::{Policy, PolicyError};
 use meta::level::{self, FeatureLevel};
 use s3_wire::read_text;
@@ -14,7 +16,7 @@ const MINIO_LEVEL: FeatureLevel = 7;
 #[derive(Debug, PartialEq)]
 pub struct BucketPolicy {
     text: String,
-    policy: Policy,
+    policy: Arc<Policy>,
 }
 
 impl BucketPolicy {
@@ -23,10 +25,15 @@ impl BucketPolicy {
         &self.policy
     }
 
+    /// Returns the parsed policy, for use beyond the lifetime of the document.
+    pub fn shared(&self) -> Arc<Policy> {
+        self.policy.clone()
+    }
+
     /// Returns the document with a policy that grants nothing. Its text stays the same.
     #[must_use]
     pub fn without_grants(self) -> Self {
-        Self { policy: self.policy.without_grants(), ..self }
+        Self { policy: Arc::new(Arc::unwrap_or_clone(self.policy).without_grants()), ..self }
     }
 
     /// Returns the lowest feature level at which every node can parse the document.
@@ -44,7 +51,7 @@ impl Document for BucketPolicy {
     fn parse(body: &[u8], bucket: &str) -> Result<Self> {
         let text = read_text(body).ok_or_else(|| malformed(&PolicyError::InvalidJson))?;
         let policy = Policy::of_bucket(&text, bucket).map_err(|error| malformed(&error))?;
-        Ok(Self { text: text.into_owned(), policy })
+        Ok(Self { text: text.into_owned(), policy: Arc::new(policy) })
     }
 
     fn write(&self) -> String {

@@ -145,11 +145,11 @@ pub(crate) fn may_deny_effects(authorizer: &Authorizer, request: &Request) -> bo
 
 /// Returns whether a policy may deny one of `actions` on any object. Returns `true` if this cannot be determined.
 fn may_deny(authorizer: &Authorizer, request: &Request, actions: &[Action]) -> bool {
-    let policy = request.access().policies().policy;
+    let of_bucket = request.access().policies();
     actions.iter().any(|&action| {
         may_exclude(authorizer, request, action)
             || request.caller.policies().needs(action, describes_object)
-            || policy.is_some_and(|policy| policy.needs(action, describes_object))
+            || of_bucket.needs(action, describes_object)
     })
 }
 

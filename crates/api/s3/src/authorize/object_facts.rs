@@ -84,10 +84,11 @@ impl Authorizer {
         // In a snapshot, policies are evaluated for both the action on current objects and the action on versions.
         let of_versions = actions.iter().filter(|_| bucket.snapshot_of.is_some()).map(|it| snapshot::action(*it));
         let in_snapshot = of_versions.flat_map(|action| snapshot::also_deniable(action).into_iter().chain([action]));
-        let tags_count = actions.iter().copied().chain(in_snapshot).any(|action| {
-            let by_bucket = settings.policy.as_ref().is_some_and(|document| document.policy().needs(action, by_tags));
-            by_bucket || own.needs(action, by_tags)
-        });
+        let tags_count = actions
+            .iter()
+            .copied()
+            .chain(in_snapshot)
+            .any(|action| access.policies().needs(action, by_tags) || own.needs(action, by_tags));
         if !tags_count && (untouched || !settings.ownership().has_acls()) {
             return Ok(None);
         }

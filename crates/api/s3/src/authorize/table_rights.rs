@@ -5,7 +5,7 @@ use encryption::Protection;
 use http::HeaderMap;
 use iam::condition::{ConditionKey, Context, Values};
 use iam::partial::{Scope, may_allow, may_deny};
-use iam::{AccessRequest, Action, Effect, Grant, Permit, Resource, ResourcePolicies, allows_prefix, authorize};
+use iam::{AccessRequest, Action, Effect, Grant, Permit, Resource, allows_prefix, authorize};
 use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
 use tables::MetadataTable;
 
@@ -158,7 +158,7 @@ impl<'a> Rights<'a> {
         use Action as A;
         let (arn, principal, context) = (self.warehouse_arn(), &self.caller.principal, &self.connection);
         // A bucket policy cannot name tables.
-        let of_bucket = ResourcePolicies { policy: None, ..self.access.policies() };
+        let of_bucket = self.access.policies().without_bucket_policies();
         let of_tables =
             [A::CreateTable, A::UpdateTableMetadataLocation, A::PutTableData, A::RenameTable, A::DeleteTable];
         of_tables.into_iter().chain([A::CreateNamespace, A::DeleteNamespace]).any(|action| {
@@ -206,7 +206,7 @@ impl<'a> Rights<'a> {
         let (principal, context) = (&self.caller.principal, &self.conditions(action, table));
         // A bucket policy cannot name tables, so its wildcards must not match them.
         let of_bucket = self.access.policies();
-        let of_bucket = ResourcePolicies { policy: of_bucket.policy.filter(|_| table.is_none()), ..of_bucket };
+        let of_bucket = if table.is_some() { of_bucket.without_bucket_policies() } else { of_bucket };
         let effect = Effect { grant, ..AccessRequest { principal, action, resource, context }.into() };
         authorize(&effect, &self.caller.policies(), Some(&of_bucket)).map_err(|refusal| {
             let (user, name) = (principal.caller_arn().unwrap_or_default(), action.name());

@@ -86,7 +86,7 @@ pub(crate) async fn perform_on_files(
     {
         request.query.set("prefix", Some(&grant.folder));
     }
-    let access = BucketAccess::new(readable, warehouse.settings.clone());
+    let access = BucketAccess { bucket: readable, is_implicit: false, ..warehouse.clone() };
     request.table =
         Some(Box::new(TableAccess { access, names: [grant.home, bucket], folder: grant.folder, reading, writing }));
     frontend.perform(request, Some(log)).await

@@ -52,6 +52,8 @@ pub enum PolicySource {
     Session,
     /// A resource-based policy.
     Resource,
+    /// The policy of a bucket that the resource's bucket was forked from.
+    Origin,
 }
 
 impl Decision<'_> {
@@ -68,6 +70,7 @@ impl PolicySource {
             Self::Boundary => "permissions boundary",
             Self::Session => "session policy",
             Self::Resource => "resource-based policy",
+            Self::Origin => "policy of a bucket that this one was forked from",
         }
     }
 }

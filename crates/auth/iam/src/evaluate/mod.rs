@@ -76,12 +76,38 @@ pub struct ResourcePolicies<'a> {
     pub block: PublicAccessBlock,
     /// The names of the buckets that this one was forked from. What a policy withholds there, it withholds here too.
     pub origins: &'a [String],
+    /// The current policies of those buckets. Their denials apply to the requests that `policy` does not allow.
+    pub origin_policies: &'a [OriginPolicy],
     /// Whether the bucket is deleted. Its policy can then no longer be repaired, so it does not bind the owner's root
     /// user.
     pub is_deleted: bool,
 }
 
+/// The policy of a bucket that another one was forked from.
+#[derive(Clone, Debug)]
+pub struct OriginPolicy {
+    /// The name of the origin.
+    pub bucket: String,
+    /// Its bucket policy.
+    pub policy: Arc<Policy>,
+}
+
 impl<'a> ResourcePolicies<'a> {
+    /// Returns whether a decision about `action` may depend on a condition key that satisfies `is_sought`.
+    pub fn needs(&self, action: Action, is_sought: impl Fn(&ConditionKey) -> bool + Copy) -> bool {
+        self.bucket_policies().any(|policy| policy.needs(action, is_sought))
+    }
+
+    /// Returns the settings without the bucket policies, for a resource that those cannot name.
+    #[must_use]
+    pub fn without_bucket_policies(self) -> Self {
+        Self { policy: None, origin_policies: &[], ..self }
+    }
+
+    fn bucket_policies(&self) -> impl Iterator<Item = &'a Policy> {
+        self.policy.into_iter().chain(self.origin_policies.iter().map(|origin| origin.policy.as_ref()))
+    }
+
     /// Returns the resource policies of a role, which has a trust policy and no ACLs.
     pub fn of_role(owner: &'a str, policy: &'a Policy) -> Self {
         Self {
@@ -92,6 +118,7 @@ impl<'a> ResourcePolicies<'a> {
             ownership: ObjectOwnership::BucketOwnerEnforced,
             block: PublicAccessBlock::default(),
             origins: &[],
+            origin_policies: &[],
             is_deleted: false,
         }
     }
@@ -188,7 +215,8 @@ pub fn may_exclude_objects(
     };
     let shared = identity.granted.iter().chain(identity.session.unwrap_or_default()).map(Arc::as_ref);
     let names = || query.restricting_origins().iter().map(String::as_str).chain([bucket]);
-    let mut policies = shared.chain(identity.boundary).chain(resource.policy.filter(|_| !may_repair(&query, resource)));
+    let of_buckets = resource.bucket_policies().filter(|_| !may_repair(&query, resource));
+    let mut policies = shared.chain(identity.boundary).chain(of_buckets);
     policies.any(|policy| names().any(|name| policy.may_exclude_objects(&query, name)))
 }
 
@@ -237,7 +265,14 @@ fn find_denial<'a>(
     };
     let of_resource = || {
         let resource = resource.filter(|resource| !may_repair(query, resource))?;
-        in_policy(PolicySource::Resource, resource.policy?)
+        resource.policy.and_then(|policy| in_policy(PolicySource::Resource, policy)).or_else(|| {
+            let mut origins = resource.origin_policies.iter().filter(|_| !query.restricting_origins().is_empty());
+            let sid =
+                origins.find_map(|origin| query.in_origin(&origin.bucket, |query| denies(&origin.policy, query)))?;
+            // The owner lifts the denial with a grant in the fork's own policy.
+            let is_lifted = resource.policy.is_some_and(|policy| policy.allows(query).is_some());
+            (!is_lifted).then_some(Denied::Explicitly { source: PolicySource::Origin, sid })
+        })
     };
     granted.or_else(boundary).or_else(session).or_else(of_resource)
 }

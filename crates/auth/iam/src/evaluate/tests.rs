@@ -111,6 +111,7 @@ impl Case {
             ownership: self.ownership,
             block: self.block,
             origins: &[],
+            origin_policies: &[],
             is_deleted: false,
         };
         see(evaluate(&request, &identity, Some(&resource)))

@@ -81,6 +81,7 @@ impl Home {
             ownership: ObjectOwnership::BucketOwnerEnforced,
             block: PublicAccessBlock::default(),
             origins: &[],
+            origin_policies: &[],
             is_deleted: false,
         };
         match self {

@@ -4,6 +4,9 @@
 //! `Resource` of a `Deny` or the `NotResource` of an `Allow`, therefore also matches the fork under each origin's name.
 //! A pattern that gives access matches only the fork's own name. Writing and deleting objects reveals nothing of an
 //! origin, and is the purpose of a fork, so only the fork's own name counts for those actions.
+//!
+//! For the same actions, a `Deny` in the current bucket policy of an origin applies to the fork, unless the fork's own
+//! bucket policy allows the request.
 
 use super::{AccessQuery, Effect, Resource};
 use crate::Action;
@@ -20,19 +23,22 @@ impl AccessQuery<'_> {
         matches: impl Fn(&AccessQuery<'_>) -> bool,
     ) -> bool {
         let mut origins = self.restricting_origins().iter();
-        let matches_origin = |origin: &String| {
-            let name = renamed(self.resource, origin);
-            let resource = match self.resource {
-                Resource::S3(_) => Resource::S3(&name),
-                Resource::Arn(_) => Resource::Arn(&name),
-            };
-            matches(&AccessQuery { resource, ..*self })
-        };
+        let matches_origin = |origin: &String| self.in_origin(origin, &matches);
         match (effect, is_negated) {
             (Effect::Deny, false) => matches(self) || origins.any(matches_origin),
             (Effect::Allow, true) => matches(self) && origins.all(matches_origin),
             (Effect::Deny, true) | (Effect::Allow, false) => matches(self),
         }
+    }
+
+    /// Calls `evaluate` with the same request in the bucket `origin`.
+    pub(crate) fn in_origin<T>(&self, origin: &str, evaluate: impl FnOnce(&AccessQuery<'_>) -> T) -> T {
+        let name = renamed(self.resource, origin);
+        let resource = match self.resource {
+            Resource::S3(_) => Resource::S3(&name),
+            Resource::Arn(_) => Resource::Arn(&name),
+        };
+        evaluate(&AccessQuery { resource, origins: &[], ..*self })
     }
 
     /// Returns the origins whose restrictions apply to the action.
