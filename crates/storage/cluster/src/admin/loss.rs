@@ -18,7 +18,7 @@ use crate::membership::fleet::Fleet;
 pub enum Discarded<'a> {
     /// The disk whose hexadecimal ID starts with these digits is removed.
     Disk(&'a str),
-    /// The disk in this directory of this node is replaced.
+    /// The disk in or below this directory of this node is replaced.
     Directory(u64, &'a Path),
     /// This node is removed.
     Node(u64),
@@ -28,7 +28,8 @@ impl Discarded<'_> {
     fn includes(self, node: NodeId, disk: DiskId, entry: &Entry) -> bool {
         match self {
             Self::Disk(digits) => disk.to_string().starts_with(digits),
-            Self::Directory(owner, path) => owner == node.0 && entry.path == path,
+            // On a drive of a MinIO volume, the disk is a subdirectory of the path that the operator names.
+            Self::Directory(owner, path) => owner == node.0 && entry.path.starts_with(path),
             Self::Node(owner) => owner == node.0,
         }
     }
@@ -74,5 +75,17 @@ impl Cluster {
             return Ok(Vec::new());
         }
         Ok(absent.into_iter().collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_drive_stands_for_the_disk_in_its_subdirectory() {
+        let entry = Entry { path: "/mnt/drive10/.stonecrop".into(), ..Entry::default() };
+        let includes = |path| Discarded::Directory(1, Path::new(path)).includes(NodeId(1), DiskId(1), &entry);
+        assert_eq!(["/mnt/drive10/.stonecrop", "/mnt/drive10/", "/mnt/drive1"].map(includes), [true, true, false]);
     }
 }
