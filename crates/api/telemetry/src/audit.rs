@@ -20,7 +20,7 @@ use crate::destination::{Destination, SHUTDOWN_TIME_MAX, pause, reason};
 use crate::event::{self, Origin};
 use crate::queue::Queue;
 
-/// Interval between writes to the on-disk audit queue. A crash may lose the events of this interval.
+/// Longest interval between writes to the on-disk audit queue. A crash may lose the events of this interval.
 const WRITE_PERIOD: Duration = Duration::from_millis(200);
 
 /// Settings of the audit log.
@@ -123,7 +123,13 @@ impl Audit {
     async fn write(&self, job: JobHandle, written: mpsc::Sender<()>, stop: &CancellationToken) {
         let (mut is_last, mut places, mut waiting) = (false, Vec::new(), VecDeque::new());
         while !is_last {
-            is_last = stop.run_until_cancelled(self.env.clock.sleep(WRITE_PERIOD)).await.is_none();
+            // A busy node would fill the buffer within one period, and refuse requests although the queue has space.
+            is_last = tokio::select! {
+                biased;
+                () = stop.cancelled() => true,
+                () = self.buffer.batch_ready() => false,
+                () = self.env.clock.sleep(WRITE_PERIOD) => false,
+            };
             let current = (self.directories)();
             if current != places && !current.is_empty() {
                 places.clone_from(&current);
