@@ -4,8 +4,8 @@
 //!    was down or cut off during the whole removal erases nothing.
 //! 2. It erases only the disks that it had open, after it has closed them and its metadata.
 //! 3. It keeps what other nodes may lack: mirrors that were set aside, and key files that the cluster has not recorded.
-//! 4. It erases its shards only if its own metadata shows that no object can need them. A storage node has no such
-//!    evidence, and keeps its shards.
+//! 4. It erases its shards only if its own metadata is not in doubt, and shows that no object can need them. A storage
+//!    node has no such evidence, and keeps its shards.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -9,7 +9,7 @@ use env::{Env, Mishap};
 use futures_util::future::select_ok;
 use jobs::JobHandle;
 use meta::excerpt::Digests;
-use meta::query::{GroupSelection, Question, ScanHandoffs};
+use meta::query::{GroupSelection, Question, RepairPage, ScanHandoffs, ScanRepairs};
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading, View};
 use placement::{DiskId, NodeId};
 use tokio::sync::Mutex;
@@ -280,6 +280,15 @@ impl RemoteMetadata {
             }
             after = next;
         }
+    }
+
+    /// Returns whether the repair index lists any stripe.
+    pub(crate) async fn has_repairs(&self) -> Result<bool> {
+        // With this limit, the scan ends at the first stripe.
+        let question = ScanRepairs { after: None, spare_max: i16::MIN };
+        let body = encode(&(ScanRepairs::KIND, GroupSelection::all().marks(), question));
+        let page: RepairPage = decode(&self.call(Method::Query, body, QUERY_DEADLINE).await?.body)?;
+        Ok(page.later_spare.is_some())
     }
 }
 

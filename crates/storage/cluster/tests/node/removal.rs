@@ -106,6 +106,31 @@ async fn a_removed_node_ends_erases_its_disk_and_never_starts_on_it() {
     first.close().await.unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_removed_node_keeps_its_shards_while_the_metadata_is_in_doubt() {
+    for holds_collection in [false, true] {
+        let mut machines = Machines::new(3);
+        machines.roles[2] = Role::Metadata;
+        let first = machines.found(HIGHEST).await;
+        let second = machines.join(&first, 1, HIGHEST).await.unwrap();
+        let leaving = machines.join(&first, 2, HIGHEST).await.unwrap();
+        wait_for_voters(&first).await;
+        wait_until("stable slots", async || {
+            first.settle(&in_flight(&first.topology())).await.unwrap();
+            slots(&leaving.topology(), |slot| !matches!(slot, Slot::Stable(_))) == 0
+        })
+        .await;
+        Doubts::raise(&first, DoubtId(1), Doubt { reason: String::new(), holds_collection }).await.unwrap();
+        leaving.command_node(leaving.node().0, NodeCommand::Remove).await.unwrap();
+        wait_until("the removal", async || leaving.is_removed().await.unwrap()).await;
+        leaving.close().await.unwrap();
+        let remains = ["node", "extents/roots"].map(|name| machines.disk(2).join(name).exists());
+        assert_eq!(remains, [false, holds_collection]);
+        second.close().await.unwrap();
+        first.close().await.unwrap();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
     let world = World::new(51);

@@ -6,6 +6,9 @@ use bytes::Bytes;
 use cluster::{DiskCommand, SlotSeen, Topology};
 use env::{DeferredWork, DeferringSpawn, Env, SimFiles};
 use futures_util::stream;
+use meta::Command;
+use meta::command::ReportMissing;
+use meta::record::WriteId;
 use placement::{DiskId, Group, GroupId, Slot};
 use store::bucket::NewBucket;
 use store::{PutRequest, StreamBody};
@@ -143,6 +146,24 @@ impl History {
         self.node.stop().await;
         self.is_removed
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_disk_keeps_its_shards_while_one_is_missing_from_a_stable_slot() {
+    let node = Node::start(2, "1+0").await;
+    node.put("key", bytes(1, 200 << 10)).await.unwrap();
+    let disk = disk_at(&node, 1);
+    drain(&node, disk).await;
+    // This is all that the metadata keeps of a handoff shard whose disk was absent.
+    let shard = held_by(node.cluster.topology().disks()[&disk_at(&node, 0)].local().unwrap())[0].identity;
+    let report = ReportMissing { write_id: WriteId(shard.write_id), stripes: [(0, [0].into())].into() };
+    node.cluster.consensus().propose(Command::ReportMissing(report)).await.unwrap().unwrap();
+    while node.cluster.remove_disk(&disk.to_string()).await.is_err() {
+        tokio::task::yield_now().await;
+    }
+    let outcome = node.cluster.await_erasure(&disk.to_string()).await;
+    assert!(outcome.as_ref().is_err_and(|reason| reason.contains("shards are kept")), "{outcome:?}");
+    node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

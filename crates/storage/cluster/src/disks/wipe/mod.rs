@@ -6,8 +6,9 @@
 //!    no doubt holds garbage collection.
 //! 3. The disk and its mirror are closed, and it is no witness. Another disk of the node, the heir, is open, and has a
 //!    complete mirror if the node has metadata. A key file that the heir lacks is first copied to it.
-//! 4. Shards go only if no object can need them: no slot is vacant or being rebuilt, and no slot or handoff shard is on
-//!    the disk. A disk that was removed while it was absent can thus be added again to recover objects.
+//! 4. Shards go only if no object can need them: no slot is vacant or being rebuilt, no shard awaits repair, and no
+//!    slot or handoff shard is on the disk. A disk that was removed while it was absent can thus be added again to
+//!    recover objects.
 //! 5. Only Stonecrop's own names are deleted. The superblocks, the ledger and the marker stay, so an erased disk never
 //!    counts as a blank one or as an interrupted first start.
 //! 6. Every step is idempotent, and is repeated in later rounds and starts, also for a disk that returns.
@@ -23,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use disk::DiskIdentity;
-use meta::{Consensus, View};
+use meta::{Consensus, View, query};
 use placement::{DiskId, Slot};
 
 use super::monitor::Monitor;
@@ -131,16 +132,20 @@ impl Monitor {
         let disks = BTreeSet::from([id]);
         match self.consensus.as_ref() {
             MetadataAccess::Local(_) => self.env.blocking(move || may_need_shards(view.as_ref(), &disks)).await,
-            MetadataAccess::Remote(remote) => {
-                Ok(slots_may_need(view.as_ref(), &disks)? || remote.has_handoffs_on(id).await?)
-            }
+            // A handoff shard can become a missing one between two queries, so their order matters.
+            MetadataAccess::Remote(remote) => Ok(slots_may_need(view.as_ref(), &disks)?
+                || remote.has_handoffs_on(id).await?
+                || remote.has_repairs().await?),
         }
     }
 }
 
 /// Returns whether an object may need the shards on `disks`, according to the complete metadata in `view`. Blocks.
 pub(crate) fn may_need_shards(view: &dyn View, disks: &BTreeSet<DiskId>) -> Result<bool> {
-    Ok(slots_may_need(view, disks)? || 0 < substitutes_on(view, disks)?)
+    // Once a handoff shard is reported as missing, no manifest names its disk.
+    let has_repairs = !query::repair_queue(view, None, 1)?.is_empty();
+    let is_in_doubt = Doubts::read(view)?.holds_collection();
+    Ok(has_repairs || is_in_doubt || slots_may_need(view, disks)? || 0 < substitutes_on(view, disks)?)
 }
 
 /// Returns whether a slot is on `disks`, or lacks shards that they may have held.
