@@ -44,7 +44,7 @@ impl SignRequest {
     fn head(&self) -> Option<Parts> {
         let mut builder = http::Request::builder().method(self.method.as_str()).uri(&self.uri);
         for (name, values) in &self.headers {
-            builder = values.iter().fold(builder, |builder, value| builder.header(name, value));
+            builder = values.iter().fold(builder, |builder, value| builder.header(name, value.as_bytes()));
         }
         let (mut head, ()) = builder.body(()).ok()?.into_parts();
         let authority = head.uri.authority()?.as_str();

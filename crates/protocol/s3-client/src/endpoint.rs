@@ -196,7 +196,7 @@ impl Endpoint {
     ///
     /// [`Error::Request`] if `value` is not a valid header value.
     pub fn with_header(mut self, name: &'static str, value: &str) -> Result<Self> {
-        self.headers.insert(name, value.parse().map_err(http::Error::from)?);
+        self.headers.insert(name, value.as_bytes().try_into().map_err(http::Error::from)?);
         Ok(self)
     }
 

@@ -303,7 +303,7 @@ pub(crate) fn detail_path(name: ObjectName<'_>, detail: &str) -> String {
 fn header_map(all: impl IntoIterator<Item = (&'static str, Option<String>)>) -> Result<HeaderMap> {
     let mut headers = HeaderMap::new();
     for (name, value) in all.into_iter().filter_map(|(name, value)| Some((name, value?))) {
-        headers.insert(name, value.parse().map_err(http::Error::from)?);
+        headers.insert(name, value.as_bytes().try_into().map_err(http::Error::from)?);
     }
     Ok(headers)
 }

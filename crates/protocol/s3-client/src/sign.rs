@@ -106,7 +106,7 @@ impl Call {
     /// [`Error::Request`] if `value` is not a valid header value.
     pub fn with_header(mut self, name: &str, value: &str) -> Result<Self> {
         let name = HeaderName::try_from(name).map_err(http::Error::from)?;
-        self.headers.insert(name, value.parse().map_err(http::Error::from)?);
+        self.headers.insert(name, value.as_bytes().try_into().map_err(http::Error::from)?);
         Ok(self)
     }
 }

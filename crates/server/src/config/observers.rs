@@ -115,8 +115,9 @@ impl ObserverSettings {
         let mut headers = HeaderMap::new();
         if let Some(token) = token {
             let scheme = if self.is_audit_token_verbatim || token.contains(' ') { "" } else { "Bearer " };
-            let value =
-                HeaderValue::try_from(format!("{scheme}{}", token.trim())).ok().filter(|_| !token.trim().is_empty());
+            let value = HeaderValue::try_from(format!("{scheme}{}", token.trim()).into_bytes())
+                .ok()
+                .filter(|_| !token.trim().is_empty());
             headers.insert(AUTHORIZATION, value.ok_or(Error::Together("--audit-token takes one line of text"))?);
         }
         let size = self.audit_queue_size.as_deref().unwrap_or(QUEUE_SIZE);

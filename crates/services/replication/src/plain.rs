@@ -288,7 +288,7 @@ fn upload_headers(object: &Object, mark: String) -> Result<HeaderMap> {
     let metadata = object.user_metadata.iter().map(|(name, value)| (format!("x-amz-meta-{name}"), value.clone()));
     let mut attributes = HeaderMap::new();
     for (name, value) in object.headers.clone().into_iter().chain(metadata).chain([(MARK.to_owned(), mark)]) {
-        let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
+        let header = HeaderName::try_from(name).ok().zip(HeaderValue::from_bytes(value.as_bytes()).ok());
         let (name, value) = header.ok_or(Error::Invalid("the object's metadata cannot be sent as HTTP headers"))?;
         attributes.insert(name, value);
     }

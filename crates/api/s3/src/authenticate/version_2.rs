@@ -227,7 +227,7 @@ fn is_known(name: &str) -> bool {
 
 /// Returns the headers plus the session token from the query. A presigned URL signs that token as a header.
 fn with_token<'a>(headers: &'a HeaderMap, query: &Query) -> Cow<'a, HeaderMap> {
-    let token = query.get_single(SECURITY_TOKEN).and_then(|token| HeaderValue::try_from(token).ok());
+    let token = query.get_single(SECURITY_TOKEN).and_then(|token| HeaderValue::from_bytes(token.as_bytes()).ok());
     let Some(token) = token.filter(|_| !headers.contains_key(SECURITY_TOKEN)) else { return Cow::Borrowed(headers) };
     let mut headers = headers.clone();
     headers.insert(SECURITY_TOKEN, token);

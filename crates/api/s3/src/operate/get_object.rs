@@ -139,7 +139,7 @@ fn not_modified(frontend: &Permitted<'_>, request: &Request, object: &Object) ->
     response::set_validators(found.headers_mut(), object);
     response::set_version(found.headers_mut(), object.version);
     for name in ["cache-control", "expires"] {
-        let value = object.headers.get(name).and_then(|value| HeaderValue::try_from(value).ok());
+        let value = object.headers.get(name).and_then(|value| HeaderValue::from_bytes(value.as_bytes()).ok());
         value.map(|value| found.headers_mut().insert(name, value));
     }
     Ok(found)
@@ -187,7 +187,7 @@ fn encode(frontend: &Permitted<'_>, request: &Request, wanted: &GetRequest, sele
             let message = "Request specific response headers cannot be used for anonymous GET requests.";
             return Err(Error::with_message(ErrorCode::InvalidRequest, message));
         }
-        let value = HeaderValue::try_from(value)
+        let value = HeaderValue::from_bytes(value.as_bytes())
             .map_err(|_| Error::invalid_argument("The value is not a valid header value", parameter, value))?;
         headers.insert(name, value);
     }

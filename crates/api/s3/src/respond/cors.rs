@@ -115,7 +115,7 @@ fn write(headers: &mut HeaderMap, allowed: &Allowed) {
 
 /// Sets a header that echoes a value from the client, which is ASCII.
 fn set(headers: &mut HeaderMap, name: HeaderName, value: &str) {
-    if let Ok(value) = HeaderValue::try_from(value) {
+    if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
         headers.insert(name, value);
     }
 }

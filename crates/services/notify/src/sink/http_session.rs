@@ -33,7 +33,7 @@ impl HttpSession {
         if !password.is_empty() {
             headers.insert(AUTHORIZATION, format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))).parse()?);
         } else if !user.is_empty() {
-            headers.insert(AUTHORIZATION, format!("{token_scheme} {user}").parse()?);
+            headers.insert(AUTHORIZATION, format!("{token_scheme} {user}").into_bytes().try_into()?);
         }
         let server = format!("{}://{}", if target.has_tls() { "https" } else { "http" }, target.authority()).parse()?;
         Ok(Self { client: dialer.http.clone(), server, headers, connection: None })

@@ -100,7 +100,10 @@ fn header_map<const N: usize>(pairs: [(&'static str, Option<String>); N]) -> Res
     let mut headers = HeaderMap::new();
     for (name, value) in pairs {
         if let Some(value) = value.filter(|value| !value.is_empty()) {
-            headers.insert(name, value.parse().map_err(|_| Error::Usage("a flag's value has a control character"))?);
+            headers.insert(
+                name,
+                value.as_bytes().try_into().map_err(|_| Error::Usage("a flag's value has a control character"))?,
+            );
         }
     }
     Ok(headers)

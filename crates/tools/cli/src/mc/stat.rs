@@ -119,7 +119,7 @@ fn as_listed(shell: &Shell, Entry { object, .. }: &Entry) -> Description {
     let mut headers = HeaderMap::new();
     let own =
         [("x-amz-version-id", object.version_id()), ("x-amz-delete-marker", object.is_marker().then_some("true"))];
-    for (name, value) in own.into_iter().filter_map(|(name, value)| Some((name, value?.parse().ok()?))) {
+    for (name, value) in own.into_iter().filter_map(|(name, value)| Some((name, value?.as_bytes().try_into().ok()?))) {
         headers.insert(name, value);
     }
     let modified = if object.modified.0 == 0 { shell.env.clock.now() } else { object.modified };

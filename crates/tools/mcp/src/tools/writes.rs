@@ -100,5 +100,6 @@ async fn encryption_of_replaced(workspace: &Workspace, target: ObjectName<'_>) -
 }
 
 fn header(argument: &str, value: &str) -> Result<HeaderValue> {
-    HeaderValue::from_str(value).map_err(|_| Error::argument(argument, "the value cannot have control characters"))
+    HeaderValue::from_bytes(value.as_bytes())
+        .map_err(|_| Error::argument(argument, "the value cannot have control characters"))
 }

@@ -152,7 +152,7 @@ impl Fields {
             };
             let unusable = || Error::invalid_argument("The value of a field is not allowed", "field", name.as_str());
             let header = HeaderName::try_from(header).map_err(|_| unusable())?;
-            headers.insert(header, HeaderValue::from_str(&value).map_err(|_| unusable())?);
+            headers.insert(header, HeaderValue::from_bytes(value.as_bytes()).map_err(|_| unusable())?);
         }
         Ok(headers)
     }

@@ -180,7 +180,7 @@ fn redirect(page_request: &PageRequest<'_>, target: &RedirectTarget) -> Result<R
 }
 
 fn to(status: StatusCode, location: &str) -> Result<Response> {
-    let location = HeaderValue::try_from(location).map_err(|_| ErrorCode::InvalidUri)?;
+    let location = HeaderValue::from_bytes(location.as_bytes()).map_err(|_| ErrorCode::InvalidUri)?;
     let mut response = response::empty(status);
     response.headers_mut().insert(LOCATION, location);
     Ok(response)

@@ -73,7 +73,7 @@ pub(crate) fn grant_headers(acl: &Acl) -> HeaderMap {
                 Grantee::Group(group) => format!("uri={}", group.uri()),
             });
         let list = grantees.reduce(|list, next| format!("{list},{next}"))?;
-        Some((HeaderName::from_static(name), HeaderValue::try_from(list).ok()?))
+        Some((HeaderName::from_static(name), HeaderValue::from_bytes(list.as_bytes()).ok()?))
     };
     GRANTS.into_iter().filter_map(header).collect()
 }

@@ -187,7 +187,7 @@ pub(crate) fn write(object: &Object, headers: &mut HeaderMap) {
 /// Adds a header that was stored with an object to a response. An invalid name or value is omitted, so that it does not
 /// fail the read.
 fn insert(headers: &mut HeaderMap, name: &str, value: &str) {
-    if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
+    if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::from_bytes(value.as_bytes())) {
         headers.insert(name, value);
     }
 }

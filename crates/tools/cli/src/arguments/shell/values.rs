@@ -63,7 +63,7 @@ fn header(pair: &str) -> Option<(HeaderName, HeaderValue)> {
     let name = name.trim().to_ascii_lowercase();
     let is_own = OWN_HEADERS.iter().any(|own| name == *own || own.ends_with('-') && name.starts_with(own));
     let name = if is_own { name } else { format!("x-amz-meta-{name}") };
-    Some((name.parse().ok()?, value.trim().parse().ok()?))
+    Some((name.parse().ok()?, value.trim().as_bytes().try_into().ok()?))
 }
 
 #[cfg(test)]
