@@ -69,7 +69,7 @@ def test_a_disk_that_a_snapshot_fills_says_so_and_has_space_when_it_is_deleted(s
 def test_space_that_others_took_and_gave_back(small):
     s3 = small.client()
     s3.put_object(Bucket="full", Key="before", Body=body(3_000_000))
-    with open(small.ballast, "wb") as ballast:
+    with open(small.ballast, "wb", buffering=0) as ballast:
         with pytest.raises(OSError):
             while True:
                 ballast.write(bytes(MIB))

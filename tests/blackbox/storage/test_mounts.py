@@ -62,7 +62,7 @@ def test_a_disk_that_is_not_mounted_is_left_out(mounted):
     server.stop()
     server.unmount(1)
     assert is_whole(server.start())
-    assert "mount the disk or its replacement" in server.log()
+    assert "mount the disk. If it has failed, mount its replacement" in server.log()
     server.client().put_object(Bucket="things", Key="more", Body=b"more")
     server.stop()
     assert os.listdir(server.visible(1)) == []
@@ -77,7 +77,7 @@ def test_the_volume_of_a_container_is_no_replacement_while_the_host_has_not_moun
     bind = 'mount -t tmpfs none "$1" && mkdir -p "$2" && mount --bind "$2" "$3"'
     subprocess.run(server.inside("sh", "-c", bind, "sh", bare.parents[1], bare, server.disks[1]), check=True)
     assert is_whole(server.start())
-    assert "mount the disk or its replacement" in server.log()
+    assert "mount the disk. If it has failed, mount its replacement" in server.log()
     # The disk monitor looks at the directory too.
     time.sleep(3)
     server.stop()

@@ -5,7 +5,7 @@ import uuid
 
 import pytest
 
-from support.identities import allow, deny
+from support.identities import allow
 from support.sites import side as running_side
 from support.snapshots import call
 from support.stonecrop import ACCESS_KEY, wait_until
@@ -68,7 +68,9 @@ def test_a_table_does_not_silently_inherit_the_files_of_another(side):
     fork.drop("db.secret", purge=True)
     fork.create_table("db.public", location=location).append(2)
     check_refused(side, fork, lake, "other objects")
-    user = side.root.user("heir", allow("*"), deny("s3:GetObject", f"arn:aws:s3:::{lake.bucket}/data/*"))
+    # A Deny for the origin would refuse the reading of the fork first.
+    everything_else = allow(["s3tables:*", "stonecrop:*", "s3:List*", "s3:Put*", "s3:Delete*"])
+    user = side.root.user("heir", everything_else, allow("s3:Get*", f"arn:aws:s3:::{fork.bucket}/*"))
     with pytest.raises(AssertionError, match="location requires s3:GetObject"):
         next(pages(lake, "merge", {"from": fork.bucket, "conflicts": "source"}, (user.access_key, user.secret_key)))
     side.run("merge", fork.bucket, lake.bucket, "--conflicts", "source", "--yes", said="other objects")
