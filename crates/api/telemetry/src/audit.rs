@@ -30,7 +30,7 @@ pub struct AuditConfig {
     pub webhook: Destination,
     /// Maximum size of the on-disk queue of audit events, in bytes.
     pub queue_size_max: u64,
-    /// What happens while events cannot be queued.
+    /// The behaviour while events cannot be queued.
     pub overflow: Overflow,
 }
 

@@ -27,7 +27,7 @@ pub(crate) fn subject(
 ) -> Result<Subject> {
     transaction.require_level(LEVEL)?;
     let has_level = transaction.require_level(version::EXTENDED_LEVEL).is_ok();
-    // Whoever can create an LDAP group chooses its name, so that name selects only a policy that the operator has made.
+    // The creator of an LDAP group chooses its name, so that name selects no built-in policy.
     let selects_builtins = !name.starts_with("ldap:");
     let mut policies = BTreeMap::new();
     for policy in wanted.iter().filter(|policy| name::check("policy", policy, 128).is_ok()) {

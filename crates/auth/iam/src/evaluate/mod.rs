@@ -74,7 +74,7 @@ pub struct ResourcePolicies<'a> {
     pub ownership: ObjectOwnership,
     /// The Block Public Access settings.
     pub block: PublicAccessBlock,
-    /// The names of the buckets that this one was forked from. What a policy withholds there, it withholds here too.
+    /// The names of the buckets that this one was forked from. Their restrictions apply to the fork too.
     pub origins: &'a [String],
     /// The current policies of those buckets. Their denials apply to the requests that `policy` does not allow.
     pub origin_policies: &'a [OriginPolicy],

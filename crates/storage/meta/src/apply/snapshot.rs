@@ -29,7 +29,7 @@ const NAME_SIZE_MAX: usize = 255;
 /// The feature level from which the undo snapshot of a replaced history does not expire.
 const LASTING_UNDO_LEVEL: FeatureLevel = 9;
 
-/// What a command does to the versions that its undo snapshot keeps.
+/// The effect of a command on the versions that its undo snapshot keeps.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum History {
     /// The command removes no more than a client's PUT and DELETE.
