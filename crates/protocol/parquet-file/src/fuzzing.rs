@@ -1,6 +1,6 @@
 //! Properties that hold for any input. The targets in `fuzz/` and the unit tests call these functions.
 
-use crate::{Column, Kind, Writer, read};
+use crate::{Column, Kind, Writer, has_field_ids, read};
 
 const SIZE_MAX: usize = 1 << 20;
 
@@ -13,8 +13,9 @@ pub(crate) const COLUMNS: [Column; 6] = [
     Column::required("metadata", Kind::Map),
 ];
 
-/// Reads the input as a file. The writer accepts all its rows, and its result is a fixed point.
+/// Reads the input as a footer and as a file. The writer accepts all its rows, and its result is a fixed point.
 pub fn file(input: &[u8]) {
+    has_field_ids(input);
     if let Some(first) = rewrite(input, SIZE_MAX) {
         assert_eq!(rewrite(&first, 2 * SIZE_MAX), Some(first));
     }

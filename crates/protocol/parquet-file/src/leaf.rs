@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::column::{Column, Kind};
-use crate::thrift::{Struct, write_varint};
+use crate::thrift::{Builder, write_varint};
 
 pub(crate) const PLAIN: usize = 0;
 pub(crate) const RLE: usize = 3;
@@ -33,8 +33,8 @@ pub(crate) fn leaf_columns(columns: &[Column]) -> impl Iterator<Item = &Column> 
 
 /// Encodes the header of a data page of version 1.
 pub(crate) fn page_header(plain_size: usize, compressed_size: usize, level_count: usize) -> Vec<u8> {
-    let data = Struct::default().int(1, level_count).int(2, PLAIN).int(3, RLE).int(4, RLE);
-    Struct::default().int(1, DATA_PAGE).int(2, plain_size).int(3, compressed_size).child(5, data).finish()
+    let data = Builder::default().int(1, level_count).int(2, PLAIN).int(3, RLE).int(4, RLE);
+    Builder::default().int(1, DATA_PAGE).int(2, plain_size).int(3, compressed_size).child(5, data).finish()
 }
 
 impl Leaf {

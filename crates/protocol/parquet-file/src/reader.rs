@@ -4,7 +4,7 @@
 use crate::column::{Column, Kind, Value};
 use crate::footer::MAGIC;
 use crate::leaf::{definition_max, leaf_columns, page_header};
-use crate::thrift::read_varint;
+use crate::thrift::unsigned;
 
 /// The file is damaged, too large, or from another writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -109,6 +109,10 @@ impl<'a> Cursor<'a> {
     fn text(&mut self) -> Option<&'a str> {
         str::from_utf8(read_sized(&mut self.values)?).ok()
     }
+}
+
+fn read_varint(input: &mut &[u8]) -> Option<usize> {
+    unsigned(input)?.try_into().ok()
 }
 
 fn read_levels(page: &mut &[u8], count: usize) -> Option<Vec<u8>> {

@@ -2,24 +2,7 @@
 //! its input declares.
 
 use bytes::{Buf, Bytes};
-
-/// Reads a ULEB128 integer.
-pub(super) fn unsigned(input: &mut impl Buf) -> Option<u64> {
-    let mut number = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = input.try_get_u8().ok()?;
-        number |= u64::from(byte & 0x7F) << shift;
-        if byte < 0x80 {
-            return Some(number);
-        }
-    }
-    None
-}
-
-/// Reads a zigzag-encoded integer.
-pub(super) fn signed(input: &mut impl Buf) -> Option<i64> {
-    unsigned(input).map(|number| (number >> 1).cast_signed() ^ -(number & 1).cast_signed())
-}
+use parquet_file::thrift::{signed, unsigned};
 
 pub(super) fn take(input: &mut Bytes, size: usize) -> Option<Bytes> {
     (size <= input.len()).then(|| input.split_to(size))

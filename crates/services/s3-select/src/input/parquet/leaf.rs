@@ -4,9 +4,9 @@ use std::rc::Rc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use parquet_file::thrift::Struct;
 
 use super::schema::{CONVERTED_TYPE, LOGICAL_TYPE, Levels};
-use super::thrift::Struct;
 use crate::value::{Number, Timestamp, Value};
 
 /// Fields of `SchemaElement`.

@@ -1,7 +1,7 @@
 //! The Parquet reader (apache/parquet-format). It holds one page of each needed column at a time. Decision 0027
 //! explains why it uses no library.
 //!
-//! `thrift` parses the footer, which contains the `schema`. `pages` fetches and decompresses pages. `column` reads
+//! The footer is a Thrift struct, and has the `schema`. `pages` fetches and decompresses pages. `column` reads
 //! their levels and values (`encoding`, `integers`). `leaf` converts the values, and `assemble` nests them into rows.
 //! Field and variant numbers are those of `parquet.thrift`. Functions that do no I/O return `None` for corrupt input.
 
@@ -12,13 +12,14 @@ mod integers;
 mod leaf;
 mod pages;
 mod schema;
-mod thrift;
+
+use parquet_file::thrift::Struct;
+use parquet_file::{TAIL_SIZE, footer_size};
 
 use self::assemble::Assembler;
 use self::column::Column;
 use self::pages::Chunk;
 use self::schema::Schema;
-use self::thrift::Struct;
 use super::{Flow, Row, Scan, Sink};
 use crate::error::{Code, Error, Result, refuse};
 use crate::memory::Lease;
@@ -55,12 +56,11 @@ pub(super) fn scan(scan: Scan<'_>, sink: &mut Sink<'_>) -> Result<()> {
 }
 
 fn read_footer<'a>(session: &'a Session<'a>) -> Result<(Vec<u8>, Lease<'a>)> {
-    let (end, mut tail) = (session.host.size().saturating_sub(8), Vec::new());
+    let (end, mut tail) = (session.host.size().saturating_sub(TAIL_SIZE), Vec::new());
     session.read_into(end..session.host.size(), &mut tail)?;
-    let Some((size, b"PAR1")) = tail.split_first_chunk() else {
+    let Some(size) = footer_size(&tail) else {
         return refuse(Code::ParquetParsingError, "The object is not a Parquet file, or its footer is encrypted.");
     };
-    let size = u32::from_le_bytes(*size);
     let start = end.checked_sub(size.into()).ok_or_else(|| damaged("the footer"))?;
     // Twice the size of the Parquet footer is reserved, because names are copied out of it.
     let lease = session.memory.lease((size as usize).saturating_mul(2))?;

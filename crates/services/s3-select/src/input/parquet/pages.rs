@@ -4,9 +4,9 @@ use std::io::Read;
 use std::ops::Range;
 
 use bytes::{Buf, Bytes};
+use parquet_file::thrift::Struct;
 
 use super::damaged;
-use super::thrift::Struct;
 use crate::error::{Code, Result};
 use crate::memory::Lease;
 use crate::session::Session;

@@ -3,8 +3,9 @@
 use std::ops::Range;
 use std::rc::Rc;
 
+use parquet_file::thrift::Struct;
+
 use super::leaf::Leaf;
-use super::thrift::Struct;
 use crate::memory::DEPTH_MAX;
 
 /// Fields of `SchemaElement`.

@@ -1,32 +1,26 @@
-//! [`Struct`]: encodes a structure in the Thrift compact protocol.
+//! [`Builder`]: encodes a structure in the Thrift compact protocol.
 
-const TRUE: u8 = 1;
-const FALSE: u8 = 2;
-const INT: u8 = 5;
-const LONG: u8 = 6;
-const BINARY: u8 = 8;
-const LIST: u8 = 9;
-const STRUCT: u8 = 12;
+use super::{BINARY, FALSE, I32, I64, LIST, STRUCT, TRUE};
 
 /// Fields must be added in the order of their IDs, at most 15 apart.
 #[derive(Default)]
-pub(crate) struct Struct {
+pub(crate) struct Builder {
     bytes: Vec<u8>,
     last_id: u8,
 }
 
-impl Struct {
+impl Builder {
     pub(crate) fn boolean(self, id: u8, value: bool) -> Self {
         self.field(id, if value { TRUE } else { FALSE })
     }
 
     /// Adds an `i32` or an enumeration.
     pub(crate) fn int(self, id: u8, value: usize) -> Self {
-        self.field(id, INT).unsigned(value << 1)
+        self.field(id, I32).unsigned(value << 1)
     }
 
     pub(crate) fn long(self, id: u8, value: usize) -> Self {
-        self.field(id, LONG).unsigned(value << 1)
+        self.field(id, I64).unsigned(value << 1)
     }
 
     pub(crate) fn binary(self, id: u8, value: &[u8]) -> Self {
@@ -38,7 +32,7 @@ impl Struct {
     }
 
     pub(crate) fn ints(self, id: u8, values: &[usize]) -> Self {
-        values.iter().fold(self.list(id, INT, values.len()), |list, value| list.unsigned(value << 1))
+        values.iter().fold(self.list(id, I32, values.len()), |list, value| list.unsigned(value << 1))
     }
 
     pub(crate) fn texts(self, id: u8, texts: &[&str]) -> Self {
@@ -85,17 +79,4 @@ pub(crate) fn write_varint(mut value: usize, out: &mut Vec<u8>) {
         value >>= 7;
     }
     out.push(value.to_le_bytes()[0]);
-}
-
-/// Reads an integer of at most five bytes in the ULEB128 encoding.
-pub(crate) fn read_varint(input: &mut &[u8]) -> Option<usize> {
-    let mut value = 0_u64;
-    for shift in (0..35).step_by(7) {
-        let byte = *input.split_off_first()?;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return value.try_into().ok();
-        }
-    }
-    None
 }

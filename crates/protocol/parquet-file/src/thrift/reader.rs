@@ -1,28 +1,19 @@
-//! [`Struct`]: Thrift's compact protocol, read in place without allocating.
+//! [`Struct`]: a Thrift struct, read in place without allocating.
 
-use super::integers::{signed, unsigned};
+use bytes::Buf;
 
-const TRUE: u8 = 1;
-const FALSE: u8 = 2;
-const BYTE: u8 = 3;
-const I16: u8 = 4;
-const I64: u8 = 6;
-const DOUBLE: u8 = 7;
-const BINARY: u8 = 8;
-const LIST: u8 = 9;
-const SET: u8 = 10;
-const STRUCT: u8 = 12;
+use super::{BINARY, BYTE, DOUBLE, FALSE, I16, I64, LIST, SET, STRUCT, TRUE};
 
 /// The maximum nesting depth of Thrift values, which is twice that of Parquet's own structures.
 const DEPTH_MAX: usize = 16;
 
 /// A Thrift struct: the type and the bytes of each field, by field number. Numbers above 15 are not needed.
 #[derive(Default)]
-pub(super) struct Struct<'a>([Option<(u8, &'a [u8])>; 16]);
+pub struct Struct<'a>([Option<(u8, &'a [u8])>; 16]);
 
 impl<'a> Struct<'a> {
     /// Consumes a Thrift struct from `input`, and checks that all its content is well-formed.
-    pub(super) fn read(input: &mut &'a [u8]) -> Option<Self> {
+    pub fn read(input: &mut &'a [u8]) -> Option<Self> {
         Self::read_at(input, 0)
     }
 
@@ -41,43 +32,66 @@ impl<'a> Struct<'a> {
         Some(fields)
     }
 
-    pub(super) fn flag(&self, number: usize) -> Option<bool> {
+    /// Returns a boolean field.
+    pub fn flag(&self, number: usize) -> Option<bool> {
         Some(self.0[number]?.0 == TRUE)
     }
 
-    pub(super) fn int(&self, number: usize) -> Option<i64> {
+    /// Returns an integer field of any width.
+    pub fn int(&self, number: usize) -> Option<i64> {
         let (I16..=I64, mut bytes) = self.0[number]? else { return None };
         signed(&mut bytes)
     }
 
-    pub(super) fn size(&self, number: usize) -> Option<usize> {
+    /// Returns an integer field, unless it is negative.
+    pub fn size(&self, number: usize) -> Option<usize> {
         self.int(number)?.try_into().ok()
     }
 
-    pub(super) fn text(&self, number: usize) -> Option<&'a str> {
+    /// Returns a binary field, if it is UTF-8.
+    pub fn text(&self, number: usize) -> Option<&'a str> {
         let (BINARY, mut bytes) = self.0[number]? else { return None };
         unsigned(&mut bytes)?;
         str::from_utf8(bytes).ok()
     }
 
-    pub(super) fn child(&self, number: usize) -> Option<Self> {
+    /// Returns a field that is a struct.
+    pub fn child(&self, number: usize) -> Option<Self> {
         let (STRUCT, mut bytes) = self.0[number]? else { return None };
         Self::read(&mut bytes)
     }
 
     /// Returns the field number and the content of the variant that a Thrift union holds.
-    pub(super) fn variant(&self, number: usize) -> Option<(usize, Self)> {
+    pub fn variant(&self, number: usize) -> Option<(usize, Self)> {
         let union = self.child(number)?;
         let variant = union.0.iter().position(Option::is_some)?;
         Some((variant, union.child(variant)?))
     }
 
     /// Returns the items of a Thrift field that is a list of structs. A field of any other type yields nothing.
-    pub(super) fn list(&self, number: usize) -> impl Iterator<Item = Self> {
+    pub fn list(&self, number: usize) -> impl Iterator<Item = Self> {
         let structs = |(kind, mut bytes)| (kind == LIST && list_head(&mut bytes)?.0 == STRUCT).then_some(bytes);
         let mut bytes = self.0[number].and_then(structs).unwrap_or_default();
         std::iter::from_fn(move || Self::read(&mut bytes))
     }
+}
+
+/// Reads a ULEB128 integer.
+pub fn unsigned(input: &mut impl Buf) -> Option<u64> {
+    let mut number = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = input.try_get_u8().ok()?;
+        number |= u64::from(byte & 0x7F) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+    }
+    None
+}
+
+/// Reads a zigzag-encoded integer.
+pub fn signed(input: &mut impl Buf) -> Option<i64> {
+    unsigned(input).map(|number| (number >> 1).cast_signed() ^ -(number & 1).cast_signed())
 }
 
 /// Reads the header of a Thrift list: the type and the number of its items.
