@@ -1,6 +1,7 @@
 """Snapshot expiry and sweeps, through `stonecrop table maintain` and the catalog's routes."""
 
 import contextlib
+import io
 import json
 import re
 import threading
@@ -18,7 +19,7 @@ from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.table_files import list_keys, referenced_keys, stored_keys
 from support.tables import staged_commit
 from support.two_sites import add_site
-from support.warehouse import ORPHAN, Warehouse, duckdb, insert, key_of, pyiceberg, scan
+from support.warehouse import ORPHAN, Warehouse, duckdb, insert, key_of, parquet, pyiceberg, scan
 
 pytestmark = pytest.mark.first_answer  # These clients do not outlast the failure of their node.
 
@@ -110,11 +111,29 @@ def test_other_objects_in_a_chosen_location_remain(lake, s3, bucket):
     assert stored_keys(s3, bucket) - referenced_keys(s3, bucket) == others
 
 
-@pytest.mark.parametrize("is_registered_later", [False, True])
-def test_a_table_to_which_another_catalog_commits_keeps_all_files(lake, s3, bucket, is_registered_later):
+def test_a_parquet_file_of_another_program_remains(lake, s3, bucket):
+    import pyarrow.parquet
+
+    table, plain = lake.create_table("db.t"), io.BytesIO()
+    pyarrow.parquet.write_table(pyarrow.table({"amount": [1]}), plain)
+    contents = [plain.getvalue(), b"not a Parquet file", b"\xff\xff\xff\xffPAR1"]
+    others = {key_of(table.write(f"data/{uuid.uuid4()}.parquet", content)) for content in contents}
+    orphan = key_of(table.write(f"data/{uuid.uuid4()}.parquet", parquet([1])))
+    [planned] = lake.call("GET", "maintenance/plan", orphanAgeSeconds=0)["tables"]
+    assert [file["key"] for file in planned["files"]] == [orphan]
+    assert maintain(lake)["failures"] == []
+    assert stored_keys(s3, bucket) - referenced_keys(s3, bucket) == others
+
+
+@pytest.mark.parametrize(
+    ("folder", "content_type", "is_registered_later"),
+    [("metadata", "text/plain", False), ("metadata", "text/plain", True), ("metadata", "application/json", False), ("meta", "text/plain", False)],
+)
+def test_a_table_to_which_another_catalog_commits_keeps_all_files(lake, s3, bucket, folder, content_type, is_registered_later):
     table = untidy(lake)
     newer = table.metadata | {"last-updated-ms": table.metadata["last-updated-ms"] + 1}
-    foreign = key_of(table.write(f"metadata/00009-{uuid.uuid4()}.metadata.json", json.dumps(newer).encode()))
+    foreign = f"{table.folder}{folder}/00009-{uuid.uuid4()}.metadata.json"
+    s3.put_object(Bucket=bucket, Key=foreign, Body=json.dumps(newer), ContentType=content_type)
     if is_registered_later:
         lake.drop("db.t")
         lake.call("POST", "namespaces/db/register", {"name": "t", "metadata-location": table.loaded["metadata-location"]})

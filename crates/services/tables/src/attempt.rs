@@ -7,13 +7,14 @@ use bytes::Bytes;
 use encryption::Protection;
 use env::Env;
 use futures_util::TryStreamExt;
+use meta::level::FeatureLevel;
 use meta::warehouse::{PREFIX, RECORD_TYPE, WAREHOUSE_KEY, starts_as_record};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use store::bucket::Bucket;
 use store::change::{Change, ChangeError, Condition, Put};
 use store::list::{ListPage, ListRequest};
-use store::{GetRequest, ObjectReader, PutRequest, Store};
+use store::{ByteRange, GetRequest, ObjectReader, PutRequest, Store};
 
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
@@ -24,7 +25,11 @@ use crate::record::{self, Namespace, Warehouse};
 use crate::uuids::UuidCache;
 use crate::vacated::Moves;
 
-const CONTENT_TYPE: &str = "content-type";
+pub(crate) const CONTENT_TYPE: &str = "content-type";
+
+/// The user metadata that marks the records and files of the catalog, and the feature level from which all have it.
+pub(crate) const WRITER: &str = "stonecrop-writer";
+const WRITER_LEVEL: FeatureLevel = 9;
 
 /// Each record and each absence that an attempt reads becomes a condition of its change.
 pub(crate) struct Attempt<'a> {
@@ -152,6 +157,12 @@ impl<'a> Attempt<'a> {
         self.collect(key, self.open(key).await?.ok_or_else(|| self.missing(key))?, size_max).await
     }
 
+    /// Reads the last `size` bytes of a file that is not empty.
+    pub(crate) async fn read_end(&self, key: &str, size: u64, size_max: usize) -> Result<Bytes> {
+        let reader = self.open_range(key, Some(ByteRange::Last(size))).await?;
+        self.collect(key, reader.ok_or_else(|| self.missing(key))?, size_max).await
+    }
+
     /// Returns the error for a file that does not exist.
     pub(crate) fn missing(&self, key: &str) -> Error {
         const ADVICE: &str = ". If it is new, write it with the credentials that the catalog vends";
@@ -198,7 +209,10 @@ impl<'a> Attempt<'a> {
 
     pub(crate) fn write_file(&mut self, key: String, content_type: &str, body: Bytes) {
         let headers = [(CONTENT_TYPE.to_owned(), content_type.to_owned())].into();
-        let request = PutRequest { headers, protection: self.protection.clone(), ..PutRequest::default() };
+        let mut request = PutRequest { headers, protection: self.protection.clone(), ..PutRequest::default() };
+        if self.store.require_level(WRITER_LEVEL).is_ok() {
+            request.user_metadata.insert(WRITER.to_owned(), "catalog".to_owned());
+        }
         self.change.puts.push(Put { key, request, body });
     }
 
@@ -237,7 +251,12 @@ impl<'a> Attempt<'a> {
     }
 
     pub(crate) async fn open(&self, key: &str) -> Result<Option<ObjectReader>> {
-        let opened = Box::pin(self.store.get_object(&self.bucket, key, GetRequest::default())).await;
+        self.open_range(key, None).await
+    }
+
+    async fn open_range(&self, key: &str, range: Option<ByteRange>) -> Result<Option<ObjectReader>> {
+        let request = GetRequest { range, ..GetRequest::default() };
+        let opened = Box::pin(self.store.get_object(&self.bucket, key, request)).await;
         if matches!(opened, Err(store::Error::Key(encryption::Error::NoSuchKey { .. }))) {
             self.lacks_key.store(true, Ordering::Relaxed);
         }
@@ -248,7 +267,7 @@ impl<'a> Attempt<'a> {
     }
 
     async fn collect(&self, key: &str, mut reader: ObjectReader, size_max: usize) -> Result<Bytes> {
-        let size = usize::try_from(reader.object.size).ok().filter(|size| *size <= size_max);
+        let size = usize::try_from(reader.range.end - reader.range.start).ok().filter(|size| *size <= size_max);
         let size = size.ok_or_else(|| Error::Invalid(format!("it is larger than {size_max} bytes")).in_file(key))?;
         let mut content = self.memory.reserve(size)?.hold(Vec::with_capacity(size));
         while let Some(chunk) = reader.body.try_next().await? {

@@ -16,8 +16,8 @@ use crate::record::{ClientCommit, Entry};
 
 const SIZE_MAX: usize = 64 << 20;
 pub(crate) const EXTENSION: &str = ".metadata.json";
-const JSON_TYPE: &str = "application/json";
-const GZIP_TYPE: &str = "application/gzip";
+pub(crate) const JSON_TYPE: &str = "application/json";
+pub(crate) const GZIP_TYPE: &str = "application/gzip";
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// The maximum number of old files that one command deletes. The other keys remain for the largest transaction.
@@ -45,12 +45,6 @@ pub(crate) async fn read(attempt: &Attempt<'_>, key: &str) -> Result<(Bytes, Str
     let json = attempt.memory.decode(file, |file, size| Ok(iceberg::decompress_metadata(file, size)?.into_owned()));
     let json = json.await.map_err(|error| error.in_file(key))?.value;
     Ok((attempt.memory.keep(json)?, digest))
-}
-
-/// Returns whether a file exists without the content type that the catalog gives its metadata files.
-pub(crate) async fn is_uploaded(attempt: &Attempt<'_>, key: &str) -> Result<bool> {
-    let is_own = |found: &String| [JSON_TYPE, GZIP_TYPE].contains(&found.as_str());
-    Ok(attempt.open(key).await?.is_some_and(|file| !file.object.headers.get("content-type").is_some_and(is_own)))
 }
 
 pub(crate) fn digest(file: &[u8]) -> String {

@@ -1,24 +1,30 @@
 //! Recognizes what a sweep must keep although the table does not reference it.
 //!
-//! A sweep deletes a file only if Iceberg writers generate its name, and only if no other catalog commits to the
-//! table. The files of such a catalog have the same names, so its metadata files are the only evidence. A metadata file
-//! is foreign if all of this holds:
+//! A sweep deletes a file only if an Iceberg writer has produced it, and only if no other catalog commits to the table.
+//! The name identifies most files. Other programs also name Parquet files by a UUID, but give the columns no field IDs.
+//!
+//! The files of another catalog look like the table's own, so its metadata files are the only evidence. A metadata file
+//! anywhere in the location is foreign if all of this holds:
 //!
 //! * It is neither the table's current file nor in its metadata log.
-//! * It lacks the content type with which this catalog writes.
+//! * This catalog has not written it. From feature level 9 on, the catalog marks its files. A file that is older than
+//!   all marked ones needs only the catalog's content type.
 //! * It was stored after the table's claim, or states a time after the start of the metadata log. Otherwise it belongs
 //!   to the table's history before its registration.
 //!
-//! The property `stonecrop.sweep.enabled=all` skips both checks.
+//! The property `stonecrop.sweep.enabled=all` skips all checks.
 
 use std::collections::BTreeSet;
 
 use iceberg::{Kind, Metadata};
 use meta::warehouse::claim_key;
+use parquet_file::{TAIL_SIZE, footer_size, has_field_ids};
+use store::list::ListedObject;
 
-use crate::attempt::Attempt;
+use crate::attempt::{Attempt, CONTENT_TYPE, WRITER};
 use crate::error::{Error, Result};
 use crate::location::SWEEP_PROPERTY;
+use crate::metadata_file::{GZIP_TYPE, JSON_TYPE};
 use crate::record::Entry;
 use crate::{metadata_file, staged};
 
@@ -28,10 +34,12 @@ const OTHER_EXTENSIONS: [&str; 5] = [".avro", ".orc", ".parquet", ".puffin", ".s
 /// The form of a UUID. Each zero stands for a hexadecimal digit.
 const UUID: &[u8] = b"00000000-0000-0000-0000-000000000000";
 
+/// The maximum size of a Parquet footer that is read.
+const FOOTER_SIZE_MAX: usize = 16 << 20;
+
 /// Returns whether the last part of `key` is a name that Iceberg writers generate.
 pub(super) fn has_generated_name(key: &str) -> bool {
     let name = key.rsplit('/').next().unwrap_or(key);
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let fits = |(byte, form): (&u8, &u8)| if *form == b'-' { *byte == b'-' } else { byte.is_ascii_hexdigit() };
     let has_uuid = name.as_bytes().windows(UUID.len()).any(|part| part.iter().zip(UUID).all(fits));
     if let Some(stem) = METADATA_EXTENSIONS.iter().find_map(|extension| name.strip_suffix(extension)) {
@@ -45,38 +53,65 @@ pub(super) fn has_generated_name(key: &str) -> bool {
     !is_plain && (is_manifest || has_uuid && OTHER_EXTENSIONS.iter().any(|extension| name.ends_with(extension)))
 }
 
-/// Fails if the table's metadata folders have a file of another catalog.
+fn is_number(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Returns whether a file with a generated name may be a Parquet file of another program. That includes a file that
+/// cannot be read now.
+pub(super) async fn may_be_plain_parquet(attempt: &Attempt<'_>, file: &ListedObject) -> bool {
+    let name = file.key.rsplit('/').next().unwrap_or(&file.key);
+    // Only the Iceberg libraries start a name with the number of a task, so most files need no read.
+    let has_task_number = name.split_once('-').is_some_and(|(task, _)| task.len() == 5 && is_number(task));
+    if has_task_number || !name.ends_with(".parquet") || file.size < TAIL_SIZE {
+        return false;
+    }
+    let Ok(tail) = attempt.read_end(&file.key, TAIL_SIZE, FOOTER_SIZE_MAX).await else { return true };
+    let Some(size) = footer_size(&tail) else { return true };
+    let footer = attempt.read_end(&file.key, u64::from(size) + TAIL_SIZE, FOOTER_SIZE_MAX).await;
+    let Ok(footer) = footer else { return true };
+    !attempt.memory.run(footer.len(), move || has_field_ids(&footer)).await
+}
+
+/// Fails if the table's location has a metadata file of another catalog.
 pub(super) async fn refuse_other_catalog(attempt: &Attempt<'_>, entry: &Entry, metadata: &Metadata) -> Result<()> {
-    let Some((oldest_millis, _)) = metadata.history_millis() else { return Ok(()) };
+    let Some(key) = foreign_metadata(attempt, entry, metadata).await? else { return Ok(()) };
+    Err(Error::Invalid(format!(
+        "Another catalog may commit to this table, because it has written {key}. No file was deleted. If that \
+         catalog's changes are not needed, delete its metadata files. Otherwise set the property {SWEEP_PROPERTY}=false"
+    )))
+}
+
+/// Returns the key of a foreign metadata file.
+async fn foreign_metadata(attempt: &Attempt<'_>, entry: &Entry, metadata: &Metadata) -> Result<Option<String>> {
+    let Some((oldest_millis, _)) = metadata.history_millis() else { return Ok(None) };
     let folder = attempt.names.folder(&entry.location)?;
     let current = attempt.names.required_key_in(&folder, &entry.metadata)?;
     let log = metadata.metadata_log().into_iter().filter_map(|path| attempt.names.key(path).ok().flatten());
     let known: BTreeSet<_> = log.chain([current]).collect();
-    let claimed = attempt.list(&claim_key(&folder), 1).await?.objects.first().map_or(0, |claim| claim.modified.0);
-    let default_folder = format!("{folder}metadata/");
-    for listed in BTreeSet::from([default_folder.as_str(), current.trim_end_matches(|letter| letter != '/')]) {
-        let mut next = Some(String::new());
-        while let Some(after) = next {
-            let (files, rest) = staged::list(attempt, listed, after).await?;
-            for file in files {
-                let is_metadata = METADATA_EXTENSIONS.iter().any(|extension| file.key.ends_with(extension));
-                if is_metadata
-                    && !known.contains(file.key.as_str())
-                    && metadata_file::is_uploaded(attempt, &file.key).await?
-                    && (claimed < file.modified.0 || oldest_millis < updated_millis(attempt, &file.key).await?)
-                {
-                    return Err(Error::Invalid(format!(
-                        "Another catalog may commit to this table, because it has written {}. No file was deleted. \
-                         If that catalog's changes are not needed, delete its metadata files. Otherwise set the \
-                         property {SWEEP_PROPERTY}=false",
-                        file.key
-                    )));
-                }
+    let Some(claim) = attempt.open(&claim_key(&folder)).await?.map(|claim| claim.object) else { return Ok(None) };
+    let claimed = claim.modified.0;
+    let mut first_marked = if claim.user_metadata.contains_key(WRITER) { claimed } else { u64::MAX };
+    // The time and the key of the newest unknown file that has only the catalog's content type.
+    let (mut last_unmarked, mut next) = (None, Some(String::new()));
+    while let Some(after) = next {
+        let (files, rest) = staged::list(attempt, &folder, after).await?;
+        for file in files.into_iter().filter(|file| METADATA_EXTENSIONS.iter().any(|end| file.key.ends_with(end))) {
+            let Some(object) = attempt.open(&file.key).await?.map(|reader| reader.object) else { continue };
+            let has_own_type = object.headers.get(CONTENT_TYPE).is_some_and(|it| it == JSON_TYPE || it == GZIP_TYPE);
+            if object.user_metadata.contains_key(WRITER) {
+                first_marked = first_marked.min(file.modified.0);
+            } else if known.contains(file.key.as_str()) {
+                continue;
+            } else if has_own_type {
+                last_unmarked = last_unmarked.max(Some((file.modified.0, file.key)));
+            } else if claimed < file.modified.0 || oldest_millis < updated_millis(attempt, &file.key).await? {
+                return Ok(Some(file.key));
             }
-            next = rest;
         }
+        next = rest;
     }
-    Ok(())
+    Ok(last_unmarked.filter(|(modified, _)| first_marked.max(claimed) < *modified).map(|(_, key)| key))
 }
 
 /// Returns the time of the commit that a metadata file states.

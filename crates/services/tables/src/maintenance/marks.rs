@@ -6,8 +6,6 @@
 
 use iceberg::Metadata;
 use jobs::Pace;
-use store::Store;
-use store::bucket::Bucket;
 use store::list::{ListRequest, ListedObject};
 
 use super::foreign;
@@ -93,10 +91,10 @@ impl Scope {
     }
 
     /// Lists the next `limit` files, and returns those that may be deleted if they are unreferenced.
-    async fn next_page(&mut self, store: &Store, bucket: &Bucket, limit: usize) -> Result<Vec<ListedObject>> {
+    async fn next_page(&mut self, attempt: &Attempt<'_>, limit: usize) -> Result<Vec<ListedObject>> {
         let Some(after) = self.after.clone() else { return Ok(Vec::new()) };
         let request = ListRequest { prefix: self.folder.clone(), delimiter: None, after, limit: limit.min(PAGE_SIZE) };
-        let mut page = store.listings().objects(bucket, &request).await?;
+        let mut page = attempt.store.listings().objects(&attempt.bucket, &request).await?;
         self.after = page.next;
         page.objects.retain(|file| self.may_delete(file));
         Ok(page.objects)
@@ -117,7 +115,7 @@ impl Marks {
         let (mut rest, mut hashes, mut last) = (scope.clone(), Vec::new(), String::new());
         let mut reservations = Vec::new();
         while rest.after.is_some() && hashes.len() < size {
-            let files = rest.next_page(attempt.store, &attempt.bucket, size - hashes.len()).await?;
+            let files = rest.next_page(attempt, size - hashes.len()).await?;
             if let Some(file) = files.last() {
                 // The vector doubles as it grows.
                 reservations.push(attempt.memory.reserve(2 * size_of::<u64>() * files.len())?);
@@ -164,21 +162,24 @@ impl Marks {
         Ok(())
     }
 
-    /// Returns the next unmarked files, at most `limit`. The result is empty only at the end of the range.
+    /// Returns the next unmarked files that may be deleted, at most `limit`. The result is empty only at the end of the
+    /// range.
     pub(super) async fn next_orphans(
         &mut self,
-        (store, bucket): (&Store, &Bucket),
+        attempt: &Attempt<'_>,
         limit: usize,
         pace: &mut Pace<'_>,
     ) -> Result<Vec<ListedObject>> {
         let mut orphans = Vec::new();
         while 0 < self.unmarked_count && self.scope.after.as_ref().is_some_and(|after| *after < self.last) {
-            let files = self.scope.next_page(store, bucket, PAGE_SIZE).await?;
-            orphans.extend(files.into_iter().filter(|file| self.is_unmarked(&file.key)));
-            if limit <= orphans.len() {
-                orphans.truncate(limit);
-                self.scope.after = orphans.last().map(|file| file.key.clone());
-                break;
+            for file in self.scope.next_page(attempt, PAGE_SIZE).await? {
+                let is_orphan = self.is_unmarked(&file.key)
+                    && (self.scope.takes_all || !Box::pin(foreign::may_be_plain_parquet(attempt, &file)).await);
+                orphans.extend(is_orphan.then_some(file));
+                if limit <= orphans.len() {
+                    self.scope.after = orphans.last().map(|file| file.key.clone());
+                    return Ok(orphans);
+                }
             }
             pace.rest().await;
         }

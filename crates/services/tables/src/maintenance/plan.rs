@@ -134,7 +134,7 @@ impl Planner<'_> {
             let (mut marks, rest) = Marks::list(&attempt, &scope, SWEEP_PASS_SIZE, pace).await?;
             marks.mark(&attempt, (&entry.metadata, metadata), pace).await?;
             loop {
-                let files = marks.next_orphans((attempt.store, self.bucket), room.files.min(BATCH_SIZE), pace).await?;
+                let files = marks.next_orphans(&attempt, room.files.min(BATCH_SIZE), pace).await?;
                 if files.is_empty() {
                     break;
                 }

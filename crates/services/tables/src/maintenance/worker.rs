@@ -101,8 +101,8 @@ impl<'a> Worker<'a> {
             let pass = current.as_mut().expect("the step has started a pass");
             self.perform(subject, Step::Mark(pass)).await?;
             loop {
-                let source = (&self.catalog.store, self.bucket);
-                let files = pass.marks.next_orphans(source, BATCH_SIZE, &mut self.pace).await?;
+                let reading = Attempt::new(self.catalog, self.memory, self.bucket.clone());
+                let files = pass.marks.next_orphans(&reading, BATCH_SIZE, &mut self.pace).await?;
                 if files.is_empty() {
                     break;
                 }
