@@ -368,3 +368,14 @@ def test_keys_that_are_typed_ahead_are_no_answer(cli, store):
     command = ["sh", "-c", '"$0" rm --recursive s3://ahead/x/; exit', binary()]
     assert "[y/N]" in Session(command, "n", "y\nyes\n", env=cli.environment).finish(1)
     assert keys(store.client(), "ahead") == ["x/1"]
+
+
+@pytest.mark.parametrize("script", ['echo "$1" | xargs "$0" rm --recursive', 'yes | "$0" rm --recursive "$1"'], ids=["xargs", "pipe"])
+def test_a_command_with_redirected_input_asks_on_its_terminal(cli, store, script):
+    bucket = f"redirected-{len(script)}"
+    fill(store.client(), bucket, "x/1")
+    command = ["sh", "-c", f"{script} || exit 1", binary(), f"s3://{bucket}/x/"]
+    assert "[y/N]" in Session(command, "n", env=cli.environment).finish(1)
+    assert keys(store.client(), bucket) == ["x/1"]
+    Session(command, "y", env=cli.environment).finish(0)
+    assert keys(store.client(), bucket) == []

@@ -1,6 +1,8 @@
 //! [`Consent`]: confirmation prompts.
 
-use std::io::{IsTerminal, Write, stderr, stdin};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, IsTerminal, Write, stderr, stdin};
+use std::os::fd::{AsFd, BorrowedFd};
 
 use rustix::termios::{QueueSelector, tcflush};
 use s3_client::printable;
@@ -17,9 +19,9 @@ pub(crate) enum Consent {
 }
 
 impl Consent {
-    /// Returns the consent for a command that prompts if standard input is a terminal, and otherwise proceeds.
+    /// Returns the consent for a command that prompts on a terminal, and otherwise proceeds.
     pub(crate) fn on_terminal(yes: bool) -> Self {
-        if !yes && stdin().is_terminal() { Self::Ask } else { Self::Given }
+        if !yes && terminal().is_some() { Self::Ask } else { Self::Given }
     }
 
     /// Prompts with `question` if confirmation is required, and succeeds only if the user agrees.
@@ -31,24 +33,34 @@ impl Consent {
         if self == Self::Given {
             return Ok(());
         }
-        if !stdin().is_terminal() {
-            return Err(Error::Usage("cannot prompt for confirmation without a terminal: pass --yes"));
-        }
-        // Input that was typed or pasted before the question does not answer it.
-        tcflush(stdin(), QueueSelector::IFlush).map_err(|error| Error::Pipe(error.into()))?;
-        let prompt = format!("{} [y/N] ", printable(question));
-        stderr().write_all(prompt.as_bytes()).map_err(Error::Pipe)?;
-        if !stderr().is_terminal() {
-            // The command would seem to hang. The write fails if the terminal is open only for reading.
-            _ = rustix::io::write(stdin(), prompt.as_bytes());
-        }
-        let mut answer = String::new();
-        stdin().read_line(&mut answer).map_err(Error::Pipe)?;
+        let terminal =
+            terminal().ok_or(Error::Usage("cannot prompt for confirmation without a terminal: pass --yes"))?;
+        let answer = ask(terminal, &format!("{} [y/N] ", printable(question))).map_err(Error::Pipe)?;
         if matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes") { Ok(()) } else { Err(Error::Declined) }
     }
 }
 
-/// Prompts with `question` if standard input is a terminal.
+/// Returns the terminal of standard input, or else that of standard error, as under `xargs` and in a pipeline.
+fn terminal() -> Option<File> {
+    let open = |stream: BorrowedFd<'_>| stream.try_clone_to_owned().ok().map(File::from).filter(File::is_terminal);
+    open(stdin().as_fd()).or_else(|| open(stderr().as_fd()))
+}
+
+/// Shows `prompt`, and returns the next line that is typed.
+fn ask(mut terminal: File, prompt: &str) -> io::Result<String> {
+    // Input that was typed or pasted before the question does not answer it.
+    tcflush(&terminal, QueueSelector::IFlush)?;
+    stderr().write_all(prompt.as_bytes())?;
+    if !stderr().is_terminal() {
+        // The command would seem to hang. The write fails if the terminal is open only for reading.
+        _ = terminal.write_all(prompt.as_bytes());
+    }
+    let mut answer = String::new();
+    BufReader::new(terminal).read_line(&mut answer)?;
+    Ok(answer)
+}
+
+/// Prompts with `question` if the command runs on a terminal.
 ///
 /// # Errors
 ///
