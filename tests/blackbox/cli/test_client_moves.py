@@ -10,6 +10,7 @@ import pytest
 
 from support.client_files import keys, read, write
 from support.commands import Commands
+from support.gateway import Gateway
 from support.http_mock import Handler, Mock
 from support.identities import Identity, allow
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, wait_until
@@ -139,6 +140,20 @@ class RefilledFolder(Handler):
 def test_an_object_that_remains_in_a_moved_or_deleted_folder_is_reported(tmp_path, words):
     with Mock(RefilledFolder, names=["a", "z"]) as mock:
         Commands(tmp_path, mock.url)(*words, code=1, said="s3://inbox/old/a: it was written while")
+
+
+@pytest.mark.parametrize("words", [("-r", "old/"), ("-r", "--versions", "old/"), ("old/busy",)], ids=["folder", "versions", "key"])
+def test_a_deletion_by_age_spares_an_object_that_is_written_after_the_listing(server, s3, bucket, tmp_path, words):
+    fill(s3, bucket, {"old/busy": b"old"} | ({"old/idle": b"old"} if "-r" in words else {}))
+
+    def overwrite(request):
+        if request.command in ("POST", "DELETE"):
+            fill(s3, bucket, {"old/busy": b"new"})
+
+    with Gateway(server) as gateway:
+        gateway.rule = overwrite
+        Commands(tmp_path, gateway.url)("rm", "--older-than", "0s", *words[:-1], f"s3://{bucket}/{words[-1]}")
+    assert contents(s3, bucket) == {"old/busy": b"new"}
 
 
 def test_a_key_that_is_no_file_name_prevents_deletions(run, s3, bucket, tmp_path):

@@ -63,7 +63,7 @@ pub use histories::{Histories, History, KeyRange};
 pub use in_process::{InProcess, Pieces};
 pub use keys::Keys;
 pub use listing::{Listed, Next, Object, Page, Scope, Version};
-pub use objects::{Description, ObjectName, Undeleted, hex_md5, is_md5};
+pub use objects::{Deletion, Description, ObjectName, Undeleted, hex_md5, is_md5};
 pub use pool::Download;
 pub use replicas::Details;
 pub use route::Addressing;

@@ -91,11 +91,31 @@ impl Description {
     }
 }
 
+/// One entry of a DeleteObjects request.
+#[derive(Clone, Debug, Default)]
+pub struct Deletion {
+    /// The object key.
+    pub key: String,
+    /// The version id; `None` for the current version.
+    pub version: Option<String>,
+    /// The ETag that the object must still have. Servers without conditional deletes ignore it.
+    pub etag: Option<String>,
+}
+
+impl Deletion {
+    /// Returns the unconditional deletion of the current object at `key`.
+    pub fn of(key: String) -> Self {
+        Self { key, ..Self::default() }
+    }
+}
+
 /// An object or version that could not be deleted.
 #[derive(Clone, Debug)]
 pub struct Undeleted {
     /// The object key.
     pub key: String,
+    /// The server's error code.
+    pub code: String,
     /// The server's error message.
     pub message: String,
 }
@@ -333,7 +353,7 @@ impl Service {
     /// # Errors
     ///
     /// Same as [`Service::buckets`].
-    pub async fn delete_all(&self, bucket: &str, names: &[(String, Option<String>)]) -> Result<Vec<Undeleted>> {
+    pub async fn delete_all(&self, bucket: &str, names: &[Deletion]) -> Result<Vec<Undeleted>> {
         self.delete_listed(Call::new(Method::POST, format!("{}?delete", bucket_path(bucket))), names).await
     }
 
@@ -342,31 +362,31 @@ impl Service {
     /// # Errors
     ///
     /// Same as [`Service::buckets`].
-    pub async fn delete_outside_tables(
-        &self,
-        bucket: &str,
-        names: &[(String, Option<String>)],
-    ) -> Result<Vec<Undeleted>> {
+    pub async fn delete_outside_tables(&self, bucket: &str, names: &[Deletion]) -> Result<Vec<Undeleted>> {
         let call = Call::new(Method::POST, format!("{}?delete", bucket_path(bucket)));
         self.delete_listed(call.with_header(KEEP_TABLES, "true")?, names).await
     }
 
-    async fn delete_listed(&self, call: Call, names: &[(String, Option<String>)]) -> Result<Vec<Undeleted>> {
+    async fn delete_listed(&self, call: Call, names: &[Deletion]) -> Result<Vec<Undeleted>> {
         let mut request = Writer::new("Delete");
         request.text("Quiet", "true");
-        for (key, version) in names {
+        for Deletion { key, version, etag } in names {
             request.open("Object");
             request.text("Key", key);
             if let Some(version) = version {
                 request.text("VersionId", version);
+            }
+            if let Some(etag) = etag {
+                request.text("ETag", &format!("\"{etag}\""));
             }
             request.close();
         }
         let call = call.with_document(request.finish())?;
         let response = self.pool.request(&call).await?;
         let result = document(response.body(), "DeleteResult", "DeleteObjects")?;
-        let errors = result.children("Error");
-        Ok(errors.map(|error| Undeleted { key: text(error, "Key"), message: text(error, "Message") }).collect())
+        let undeleted =
+            |error| Undeleted { key: text(error, "Key"), code: text(error, "Code"), message: text(error, "Message") };
+        Ok(result.children("Error").map(undeleted).collect())
     }
 }
 

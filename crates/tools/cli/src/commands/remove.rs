@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use env::UnixMillis;
-use s3_client::{Histories, KeyRange, Object, Scope, Undeleted, count};
+use s3_client::{Deletion, Histories, KeyRange, Object, Scope, Undeleted, count};
 use s3_wire::table_files::CATALOG_PREFIX;
 use s3_wire::xml::is_writable;
 
@@ -18,6 +18,9 @@ use crate::{Error, Result, Shell};
 
 /// The maximum number of keys in one DeleteObjects request.
 const BATCH_SIZE: usize = 1000;
+
+/// The error code for an object that was replaced after it was selected. The new object is not selected, so it stays.
+const REPLACED: &str = "PreconditionFailed";
 
 /// The options of a deletion.
 #[derive(Clone, Debug)]
@@ -72,6 +75,17 @@ impl RemoveOptions {
         }
     }
 
+    /// Returns whether the selection depends on the state of an object, and not only on its key.
+    fn selects_by_state(&self) -> bool {
+        self.filter.age != Age::default() || self.removal == Removal::Noncurrent
+    }
+
+    /// Returns the deletion of a selected object or version. It spares an unselected object that takes its place.
+    fn deletion(&self, key: String, version: Option<String>, etag: String) -> Deletion {
+        let is_replaceable = version.as_ref().is_none_or(|id| id == "null");
+        Deletion { key, version, etag: (is_replaceable && self.selects_by_state() && !etag.is_empty()).then_some(etag) }
+    }
+
     /// Returns whether an object or version in the listing of `start` is to be deleted.
     pub(super) fn selects_version(&self, start: &Remote, object: &Object, now: UnixMillis) -> bool {
         let is_current = object.version.as_ref().is_none_or(|version| version.is_latest && !version.is_marker);
@@ -107,7 +121,7 @@ pub(crate) struct Deleter<'a> {
     bucket: Remote,
     mode: Mode,
     table_files: TableFiles,
-    batch: Vec<(String, Option<String>)>,
+    batch: Vec<Deletion>,
     deleted: u64,
 }
 
@@ -117,8 +131,8 @@ impl<'a> Deleter<'a> {
     }
 
     /// Adds an object or a version to the batch, and sends the batch if it is full.
-    pub(crate) async fn delete(&mut self, key: String, version: Option<String>) -> Result<()> {
-        self.batch.push((key, version));
+    pub(crate) async fn delete(&mut self, deletion: Deletion) -> Result<()> {
+        self.batch.push(deletion);
         if self.batch.len() == BATCH_SIZE { self.send().await } else { Ok(()) }
     }
 
@@ -132,25 +146,25 @@ impl<'a> Deleter<'a> {
         let batch = std::mem::take(&mut self.batch);
         if self.mode == Mode::DryRun {
             self.deleted += batch.len() as u64;
-            for (key, version) in &batch {
+            for Deletion { key, version, .. } in &batch {
                 self.shell.report_deletion("would", &self.bucket.shown_key(key), version.as_deref());
             }
             return Ok(());
         }
         // A key that XML cannot represent is deleted by a separate request, which has the key in its path.
-        let (listed, single): (Vec<_>, Vec<_>) = batch.into_iter().partition(|(key, _)| key.chars().all(is_writable));
+        let (listed, single): (Vec<_>, Vec<_>) = batch.into_iter().partition(|it| it.key.chars().all(is_writable));
         // The records go first, because they decide which keys are the files of tables.
-        let (records, others): (Vec<_>, Vec<_>) =
-            listed.into_iter().partition(|(key, _)| key.starts_with(CATALOG_PREFIX));
+        let (records, others): (Vec<_>, Vec<_>) = listed.into_iter().partition(|it| it.key.starts_with(CATALOG_PREFIX));
         if !self.send_listed(&records).await? && self.table_files == TableFiles::FollowCatalog {
             self.table_files = TableFiles::Keep;
         }
         self.send_listed(&others).await?;
-        for (key, version) in single {
+        for Deletion { key, version, etag } in single {
             let object = self.bucket.at(&key);
             let name = s3_client::ObjectName { version: version.as_deref(), ..object.name() };
-            match object.service.delete(name).await {
+            match object.service.delete_same(name, etag.as_deref()).await {
                 Ok(()) => self.report_key(&key, version.as_deref()),
+                Err(error) if error.has_code(&[REPLACED]) => {}
                 Err(error) => self.shell.output.fail(&object.error()(error)),
             }
         }
@@ -158,7 +172,7 @@ impl<'a> Deleter<'a> {
     }
 
     /// Sends one DeleteObjects request. Returns whether it has deleted all of `listed`.
-    async fn send_listed(&mut self, listed: &[(String, Option<String>)]) -> Result<bool> {
+    async fn send_listed(&mut self, listed: &[Deletion]) -> Result<bool> {
         if listed.is_empty() {
             return Ok(true);
         }
@@ -169,10 +183,10 @@ impl<'a> Deleter<'a> {
         };
         let mut left = left.map_err(self.bucket.error())?;
         let is_complete = left.is_empty();
-        for Undeleted { key, message } in &left {
+        for Undeleted { key, message, .. } in left.iter().filter(|it| it.code != REPLACED) {
             self.shell.output.fail(&Error::Undeleted { name: self.bucket.shown_key(key), message: message.clone() });
         }
-        for (key, version) in listed {
+        for Deletion { key, version, .. } in listed {
             // Report the keys that were deleted. Each error in the DeleteObjects response accounts for one version of
             // its key.
             match left.iter().position(|undeleted| undeleted.key == *key) {
@@ -250,16 +264,19 @@ impl Shell {
         // Check that the object exists, because S3 reports success when a missing key is deleted, which would hide a
         // typing mistake.
         let age = options.filter.age;
-        match target.service.head_explained(target.name()).await {
+        let etag = match target.service.head_explained(target.name()).await {
             Ok(found) if !age.has(found.modified, self.env.clock.now()) => return Ok(0),
-            Ok(_) => {}
+            Ok(found) => found.etag,
             // An object with a customer key (400) and a delete marker (405) exist, but cannot be read.
             Err(s3_client::Error::Refused { status, .. })
-                if matches!(status.as_u16(), 400 | 405) && age == Age::default() => {}
+                if matches!(status.as_u16(), 400 | 405) && age == Age::default() =>
+            {
+                String::new()
+            }
             Err(error) => return Err(target.error()(error)),
-        }
+        };
         let mut deleter = Deleter::new(self, target.clone(), options.mode, options.table_files());
-        deleter.delete(target.key.clone(), target.name().version.map(str::to_owned)).await?;
+        deleter.delete(options.deletion(target.key.clone(), target.name().version.map(str::to_owned), etag)).await?;
         deleter.finish().await
     }
 
@@ -313,7 +330,7 @@ impl Shell {
                 if object.is_marker() && options.mode == Mode::Act {
                     has_markers = true;
                 } else {
-                    deleter.delete(object.key, object.version.map(|version| version.id)).await?;
+                    deleter.delete(options.deletion(object.key, object.version.map(|it| it.id), object.etag)).await?;
                 }
             }
             next = page.next;
@@ -327,8 +344,7 @@ impl Shell {
         }
         let deleted = deleter.finish().await?;
         // An age or `--non-current` selects a moving set, which is not expected to become empty.
-        let empties = options.filter.age == Age::default() && options.removal != Removal::Noncurrent;
-        if empties
+        if !options.selects_by_state()
             && options.is_recursive
             && options.mode == Mode::Act
             && 0 < deleted
@@ -359,7 +375,7 @@ impl Shell {
                     let is_copy = warehouses.contains(&remote.bucket);
                     let table_files = if is_copy { TableFiles::FollowCatalog } else { TableFiles::Keep };
                     let deleter = deleter.get_or_insert_with(|| Deleter::new(self, remote.clone(), mode, table_files));
-                    deleter.delete(remote.key, None).await?;
+                    deleter.delete(Deletion::of(remote.key)).await?;
                 }
                 Place::Local(path) if mode == Mode::Act => match self.env.files.remove(&path) {
                     Ok(()) => {
@@ -423,7 +439,9 @@ async fn delete_lone_markers(
         history.versions.retain(|version| options.selects_version(start, version, now));
         if history.versions.iter().all(Object::is_marker) {
             for marker in history.versions {
-                deleter.delete(marker.key, marker.version.map(|version| version.id)).await?;
+                deleter
+                    .delete(Deletion { version: marker.version.map(|it| it.id), ..Deletion::of(marker.key) })
+                    .await?;
             }
         }
     }

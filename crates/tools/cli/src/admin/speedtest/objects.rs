@@ -11,7 +11,7 @@ use anyhow::{Context, bail, ensure};
 use futures_util::future::try_join_all;
 use http::{HeaderMap, Uri};
 use load::{Load, Operation, Payload};
-use s3_client::{Endpoint, Scope, Service};
+use s3_client::{Deletion, Endpoint, Scope, Service};
 
 use super::report::{Speed, Step};
 use crate::admin::session::Session;
@@ -162,7 +162,7 @@ impl Test<'_> {
     async fn empty(&self) -> anyhow::Result<()> {
         loop {
             let page = self.service.list(self.bucket, Scope::default(), None).await?;
-            let names: Vec<_> = page.objects.into_iter().map(|object| (object.key, None)).collect();
+            let names: Vec<_> = page.objects.into_iter().map(|object| Deletion::of(object.key)).collect();
             if names.is_empty() {
                 return Ok(());
             }
