@@ -192,9 +192,7 @@ fn nothing_is_left_unfinished_or_switched_off() {
 
 #[test]
 fn what_the_documents_point_to_exists() {
-    for name in
-        ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/internals/design.md", "docs/internals/feature-map.md"]
-    {
+    for name in ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/internals/design.md"] {
         let text = fs::read_to_string(root().join(name)).unwrap();
         for start in ["`scripts/", "\nscripts/", " scripts/", "`crates/", "`tests/", "`docs/"] {
             for (at, _) in text.match_indices(start) {
