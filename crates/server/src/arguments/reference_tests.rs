@@ -19,6 +19,23 @@ struct Shared {
     rows: Vec<Row>,
 }
 
+/// A table of arguments on the reference page. Later sections refer to it instead of repeating its flags.
+struct Printed {
+    /// The Markdown link to the section that has the table.
+    link: String,
+    rows: Vec<Row>,
+}
+
+impl Printed {
+    /// Returns whether `row` is a flag that this table describes with the same text.
+    fn has_flag(&self, row: &Row) -> bool {
+        row[0].starts_with("`-") && self.rows.contains(row)
+    }
+}
+
+/// The number of flags that a command must share with an earlier table to refer to it. Fewer are not worth the jump.
+const MIN_REPEATED_FLAGS: usize = 3;
+
 #[test]
 fn page_of_commands_is_current() {
     let mut program = Cli::described();
@@ -38,7 +55,8 @@ fn page_of_commands_is_current() {
     };
     let flags = |shared: &Shared| table(["flag", "description"], shared.rows.clone());
     let mut page = format!("## Service flags\n\n{}## Admin flags\n\n{}", flags(&service), flags(&admin));
-    add_sections(&mut page, &mut program, "stonecrop", &[service, admin, settings]);
+    let mut printed = vec![Printed { link: "[Admin flags](#admin-flags)".to_owned(), rows: admin.rows.clone() }];
+    add_sections(&mut page, &mut program, "stonecrop", &[service, admin, settings], &mut printed);
     manual::check("commands.md", &page);
 }
 
@@ -68,23 +86,24 @@ fn settings() -> Command {
 }
 
 /// Appends to the reference page the section of `command`, which is called as `path`, and those of its subcommands.
-fn add_sections(page: &mut String, command: &mut Command, path: &str, shared: &[Shared]) {
+fn add_sections(page: &mut String, command: &mut Command, path: &str, shared: &[Shared], printed: &mut Vec<Printed>) {
     let level = if path.split(' ').count() <= 2 { "##" } else { "###" };
     let about = markdown(&sentences(command.get_long_about().or(command.get_about()))).replace(". ", ".\n");
     let usage = command.render_usage().to_string();
     let usage: Vec<&str> = usage.trim_start_matches("Usage:").lines().map(str::trim).collect();
     *page += &format!("{level} {path}\n\n{about}\n\n```text\n{}\n```\n\n", usage.join("\n"));
-    *page += &argument_table(command, shared);
+    *page += &argument_table(command, path, shared, printed);
     *page += &subcommand_table(command, path);
     *page += &examples(command);
     for below in command.get_subcommands_mut().filter(|below| is_listed(below)) {
         let path = format!("{path} {}", below.get_name());
-        add_sections(page, below, &path, shared);
+        add_sections(page, below, &path, shared, printed);
     }
 }
 
-/// Renders the positional arguments and the flags of `command`, with references in place of the shared ones.
-fn argument_table(command: &Command, shared: &[Shared]) -> String {
+/// Renders the positional arguments and the flags of `command`, with references in place of the shared and the
+/// repeated ones. Adds the resulting table to `printed`.
+fn argument_table(command: &Command, path: &str, shared: &[Shared], printed: &mut Vec<Printed>) -> String {
     let mut own: Vec<&Arg> = arguments(command).collect();
     own.sort_by_key(|argument| !argument.is_positional());
     let mut rows: Vec<Row> = own.into_iter().map(row).collect();
@@ -95,7 +114,26 @@ fn argument_table(command: &Command, shared: &[Shared]) -> String {
             references += &format!("{}\n\n", group.reference);
         }
     }
+    while let Some(reference) = take_repeated_flags(&mut rows, printed) {
+        references += &reference;
+    }
+    printed.push(Printed { link: format!("[`{path}`](#{})", path.replace(' ', "-")), rows: rows.clone() });
     if rows.is_empty() { references } else { table(["argument", "description"], rows) + &references }
+}
+
+/// Removes from `rows` the flags of the first printed table that has most of them, and returns the reference to it.
+fn take_repeated_flags(rows: &mut Vec<Row>, printed: &[Printed]) -> Option<String> {
+    let counted = printed.iter().map(|earlier| (rows.iter().filter(|row| earlier.has_flag(row)).count(), earlier));
+    let (count, earlier) = counted.rev().max_by_key(|(count, _)| *count)?;
+    if count < MIN_REPEATED_FLAGS {
+        return None;
+    }
+    let names: Vec<String> = rows.extract_if(.., |row| earlier.has_flag(row)).map(|[name, _]| name).collect();
+    Some(format!(
+        "The command also accepts these flags, as described under {}:\n{}.\n\n",
+        earlier.link,
+        names.join(",\n")
+    ))
 }
 
 fn subcommand_table(command: &Command, path: &str) -> String {
