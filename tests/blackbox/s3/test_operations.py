@@ -19,7 +19,8 @@ ELSEWHERE = {"ListDirectoryBuckets", "WriteGetObjectResponse"}
 
 def documented():
     text = (ROOT / "docs/reference/s3-compatibility.md").read_text()
-    return dict(re.findall(r"^\| ([A-Z]\w+) \| (yes|unset|no)\b[^|]*(?:\|[^|]*){5}\|$", text, re.MULTILINE))
+    rows = re.findall(r"^\| ([A-Z]\w+(?:, \w+)*) \| (yes|unset|no)\b[^|]*(?:\|[^|]*){5}\|$", text, re.MULTILINE)
+    return {name: support for names, support in rows for name in names.split(", ")}
 
 
 def test_every_operation_does_what_the_table_says(server, bucket):
