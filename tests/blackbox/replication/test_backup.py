@@ -110,16 +110,16 @@ def test_renames_copies_and_forks_add_no_bytes_and_pruning_frees_them(run, s3, b
     assert 5 * MIB < save(run, *both)["added"] < 6 * MIB and save(run, *both)["added"] == 0
     s3.rename_object(Bucket=bucket, Key="moved", RenameSource=f"{bucket}/large")
     s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
-    failure, saved = run.json("backup", "run", "vault", *both, code=1)
-    assert "lacks 1 version with a customer-provided key" in str(failure)
-    both_without = [*both, "--without-sse-c"]
-    assert saved["added"] < 10_000 and saved["buckets"][bucket]["skipped"] == 1
-    assert "encrypted with SSE-C" in run("backup", "restore", "vault", bucket, "--into", f"{bucket}-back")
+    saved = save(run, *both)
+    assert saved["added"] < 10_000 and saved["buckets"][bucket]["skipped"] == 0
+    run("backup", "restore", "vault", bucket, "--into", f"{bucket}-back")
+    assert s3.get_object(Bucket=f"{bucket}-back", Key="sealed", **CUSTOMER)["Body"].read() == b"secret"
+    s3.delete_object(Bucket=f"{bucket}-back", Key="sealed")
     assert contents(s3, f"{bucket}-back") == {"copy": body(5 * MIB), "moved": body(5 * MIB)}
 
     for name in both:
         write(s3, name, {"large": None, "copy": None, "moved": b"small"})
-    wait_until(lambda: save(run, *both_without)["taken"][:19] != saved["taken"][:19])
+    wait_until(lambda: save(run, *both, "--without-sse-c")["taken"][:19] != saved["taken"][:19])
     large, of_a_run_under_way = packs(run)[-1], packs(run)[0].with_name(f"{9999:010}-{0:016}")
     of_a_run_under_way.write_bytes(b"")
     assert 5 * MIB < run.json("backup", "prune", "vault", ONLY_THE_NEWEST, "--dry-run")[0]["freed"] and large.exists()

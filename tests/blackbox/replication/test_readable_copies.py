@@ -181,22 +181,22 @@ def test_a_key_service_that_loses_a_key_or_refuses_is_noticed(make_server, tmp_p
     assert versions(there.s3, empty) == []
 
 
-def test_a_failback_repairs_the_old_site_and_keeps_what_was_never_replicated(make_server):
+def test_a_failback_repairs_the_old_site(make_server):
     home, tokyo = Side(make_server(disks=6).start()), Side(make_server().start())
     add_site(home.run, "tokyo", tokyo.server.endpoint)
     bucket = home.bucket({"large": body(100_000), "gone": b"1"})
-    home.s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
+    home.s3.put_object(Bucket=bucket, Key="sealed", Body=body(200_000), **CUSTOMER)
     home.run("replicate", bucket, "tokyo")
-    home.wait(bucket, "incomplete")
+    home.wait(bucket)
     tokyo.run("replicate", "promote", bucket, "--yes")
     write(tokyo.s3, bucket, {"gone": None})
     lose_disks(home.server)
     add_site(tokyo.run, "home", home.server.endpoint)
     tokyo.run("replicate", bucket, "home", "--overwrite", "--yes")
-    assert not tokyo.wait(bucket)["exact"]
+    assert tokyo.wait(bucket)["exact"]
     assert [version["Key"] for version in versions(home.s3, bucket)] == ["large", "sealed"]
     assert home.s3.get_object(Bucket=bucket, Key="large")["Body"].read() == body(100_000)
-    assert home.s3.get_object(Bucket=bucket, Key="sealed", **CUSTOMER)["Body"].read() == b"secret"
+    assert home.s3.get_object(Bucket=bucket, Key="sealed", **CUSTOMER)["Body"].read() == body(200_000)
 
 
 def test_a_pair_without_a_good_copy_is_not_proven(make_server):

@@ -5,7 +5,6 @@ import random
 import pytest
 
 from support.errors import code
-from support.member_tour import CUSTOMER
 from support.pairs import set_expiration, set_quota
 from support.replicas import OLDER, linked, lose_disks
 from support.sites import SEEDS, Side, side
@@ -96,7 +95,6 @@ def test_versions_that_fail_for_other_reasons_hold_no_deletion_back(here, there)
     here.run("replicate", bucket, "tokyo")
     here.wait(bucket)
     set_quota(there, bucket, "--bytes", "150000")
-    write(here.s3, bucket, {"secret": b"1"}, **CUSTOMER)
     write(here.s3, bucket, {"too large": body(200_000), "gone": None})
     # The new name fits only once the old one is removed.
     here.s3.rename_object(Bucket=bucket, Key="new", RenameSource=f"{bucket}/old")

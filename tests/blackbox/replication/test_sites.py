@@ -208,28 +208,27 @@ def test_rules_of_s3_select_keys_and_delete_nothing(here, there):
 
 def test_what_cannot_be_sent_is_told_and_holds_up_nothing(here, there):
     bucket = there.bucket(name=here.bucket({"large": body(3 * MIB), "small": b"fits"}))
-    here.s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
     admin(there.server.admin_port, "bucket", "quota", bucket, "--bytes", "1000").check_returncode()
     here.run("replicate", bucket, "tokyo")
     assert here.wait(bucket, "failing", saying="large")["failed"] == 1 and contents(there.s3, bucket) == {"small": b"fits"}
     admin(there.server.admin_port, "bucket", "quota", bucket, "--bytes", "1GiB").check_returncode()
+    here.wait(bucket)
+
+
+def test_a_promoted_replica_serves_sse_c_objects_and_a_plain_target_omits_them(here, there):
+    bucket = here.bucket({"plain": b"1"})
+    here.s3.put_object(Bucket=bucket, Key="sealed", Body=body(3 * MIB), **CUSTOMER)
+    add_site(here.run, "plain", there.server.endpoint, "--plain")
+    here.run("replicate", bucket, "plain", "--to", f"{bucket}-plain")
     assert here.wait(bucket, "incomplete")["last"]["skipped"] == 1
     assert "excluding 1 version encrypted with SSE-C" in here.run("replicate", "status", bucket, code=1)
-
-
-def test_a_promotion_warns_only_while_the_source_has_sse_c_objects(here, there):
-    kept, gone = (here.bucket({"plain": b"1"}) for _ in range(2))
-    for bucket in (kept, gone):
-        here.run("replicate", bucket, "tokyo")
-        here.wait(bucket)
-        here.s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
-        here.wait(bucket, "incomplete")
-    here.s3.delete_object(Bucket=gone, Key="sealed")
-    here.wait(gone)
-    assert there.run.json("replicate", "promote", gone, "--yes")[0]["warnings"] == []
-    there.run("replicate", "promote", kept, code=2, said="(SSE-C), which are not replicated")
-    [told] = there.run.json("replicate", "promote", kept, "--yes")
-    assert len(told["warnings"]) == 1 and told["settings"] == []
+    assert set(contents(there.s3, f"{bucket}-plain")) == {".stonecrop-replica", "plain"}
+    here.run("replicate", "stop", bucket, "plain")
+    here.run("site", "remove", "plain")
+    here.run("replicate", bucket, "tokyo")
+    here.wait(bucket)
+    assert there.run.json("replicate", "promote", bucket, "--yes")[0]["warnings"] == []
+    assert there.s3.get_object(Bucket=bucket, Key="sealed", **CUSTOMER)["Body"].read() == body(3 * MIB)
 
 
 def test_any_s3_service_gets_current_objects_and_keeps_those_of_others(here, old, old_bucket):

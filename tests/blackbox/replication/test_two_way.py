@@ -126,8 +126,9 @@ def test_what_fails_is_told_holds_up_nothing_and_is_not_taken_for_deleted(here, 
     wait_until(lambda: "theirs" in contents(here.s3, bucket) and "small" in contents(there.s3, bucket))
     here.s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
     admin(there.server.admin_port, "bucket", "quota", bucket, "--bytes", "1GiB").check_returncode()
-    here.wait(bucket, "incomplete")
-    assert list(contents(there.s3, bucket)) == ["large", "small", "theirs"] and len(versions(here.s3, bucket)) == 4
+    here.wait(bucket)
+    assert there.s3.get_object(Bucket=bucket, Key="sealed", **CUSTOMER)["Body"].read() == b"secret"
+    assert len(versions(there.s3, bucket)) == len(versions(here.s3, bucket)) == 4
 
 
 def test_nothing_is_dropped_that_the_operator_has_not_given_up(here, there):
@@ -135,8 +136,8 @@ def test_nothing_is_dropped_that_the_operator_has_not_given_up(here, there):
     here.s3.put_object(Bucket=bucket, Key="sealed", Body=b"secret", **CUSTOMER)
     here.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
     here.run("replicate", bucket, "tokyo", "--two-way")
-    wait_until(lambda: here.status(bucket)["failed"] == 3)
-    assert ANY_WINS in json.dumps(here.status(bucket)) and "SSE-C object" in json.dumps(here.status(bucket))
+    wait_until(lambda: here.status(bucket)["failed"] == 4)
+    assert ANY_WINS in json.dumps(here.status(bucket))
     assert contents(there.s3, bucket) == {"null": b"theirs", "sealed": b"plain"}
     for key in "null", "sealed":
         here.s3.delete_object(Bucket=bucket, Key=key, VersionId="null")

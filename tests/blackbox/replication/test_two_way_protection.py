@@ -111,13 +111,13 @@ def test_a_null_version_that_moves_up_stays_below_a_version_that_comes_back(here
     assert sizes(here, bucket, "key") == sizes(there, bucket, "key") == [2, 1, 0]
 
 
-def test_a_null_version_that_cannot_be_sent_hides_no_later_write(here, there):
+def test_a_null_version_with_sse_c_hides_no_later_write(here, there):
     bucket = there.bucket(name=here.bucket(is_versioned=True))
     put_later(there, bucket, "key", 1, **CUSTOMER)
     put_later(here, bucket, "key", 2)
     here.run("replicate", bucket, "tokyo", "--two-way")
-    here.wait(bucket, "incomplete")
-    assert sizes(there, bucket, "key") == [2, 1]
+    here.wait(bucket)
+    assert sizes(here, bucket, "key") == sizes(there, bucket, "key") == [2, 1]
 
 
 def test_version_ids_from_the_future_are_accepted_and_advance_no_other_bucket(make_server, tmp_path):

@@ -5,11 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{
-    Cluster, Description, Excerpt, Export, Lookup, Outcomes, Pairing, READS_KMS_KEYS, Receive, Settings, SnapshotPin,
+    Cluster, Description, Excerpt, Export, Lookup, Outcomes, Pairing, READS_ENVELOPES, READS_KMS_KEYS, Receive, Settings, SnapshotPin,
 };
 use replication_wire::readability::{Depth, Inspection, Position, Readability};
 use replication_wire::settings::Comparison;
-use replication_wire::{Name, Page, Record, SetDigest, Span};
+use replication_wire::{Name, Page, Record, SetDigest, Span, SseC};
 use s3_client::Service;
 use s3_wire::extension::Route;
 use s3_wire::extension::replication::{CLUSTER, EXPORT, HELLO, RECEIVE};
@@ -143,10 +143,15 @@ impl Peer {
     }
 
     /// Returns the set digest of all changes between the two states of the remote bucket that `span` names.
-    pub async fn compute_digest(&self, mut span: Span) -> Result<SetDigest> {
+    pub async fn compute_digest(&self, span: Span) -> Result<SetDigest> {
+        self.compute_digest_as(span, SseC::Copied).await
+    }
+
+    /// Like [`Peer::compute_digest`], with a choice for SSE-C versions. A peer below feature level 9 omits them anyway.
+    pub async fn compute_digest_as(&self, mut span: Span, sse_c: SseC) -> Result<SetDigest> {
         let mut total = SetDigest::default();
         loop {
-            let (set_digest, next): (SetDigest, Option<Name>) = self.export(&Export::Sum(span.clone())).await?;
+            let (set_digest, next): (SetDigest, Option<Name>) = self.export_as(&Export::Sum(span.clone()), sse_c).await?;
             check_progress(&span, next.as_ref())?;
             total.add(&set_digest);
             span.after = next;
@@ -184,7 +189,12 @@ impl Peer {
     }
 
     async fn export<T: DeserializeOwned>(&self, request: &Export) -> Result<T> {
-        let request = message::encode_with(request, &[Bytes::from_static(READS_KMS_KEYS)]);
+        self.export_as(request, SseC::Copied).await
+    }
+
+    async fn export_as<T: DeserializeOwned>(&self, request: &Export, sse_c: SseC) -> Result<T> {
+        let abilities = if sse_c == SseC::Copied { READS_ENVELOPES } else { READS_KMS_KEYS };
+        let request = message::encode_with(request, &[Bytes::from_static(abilities)]);
         Ok(message::decode(&self.post(EXPORT, request).await?)?)
     }
 

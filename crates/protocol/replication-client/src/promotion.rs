@@ -9,8 +9,8 @@ const NO_ROUND: &str =
     "the bucket has no snapshot of a complete replication round, so it may lack objects of its source";
 const ONLY_TABLES: &str =
     "That round has all tables, but lacks any other objects whose replication was failing at that time";
-const PAIRED: &str = "two-way replication does not copy objects with customer-provided keys (SSE-C). If the other side \
-                      has any, this bucket lacks them, and may serve older versions of their keys";
+const PAIRED: &str = "while either site is below feature level 9, two-way replication omits objects with \
+                      customer-provided keys (SSE-C). If the other side has any, this bucket then lacks them";
 const UNDO: &str = "the snapshot before-promotion-… keeps any later changes. With object lock, only the tables \
                     return, and later versions stay";
 

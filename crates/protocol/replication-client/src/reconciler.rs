@@ -4,7 +4,7 @@
 //! page of the source's changes defines a range of names. If the replica's changes in that range have the same set
 //! digest, nothing else is transferred for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use env::Env;
@@ -45,6 +45,12 @@ pub trait Source: Sync {
 
     /// Returns whether the version `name` is removed from the replica if the source lacks it.
     fn removes(&self, name: &Name) -> bool;
+
+    /// Returns whether a snapshot that does not expire has `had`, an SSE-C version that a client has uploaded to the
+    /// replica's bucket before its takeover.
+    fn has_preserved(&self, _had: &Record) -> bool {
+        false
+    }
 
     /// Returns a reason if the replica's version `had` must not be replaced by `new`, or removed if `new` is `None`.
     fn objection(
@@ -156,13 +162,15 @@ impl<S: Source> Reconciler<'_, S> {
             let Page { changes: theirs, next } = self.target.changes(&span).await?;
             let count = ours.partition_point(|change| next.is_none() || change.name() <= next.as_ref());
             let rest = ours.split_off(count);
+            let deleted = ours.iter().filter(|change| change.after.is_none()).filter_map(Change::name);
+            let deleted: BTreeSet<Name> = deleted.cloned().collect();
             let needed = self.needed(ours, theirs).await?;
             let extra = needed.iter().filter(|change| change.after.is_none()).flat_map(|change| &change.before);
-            tally.kept += extra.filter(|had| !self.removes(had)).count();
+            tally.kept += extra.filter(|had| !self.removes(had, &deleted)).count();
             let mut now = Vec::new();
             for change in needed {
                 let had = change.before.clone();
-                let Some(write) = self.write(change) else { continue };
+                let Some(write) = self.write(change, &deleted) else { continue };
                 let own_pass = if write.record().is_some() { Pass::Put } else { Pass::Remove };
                 if own_pass != pass {
                     tally.left += 1;
@@ -207,13 +215,18 @@ impl<S: Source> Reconciler<'_, S> {
         Ok(needed.into_values().collect())
     }
 
-    /// Returns whether `had` is removed from the replica if the source lacks it. An SSE-C version is never replicated,
-    /// so its absence is not a deletion.
-    fn removes(&self, had: &Record) -> bool {
-        had.is_readable() && self.source.removes(&had.name)
+    /// Returns whether `had` is removed from the replica if the source lacks it. The source has `deleted` these
+    /// versions since the base.
+    ///
+    /// An SSE-C version that a client has uploaded to the replica's bucket may have been omitted from all replication.
+    /// Its mere absence at the source is therefore not a deletion.
+    fn removes(&self, had: &Record, deleted: &BTreeSet<Name>) -> bool {
+        let is_upload = had.envelope().is_some_and(|envelope| !envelope.is_copy);
+        let may_be_only_copy = is_upload && !deleted.contains(&had.name) && !self.source.has_preserved(had);
+        had.is_readable() && !may_be_only_copy && self.source.removes(&had.name)
     }
 
-    fn write(&self, change: Change) -> Option<Write> {
+    fn write(&self, change: Change, deleted: &BTreeSet<Name>) -> Option<Write> {
         match (change.before, change.after) {
             (Some(had), Some(wanted)) if had.is_same(&wanted) => None,
             (had, Some(mut wanted)) => {
@@ -221,7 +234,7 @@ impl<S: Source> Reconciler<'_, S> {
                 let pieces = wanted.pieces_beyond(had.as_ref());
                 Some(Write::Put(Box::new(wanted), pieces))
             }
-            (Some(had), None) if self.removes(&had) => Some(Write::Remove(had.name)),
+            (Some(had), None) if self.removes(&had, deleted) => Some(Write::Remove(had.name)),
             // A null version that only the replica has gets a fixed position in the version order, so that it does not
             // sort above later versions.
             (Some(had), None) if had.name.id.is_none() && had.place.is_none() => {

@@ -2,10 +2,11 @@
 
 use std::io;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use futures_util::stream::Fuse;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
-use replication_wire::protocol::{Excerpt, FencingToken, Outcomes, Receive, Write, batches};
-use replication_wire::{Name, Record, message};
+use replication_wire::protocol::{BLOCK_SIZE, Excerpt, FencingToken, Outcomes, Receive, Write, batches};
+use replication_wire::{Name, Record, SseC, message};
 use s3_wire::extension::replication::{RECEIVE, VERSION};
 
 use crate::error::{Error, Result};
@@ -18,6 +19,8 @@ pub(crate) const BATCH_SIZE_MAX: u64 = 2 << 20;
 const REQUESTS_AT_ONCE: usize = 4;
 /// Maximum number of versions in one batch that are read concurrently.
 const READS_AT_ONCE: usize = 8;
+const NEEDS_UPGRADE: &str =
+    "the cluster cannot take a version with a customer-provided key (SSE-C): upgrade it and finish the upgrade";
 
 /// The versions that could not be written, each with the reason.
 pub type Failed = Vec<(Name, String)>;
@@ -55,12 +58,19 @@ impl Sender<'_> {
             );
             writes.iter_mut().filter_map(Write::record_mut).for_each(Record::omit_kms_key);
         }
+        let mut failed = Failed::new();
+        let is_ciphertext = |write: &Write| write.record().is_some_and(|record| record.envelope().is_some());
+        if writes.iter().any(is_ciphertext) && !self.target.has_level(SseC::LEVEL).await? {
+            let refused = writes.extract_if(.., |write| is_ciphertext(write));
+            failed.extend(refused.map(|write| (write.name().clone(), NEEDS_UPGRADE.to_owned())));
+        }
         let send = |batch: Vec<Write>| match &batch[..] {
             [large] if BATCH_SIZE_MAX < large.size() => self.send_large(large.clone()).boxed(),
             _ => self.send_batch(batch).boxed(),
         };
         let requests: Vec<_> = write_batches(writes).into_iter().map(send).collect();
-        stream::iter(requests).buffer_unordered(REQUESTS_AT_ONCE).try_concat().await
+        failed.extend(stream::iter(requests).buffer_unordered(REQUESTS_AT_ONCE).try_concat().await?);
+        Ok(failed)
     }
 
     async fn send_batch(&self, batch: Vec<Write>) -> Result<Failed> {
@@ -92,8 +102,12 @@ impl Sender<'_> {
         }
         let head = message::encode(&(self.binding, &write));
         let head = Bytes::from([&(head.len() as u64).to_be_bytes()[..], &head].concat());
-        let size = head.len() as u64 + write.size();
-        let body = stream::iter([Ok(head)]).chain(self.payload(&write)).map_err(io::Error::other).boxed();
+        let (mut size, mut payload) = (head.len() as u64 + write.size(), self.payload(&write));
+        if write.has_blocks() {
+            size += write.size().div_ceil(BLOCK_SIZE as u64) * message::OVERHEAD;
+            payload = in_blocks(payload);
+        }
+        let body = stream::iter([Ok(head)]).chain(payload).map_err(io::Error::other).boxed();
         let sent = self.target.service.post_stream(&VERSION.path(&self.target.bucket), size, body).await;
         let failed = Vec::from_iter(sent.err().map(|error| (write.name().clone(), Error::from(error).to_string())));
         if needs_binding(&write) { self.unless_fatal(failed).await } else { Ok(failed) }
@@ -115,6 +129,20 @@ impl Sender<'_> {
 /// repair unbound buckets.
 fn needs_binding(write: &Write) -> bool {
     !matches!(write, Write::Repair(..))
+}
+
+/// Encodes each [`BLOCK_SIZE`] bytes of `chunks` as a message.
+fn in_blocks(chunks: Bytestream) -> Bytestream {
+    let next = |(mut chunks, mut buffer): (Fuse<Bytestream>, BytesMut)| async move {
+        while buffer.len() < BLOCK_SIZE
+            && let Some(chunk) = chunks.try_next().await?
+        {
+            buffer.extend_from_slice(&chunk);
+        }
+        let block = buffer.split_to(buffer.len().min(BLOCK_SIZE)).freeze();
+        Ok((!block.is_empty()).then(|| (message::encode_with(&(), &[block]).into(), (chunks, buffer))))
+    };
+    stream::try_unfold((chunks.fuse(), BytesMut::new()), next).boxed()
 }
 
 /// Copies the chunks into one buffer. This releases any share of the store's memory budget that they hold.

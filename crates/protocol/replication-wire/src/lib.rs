@@ -11,6 +11,7 @@
 //! the release. This crate does no I/O. Format: `docs/formats/canonical.md`.
 
 mod change;
+mod customer;
 mod merge;
 pub mod message;
 pub mod protocol;
@@ -20,6 +21,7 @@ mod set_digest;
 pub mod settings;
 
 pub use change::{Change, Page, Span};
+pub use customer::{CustomerEnvelope, SseC};
 pub use merge::{Loser, Merged, merge};
 pub use record::{
     Annotation, Checksum, Content, Encryption, KmsKey, Local, Name, Object, Part, Piece, Record, Retention,

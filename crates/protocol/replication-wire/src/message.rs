@@ -7,6 +7,8 @@ use serde::de::DeserializeOwned;
 
 const VERSION: u8 = 1;
 const CHECKSUM_SIZE: usize = 16;
+/// The number of bytes that a message has besides its value and its payload.
+pub const OVERHEAD: u64 = 1 + CHECKSUM_SIZE as u64;
 
 /// The error for bytes that are not a valid replication message of the expected type.
 ///

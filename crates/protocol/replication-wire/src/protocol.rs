@@ -25,6 +25,10 @@ pub const TAKEOVER_SNAPSHOT_PREFIX: &str = "before-replication-";
 pub const LASTING_UNDO_LEVEL: u16 = 9;
 /// The payload of an [`Export`] whose sender can decode KMS keys in records. Release 0.7 ignores it.
 pub const READS_KMS_KEYS: &[u8] = &[1];
+/// The payload of an [`Export`] whose sender also copies SSE-C versions. Release 0.8 reads it as [`READS_KMS_KEYS`].
+pub const READS_ENVELOPES: &[u8] = &[1, 1];
+/// The number of bytes in a full block of a streamed write that [has blocks](Write::has_blocks).
+pub const BLOCK_SIZE: usize = 1 << 20;
 
 /// A replication or backup request that reads a bucket: `POST /BUCKET?stonecrop-export`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -388,12 +392,18 @@ impl Write {
     /// Returns the byte range of each body or annotation in this write's payload. It is the whole piece, except for
     /// the [omitted](Write::omit) start of a body.
     pub fn excerpts(&self) -> Vec<Excerpt> {
-        let body_size = self.record().and_then(|record| record.object.as_ref()).map_or(0, |object| object.content.size);
+        let body_size = self.record().map_or(0, Record::body_size);
         let excerpt = |(piece, size): (Piece, u64)| {
             let end = if piece == Piece::Body { body_size.max(size) } else { size };
             Excerpt { name: self.name().clone(), piece, range: end - size..end }
         };
         self.pieces().iter().cloned().map(excerpt).collect()
+    }
+
+    /// Returns whether the payload is streamed as one [message](crate::message) per block. The checksums of these
+    /// messages protect ciphertext, which the checksums of its record do not cover.
+    pub fn has_blocks(&self) -> bool {
+        self.record().is_some_and(|record| record.envelope().is_some())
     }
 
     /// Returns the size of this write's payload, in bytes.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::CustomerEnvelope;
+
 /// Identifies a version in a bucket. Names sort by key. Within a key the null version is first, then the oldest id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Name {
@@ -159,10 +161,12 @@ pub enum Encryption {
     None,
     /// SSE-S3. Below feature level 8, it also stands for SSE-KMS and DSSE-KMS.
     Server,
-    /// Only the customer holds the key (SSE-C), so the object cannot be replicated or backed up.
+    /// SSE-C, in an exchange that [omits](crate::SseC::Omitted) such versions. The record has no pieces to copy.
     Customer,
     /// SSE-KMS or DSSE-KMS. Release 0.7 cannot decode this variant.
     Kms(Box<KmsKey>),
+    /// SSE-C. The body is copied as ciphertext. Release 0.8 cannot decode this variant.
+    Ciphertext(Box<CustomerEnvelope>),
 }
 
 /// The key of an object with SSE-KMS or DSSE-KMS.
@@ -213,10 +217,21 @@ impl Record {
         self.object.as_ref().is_some_and(|object| object.hold == Some(true) || object.retention.is_some())
     }
 
-    /// Returns whether the server can decrypt the version's data, which is false only for SSE-C. Damage is not
-    /// considered.
+    /// Returns whether the version's data can be copied, which is false only for an omitted SSE-C version. Damage is
+    /// not considered.
     pub fn is_readable(&self) -> bool {
         self.local.encryption != Encryption::Customer
+    }
+
+    /// Returns the envelope of an SSE-C version that is copied as ciphertext.
+    pub fn envelope(&self) -> Option<&CustomerEnvelope> {
+        if let Encryption::Ciphertext(envelope) = &self.local.encryption { Some(envelope) } else { None }
+    }
+
+    /// Returns the size of the piece [`Piece::Body`], which is ciphertext if the record has an envelope.
+    pub fn body_size(&self) -> u64 {
+        let Some(Object { content, .. }) = &self.object else { return 0 };
+        if self.envelope().is_some() { content.ciphertext_size() } else { content.size }
     }
 
     /// Returns the key of a version with SSE-KMS or DSSE-KMS.
@@ -236,7 +251,7 @@ impl Record {
     pub fn pieces_beyond(&self, had: Option<&Self>) -> Vec<(Piece, u64)> {
         let Some(object) = &self.object else { return Vec::new() };
         let had = had.filter(|had| had.has_same_body(self)).and_then(|had| had.object.as_ref());
-        let body = had.is_none().then_some((Piece::Body, object.content.size));
+        let body = had.is_none().then_some((Piece::Body, self.body_size()));
         let is_new = |name, annotation| had.is_none_or(|had| had.annotations.get(name) != Some(annotation));
         let new = object.annotations.iter().filter(|(name, annotation)| is_new(*name, *annotation));
         body.into_iter().chain(new.map(|(name, new)| (Piece::Annotation(name.clone()), new.size))).collect()

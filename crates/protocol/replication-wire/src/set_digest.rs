@@ -28,7 +28,7 @@ pub struct Digest {
     pub versions: u64,
     /// The total size of the object bodies that the digest covers, in bytes.
     pub bytes: u64,
-    /// The number of SSE-C versions, which are excluded from the digest and its other totals.
+    /// The number of omitted SSE-C versions, which are excluded from the digest and its other totals.
     pub skipped: u64,
 }
 
@@ -63,13 +63,13 @@ impl SetDigest {
         self.skipped = self.skipped.wrapping_add(other.skipped);
     }
 
-    /// Returns the digest without the count of SSE-C records, which are not replicated and so differ between sites.
+    /// Returns the digest without the count of omitted SSE-C records, which differs between sites.
     #[must_use]
     pub fn readable(&self) -> Self {
         Self { skipped: 0, ..self.clone() }
     }
 
-    /// Returns whether the set has SSE-C records.
+    /// Returns whether the set has omitted SSE-C records.
     pub fn has_skipped(&self) -> bool {
         self.skipped != 0
     }

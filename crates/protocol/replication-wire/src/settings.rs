@@ -88,7 +88,7 @@ const fn contains(kinds: &[(u8, &str)], kind: u8) -> bool {
 pub const DENIALS_MISSING: &str = "Deny statements of the source are not in force";
 /// The suffix of a pending [`Difference`]'s note if the missing Deny statement will be applied at promotion.
 pub const DENIALS_DEFERRED: &str = "Deny statements of the source take effect only with the promotion";
-/// The entry of [`Offer::omitted`], and the name of the resulting [`Difference`], if the source has SSE-C versions.
+/// The entry of [`Offer::omitted`], and the name of the resulting [`Difference`], if the source omits SSE-C versions.
 pub const SSE_C_OBJECTS: &str = "SSE-C objects";
 
 /// The value of one bucket setting.
@@ -225,8 +225,8 @@ impl Comparison {
     pub fn take_warning(&mut self) -> Option<String> {
         let index = self.differences.iter().position(|difference| difference.setting == SSE_C_OBJECTS)?;
         self.differences.remove(index);
-        let warning = "the source has objects with customer-provided keys (SSE-C), which are not replicated. This \
-                       bucket lacks them, and may serve older versions of their keys";
+        let warning = "the source has objects with customer-provided keys (SSE-C), which are not replicated \
+                       below feature level 9. This bucket lacks them, and may serve older versions of their keys";
         Some(warning.to_owned())
     }
 }

@@ -14,6 +14,7 @@ use replication_wire::protocol::{LifecycleRules, Secrets};
 use replication_wire::settings::TABLE_MAINTENANCE;
 use tempfile::TempDir;
 
+use crate::customer_keys;
 use crate::door::Door;
 use crate::kms;
 use crate::network::Network;
@@ -36,7 +37,11 @@ struct Backups {
 
 impl Backups {
     async fn open(seed: u64) -> Self {
-        let (door, folder) = (Door::open().await, TempDir::new().unwrap());
+        Self::of(Door::open().await, seed).await
+    }
+
+    async fn of(door: Door, seed: u64) -> Self {
+        let folder = TempDir::new().unwrap();
         let [env, random] =
             [!seed, seed].map(|seed| Env { entropy: Arc::new(SeededEntropy::new(seed)), ..Env::real() });
         let key = Key::create(&env, &folder.path().join("key")).unwrap();
@@ -372,4 +377,33 @@ async fn a_restore_sends_no_inventory_to_the_bucket_of_another_account() {
     let report = Box::pin(backups.repository.restore(&point.buckets["bucket"], &peer, target, async || true)).await;
     assert_eq!(report.unwrap().refused_settings[0].0, "inventories");
     assert!(services::copies(&new).await.is_empty());
+}
+
+#[tokio::test]
+async fn sse_c_objects_are_saved_after_the_upgrade_and_restored_or_repaired_as_ciphertext() {
+    let backups = Backups::of(customer_keys::open(8).await, 1).await;
+    customer_keys::write_originals(&backups.door).await;
+    let before = backups.run().await;
+    assert_eq!(before.buckets["bucket"].digest.skipped, 5);
+    drop(backups.network);
+    let door = Box::pin(backups.door.upgraded()).await;
+    let backups = Backups { network: Network::to(&door), door, ..backups };
+    assert!(matches!(backups.restore(&before, "bucket").await, Ok(Restored::AlreadyThere)));
+
+    let point = backups.run().await;
+    let digest = &point.buckets["bucket"].digest;
+    assert_eq!((digest.versions, digest.skipped), (5, 0));
+    assert_eq!(backups.problems().await, [""; 0]);
+    let other = customer_keys::open(9).await;
+    let restored = backups.restore_to(&Network::to(&other), &point, "copy", Target::Copy).await;
+    assert!(matches!(restored, Ok(Restored::Verified)), "{restored:?}");
+    customer_keys::lose_shards(&backups.door).await;
+    let repaired = backups.restore(&point, "bucket").await;
+    assert!(matches!(repaired, Ok(Restored::Repaired(3))), "{repaired:?}");
+    customer_keys::check_copies(&backups.door, &other, "copy").await;
+
+    let old = customer_keys::open(8).await;
+    let refused = backups.restore_to(&Network::to(&old), &point, "copy", Target::Copy).await;
+    let Ok(Restored::Incomplete(failures, _)) = refused else { panic!("{refused:?}") };
+    assert!(failures.count == 5 && failures.named[0].1.contains("finish the upgrade"), "{failures:?}");
 }

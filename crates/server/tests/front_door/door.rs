@@ -115,7 +115,22 @@ impl Door {
 
     /// Opens a node, which may join a cluster that already has the bucket and the second account.
     pub async fn open_with(env: Env, configure: impl FnOnce(&mut ClusterConfig)) -> Self {
-        let folder = TempDir::new().unwrap();
+        Self::open_in(env, TempDir::new().unwrap(), configure).await
+    }
+
+    /// Restarts the node, and finishes its upgrade to the highest feature level. It gets a new master key.
+    pub async fn upgraded(self) -> Self {
+        let Self { env, frontend, cluster, store, _maintenance, identities, directory, .. } = self;
+        drop((frontend, store, _maintenance, identities));
+        cluster.close().await.unwrap();
+        drop(cluster);
+        let door = Box::pin(Self::open_in(env, directory, |_| ())).await;
+        door.cluster.finish_upgrade().await.unwrap();
+        crate::kms::unlock(&door, &[]);
+        door
+    }
+
+    async fn open_in(env: Env, folder: TempDir, configure: impl FnOnce(&mut ClusterConfig)) -> Self {
         let disks = (1..=2).map(|number| folder.path().join(format!("disk{number}"))).collect();
         let mut config = ClusterConfig::new(disks);
         configure(&mut config);

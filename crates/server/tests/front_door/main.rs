@@ -8,6 +8,7 @@
 mod access;
 mod backups;
 mod configurations;
+mod customer_keys;
 mod details;
 mod door;
 mod effects;

@@ -42,6 +42,8 @@ pub struct Network {
 pub struct Faults {
     /// The number of bytes after which the body of the next streamed version ends.
     pub version_size_max: Option<usize>,
+    /// Whether a byte in the middle of the next streamed version is changed.
+    pub corrupts_version: bool,
     /// The body size of each streamed version so far.
     pub version_sizes: Vec<usize>,
     /// The number of further requests for a second part whose connection breaks.
@@ -132,8 +134,10 @@ impl Network {
             return Ok(request);
         }
         let (head, body) = request.into_parts();
-        let bytes = to_bytes(body, usize::MAX).await.map_err(io::Error::other)?;
-        let mut faults = self.faults.lock();
+        let mut bytes = to_bytes(body, usize::MAX).await.map_err(io::Error::other)?.to_vec();
+        let (mut faults, middle) = (self.faults.lock(), bytes.len() / 2);
+        bytes[middle] ^= u8::from(std::mem::take(&mut faults.corrupts_version));
+        let bytes = Bytes::from(bytes);
         faults.version_sizes.push(bytes.len());
         let chunks: Vec<io::Result<Bytes>> = match faults.version_size_max.take() {
             Some(size) => vec![Ok(bytes.slice(..size)), Err(io::ErrorKind::ConnectionReset.into())],

@@ -1,13 +1,14 @@
 //! Golden tests for the encoding of the site, link, pair, divergence and sent-stamp documents.
 
 use golden::Samples;
+use replication_wire::SseC;
 use replication_wire::protocol::SnapshotPin;
 use s3_wire::sites::{Limit, SiteOptions};
 
 use crate::divergence::Divergence;
 use crate::identities::SentStamp;
 use crate::link::{Existing, Link};
-use crate::pair::FormerPair;
+use crate::pair::{FormerPair, Pair};
 use crate::samples::{link, pair};
 use crate::site::Site;
 
@@ -33,5 +34,6 @@ fn golden_documents() {
     samples.add_postcard(8, "link-refuse-even-empty", &Link { existing: Existing::RefuseEvenEmpty, ..link() });
     samples.add_postcard::<SentStamp>(8, "sent", &(1 << 40));
     samples.add_postcard(9, "former-pair", &FormerPair::of(&pair()));
+    samples.add_postcard(9, "pair-with-sse-c", &Pair { sse_c: SseC::Copied, ..pair() });
     samples.check();
 }

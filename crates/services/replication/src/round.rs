@@ -9,7 +9,7 @@ use http::HeaderMap;
 use replication_client::{Failures, Peer, ReadabilityStatus, Reconciler};
 use replication_wire::protocol::{Acquire, FencingToken, Receive, SnapshotPin};
 use replication_wire::readability::Depth;
-use replication_wire::{SetDigest, Span};
+use replication_wire::{SetDigest, Span, SseC};
 use store::bucket::{Bucket, BucketId, deleted};
 
 use crate::divergence::{self, Divergence};
@@ -20,7 +20,7 @@ use crate::plain::{self, PlainCopy};
 use crate::site::{Connection, Sites};
 use crate::source::{self, Rules, Selection};
 use crate::stored::Stored;
-use crate::takeover::keep_removed_versions;
+use crate::takeover::{keep_removed_versions, last_preserved};
 
 const DAY_MILLIS: u64 = 24 * 3_600_000;
 /// How many round numbers are skipped when a replication target is taken over. The previous source may have persisted
@@ -173,6 +173,12 @@ impl Sites {
         Ok(None)
     }
 
+    /// Returns whether this cluster and that of `peer` can exchange SSE-C versions.
+    pub(crate) async fn sse_c_with(&self, peer: &Peer) -> Result<SseC> {
+        let copies = self.store.require_level(SseC::LEVEL).is_ok() && peer.has_level(SseC::LEVEL).await?;
+        Ok(if copies { SseC::Copied } else { SseC::Omitted })
+    }
+
     /// Returns whether a bucket is unchanged since a snapshot, or `None` if the snapshot is gone.
     pub(crate) async fn is_unchanged(&self, bucket: &Bucket, since: SnapshotPin) -> Result<Option<bool>> {
         match self.store.records().changes(bucket, Span { from: Some(since.name()), ..Span::default() }).await {
@@ -192,6 +198,11 @@ impl Round<'_> {
             found.is_unchanged = found.is_unchanged.and(Some(false));
         }
         if found.is_unchanged.is_some() && !self.knows_divergence().await? {
+            found.is_unchanged = None;
+        }
+        // The changes since a base do not include the SSE-C versions that it has omitted.
+        let has_omitted = self.link.value.base_digest().is_some_and(SetDigest::has_skipped);
+        if has_omitted && found.is_unchanged.is_some() && self.sse_c().await? == SseC::Copied {
             found.is_unchanged = None;
         }
         match (self.is_unchanged_here().await?, found.is_unchanged) {
@@ -229,6 +240,10 @@ impl Round<'_> {
         };
         let failures = self.send(here, &found).await?;
         offered.map(|()| failures)
+    }
+
+    async fn sse_c(&self) -> Result<SseC> {
+        if self.target.is_plain { Ok(SseC::Omitted) } else { self.sites.sse_c_with(&self.target.peer).await }
     }
 
     async fn require_running(&self) -> Result<()> {
@@ -366,6 +381,11 @@ impl Round<'_> {
         let snapshot = store.snapshots().find(bucket, &here.name()).await?.bucket;
         let span =
             Span { from: link.base.as_ref().map(|base| base.here.name()), to: Some(here.name()), ..Span::default() };
+        // An upgrade may have finished since the round has decided to keep a base that omits SSE-C versions.
+        let has_omitted = link.base_digest().is_some_and(SetDigest::has_skipped);
+        let sse_c = if has_omitted { SseC::Omitted } else { self.sse_c().await? };
+        let compares_all = sse_c == SseC::Copied && link.base.is_none();
+        let preserved_at = if compares_all { last_preserved(&self.target.peer).await? } else { None };
         Ok(Selection {
             store,
             bucket,
@@ -374,6 +394,8 @@ impl Round<'_> {
             rules: Rules::of(link)?,
             limiter: self.connection.limiter.clone(),
             losses: Losses::of(Origin::Here(store, bucket)),
+            sse_c,
+            preserved_at,
         })
     }
 

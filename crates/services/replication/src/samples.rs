@@ -2,7 +2,7 @@
 
 use replication_client::Failures;
 use replication_wire::protocol::{FencingToken, SnapshotPin};
-use replication_wire::{Local, Name, Object, Record, Retention, SetDigest};
+use replication_wire::{Local, Name, Object, Record, Retention, SetDigest, SseC};
 use store::bucket::BucketId;
 
 use crate::link::{Base, Existing, Link};
@@ -49,6 +49,7 @@ pub(crate) fn pair() -> Pair {
         progress,
         conflicts: Conflicts { count: 11, listed: [conflict].into(), holders: [(Side::There, 2)].into() },
         error: Some("error".into()),
+        sse_c: SseC::Omitted,
     }
 }
 

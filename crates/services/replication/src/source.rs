@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use bucket_config::ReplicationRule;
-use env::Env;
+use env::{Env, UnixMillis};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use replication_client::{Bytestream, Error, ReadabilityStatus, Result, Source};
 use replication_wire::protocol::Excerpt;
-use replication_wire::{Name, Page, Record, SetDigest, Span};
+use replication_wire::{Name, Page, Record, SetDigest, Span, SseC};
 use store::Store;
 use store::bucket::Bucket;
 
@@ -28,6 +28,9 @@ pub(crate) struct Selection<'a> {
     pub(crate) rules: Rules,
     pub(crate) limiter: Arc<Limiter>,
     pub(crate) losses: Losses<'a>,
+    pub(crate) sse_c: SseC,
+    /// The time of the target's last takeover, if its snapshot does not expire and SSE-C versions are copied.
+    pub(crate) preserved_at: Option<UnixMillis>,
 }
 
 impl Rules {
@@ -86,11 +89,12 @@ impl Selection<'_> {
 impl Source for Selection<'_> {
     async fn page(&self, after: Option<Name>) -> Result<Page> {
         let page = self.store.records().changes(self.bucket, Span { after, ..self.span.clone() }).await;
-        Ok(page.map_err(Error::of_source)?.filtered(|record| self.rules.select(record)))
+        Ok(self.sse_c.page(page.map_err(Error::of_source)?).filtered(|record| self.rules.select(record)))
     }
 
     async fn find(&self, name: &Name) -> Result<Option<Record>> {
-        let found = self.store.records().find(&self.snapshot, name).await.map_err(Error::of_source)?;
+        let mut found = self.store.records().find(&self.snapshot, name).await.map_err(Error::of_source)?;
+        found.iter_mut().for_each(|record| self.sse_c.apply(record));
         Ok(found.filter(|record| self.rules.select(record)))
     }
 
@@ -104,6 +108,10 @@ impl Source for Selection<'_> {
 
     fn removes(&self, name: &Name) -> bool {
         self.rules.remove(&name.key)
+    }
+
+    fn has_preserved(&self, had: &Record) -> bool {
+        self.preserved_at.is_some_and(|taken| had.modified <= taken.0)
     }
 
     async fn objection(&self, had: &Record, new: Option<&Record>) -> Result<Option<&'static str>> {

@@ -1,6 +1,7 @@
 //! Previews a takeover of a replication target with `--overwrite`: which of its settings are not replaced, and how many
 //! objects are removed. Also keeps the removed versions at a target whose snapshots would expire.
 
+use env::UnixMillis;
 use replication_client::Peer;
 use replication_wire::Span;
 use replication_wire::protocol::{BATCH_COUNT_MAX, LASTING_UNDO_LEVEL, TAKEOVER_SNAPSHOT_PREFIX};
@@ -8,6 +9,7 @@ use replication_wire::settings::KINDS;
 use s3_client::{Histories, KeyRange};
 use s3_wire::extension::Expiry;
 use s3_wire::extension::snapshots::{ExpireSnapshot, ListSnapshots};
+use s3_wire::timestamp::parse_rfc_3339;
 use store::bucket::Bucket;
 use store::list::ListRequest;
 
@@ -139,7 +141,7 @@ impl Sites {
         loop {
             let page = target.changes(&span).await?;
             surplus.compared += page.changes.len();
-            // A takeover does not remove SSE-C versions.
+            // A takeover removes no SSE-C version of a site that omits them.
             let records = page.changes.into_iter().filter_map(|change| change.after).filter(|it| it.is_readable());
             let names = Vec::from_iter(records.map(|record| record.name));
             let mut rest = names.as_slice();
@@ -155,6 +157,17 @@ impl Sites {
             }
         }
     }
+}
+
+/// Returns the time of the last takeover of `target` whose snapshot does not expire. Returns `None` if the site's
+/// access key may not list snapshots.
+pub(crate) async fn last_preserved(target: &Peer) -> Result<Option<UnixMillis>> {
+    let snapshots = match target.service.call(&target.bucket, &ListSnapshots::default()).await {
+        Err(error) if error.has_code(&["AccessDenied"]) => return Ok(None),
+        listed => listed?.snapshots,
+    };
+    let lasting = snapshots.iter().filter(|it| it.name.starts_with(TAKEOVER_SNAPSHOT_PREFIX) && it.expires.is_none());
+    Ok(lasting.filter_map(|snapshot| parse_rfc_3339(&snapshot.taken)).max())
 }
 
 /// Ensures that the snapshots of the takeovers of `target` do not expire. A site below [`LASTING_UNDO_LEVEL`] gives

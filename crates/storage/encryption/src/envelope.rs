@@ -59,6 +59,9 @@ pub(crate) enum Wrapping {
     Bucket { name: String, key: Vec<u8> },
     /// The SSE-C key.
     Customer,
+    /// The SSE-C key of an object that was copied as ciphertext. Its encryption is bound to the `bucket` and the
+    /// `write_ids` of the original upload. It exists from feature level 9 on.
+    CustomerCopy { bucket: u64, write_ids: Vec<u128> },
 }
 
 impl Envelope {
@@ -77,7 +80,7 @@ impl Envelope {
     pub fn service_keys(&self) -> Option<Vec<String>> {
         let name = |key: &WrappedKey| match &key.under {
             Wrapping::Named(name) | Wrapping::Bucket { name, .. } => Some(name.clone()),
-            Wrapping::Master(_) | Wrapping::Customer => None,
+            Wrapping::Master(_) | Wrapping::Customer | Wrapping::CustomerCopy { .. } => None,
         };
         self.keys.iter().map(name).collect()
     }

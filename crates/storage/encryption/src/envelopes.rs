@@ -183,10 +183,11 @@ impl Envelopes {
     ) -> Result<DataKeys> {
         let mut keys = DataKeys::new();
         for (key, layer) in envelope.keys.iter().zip(0..) {
+            let bucket = if let Wrapping::CustomerCopy { bucket: original, .. } = key.under { original } else { bucket };
             let context = context(&envelope.method, layer, bucket);
             let unwrapped = match (&key.under, customer) {
-                (Wrapping::Customer, None) => return Err(Error::CustomerKeyMissing),
-                (Wrapping::Customer, Some(customer)) => {
+                (Wrapping::Customer | Wrapping::CustomerCopy { .. }, None) => return Err(Error::CustomerKeyMissing),
+                (Wrapping::Customer | Wrapping::CustomerCopy { .. }, Some(customer)) => {
                     unwrap(&customer.key, &key.bytes, &context).map_err(|_| Error::CustomerKeyWrong)?
                 }
                 (_, Some(_)) => return Err(Error::CustomerKeyUnexpected),
@@ -215,7 +216,7 @@ impl Envelopes {
             Wrapping::Named(name) | Wrapping::Bucket { name, .. } => {
                 present.iter().flatten().all(|it| it.as_str() != name.as_str())
             }
-            Wrapping::Master(_) | Wrapping::Customer => false,
+            Wrapping::Master(_) | Wrapping::Customer | Wrapping::CustomerCopy { .. } => false,
         })
     }
 
@@ -292,7 +293,7 @@ impl Envelopes {
                 let service = self.service.as_deref().ok_or_else(|| Error::NoSuchKey { name: name.clone() })?;
                 Ok((service, KeyName::parse(name)?))
             }
-            Wrapping::Bucket { .. } | Wrapping::Customer => Err(Error::Damaged { what: "an envelope" }),
+            Wrapping::Bucket { .. } | Wrapping::Customer | Wrapping::CustomerCopy { .. } => Err(Error::Damaged { what: "an envelope" }),
         }
     }
 }

@@ -40,16 +40,18 @@ fn golden_envelopes() {
         Named: [Wrapping::Named("key".to_owned())],
         Bucket: [Wrapping::Bucket { name: "key".to_owned(), key: vec![1, 2] }],
         Customer: [Wrapping::Customer],
+        CustomerCopy: [Wrapping::CustomerCopy { bucket: 300, write_ids: vec![1 << 70, 5] }],
     });
     let wrapped = |under| WrappedKey { under, bytes: vec![3, 4] };
     let methods = methods.into_iter().map(|(name, method)| (name, method, Wrapping::Customer));
     let wrappings = wrappings.into_iter().map(|(name, under)| (name, Method::S3, under));
     let mut samples = Samples::new("envelopes");
     for (name, method, under) in methods.chain(wrappings) {
+        let level = if matches!(under, Wrapping::CustomerCopy { .. }) { 9 } else { 1 };
         let envelope = Envelope { method, keys: vec![wrapped(under), wrapped(Wrapping::Customer)] };
         let bytes = envelope.encode();
         assert_eq!(Envelope::decode(&bytes), Ok(envelope));
-        samples.add(1, &name, bytes);
+        samples.add(level, &name, bytes);
     }
     samples.check();
 }

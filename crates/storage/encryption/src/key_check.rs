@@ -91,7 +91,7 @@ impl WrappedKey {
         match &self.under {
             Wrapping::Master(_) => Some(MASTER_KEY_NAME),
             Wrapping::Named(name) | Wrapping::Bucket { name, .. } => Some(name),
-            Wrapping::Customer => None,
+            Wrapping::Customer | Wrapping::CustomerCopy { .. } => None,
         }
     }
 }

@@ -27,6 +27,7 @@ mod envelopes;
 mod history;
 mod key_check;
 mod key_sample;
+mod portable;
 mod subkeys;
 mod tier_key;
 
@@ -55,6 +56,7 @@ pub use key_file::KeyFile;
 pub use key_name::{KeyName, MANAGED_KEY};
 pub use key_sample::{KeyActivity, KeySample};
 pub use local::{LocalKeys, MasterKey};
+pub use portable::PortableEnvelope;
 pub use service::{KeyFuture, KeyService};
 pub use tier_key::TierKey;
 pub use vault::{Vault, VaultConfig};

@@ -143,7 +143,7 @@ impl<'a, 'b> BucketWriter<'a, 'b> {
                     saved = self.salvage.copy(self.output.repository, &mut self.output.data, &name).await?;
                 }
                 entries.extend(saved.map(|saved| (name.clone(), saved)));
-                let is_kept = self.open.contains_key(&name) || entries.contains_key(&name);
+                let is_kept = entries.get(&name).or(self.open.get(&name)).is_some_and(|it| it.record.is_readable());
                 let outcome =
                     if is_kept { "its previous backup is kept" } else { "it is missing from this restore point" };
                 self.failures.add(&name.key, &format!("cannot be read, so {outcome}: {reason}"));

@@ -60,7 +60,7 @@ pub(crate) struct PageLink {
     pub(crate) packs: BTreeSet<PackId>,
 }
 
-/// A version and the location of its data. An SSE-C version has no data in the backup.
+/// A version and the location of its data. An omitted SSE-C version has no data in the backup.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) record: Record,

@@ -18,7 +18,7 @@ use replication_wire::protocol::{
 };
 use replication_wire::readability::Depth;
 use replication_wire::settings::{ACL, ENCRYPTION, KINDS, LIFECYCLE, Offer, POLICY, SERVICES, TABLE_MAINTENANCE};
-use replication_wire::{Change, Encryption, Name, Page, Piece, Record, Span};
+use replication_wire::{Change, Encryption, Name, Page, Piece, Record, Span, SseC};
 use s3_client::Service;
 use s3_wire::xml::Element;
 
@@ -129,8 +129,10 @@ impl Repository {
     ) -> Result<RestoreReport> {
         let index = &self.read::<Index>(&saved.index).await?;
         create(bucket, index, target).await?;
+        let sse_c = if saved.digest.skipped == 0 { SseC::Copied } else { SseC::Omitted };
         let is_whole = async || {
-            Ok::<_, Error>(bucket.compute_digest(Span::default()).await?.digest().digest == saved.digest.digest)
+            let digest = bucket.compute_digest_as(Span::default(), sse_c).await?.digest();
+            Ok::<_, Error>(digest.digest == saved.digest.digest)
         };
         let (source, expected) = (u128::from(self.holder), bucket.describe().await?.binding);
         let is_free = match expected {

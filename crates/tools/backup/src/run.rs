@@ -232,7 +232,8 @@ impl<'a> Output<'a> {
         };
         let salvage = Salvage::new(self.fallback.get(&source.bucket).map(|saved| saved.index.clone()));
         let mut writer = BucketWriter::new(self, source, pin, last_index.as_ref(), salvage);
-        match last.as_ref().and_then(|last| last.pin) {
+        // The changes since a backup do not include the SSE-C versions that it has omitted.
+        match last.as_ref().filter(|last| last.digest.skipped == 0).and_then(|last| last.pin) {
             Some(base) if source.is_unchanged(base).await?.is_some() => writer.follow(base).await?,
             _ => writer.compare().await?,
         }
@@ -254,8 +255,7 @@ impl<'a> Output<'a> {
         Excerpt { piece, range, .. }: Excerpt,
         bytes: &[u8],
     ) -> Result<()> {
-        let ends_body =
-            piece == Piece::Body && entry.record.object.as_ref().is_some_and(|it| it.content.size == range.end);
+        let ends_body = piece == Piece::Body && entry.record.body_size() == range.end;
         let blob = entry.pieces.entry(piece).or_default();
         blob.extend(self.data.append(bytes).await?);
         if ends_body && self.bodies.add(&entry.record, blob) {

@@ -126,6 +126,8 @@ fn messages_between_clusters_are_as_they_were() {
     samples.add_postcard(7, "imported-Record", &Record { local, ..record() });
     let key = KmsKey { id: "key".to_owned(), is_dual: true, has_bucket_key: false };
     samples.add_postcard(8, "kms-Encryption", &Encryption::Kms(Box::new(key)));
+    let envelope = CustomerEnvelope { wrapped_key: vec![1, 2], bucket: 300, write_ids: vec![1 << 70], is_copy: true };
+    samples.add_postcard(9, "ciphertext-Encryption", &Encryption::Ciphertext(Box::new(envelope)));
     let marker = Record { name: name(), place: None, modified: 5, object: None, local: Local::default() };
     samples.add_postcard(7, "Repair", &Write::Repair(Box::new(marker), vec![(Piece::Body, 6)]));
     let unreadable = Vec::from([Cause::ShardsLost, Cause::KeyMissing, Cause::Unavailable].map(|cause| (name(), cause)));

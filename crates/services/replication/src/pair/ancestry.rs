@@ -30,8 +30,9 @@ pub(super) async fn are_copies(buckets: &Buckets<'_>) -> Result<bool> {
 
 /// Returns whether both buckets have the same versions, so that their union revives none.
 pub(super) async fn are_equal(buckets: &Buckets<'_>) -> Result<bool> {
-    let here = buckets.compute_digest(Side::Here, Span::default()).await?;
-    Ok(here.readable() == buckets.compute_digest(Side::There, Span::default()).await?.readable())
+    let sse_c = buckets.sites.sse_c_with(&buckets.there).await?;
+    let here = buckets.compute_digest_as(Side::Here, Span::default(), sse_c).await?;
+    Ok(here.readable() == buckets.compute_digest_as(Side::There, Span::default(), sse_c).await?.readable())
 }
 
 fn is_same_write(one: &Record, other: &Record) -> bool {

@@ -11,7 +11,7 @@ use replication_client::{Bytestream, Failed, Peer, Sender, write_batches};
 use replication_wire::protocol::{
     BATCH_COUNT_MAX, Excerpt, FencingToken, Lookup, PairAcquire, Pairing, Receive, SnapshotPin, Versioning, Write,
 };
-use replication_wire::{Name, Page, SetDigest, Span};
+use replication_wire::{Name, Page, SetDigest, Span, SseC};
 use store::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
 use store::object::RetentionMode;
 use store::replication::{Payload, Records};
@@ -32,6 +32,8 @@ pub(super) struct Buckets<'a> {
     pub(super) here: &'a Bucket,
     pub(super) there: Peer,
     pub(super) connection: Arc<Connection>,
+    /// The form of the SSE-C versions in all records and digests, which is that of the pair.
+    pub(super) sse_c: SseC,
 }
 
 /// The observed state of two buckets that are eligible for two-way replication.
@@ -58,7 +60,7 @@ impl<'a> Buckets<'a> {
         if connection.site.options.plain {
             return Err(Error::Invalid("two-way replication requires a Stonecrop site, not a plain target"));
         }
-        Ok(Self { sites, here, there: connection.peer(&pair.target), connection })
+        Ok(Self { sites, here, there: connection.peer(&pair.target), connection, sse_c: pair.sse_c })
     }
 
     /// Checks that the two buckets can form `pair`, and returns their state. Changes nothing.
@@ -148,20 +150,25 @@ impl<'a> Buckets<'a> {
     }
 
     pub(super) async fn changes(&self, side: Side, span: Span) -> Result<Page> {
-        Ok(match side {
+        Ok(self.sse_c.page(match side {
             Side::Here => self.records().changes(self.here, span).await?,
             Side::There => self.there.changes(&span).await?,
-        })
+        }))
     }
 
     /// Returns the set digest of one side's changes in `span`, a range of names between two snapshots.
-    pub(super) async fn compute_digest(&self, side: Side, mut span: Span) -> Result<SetDigest> {
+    pub(super) async fn compute_digest(&self, side: Side, span: Span) -> Result<SetDigest> {
+        self.compute_digest_as(side, span, self.sse_c).await
+    }
+
+    /// Like [`Buckets::compute_digest`], with a choice for SSE-C versions.
+    pub(super) async fn compute_digest_as(&self, side: Side, mut span: Span, sse_c: SseC) -> Result<SetDigest> {
         if side == Side::There {
-            return Ok(self.there.compute_digest(span).await?);
+            return Ok(self.there.compute_digest_as(span, sse_c).await?);
         }
         let mut total = SetDigest::default();
         loop {
-            let (set_digest, next) = self.records().compute_digest(self.here, span.clone()).await?;
+            let (set_digest, next) = self.records().compute_digest(self.here, span.clone(), sse_c).await?;
             total.add(&set_digest);
             span.after = next;
             if span.after.is_none() {
@@ -194,6 +201,7 @@ impl<'a> Buckets<'a> {
                     Side::There => self.there.look_up(snapshot, rest).await?,
                 });
             }
+            found.iter_mut().filter_map(|it: &mut Lookup| it.record.as_mut()).for_each(|it| self.sse_c.apply(it));
             Ok(found)
         };
         let requests: Vec<_> = names.chunks(BATCH_COUNT_MAX).map(|names| look_up(names).boxed()).collect();

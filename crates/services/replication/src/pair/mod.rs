@@ -31,9 +31,9 @@ mod side;
 mod status;
 
 use replication_wire::protocol::{FencingToken, Receive, SnapshotPin, Versioning};
-use replication_wire::{Name, Record, SetDigest};
+use replication_wire::{Name, Record, SetDigest, SseC};
 use s3_wire::extension::replication::Recovery;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use store::bucket::{Bucket, BucketId};
 
 use self::buckets::{Buckets, Found};
@@ -77,6 +77,10 @@ pub(crate) struct Pair {
     pub(crate) conflicts: Conflicts,
     /// The error of the last replication round.
     pub(crate) error: Option<String>,
+    /// The treatment of SSE-C versions. It changes only when a pass starts, because a receipt must not make an omitted
+    /// version look delivered.
+    #[serde(skip_serializing_if = "is_omitted", deserialize_with = "omitted_if_absent")]
+    pub(crate) sse_c: SseC,
 }
 
 /// The persistent progress of two-way replication, whose passes each merge one side's snapshot into the other side.
@@ -141,7 +145,7 @@ impl Progress {
         self.last[self.turn.other()].as_ref()
     }
 
-    /// Returns the last pass of each side if their snapshots are equal, ignoring SSE-C versions, which are not sent.
+    /// Returns the last pass of each side if their snapshots are equal, ignoring omitted SSE-C versions.
     fn agreed(&self) -> Option<BySide<&Ended>> {
         let (here, there) = self.last[Side::Here].as_ref().zip(self.last[Side::There].as_ref())?;
         let are_equal = here.set_digest.readable() == there.set_digest.readable();
@@ -330,10 +334,20 @@ impl Sites {
             progress: Progress::default(),
             conflicts: Conflicts::default(),
             error: None,
+            sse_c: SseC::Omitted,
         };
         FormerPair::recall(&self.store, &mut pair).await?;
         Ok(Stored::new(Pair::name_of(bucket), pair))
     }
+}
+
+fn is_omitted(sse_c: &SseC) -> bool {
+    *sse_c == SseC::Omitted
+}
+
+/// Decodes the last field of a pair, before which the documents of feature level 8 end.
+fn omitted_if_absent<'de, D: Deserializer<'de>>(input: D) -> std::result::Result<SseC, D::Error> {
+    Ok(SseC::deserialize(input).unwrap_or_default())
 }
 
 /// Returns the holder id under which both sides pin the snapshots of a pair's passes.

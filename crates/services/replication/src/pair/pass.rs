@@ -247,6 +247,7 @@ impl<'a> Pass<'a> {
         let (mut differences, mut news) = (Vec::new(), Vec::new());
         for (name, mut sides) in candidates {
             let [before, after] = [target, source].map(|side| sides[side].take().flatten().filter(Record::is_readable));
+            let before = before.filter(|record| self.returns.is_some() || self.was_shared(record));
             let own_base = self.own_base(&name).filter(|_| self.returns.is_none());
             let base = own_base.unwrap_or_else(|| before.clone());
             if !is_same(&base, &after) {
@@ -258,6 +259,13 @@ impl<'a> Pass<'a> {
             self.restore_bases(&mut news, binding).await?;
         }
         Ok((news, differences))
+    }
+
+    /// Returns whether the last completed pass has covered this record of its snapshot. The other side never had an
+    /// SSE-C version that the pass has omitted, so its absence there is not a deletion.
+    fn was_shared(&self, record: &Record) -> bool {
+        let has_omitted = self.pair.value.progress.base().is_some_and(|base| base.set_digest.has_skipped());
+        record.is_readable() && !(has_omitted && record.envelope().is_some())
     }
 
     /// Returns the recorded merge base of a version that failed in the last completed pass.
@@ -286,7 +294,7 @@ impl<'a> Pass<'a> {
                 it.base = self.own_base(&it.name).unwrap_or_else(|| match mark {
                     Some(Mark::Snapshot) => before.clone(),
                     Some(Mark::Unknown) => None,
-                    None => previous.filter(Record::is_readable),
+                    None => previous.filter(|record| self.was_shared(record)),
                 });
             }
             it.mark = Mark::of(it.base.as_ref(), it.source.as_ref(), before.as_ref());

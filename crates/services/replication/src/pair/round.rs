@@ -10,7 +10,7 @@ use env::Bug;
 use http::HeaderMap;
 use replication_client::{ReadabilityStatus, Remedy};
 use replication_wire::protocol::{FencingToken, PairAcquire, SnapshotPin};
-use replication_wire::{SetDigest, Span};
+use replication_wire::{SetDigest, Span, SseC};
 
 use super::buckets::{Buckets, Found};
 use super::failures::Failures;
@@ -161,6 +161,10 @@ impl Round<'_> {
         let progress = &self.pair.value.progress;
         let is_settled = progress.open.is_none() && progress.failed().next().is_none();
         let Some(last) = progress.agreed().filter(|_| is_settled) else { return Ok(false) };
+        let has_omitted = Side::BOTH.into_iter().any(|side| last[side].set_digest.has_skipped());
+        if has_omitted && self.buckets.sites.sse_c_with(&self.buckets.there).await? == SseC::Copied {
+            return Ok(false);
+        }
         let (now, hold_seconds) = (self.now(), self.buckets.connection.site.options.hold_seconds);
         for side in Side::BOTH {
             let is_fresh = now.abs_diff(last[side].taken) < hold_seconds * 1000 / 2;
@@ -311,6 +315,9 @@ impl Round<'_> {
         let Pair { source, progress: Progress { turn, open, .. }, .. } = self.pair.value;
         let new = || (SnapshotPin::new(holder(source), sites.env.random_u128()), self.now());
         let (snapshot, taken) = open.unwrap_or_else(new);
+        if open.is_none() {
+            self.pair.value.sse_c = sites.sse_c_with(there).await?;
+        }
         self.pair.value.progress.open = Some((snapshot, taken));
         self.pair.save(&sites.store).await?;
         if open.is_none() {
@@ -324,6 +331,7 @@ impl Round<'_> {
             // would then look like those of a restored site, which stops the pair.
             self.pair.save(&sites.store).await?;
         }
+        self.buckets.sse_c = self.pair.value.sse_c;
         Ok((snapshot, taken))
     }
 
@@ -348,7 +356,8 @@ impl Round<'_> {
 
     /// Returns the set digest of a side's snapshot, computed incrementally from its last pass.
     async fn compute_digest(&self, side: Side, snapshot: SnapshotPin) -> Result<SetDigest> {
-        let last = self.pair.value.progress.last[side].as_ref().filter(|last| last.has_digest());
+        let has_other_form = |last: &Ended| self.buckets.sse_c == SseC::Copied && last.set_digest.has_skipped();
+        let last = self.pair.value.progress.last[side].as_ref().filter(|it| it.has_digest() && !has_other_form(it));
         let from = last.map(|last| last.snapshot.name());
         let mut set_digest =
             self.buckets.compute_digest(side, Span { from, to: Some(snapshot.name()), ..Span::default() }).await?;

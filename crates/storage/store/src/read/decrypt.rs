@@ -4,9 +4,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use encryption::{CHUNK_SIZE, DataKey, Ending, SegmentCipher, SegmentName};
+use encryption::{CHUNK_SIZE, DataKey, Ending, Envelope, SegmentCipher, SegmentName};
 use env::Buffers;
-use meta::record::ObjectRecord;
+use meta::record::{ObjectRecord, Segment};
 
 use crate::error::Result;
 
@@ -59,12 +59,22 @@ pub(crate) fn decrypt_small(keys: &[DataKey], encrypted: &Bytes) -> Result<Bytes
     Ok(plain.into())
 }
 
-/// Returns the name under which the segment at `position` was encrypted. The name does not depend on the write's
-/// layout.
-pub(crate) fn name_of(record: &ObjectRecord, position: usize) -> SegmentName {
-    match record.parts.get(position) {
+/// Returns the name under which each segment of `record` was encrypted. The names do not depend on the writes' layouts.
+///
+/// # Errors
+///
+/// `Damaged` when the envelope cannot be decoded.
+pub(crate) fn segment_names(record: &ObjectRecord) -> Result<Vec<SegmentName>> {
+    let encryption = record.encryption.as_ref().filter(|_| !record.parts.is_empty());
+    let envelope = encryption.map(|encryption| Envelope::decode(&encryption.envelope)).transpose()?;
+    let original_ids = envelope.as_ref().and_then(Envelope::original_write_ids).unwrap_or_default();
+    let name = |(position, segment): (usize, &Segment)| match record.parts.get(position) {
         Some(_) if position == 0 && record.was_whole => SegmentName::Whole,
-        Some(part) => SegmentName::Part { number: part.number, write_id: record.segments()[position].write_id.0 },
+        Some(part) => {
+            let write_id = original_ids.get(position).copied().unwrap_or(segment.write_id.0);
+            SegmentName::Part { number: part.number, write_id }
+        }
         None => SegmentName::Whole,
-    }
+    };
+    Ok(record.segments().iter().enumerate().map(name).collect())
 }

@@ -10,7 +10,7 @@ use meta::record::{ObjectRecord, Segment, WriteId};
 use crate::error::Result;
 use crate::layout::Layout;
 use crate::read::compressed::is_compressed;
-use crate::read::decrypt::{Decryptor, name_of};
+use crate::read::decrypt::{Decryptor, segment_names};
 use crate::tier;
 
 const DAMAGED_MANIFEST: Error = Error::Damaged { what: "the manifest of an encrypted body" };
@@ -57,8 +57,8 @@ impl Sources {
     pub(crate) fn new(record: &ObjectRecord, keys: Option<&[DataKey]>, range: &Range<u64>) -> Result<Self> {
         let mut wanted = Vec::new();
         let mut start = 0;
-        for (position, segment) in record.segments().iter().enumerate() {
-            let cipher = keys.map(|keys| SegmentCipher::new(keys, name_of(record, position))).transpose()?;
+        for (segment, name) in record.segments().iter().zip(segment_names(record)?) {
+            let cipher = keys.map(|keys| SegmentCipher::new(keys, name)).transpose()?;
             let size = match &cipher {
                 Some(cipher) => plain_size(cipher, segment)?,
                 None => segment.size,

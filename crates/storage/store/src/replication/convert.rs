@@ -35,7 +35,7 @@ pub(super) fn record(view: &dyn View, bucket: BucketId, key: &str, version: Plac
         VersionRecord::Marker(marker) => (marker.modified, Local::default(), None),
         VersionRecord::Object(stored) => {
             let annotations = annotations(view, bucket, key, &stored)?;
-            (stored.modified, local(view, &stored)?, Some(Object { annotations, ..object(stored) }))
+            (stored.modified, local(view, bucket, &stored)?, Some(Object { annotations, ..object(stored) }))
         }
     };
     Ok(Record { name, place, modified: modified.millis().0, object, local: Local { imported_id, ..local } })
@@ -75,8 +75,8 @@ fn object(stored: ObjectRecord) -> Object {
     Object { content, tags: stored.tags, retention, hold, annotations: BTreeMap::new() }
 }
 
-fn local(view: &dyn View, stored: &ObjectRecord) -> Result<Local> {
-    let encryption = super::protection::canonical(view, stored)?;
+fn local(view: &dyn View, bucket: BucketId, stored: &ObjectRecord) -> Result<Local> {
+    let encryption = super::protection::canonical(view, bucket, stored)?;
     let writes: Vec<u8> = stored.segments().iter().flat_map(|segment| segment.write_id.0.to_be_bytes()).collect();
     let body_id = if writes.is_empty() { None } else { blake3::hash(&writes).as_bytes().first_chunk().copied() };
     Ok(Local { encryption, acl: stored.acl.clone(), body_id, imported_id: None })

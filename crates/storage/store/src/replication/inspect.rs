@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use encryption::{Envelope, Method};
+use encryption::Envelope;
 use futures_util::future::join_all;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use meta::query::PackedPlace;
@@ -13,6 +13,7 @@ use meta::{BucketId, View, query};
 use replication_wire::readability::{Cause, Depth, Inspection, Position};
 use replication_wire::{Name, Piece};
 
+use super::ciphertext::{as_stored, has_customer_key};
 use super::{NO_BUCKET, PAGE_ANNOTATIONS_MAX, Records, convert};
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
@@ -96,7 +97,7 @@ impl Sample {
 type RefusedKeys = BTreeMap<Vec<String>, Cause>;
 
 impl Records<'_> {
-    /// Inspects the next page of a bucket's versions. Versions with SSE-C are skipped.
+    /// Inspects the next page of a bucket's versions.
     ///
     /// # Errors
     ///
@@ -286,7 +287,8 @@ impl Records<'_> {
     }
 }
 
-/// Returns the body and the annotations of an object, with their present layouts. Returns none for SSE-C.
+/// Returns the body and the annotations of an object, with their present layouts. An SSE-C body appears as its
+/// ciphertext, which is inspected and repaired without a key.
 pub(super) fn stored_pieces(
     view: &dyn View,
     layouts: &mut PresentLayouts<'_>,
@@ -294,11 +296,7 @@ pub(super) fn stored_pieces(
     object: ObjectRecord,
 ) -> Result<StoredPieces> {
     let (mut pieces, mut records) = (StoredPieces::new(), Vec::new());
-    if let Some(record) = &object.encryption
-        && Envelope::decode(&record.envelope)?.method == Method::Customer
-    {
-        return Ok(pieces);
-    }
+    let object = if has_customer_key(&object)? { as_stored(object) } else { object };
     if 0 < object.annotations {
         let version = object.version.into();
         let all = query::Annotations { key, version, prefix: "", after: None, limit: usize::MAX };

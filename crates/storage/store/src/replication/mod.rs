@@ -5,9 +5,11 @@
 //! result, and `repair` restores their data from a good copy. `settings` reads the bucket settings that are copied
 //! too. `lead` refuses version ids from the future. `backup_term` marks the snapshots of completed backups.
 //! `proven` tracks the last complete round of a replica with tables, and promotes replicas. `locked_tables` returns
-//! to that round under object lock. `transfers` keeps the parts of interrupted transfers.
+//! to that round under object lock. `transfers` keeps the parts of interrupted transfers. `ciphertext` handles the
+//! bodies of SSE-C versions.
 
 pub(crate) mod backup_term;
+mod ciphertext;
 mod convert;
 mod inspect;
 mod lead;
@@ -28,7 +30,7 @@ use meta::command::{DropReason, DropSnapshot};
 use meta::record::BucketRecord;
 use meta::{Command, View, level, query};
 use replication_wire::protocol::{Description, Excerpt, FencingToken, SnapshotPin, Versioning};
-use replication_wire::{Change, Name, Page, Piece, Record, SetDigest, Span};
+use replication_wire::{Change, Name, Page, Piece, Record, SetDigest, Span, SseC};
 
 pub(crate) use self::inspect::Sample;
 pub(crate) use self::pair::{is_merge_base, refuse_merge_base};
@@ -167,12 +169,12 @@ impl Records<'_> {
     /// # Errors
     ///
     /// As [`Records::changes`].
-    pub async fn compute_digest(self, bucket: &Bucket, mut span: Span) -> Result<(SetDigest, Option<Name>)> {
+    pub async fn compute_digest(self, bucket: &Bucket, mut span: Span, sse_c: SseC) -> Result<(SetDigest, Option<Name>)> {
         let id = bucket.id;
         let set_digest = move |view: &dyn View| {
             let mut set_digest = SetDigest::default();
             for _ in 0..SUMMED_PAGES_MAX {
-                let Page { changes, next } = page(view, id, &span)?;
+                let Page { changes, next } = sse_c.page(page(view, id, &span)?);
                 set_digest.add(&SetDigest::of(&changes));
                 span.after = next;
                 if span.after.is_none() {
@@ -216,20 +218,27 @@ impl Records<'_> {
         self.store.metadata().query(move |view| Ok(current(view))).await?
     }
 
-    /// Opens a range of a version's body, or one of its annotations, for reading as plaintext.
+    /// Opens a range of a version's body, or one of its annotations, for reading. The data is plaintext, except
+    /// for the body of an SSE-C version.
     ///
     /// # Errors
     ///
     /// As [`Store::get_object`].
     pub async fn read(self, snapshot: &Bucket, excerpt: Excerpt) -> Result<ObjectBody> {
-        let ((key, version), range) = (convert::version_key(&excerpt.name), excerpt.range);
+        let ((key, version), range) = (convert::version_key(&excerpt.name), &excerpt.range);
         let version = Some(version);
-        match excerpt.piece {
+        match excerpt.piece.clone() {
             Piece::Body if range.is_empty() => Ok(Box::pin(stream::empty())),
             Piece::Body => {
                 let range = Some(ByteRange::Between(range.start, range.end - 1));
                 let request = GetRequest { version, range, ..GetRequest::default() };
-                Ok(self.store.get_object(snapshot, &key, request).await?.body)
+                match self.store.get_object(snapshot, &key, request).await {
+                    // A range of ciphertext can start beyond the end of the plaintext.
+                    Err(error @ (Error::Key(encryption::Error::CustomerKeyMissing) | Error::InvalidRange { .. })) => {
+                        Box::pin(self.read_ciphertext(snapshot, &excerpt)).await?.ok_or(error)
+                    }
+                    reader => Ok(reader?.body),
+                }
             }
             Piece::Annotation(name) => {
                 Ok(self.store.annotations().get(snapshot, &AnnotationTarget { key, version, name }).await?.body)

@@ -6,10 +6,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
+use replication_wire::message;
+use replication_wire::protocol::BLOCK_SIZE;
 
-use crate::error::Result;
-use crate::write::body::{Body, BodyError};
+use crate::error::{Error, Result};
+use crate::write::body::{Body, BodyError, StreamBody};
 
 /// A request body that contains the data and the annotations of a replicated version, one after the other.
 pub struct Payload(Arc<Mutex<Unread>>);
@@ -47,6 +50,24 @@ impl Payload {
             bytes.extend_from_slice(&chunk?);
         }
         Ok(bytes)
+    }
+
+    /// Returns the `size` bytes that the rest of the payload has as one message per block. No byte of a block is
+    /// returned before its checksum is verified.
+    #[must_use]
+    pub fn in_blocks(self, size: u64) -> Self {
+        let next = |(framed, left): (Self, u64)| async move {
+            let of_body = |error| if let Error::Body(error) = error { error } else { BodyError::Incomplete };
+            if left == 0 {
+                return framed.finish().await.map(|()| None).map_err(of_body);
+            }
+            let size = left.min(BLOCK_SIZE as u64);
+            let encoded = Bytes::from(framed.read(size + message::OVERHEAD).await.map_err(of_body)?);
+            let ((), block) =
+                message::decode_with(&encoded).map_err(|_| BodyError::Malformed("a block has a wrong checksum"))?;
+            Ok(Some((encoded.slice_ref(block), (framed, left - size))))
+        };
+        Self::new(Box::new(StreamBody(stream::try_unfold((self, size), next).fuse().boxed())))
     }
 
     /// Waits for the end of the body, where its signature is verified. Fails if any bytes remain.

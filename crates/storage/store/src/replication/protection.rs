@@ -1,10 +1,10 @@
 //! The encryption of a version in its canonical record and in its copies (decision 0030).
 
-use encryption::{Envelope, KeyUse, MANAGED_KEY, Method, Protection};
-use meta::View;
+use encryption::{Envelope, KeyUse, MANAGED_KEY, Method, PortableEnvelope, Protection};
 use meta::level::FeatureLevel;
 use meta::record::ObjectRecord;
-use replication_wire::{Encryption, KmsKey, Record};
+use meta::{BucketId, View, query};
+use replication_wire::{CustomerEnvelope, Encryption, KmsKey, Record, SseC};
 
 use super::Records;
 use crate::bucket::Bucket;
@@ -63,9 +63,18 @@ impl Records<'_> {
 }
 
 /// Returns the canonical form of an object's encryption.
-pub(super) fn canonical(view: &dyn View, stored: &ObjectRecord) -> Result<Encryption> {
+pub(super) fn canonical(view: &dyn View, bucket: BucketId, stored: &ObjectRecord) -> Result<Encryption> {
     let Some(record) = &stored.encryption else { return Ok(Encryption::None) };
-    let method = Envelope::decode(&record.envelope)?.method;
+    let envelope = Envelope::decode(&record.envelope)?;
+    if envelope.method == Method::Customer && SseC::LEVEL <= view.level() {
+        let origin = query::bucket_by_id(view, bucket)?.ok_or(Error::NoSuchBucket)?.origin.unwrap_or(bucket);
+        let write_ids = stored.segments().iter().take(stored.parts.len()).map(|segment| segment.write_id.0);
+        let PortableEnvelope { wrapped_key, bucket, write_ids } =
+            envelope.portable(origin.0, write_ids).ok_or(encryption::Error::Damaged { what: "an envelope" })?;
+        let is_copy = envelope.original_write_ids().is_some();
+        return Ok(Encryption::Ciphertext(Box::new(CustomerEnvelope { wrapped_key, bucket, write_ids, is_copy })));
+    }
+    let method = envelope.method;
     let is_dual = matches!(method, Method::Dual(_));
     Ok(match method {
         Method::Kms(key) | Method::Dual(key) if KMS_KEYS <= view.level() => {

@@ -1,8 +1,9 @@
 //! Writes canonical records into a replica. Every body and annotation is verified against the checksum in its record.
+//! The ciphertext of an SSE-C version is stored as it arrives.
 
 use std::collections::BTreeMap;
 
-use encryption::{Protection, SegmentName};
+use encryption::{CHUNK_SIZE, Protection, SegmentName, TAG_SIZE};
 use env::UnixMillis;
 use meta::Command;
 use meta::command::{
@@ -12,6 +13,7 @@ use meta::record::{Body, Hlc, ImportedId, ObjectRecord, Segment, StorageClass, W
 use replication_wire::protocol::{Acquire, FencingToken, TAKEOVER_SNAPSHOT_PREFIX, Versioning, Write};
 use replication_wire::{Annotation, Object, Piece, Record};
 
+use super::ciphertext::as_stored;
 use super::convert::{self, INVALID};
 use super::transfers::Transfer;
 use super::{Payload, Records};
@@ -21,7 +23,7 @@ use crate::bucket::{self, Bucket, BucketLock};
 use crate::checksum::{Checksum, ChecksumKind, ChecksumRequest};
 use crate::error::{Error, Result};
 use crate::store::Store;
-use crate::write::body_writer::{BodyPlan, Content, DiscardOnDrop, store_body};
+use crate::write::body_writer::{BodyPlan, Content, DiscardOnDrop, Input, store_input};
 use crate::write::encrypt::ObjectEncryptor;
 use crate::write::pool::hint_if_tiered;
 use crate::write::put::{ExpectedBody, OBJECT_SIZE_MAX};
@@ -30,6 +32,8 @@ use crate::write::retarget::WrittenTargets;
 /// Maximum number of pieces (body and annotations) of one received version that are stored inline in its command.
 /// Further pieces are striped, regardless of their size.
 const INLINE_COUNT_MAX: usize = 64;
+/// The size of the largest body or part with the tags of its chunks.
+const CIPHERTEXT_SIZE_MAX: u64 = OBJECT_SIZE_MAX + OBJECT_SIZE_MAX.div_ceil(CHUNK_SIZE as u64) * TAG_SIZE as u64;
 
 const NOT_KEPT: Error =
     Error::InvalidRequest("The first parts of the version are no longer kept, so its transfer must start again");
@@ -40,6 +44,7 @@ pub(super) struct PieceWriter<'a> {
     store: &'a Store,
     bucket: &'a Bucket,
     protection: Option<Protection>,
+    pub(super) input: Input,
     pub(super) payload: Payload,
     writes: Vec<ActiveWrite>,
     discards: Vec<DiscardOnDrop<'a>>,
@@ -145,14 +150,17 @@ impl Records<'_> {
 impl<'a> PieceWriter<'a> {
     pub(super) fn new(store: &'a Store, bucket: &'a Bucket, protection: Option<Protection>, payload: Payload) -> Self {
         let (writes, discards, targets) = (Vec::new(), Vec::new(), WrittenTargets::new());
-        Self { store, bucket, protection, payload, writes, discards, targets, striped: Vec::new() }
+        Self { store, bucket, protection, input: Input::Plaintext, payload, writes, discards, targets, striped: Vec::new() }
     }
 
     async fn object(&mut self, record: &Record, object: &Object, pieces: &[(Piece, u64)]) -> Result<ReceivedObject> {
         if COUNT_MAX < object.annotations.len() as u64 || !pieces.is_sorted_by(|first, second| first.0 < second.0) {
             return Err(INVALID);
         }
-        if !pieces.is_empty() {
+        let envelope = record.envelope().map(|it| self.store.records().stored_envelope(object, it)).transpose()?;
+        if envelope.is_some() {
+            (self.protection, self.input) = (None, Input::Ciphertext);
+        } else if !pieces.is_empty() {
             self.protection = self.store.records().protection(self.bucket, record, self.protection.take()).await?;
         }
         let (mut stored, mut intent_epochs) = (convert::stored(record, object)?, Vec::new());
@@ -160,11 +168,13 @@ impl<'a> PieceWriter<'a> {
         for (piece, size) in pieces {
             match piece {
                 Piece::Body => {
-                    if stored.parts.is_empty() {
-                        self.fill(&mut stored).await?;
+                    let mut sent = as_stored(ObjectRecord { encryption: envelope.clone(), ..stored.clone() });
+                    if sent.parts.is_empty() {
+                        self.fill(&mut sent).await?;
                     } else {
-                        self.fill_resumably(&mut stored, record, *size).await?;
+                        self.fill_resumably(&mut sent, record, *size).await?;
                     }
+                    (stored.body, stored.encryption) = (sent.body, envelope.clone().or(sent.encryption));
                     intent_epochs
                         .extend(self.writes.iter().take(stored.segments().len()).map(ActiveWrite::intent_epoch));
                 }
@@ -257,10 +267,10 @@ impl<'a> PieceWriter<'a> {
             expected: &ExpectedBody { size: Some(size), md5: None, checksum },
             algorithms: algorithm.as_slice(),
             inline_size_max: if may_be_inline { self.store.config().inline_size_max } else { 0 },
-            size_max: OBJECT_SIZE_MAX,
+            size_max: if self.input == Input::Ciphertext { CIPHERTEXT_SIZE_MAX } else { OBJECT_SIZE_MAX },
             segment_encryptor: encryptor.map(|encryptor| encryptor.for_segment(name)).transpose()?,
         };
-        let stored = store_body(self.store.bodies(), &write, &plan, self.payload.section(size)).await?;
+        let stored = store_input(self.store.bodies(), &write, &plan, self.payload.section(size), self.input).await?;
         Ok((write, stored.content))
     }
 

@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
-use encryption::{CHUNK_SIZE, DataKeys, Ending, Protection};
+use encryption::{CHUNK_SIZE, DataKeys, Ending, Protection, SegmentName};
 use erasure::FramedShard;
 use futures_util::{FutureExt, TryStreamExt};
 use meta::command::{RepairDone, RepairedStripe};
 use meta::record::{ObjectRecord, Segment, VersionRecord, WriteId};
 use meta::{BucketId, Command, View, query};
-use replication_wire::{Encryption, Piece, Record};
+use replication_wire::{Piece, Record};
 
 use super::convert::{self, INVALID};
 use super::inspect::{StoredPiece, StoredPieces, stored_pieces};
@@ -25,10 +25,11 @@ use crate::error::{Error, Result};
 use crate::keys::ObjectEncryption;
 use crate::layout::Layout;
 use crate::read::compressed::{is_compressed, slice};
-use crate::read::decrypt::name_of;
+use crate::read::decrypt::segment_names;
 use crate::read::layouts::PresentLayouts;
 use crate::shards::{ShardFault, Stripe};
 use crate::tier;
+use crate::write::body_writer::Input;
 use crate::write::encrypt::SegmentEncryptor;
 use crate::write::stripe_data::StripeData;
 use crate::write::stripe_encoder::StripeEncoder;
@@ -67,6 +68,7 @@ impl Records<'_> {
         let mut stored = self.store.metadata().query(move |view| Ok(find(view, id, &wanted))).await??;
         let protection = stored.values().any(|piece| piece.record.encryption.is_some()).then_some(Protection::S3);
         let (mut writer, mut received) = (PieceWriter::new(self.store, bucket, protection, payload), Vec::new());
+        writer.input = if record.envelope().is_some() { Input::Ciphertext } else { Input::Plaintext };
         for (piece, size) in pieces {
             let original = stored.remove(piece).filter(|original| original.record.size == *size).ok_or(INVALID)?;
             let mut copy = ObjectRecord { was_whole: false, ..original.record.clone() };
@@ -92,15 +94,15 @@ impl Records<'_> {
         if let Some((member, place)) = &piece.member {
             let plain = self.read_copy(copy, 0..original.size).await?;
             let stored = match &keys {
-                Some(keys) => keys.for_segment(name_of(original, 0))?.encrypt_small(&plain),
+                Some(keys) => keys.for_segment(SegmentName::Whole)?.encrypt_small(&plain),
                 None => plain.into(),
             };
             return self.repair_member(*member, place, stored).await;
         }
-        let mut start = 0;
+        let (mut start, names) = (0, segment_names(original)?);
         for (position, (segment, layout)) in original.segments().iter().zip(&piece.layouts).enumerate() {
             let size = original.parts.get(position).map_or(original.size, |part| part.size);
-            let encryptor = keys.as_ref().map(|keys| keys.for_segment(name_of(original, position))).transpose()?;
+            let encryptor = keys.as_ref().map(|keys| keys.for_segment(names[position])).transpose()?;
             let stored_size = encryptor.as_ref().map_or(size, |encryptor| encryptor.stored_size(size));
             if stored_size != layout.size || original.size < start + size {
                 return Err(INVALID);
@@ -218,7 +220,7 @@ fn find(view: &dyn View, bucket: BucketId, wanted: &Record) -> Result<StoredPiec
     let (VersionRecord::Object(object), true) = (placed.record, own.has_same_body(wanted)) else {
         return Err(Error::ConcurrentChange);
     };
-    if own.local.encryption == Encryption::Customer {
+    if !own.is_readable() || own.envelope().is_some() != wanted.envelope().is_some() {
         return Err(INVALID);
     }
     let mut pieces = stored_pieces(view, &mut PresentLayouts::of(view)?, (bucket, &key), object)?;

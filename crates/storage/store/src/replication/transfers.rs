@@ -42,7 +42,7 @@ pub(super) struct Transfer {
     record: Record,
     pub(super) encryptor: Option<Arc<ObjectEncryptor>>,
     pub(super) parts: Vec<(ActiveWrite, Content)>,
-    /// The total size of `parts` before encryption.
+    /// The total size that `parts` had in the payload.
     size: u64,
     /// The monotonic time at which the last part arrived.
     active_at: Duration,
@@ -64,6 +64,10 @@ impl Transfer {
         self.parts.push(part);
         self.size += size;
         self.active_at = self.bodies.env().clock.monotonic();
+    }
+
+    fn has_body_of(&self, record: &Record) -> bool {
+        self.record.has_same_body(record) && self.record.envelope().is_some() == record.envelope().is_some()
     }
 
     fn is_of(&self, bucket: BucketId, name: &Name) -> bool {
@@ -98,7 +102,7 @@ impl Transfers {
     /// Takes the transfer that has received exactly `size` bytes of the body of `record`.
     pub(super) fn take(&self, bucket: BucketId, record: &Record, size: u64) -> Option<Transfer> {
         let fits =
-            |it: &mut Transfer| it.is_of(bucket, &record.name) && it.record.has_same_body(record) && it.size == size;
+            |it: &mut Transfer| it.is_of(bucket, &record.name) && it.has_body_of(record) && it.size == size;
         self.0.lock().iter().find_map(|slot| slot.lock().take_if(fits))
     }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 
 use bytes::Bytes;
-use encryption::Ending;
+use encryption::{CHUNK_SIZE, Ending, TAG_SIZE};
 use env::Buffer;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
@@ -53,6 +53,14 @@ pub(crate) enum Content {
     Striped(Segment, WrittenTargets),
 }
 
+/// The kind of bytes that a body has when it arrives.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Input {
+    Plaintext,
+    /// A segment with one layer of encryption. Its shards must hold whole chunks, like those of any encrypted body.
+    Ciphertext,
+}
+
 /// The parameters for storing a body.
 pub(crate) struct BodyPlan<'a> {
     /// The storage class of the write, which determines its pool.
@@ -81,18 +89,33 @@ impl StoredBody {
 /// # Errors
 ///
 /// `Body`, `EntityTooLarge`, `BadDigest`, `ChecksumMismatch`, `SlowDown`, `DiskFull`, `Unavailable`.
-pub(crate) async fn store_body(
+pub(crate) fn store_body(
+    store: &BodyStore,
+    write: &ActiveWrite,
+    plan: &BodyPlan<'_>,
+    body: Box<dyn Body>,
+) -> impl Future<Output = Result<StoredBody>> + Send {
+    store_input(store, write, plan, body, Input::Plaintext)
+}
+
+/// Like [`store_body`], for either kind of `input`.
+pub(crate) async fn store_input(
     store: &BodyStore,
     write: &ActiveWrite,
     plan: &BodyPlan<'_>,
     mut body: Box<dyn Body>,
+    input: Input,
 ) -> Result<StoredBody> {
     if let Some(size) = plan.expected.size.filter(|size| plan.size_max < *size) {
         return Err(Error::EntityTooLarge { size, limit: plan.size_max });
     }
     let pooled = PooledDigests::new(store, plan.algorithms, body.delegate_sha256());
     let mut reader = BodyReader::new(body, plan.size_max);
-    let pool = WritePool::choose(store, write, plan.class, plan.expected.size)?;
+    let mut pool = WritePool::choose(store, write, plan.class, plan.expected.size)?;
+    if input == Input::Ciphertext {
+        pool.shard_unit = SegmentEncryptor::plain_unit(pool.shard_unit) / CHUNK_SIZE * (CHUNK_SIZE + TAG_SIZE);
+        pool.is_compressed = false;
+    }
     let mut writer = BodyWriter::new(store, pool, plan, pooled);
     let inline = writer.write(&mut reader).await?;
     let trailer = reader.finish().await?;

@@ -59,7 +59,7 @@ pub(crate) enum IdentityChoice {
     Never,
 }
 
-/// The result of a backup run that meets versions with SSE-C, which it cannot save.
+/// The result of a backup run that omits versions with SSE-C, as it does below feature level 9.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CustomerKeys {
     /// The run fails, although it adds its restore point.
@@ -424,8 +424,8 @@ impl Backups<'_> {
     fn report_customer_keys(&self, point: &Point) {
         for (bucket, saved) in point.buckets.iter().filter(|(_, saved)| 0 < saved.digest.skipped) {
             let message = format!(
-                "the backup lacks {} with a customer-provided key (SSE-C), which the server cannot decrypt. Pass \
-                 --without-sse-c to accept that",
+                "the backup lacks {} with a customer-provided key (SSE-C). Upgrade the cluster and finish the \
+                 upgrade, or pass --without-sse-c to accept that",
                 count(saved.digest.skipped, "version")
             );
             self.fail(bucket, &message);

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use iam::Action;
 use identity::Identities;
-use replication_wire::Record;
+use replication_wire::{Record, SseC};
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{
-    BATCH_COUNT_MAX, Cluster, Excerpt, Export, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, READS_KMS_KEYS, Secrets,
+    BATCH_COUNT_MAX, Cluster, Excerpt, Export, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, READS_ENVELOPES, READS_KMS_KEYS, Secrets,
     Settings, SnapshotPin,
 };
 use serde::Serialize;
@@ -37,6 +37,7 @@ pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request
     let body = request.body.read_whole(&frontend.buffered_bodies, EXPORT_SIZE_MAX).await?;
     let (export, payload) = message::decode_with(&body)?;
     let omits_keys = !payload.starts_with(READS_KMS_KEYS);
+    let sse_c = if payload.starts_with(READS_ENVELOPES) { SseC::Copied } else { SseC::Omitted };
     drop(body);
     if matches!(export, Export::Read(..)) && !request.caller.is_operator() {
         frontend.check_reads_all(&request, request.access())?;
@@ -65,14 +66,14 @@ pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request
             encode_response(&records.forget_expired_backup(bucket).await?)
         }
         Export::Changes(span) => {
-            let mut page = records.changes(bucket, span).await?;
+            let mut page = sse_c.page(records.changes(bucket, span).await?);
             if omits_keys {
                 let sides = page.changes.iter_mut().flat_map(|change| [&mut change.before, &mut change.after]);
                 sides.flatten().for_each(Record::omit_kms_key);
             }
             encode_response(&page)
         }
-        Export::Sum(span) => encode_response(&records.compute_digest(bucket, span).await?),
+        Export::Sum(span) => encode_response(&records.compute_digest(bucket, span, sse_c).await?),
         Export::Read(pin, excerpts) => read_all(frontend.store, bucket, pin, excerpts).await?,
         Export::Pairing => {
             records.require_pairs()?;
@@ -83,6 +84,7 @@ pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request
         }
         Export::Find(snapshot, names) => {
             let mut found = records.look_up(bucket, snapshot, names).await?;
+            found.iter_mut().filter_map(|found| found.record.as_mut()).for_each(|record| sse_c.apply(record));
             if omits_keys {
                 found.iter_mut().filter_map(|found| found.record.as_mut()).for_each(Record::omit_kms_key);
             }

@@ -101,7 +101,8 @@ pub(crate) async fn receive_version(frontend: &Permitted<'_>, request: Request) 
     let receiver = Receiver::of(frontend, &request);
     let payload = Payload::new(request.into_body());
     let size = payload.read(8).await?.try_into().map(u64::from_be_bytes).ok().filter(|size| *size <= HEAD_SIZE_MAX);
-    let (binding, write) = message::decode(&payload.read(size.ok_or(Malformed)?).await?)?;
+    let (binding, write): (_, Write) = message::decode(&payload.read(size.ok_or(Malformed)?).await?)?;
+    let payload = if write.has_blocks() { payload.in_blocks(write.size()) } else { payload };
     Box::pin(receiver.write(binding, write, payload)).await?;
     Ok(encode_response(&()))
 }

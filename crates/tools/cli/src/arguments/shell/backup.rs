@@ -18,8 +18,8 @@ pub(crate) enum BackupCommand {
     Init(Repository),
     /// Back up buckets into a repository, as a new restore point (the state that one backup run saves).
     ///
-    /// Only changed data is read, unless --full is given. All object versions are saved. Snapshots, incomplete
-    /// multipart uploads and objects with customer-provided keys (SSE-C) are not.
+    /// Only changed data is read, unless --full is given. All object versions are saved. Snapshots and incomplete
+    /// multipart uploads are not.
     Run(In<RunArguments>),
     /// List the restore points of a backup repository. Each is the state that one backup run has saved.
     List(Repository),
@@ -116,9 +116,9 @@ pub(crate) struct RunArguments {
     #[arg(long, conflicts_with = "every")]
     pub(crate) allow_missing: bool,
 
-    /// Accept that objects with customer-provided keys (SSE-C) are not saved.
+    /// Accept that a cluster below feature level 9 omits objects with customer-provided keys (SSE-C).
     ///
-    /// The server cannot decrypt them. Without this flag, a run that meets any saves all other objects, and fails.
+    /// Without this flag, such a run saves all other objects, and fails. From level 9 on, they are always saved.
     #[arg(long)]
     pub(crate) without_sse_c: bool,
 
