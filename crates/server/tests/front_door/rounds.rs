@@ -366,10 +366,10 @@ async fn an_upgraded_replica_keeps_its_own_sse_c_object_that_no_snapshot_has() {
     let (snapshots, bucket) = (clusters.there.store.snapshots(), clusters.there.store.buckets().find("bucket").await);
     for undo in snapshots.list(&bucket.unwrap()).await.unwrap().iter().filter(|it| it.name().starts_with("before-")) {
         let deletion = DropSnapshot { snapshot: undo.bucket.id, reason: DropReason::Requested };
-        clusters.there.cluster.consensus().propose(Command::DropSnapshot(deletion)).await.unwrap();
+        clusters.there.cluster.consensus().propose(Command::DropSnapshot(deletion)).await.unwrap().unwrap();
     }
     let clusters = clusters.upgraded().await;
-    assert_eq!(clusters.round().await, TargetState::Incomplete);
+    assert_eq!(clusters.round().await, TargetState::Proven);
     assert_eq!(texts(&clusters.there).await, ["a=1", "own=2"]);
 }
 
