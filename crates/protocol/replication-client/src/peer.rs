@@ -5,7 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{
-    Cluster, Description, Excerpt, Export, Lookup, Outcomes, Pairing, READS_ENVELOPES, READS_KMS_KEYS, Receive, Settings, SnapshotPin,
+    Cluster, Description, Excerpt, Export, Lookup, Outcomes, Pairing, READS_ENVELOPES, READS_KMS_KEYS, Receive,
+    Settings, SnapshotPin,
 };
 use replication_wire::readability::{Depth, Inspection, Position, Readability};
 use replication_wire::settings::Comparison;
@@ -151,7 +152,8 @@ impl Peer {
     pub async fn compute_digest_as(&self, mut span: Span, sse_c: SseC) -> Result<SetDigest> {
         let mut total = SetDigest::default();
         loop {
-            let (set_digest, next): (SetDigest, Option<Name>) = self.export_as(&Export::Sum(span.clone()), sse_c).await?;
+            let (set_digest, next): (SetDigest, Option<Name>) =
+                self.export_as(&Export::Sum(span.clone()), sse_c).await?;
             check_progress(&span, next.as_ref())?;
             total.add(&set_digest);
             span.after = next;

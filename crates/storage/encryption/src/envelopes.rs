@@ -183,7 +183,8 @@ impl Envelopes {
     ) -> Result<DataKeys> {
         let mut keys = DataKeys::new();
         for (key, layer) in envelope.keys.iter().zip(0..) {
-            let bucket = if let Wrapping::CustomerCopy { bucket: original, .. } = key.under { original } else { bucket };
+            let bucket =
+                if let Wrapping::CustomerCopy { bucket: original, .. } = key.under { original } else { bucket };
             let context = context(&envelope.method, layer, bucket);
             let unwrapped = match (&key.under, customer) {
                 (Wrapping::Customer | Wrapping::CustomerCopy { .. }, None) => return Err(Error::CustomerKeyMissing),
@@ -293,7 +294,9 @@ impl Envelopes {
                 let service = self.service.as_deref().ok_or_else(|| Error::NoSuchKey { name: name.clone() })?;
                 Ok((service, KeyName::parse(name)?))
             }
-            Wrapping::Bucket { .. } | Wrapping::Customer | Wrapping::CustomerCopy { .. } => Err(Error::Damaged { what: "an envelope" }),
+            Wrapping::Bucket { .. } | Wrapping::Customer | Wrapping::CustomerCopy { .. } => {
+                Err(Error::Damaged { what: "an envelope" })
+            }
         }
     }
 }

@@ -169,7 +169,12 @@ impl Records<'_> {
     /// # Errors
     ///
     /// As [`Records::changes`].
-    pub async fn compute_digest(self, bucket: &Bucket, mut span: Span, sse_c: SseC) -> Result<(SetDigest, Option<Name>)> {
+    pub async fn compute_digest(
+        self,
+        bucket: &Bucket,
+        mut span: Span,
+        sse_c: SseC,
+    ) -> Result<(SetDigest, Option<Name>)> {
         let id = bucket.id;
         let set_digest = move |view: &dyn View| {
             let mut set_digest = SetDigest::default();

@@ -150,7 +150,17 @@ impl Records<'_> {
 impl<'a> PieceWriter<'a> {
     pub(super) fn new(store: &'a Store, bucket: &'a Bucket, protection: Option<Protection>, payload: Payload) -> Self {
         let (writes, discards, targets) = (Vec::new(), Vec::new(), WrittenTargets::new());
-        Self { store, bucket, protection, input: Input::Plaintext, payload, writes, discards, targets, striped: Vec::new() }
+        Self {
+            store,
+            bucket,
+            protection,
+            input: Input::Plaintext,
+            payload,
+            writes,
+            discards,
+            targets,
+            striped: Vec::new(),
+        }
     }
 
     async fn object(&mut self, record: &Record, object: &Object, pieces: &[(Piece, u64)]) -> Result<ReceivedObject> {

@@ -101,8 +101,7 @@ impl Transfers {
 
     /// Takes the transfer that has received exactly `size` bytes of the body of `record`.
     pub(super) fn take(&self, bucket: BucketId, record: &Record, size: u64) -> Option<Transfer> {
-        let fits =
-            |it: &mut Transfer| it.is_of(bucket, &record.name) && it.has_body_of(record) && it.size == size;
+        let fits = |it: &mut Transfer| it.is_of(bucket, &record.name) && it.has_body_of(record) && it.size == size;
         self.0.lock().iter().find_map(|slot| slot.lock().take_if(fits))
     }
 

@@ -4,12 +4,12 @@ use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use iam::Action;
 use identity::Identities;
-use replication_wire::{Record, SseC};
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{
-    BATCH_COUNT_MAX, Cluster, Excerpt, Export, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, READS_ENVELOPES, READS_KMS_KEYS, Secrets,
-    Settings, SnapshotPin,
+    BATCH_COUNT_MAX, Cluster, Excerpt, Export, MESSAGE_SIZE_MAX, Outcomes, READ_SIZE_MAX, READS_ENVELOPES,
+    READS_KMS_KEYS, Secrets, Settings, SnapshotPin,
 };
+use replication_wire::{Record, SseC};
 use serde::Serialize;
 use store::Store;
 use store::bucket::{Bucket, NewBucket, SNAPSHOT_SEPARATOR};
