@@ -43,6 +43,8 @@ def test_removing_a_tagged_object_does_not_open_its_snapshot(run, root, s3, buck
     restorer = root.user(f"{bucket}-restorer", allow(["s3:*", "stonecrop:RestoreBucket"]), by_tag).s3
     past = f"{bucket}--at-good"
     assert code(restorer.get_object, Bucket=past, Key="key") == "AccessDenied"
+    run("restore", bucket, "--to", "good", "--yes", code=1, said="a tag on which a policy depends")
+    assert code(user.get_object, Bucket=bucket, Key="key") == "AccessDenied"
     write(user, bucket, {"key": successor})
     assert [code(user.get_object, Bucket=past, Key=key) for key in ("key", "open")] == ["AccessDenied", None]
     assert restorer.get_object(Bucket=past, Key="key")["Body"].read() == b"secret"
@@ -81,9 +83,10 @@ def test_a_restore_strips_no_protected_tags(run, s3, bucket):
     forbid(s3, bucket, "s3:DeleteObjectVersionTagging", "/*")
     write(s3, bucket, {"later": b"2"})
     assert restore(run, bucket)["atomic"]
-    version = s3.put_object_tagging(Bucket=bucket, Key="key", Tagging=SECRET)["VersionId"]
+    tags = [{"Key": "reviewed", "Value": "yes"}]
+    version = s3.put_object_tagging(Bucket=bucket, Key="key", Tagging={"TagSet": tags})["VersionId"]
     assert not restore(run, bucket)["atomic"]
-    assert s3.get_object_tagging(Bucket=bucket, Key="key", VersionId=version)["TagSet"] == SECRET["TagSet"]
+    assert s3.get_object_tagging(Bucket=bucket, Key="key", VersionId=version)["TagSet"] == tags
 
 
 def test_unencrypted_objects_need_consent_and_blocked_ones_are_refused(run, s3, bucket):

@@ -62,6 +62,7 @@ mod role;
 mod root_secret;
 mod seal;
 mod session;
+mod tag_conditions;
 mod tags;
 mod token_salt;
 mod transaction;

@@ -25,6 +25,8 @@ pub const TABLE_MAINTENANCE: u8 = 48;
 pub const METADATA_TABLES: u8 = 49;
 /// The number that identifies the [`Inheritance`] record among the kinds of bucket configurations.
 pub const INHERITANCE: u8 = 47;
+/// The number that identifies the origins of a fork among the kinds of bucket settings.
+pub const ORIGINS: u8 = 60;
 /// The number that stands for the default retention among bucket settings. It is not stored as a configuration
 /// document.
 pub const RETENTION: u8 = 254;
@@ -32,12 +34,13 @@ pub const RETENTION: u8 = 254;
 pub const QUOTA: u8 = 255;
 
 /// The settings that are replicated and backed up, with their names. Those that restrict access come first.
-pub const KINDS: [(u8, &str); 21] = [
+pub const KINDS: [(u8, &str); 22] = [
     (2, "public access block"),
     (3, "object ownership"),
     (5, "tags"),
     (27, "ABAC"),
     (7, "request payment"),
+    (ORIGINS, "restrictions of origins"),
     (POLICY, "policy"),
     (ACL, "ACL"),
     (ENCRYPTION, "default encryption"),
@@ -60,7 +63,7 @@ pub const KINDS: [(u8, &str); 21] = [
 pub const SERVICES: [u8; 4] = [NOTIFICATIONS, INVENTORIES, TABLE_MAINTENANCE, METADATA_TABLES];
 
 /// All other kinds of bucket configuration, each with the reason why no copy of the bucket has it (decision 0028).
-pub const LOCAL_KINDS: [(u8, &str); 9] = [
+pub const LOCAL_KINDS: [(u8, &str); 8] = [
     (22, "it is compiled from the lifecycle rules"),
     (40, "a migration ends, and has the credentials of its source"),
     (41, "it is the progress of a migration"),
@@ -69,7 +72,6 @@ pub const LOCAL_KINDS: [(u8, &str); 9] = [
     (INHERITANCE, "it is the state of a replica"),
     (50, "it describes the backups of this bucket"),
     (55, "it describes the last import into this bucket"),
-    (60, "it names the buckets of this cluster that the bucket was forked from"),
 ];
 
 /// Returns whether `kind` is in [`KINDS`] or in [`LOCAL_KINDS`], as every kind of bucket configuration must be.
@@ -115,7 +117,7 @@ pub struct Offer {
     /// The settings.
     pub settings: Settings,
     /// The names of the source's settings that the replica may lack: those that `settings` omits, and the
-    /// [`SERVICES`], so that release 0.7 reports them. It can also have [`SSE_C_OBJECTS`].
+    /// [`SERVICES`] and [`ORIGINS`], so that older releases report them. It can also have [`SSE_C_OBJECTS`].
     pub omitted: Vec<String>,
 }
 

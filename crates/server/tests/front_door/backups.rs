@@ -18,6 +18,7 @@ use crate::customer_keys;
 use crate::door::Door;
 use crate::kms;
 use crate::network::Network;
+use crate::restrictions::{ann, deny_ann, fork_bucket_from_origin, reads};
 use crate::services;
 use crate::versions::Version;
 
@@ -350,6 +351,16 @@ async fn a_restore_applies_the_settings_that_start_work_after_the_objects() {
         assert_eq!(services::queued_events(&new).await, 1);
         expected.entry(TABLE_MAINTENANCE).and_modify(|text| *text = text.replace("true", "false"));
     }
+}
+
+#[tokio::test]
+async fn a_restored_fork_keeps_the_denials_of_its_origin() {
+    let (backups, new) = (Backups::open(1).await, Door::open().await);
+    fork_bucket_from_origin(&backups.door).await;
+    deny_ann(&backups.door, "origin").await;
+    let (point, target) = (backups.run().await, Target::Original(LifecycleRules::Kept));
+    backups.restore_to(&Network::to(&new), &point, "bucket", target).await.unwrap();
+    assert_eq!(reads(&new, &ann(&new).await, "bucket").await, [403, 200]);
 }
 
 #[tokio::test]

@@ -6,10 +6,12 @@ use std::time::Duration;
 use env::Env;
 use iam::Account;
 use identity::{
-    Directory, Error, HolderKind, Identities, KeyHolder, NewRole, SessionRequest, SessionSubject, TemporaryCredential,
+    Directory, Error, HolderKind, Identities, KeyHolder, NewAccessKey, NewRole, SessionRequest, SessionSubject,
+    TemporaryCredential,
 };
 use replication_wire::protocol::SnapshotPin;
 use serde_json::{Value, json};
+use store::snapshot::Origins;
 
 use crate::door::{Call, Door};
 
@@ -68,7 +70,7 @@ async fn with_salaries() -> Door {
 }
 
 /// Returns the statuses of reading the secret object and the open one.
-async fn reads(door: &Door, session: &TemporaryCredential, bucket: &str) -> [u16; 2] {
+pub async fn reads(door: &Door, session: &TemporaryCredential, bucket: &str) -> [u16; 2] {
     let read = async |key| status(door.get(&format!("/{bucket}/{key}")).by_session(session)).await;
     [read("salaries/a").await, read("menu").await]
 }
@@ -120,15 +122,146 @@ async fn a_later_denial_of_the_origin_reaches_its_forks_until_their_own_policy_a
         }
     }
     succeed(door.put("/second/salaries/b").by_session(&ann)).await;
-    succeed(door.put("/first?policy").body(of_ann(statement("Allow", "s3:GetObject", "first/*")))).await;
+    succeed(door.put("/first?policy").body(of_ann(statement("Allow", "s3:GetObject*", "first/*")))).await;
     assert_eq!(reads(&door, &ann, "first").await, [200, 200]);
     assert_eq!(reads(&door, &ann, "second").await, [403, 200]);
 
-    // Another bucket of the same name is not the origin.
+    // The deletion of the origin changes nothing, and another bucket of the same name is not the origin.
     succeed(door.post("/bucket?stonecrop-remove")).await;
     succeed(door.put("/bucket")).await;
     succeed(door.put("/bucket?policy").body(of_ann(statement("Deny", "s3:*", "bucket/*")))).await;
-    assert_eq!(status(door.get("/second/menu").by_session(&ann)).await, 200);
+    assert_eq!(reads(&door, &ann, "first").await, [200, 200]);
+    assert_eq!(reads(&door, &ann, "second").await, [403, 200]);
+    succeed(door.post("/first?stonecrop-fork&to=third").by_session(&ann)).await;
+}
+
+/// Gives `bucket` a policy that denies Ann the secret object.
+pub async fn deny_ann(door: &Door, bucket: &str) {
+    let denial = for_principal(&arn("user/ann"), statement("Deny", "s3:GetObject", &format!("{bucket}/salaries/*")));
+    succeed(door.put(&format!("/{bucket}?policy")).body(document(&[denial]))).await;
+}
+
+pub async fn ann(door: &Door) -> TemporaryCredential {
+    user(door, "ann", &[statement("Allow", "s3:*", "*")]).await
+}
+
+/// Returns the key of a new user who may do everything except set a bucket policy.
+pub async fn key_without_policy_rights(door: &Door) -> NewAccessKey {
+    user(door, "site", &[statement("Allow", "*", "*"), statement("Deny", "s3:PutBucketPolicy", "*")]).await;
+    let holder = KeyHolder { account: account(), user: Some("site".to_owned()) };
+    door.identities.users().create_access_key(holder, None).await.unwrap()
+}
+
+/// Makes `bucket` a fork of `origin`, which has the secret object and the open one.
+pub async fn fork_bucket_from_origin(door: &Door) {
+    for call in [
+        door.delete("/bucket"),
+        door.put("/origin"),
+        door.put("/origin/salaries/a"),
+        door.put("/origin/menu"),
+        door.post("/origin?stonecrop-fork&to=bucket"),
+    ] {
+        succeed(call).await;
+    }
+}
+
+#[tokio::test]
+async fn the_denials_of_a_deleted_origin_survive_a_recovery_and_the_reuse_of_its_name() {
+    let door = with_salaries().await;
+    let ann = ann(&door).await;
+    succeed(door.post("/bucket?stonecrop-fork&to=first")).await;
+    succeed(door.post("/bucket?stonecrop-fork&to=gone")).await;
+    succeed(door.put("/gone--at-last")).await;
+    deny_ann(&door, "bucket").await;
+    // A deletion that fails leaves the origin in control.
+    assert_eq!(status(door.delete("/bucket")).await, 409);
+    succeed(door.delete("/bucket?policy")).await;
+    assert_eq!(reads(&door, &ann, "first").await, [200, 200]);
+
+    deny_ann(&door, "bucket").await;
+    let gone = format!("deleted_gone_{}--at-last", door.store.buckets().find("gone").await.unwrap().id.0);
+    succeed(door.post("/gone?stonecrop-remove")).await;
+    succeed(door.post("/bucket?stonecrop-remove")).await;
+    succeed(door.post("/first?stonecrop-fork&to=bucket")).await;
+    succeed(door.post(&format!("/{gone}?stonecrop-fork&to=gone"))).await;
+    for bucket in ["first", "bucket", "gone"] {
+        assert_eq!(reads(&door, &ann, bucket).await, [403, 200], "{bucket}");
+    }
+}
+
+#[tokio::test]
+async fn forks_without_a_record_of_their_origins_get_the_denials_of_their_ancestors() {
+    for denied in ["bucket", "first"] {
+        let door = with_salaries().await;
+        let ann = ann(&door).await;
+        for (from, to) in [("bucket", "sibling"), ("bucket", "first"), ("first", "second")] {
+            succeed(door.post(&format!("/{from}?stonecrop-fork&to={to}"))).await;
+            let fork = door.store.buckets().find(to).await.unwrap();
+            door.store.buckets().set_configuration(&fork, Origins::KIND, None).await.unwrap();
+        }
+        deny_ann(&door, "sibling").await;
+        assert_eq!(reads(&door, &ann, "second").await, [200, 200]);
+        deny_ann(&door, denied).await;
+        assert_eq!(reads(&door, &ann, "second").await, [403, 200], "{denied}");
+        succeed(door.post(&format!("/{denied}?stonecrop-remove"))).await;
+        assert_eq!(reads(&door, &ann, "second").await, [403, 200], "{denied}");
+    }
+}
+
+fn tagging(name: &str, value: &str) -> String {
+    format!("<Tagging><TagSet><Tag><Key>{name}</Key><Value>{value}</Value></Tag></TagSet></Tagging>")
+}
+
+fn if_class(effect: &str, resource: &str, value: &str) -> Value {
+    let mut statement = statement(effect, "s3:GetObject", resource);
+    statement["Condition"] = json!({ "StringEquals": { "s3:ExistingObjectTag/class": value } });
+    statement
+}
+
+#[tokio::test]
+async fn a_fork_is_read_by_the_tags_of_its_origin_until_it_sets_its_own() {
+    let door = with_salaries().await;
+    let ann = user(&door, "ann", &[statement("Allow", "s3:*", "*"), if_class("Deny", "*", "secret")]).await;
+    succeed(door.put("/bucket--at-early")).await;
+    succeed(door.post("/bucket?stonecrop-fork&to=before")).await;
+    succeed(door.put("/before--at-now")).await;
+    succeed(door.put("/bucket/salaries/a?tagging").body(tagging("class", "secret"))).await;
+    succeed(door.post("/bucket--at-early?stonecrop-fork&to=after")).await;
+    for fork in ["before", "before--at-now", "after"] {
+        assert_eq!(reads(&door, &ann, fork).await, [403, 200], "{fork}");
+    }
+    succeed(door.put("/after/salaries/a?tagging").body(tagging("class", "open"))).await;
+    assert_eq!(reads(&door, &ann, "after").await, [200, 200]);
+}
+
+#[tokio::test]
+async fn a_restore_brings_back_no_tag_that_a_policy_depends_on() {
+    for (is_of_bucket, is_versioned) in [(true, false), (false, false), (false, true)] {
+        let door = Door::open().await;
+        if is_versioned {
+            door.enable_versioning().await;
+        }
+        let own = if is_of_bucket { statement("Allow", "s3:ListBucket", "*") } else { if_class("Allow", "*", "open") };
+        let ann = user(&door, "ann", &[own]).await;
+        if is_of_bucket {
+            let grant = for_principal(&arn("user/ann"), if_class("Allow", "bucket/*", "open"));
+            succeed(door.put("/bucket?policy").body(document(&[grant]))).await;
+        }
+        for (key, tags) in [("salaries/a", "class=open"), ("menu", "class=open"), ("other", "colour=red")] {
+            succeed(door.put(&format!("/bucket/{key}")).header("x-amz-tagging", tags).body("old")).await;
+        }
+        succeed(door.put("/bucket--at-early")).await;
+        succeed(door.delete("/bucket/salaries/a?tagging")).await;
+        succeed(door.put("/bucket/other?tagging").body(tagging("colour", "blue"))).await;
+        door.store("menu", "new").await;
+        if is_versioned {
+            door.store("salaries/a", "new").await;
+        }
+        let page = door.post("/bucket?stonecrop-restore&to=early&undo=undo").send().await;
+        assert_eq!(page.text().matches("\"skipped\"").count(), 1, "{}", page.text());
+        assert_eq!(reads(&door, &ann, "bucket").await, [403, 200]);
+        assert_eq!(door.get("/bucket/other?tagging").send().await.element("Value"), Some("red"));
+    }
 }
 
 #[tokio::test]
@@ -216,16 +349,33 @@ async fn implicit_snapshots_open_only_to_those_who_may_copy_the_past() {
 }
 
 #[tokio::test]
-async fn a_snapshot_does_not_open_the_objects_of_another_account() {
+async fn no_snapshot_fork_or_restore_opens_the_objects_of_another_account() {
     let door = Door::open().await;
     let grant = format!("id=\"{}\"", door.other_account().canonical_id());
     succeed(door.put("/bucket?acl").header("x-amz-grant-write", &grant)).await;
     succeed(door.put("/bucket/theirs").by_other()).await;
     succeed(door.put("/bucket/given").header("x-amz-acl", "bucket-owner-full-control").by_other()).await;
     succeed(door.put("/bucket--at-now")).await;
-    for bucket in ["bucket", "bucket--at-now"] {
+    succeed(door.post("/bucket?stonecrop-fork&to=first")).await;
+    succeed(door.post("/first?stonecrop-fork&to=second")).await;
+    for bucket in ["bucket", "bucket--at-now", "first", "second", "second--at-forked"] {
         assert_eq!(status(door.get(&format!("/{bucket}/theirs"))).await, 403, "{bucket}");
         assert_eq!(status(door.get(&format!("/{bucket}/given"))).await, 200, "{bucket}");
+    }
+    assert_eq!(status(door.put("/first/mine").header("x-amz-copy-source", "first/theirs")).await, 403);
+    assert_eq!(status(door.get("/first/theirs").by_other()).await, 403);
+
+    for (key, expected) in [("theirs", 404), ("given", 200)] {
+        succeed(door.delete(&format!("/bucket/{key}"))).await;
+        succeed(door.post(&format!("/bucket?stonecrop-restore&to=now&key={key}&undo={key}"))).await;
+        assert_eq!(status(door.get(&format!("/bucket/{key}"))).await, expected, "{key}");
+    }
+    let rule = "<Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule>";
+    succeed(door.put("/bucket?acl").header("x-amz-acl", "private")).await;
+    succeed(door.put("/bucket?ownershipControls").body(format!("<OwnershipControls>{rule}</OwnershipControls>"))).await;
+    succeed(door.post("/bucket?stonecrop-restore&to=now&key=theirs&undo=again")).await;
+    for bucket in ["bucket", "second"] {
+        succeed(door.get(&format!("/{bucket}/theirs"))).await;
     }
 }
 

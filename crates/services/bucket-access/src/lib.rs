@@ -3,9 +3,11 @@
 //! `bucket-config` parses the documents. This crate reads them from the store, and caches them until they change.
 
 mod inventories;
+mod lineage;
 mod settings;
 
 pub use inventories::read_inventories;
+pub use lineage::Lineage;
 pub use settings::{BucketAccess, Settings, SettingsCache, kind, read};
 
 /// Why a bucket cannot be read or changed.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bucket_config::{
     Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, Logging,
-    LoggingStatus, Origins, Payer, Tags, Website,
+    LoggingStatus, Payer, Tags, Website,
 };
 use encryption::Protection;
 use iam::acl::Acl;
@@ -18,7 +18,7 @@ use store::Store;
 use store::bucket::{Bucket, BucketId, ConfigurationKind, Hlc, SNAPSHOT_SEPARATOR};
 use store::snapshot::SnapshotKind;
 
-use crate::{Error, Result};
+use crate::{Error, Lineage, Result};
 
 /// The addressed bucket and its settings, as of the start of the request.
 #[derive(Clone)]
@@ -30,14 +30,30 @@ pub struct BucketAccess {
     /// Whether the bucket is a snapshot that nobody has requested or scheduled: a pinned snapshot, an undo snapshot, a
     /// merge base, or that of an inventory.
     pub is_implicit: bool,
-    /// The current policies of the buckets that this one was forked from.
+    /// The existing buckets that this one was forked from.
+    pub origins: Vec<Bucket>,
+    /// The current policies of those buckets, and the saved denials of the other origins.
     pub origin_policies: Vec<OriginPolicy>,
+    /// Whether the objects of other accounts stay theirs although ACLs are disabled, because an origin has ACLs.
+    pub keeps_owners: bool,
 }
 
 impl BucketAccess {
-    /// Combines a bucket that is neither an implicit snapshot nor a fork with its settings.
+    /// Combines a bucket that is no implicit snapshot with its settings, as if none of its origins existed.
     pub fn new(bucket: Bucket, settings: Arc<Settings>) -> Self {
-        Self { bucket, settings, is_implicit: false, origin_policies: Vec::new() }
+        let origin_policies = settings.lineage.saved.iter().map(|(_, policy)| policy.clone()).collect();
+        Self { bucket, settings, is_implicit: false, origins: Vec::new(), origin_policies, keeps_owners: false }
+    }
+
+    /// Returns whether an object can belong to another account than the bucket. A bucket that was created empty and
+    /// private, and was never configured since, has never admitted one.
+    pub fn has_other_owners(&self) -> bool {
+        let Self { bucket, settings, .. } = self;
+        let is_initial = settings.public_access.is_some_and(|block| block.ignore_public_acls)
+            && bucket.configured.millis() == bucket.created;
+        let is_unconfigured = bucket.origin == bucket.id && (is_initial || bucket.configured == Hlc::ZERO);
+        let is_as_created = is_unconfigured && settings.policy.is_none() && settings.acl.is_none();
+        self.keeps_owners || settings.ownership().has_acls() && !is_as_created
     }
 
     /// Returns the bucket's resource policies: its policy, ACL, ownership controls and public access block.
@@ -51,7 +67,7 @@ impl BucketAccess {
             object_acl: None,
             ownership: settings.ownership(),
             block: settings.public_access.unwrap_or_default(),
-            origins: &settings.origins.0,
+            origins: &settings.lineage.names,
             origin_policies: &self.origin_policies,
             is_deleted: bucket.is_deleted(),
         }
@@ -90,7 +106,7 @@ pub struct Settings {
     /// The default storage class of new objects.
     pub storage_class: Option<DefaultStorageClass>,
     /// The buckets that this one was forked from.
-    pub origins: Origins,
+    pub lineage: Lineage,
 }
 
 impl Settings {
@@ -98,8 +114,13 @@ impl Settings {
     pub fn is_public(&self) -> bool {
         let block = self.public_access.unwrap_or_default();
         let by_policy = self.policy.as_ref().is_some_and(|document| document.policy().is_public());
-        let by_acl = self.ownership().has_acls() && self.acl.as_ref().is_some_and(|acl| acl.is_public());
-        by_policy && !block.restrict_public_buckets || by_acl && !block.ignore_public_acls
+        let by_acl = self.honours_public_acls() && self.acl.as_ref().is_some_and(Acl::is_public);
+        by_policy && !block.restrict_public_buckets || by_acl
+    }
+
+    /// Returns whether a public ACL of the bucket or of an object takes effect.
+    pub fn honours_public_acls(&self) -> bool {
+        self.ownership().has_acls() && !self.public_access.unwrap_or_default().ignore_public_acls
     }
 
     /// Returns the object ownership. The default is `ObjectWriter`, which all buckets had before the setting existed.
@@ -133,7 +154,7 @@ impl Settings {
             public_access: read(store, bucket).await?,
             // ACLs grant nothing in a deleted bucket, so its owner must be able to recover all objects.
             ownership: Some(ObjectOwnership::BucketOwnerEnforced),
-            origins: read(store, bucket).await?.unwrap_or_default(),
+            lineage: read_lineage(store, bucket, &mut 0).await?,
             tags: read(store, bucket).await?,
             abac: read(store, bucket).await?,
             encryption: read(store, bucket).await?,
@@ -159,7 +180,7 @@ impl Settings {
             acceleration: read_counted(store, bucket, &mut size).await?,
             abac: read_counted(store, bucket, &mut size).await?,
             storage_class: read_counted(store, bucket, &mut size).await?,
-            origins: read_counted(store, bucket, &mut size).await?.unwrap_or_default(),
+            lineage: read_lineage(store, bucket, &mut size).await?,
         };
         Ok((settings, size))
     }
@@ -182,6 +203,16 @@ async fn read_counted<D: Document>(store: &Store, bucket: &Bucket, size: &mut us
             Err(Error::S3(ErrorCode::InternalError.into()))
         }
     }
+}
+
+/// Reads the origins of a bucket, and adds their estimated memory to `size`.
+async fn read_lineage(store: &Store, bucket: &Bucket, size: &mut usize) -> Result<Lineage> {
+    let origins = store.snapshots().origins(bucket).await?;
+    *size += parsed_size::<BucketPolicy>(origins.text().as_bytes());
+    Lineage::of(&origins).map_err(|error| {
+        tracing::error!(bucket = bucket.name, %error, "cannot read the denials of a bucket's origin");
+        Error::S3(ErrorCode::InternalError.into())
+    })
 }
 
 /// Returns the identifier of the configuration `D` in the metadata.
@@ -246,19 +277,25 @@ impl SettingsCache {
         self.with_origins(store, BucketAccess::new(bucket, settings)).await
     }
 
-    /// Adds the policies of a fork's origins. An unrelated bucket that has taken the name of one does not count.
+    /// Adds the existing origins of a fork. An unrelated bucket that has taken the name of one does not count.
     async fn with_origins(&self, store: &Store, mut access: BucketAccess) -> Result<BucketAccess> {
-        for name in &access.settings.origins.0 {
-            let origin = match Box::pin(store.buckets().find_since(name, access.bucket.found_at)).await {
-                Ok(origin) if origin.origin == access.bucket.origin => origin,
+        let (bucket, lineage) = (&access.bucket, &access.settings.lineage);
+        access.origin_policies.clear();
+        for name in &lineage.names {
+            let origin = match Box::pin(store.buckets().find_since(name, bucket.found_at)).await {
+                Ok(it) if it.origin == bucket.origin && it.id != bucket.snapshot_of.unwrap_or(bucket.id) => it,
                 Ok(_) | Err(store::Error::NoSuchBucket) => continue,
                 Err(error) => return Err(error.into()),
             };
-            let settings = Box::pin(self.settings(store, &origin)).await?;
+            let origin = BucketAccess::new(origin.clone(), Box::pin(self.settings(store, &origin)).await?);
             // A policy in MinIO's dialect concerns only anonymous callers, whom only the fork's own grants admit.
-            let policy = settings.policy.as_ref().map(BucketPolicy::shared).filter(|policy| !policy.is_minio());
-            access.origin_policies.extend(policy.map(|policy| OriginPolicy { bucket: origin.name, policy }));
+            let policy = origin.settings.policy.as_ref().map(BucketPolicy::shared).filter(|policy| !policy.is_minio());
+            access.origin_policies.extend(policy.map(|policy| OriginPolicy { bucket: name.clone(), policy }));
+            access.keeps_owners |= origin.has_other_owners() && !access.settings.ownership().has_acls();
+            access.origins.push(origin.bucket);
         }
+        let saved = lineage.saved.iter().filter(|(id, _)| access.origins.iter().all(|origin| Some(origin.id) != *id));
+        access.origin_policies.extend(saved.map(|(_, policy)| policy.clone()));
         Ok(access)
     }
 
@@ -282,7 +319,7 @@ impl SettingsCache {
             return Ok(settings);
         }
         let (settings, size) = match bucket.configured {
-            Hlc::ZERO => Default::default(),
+            Hlc::ZERO if bucket.origin == bucket.id => Default::default(),
             _ => Settings::load(store, bucket).await?,
         };
         let settings = Arc::new(settings);

@@ -260,10 +260,10 @@ pub(crate) enum Error {
         /// The number of keys that both sides of the merge have changed.
         keys: u64,
     },
-    /// A restore or a merge skipped some keys because of concurrent writes. Retry.
-    #[error("skipped {} because of concurrent writes", count(*.keys, "key"))]
+    /// A restore or a merge skipped some keys, because of concurrent writes or for the reason in its warning.
+    #[error("skipped {} because of concurrent writes, unless a warning gives another reason", count(*.keys, "key"))]
     Skipped {
-        /// The number of keys that were skipped because of concurrent writes.
+        /// The number of keys that were skipped.
         keys: u64,
     },
     /// The user declined a confirmation prompt.

@@ -1,7 +1,7 @@
 //! The decision on one action of an S3 request: builds its [`Effect`], and obtains the [`Permit`].
 
 use http::HeaderMap;
-use iam::{AccessRequest, Action, Effect, Grant, Permit, Resource, ResourcePolicies, authorize};
+use iam::{AccessRequest, Action, Effect, Grant, ObjectOwnership, Permit, Resource, ResourcePolicies, authorize};
 
 use super::{ConditionContext, ResourceContext, denial, minio, snapshot, table};
 use crate::authorize::Authorizer;
@@ -107,9 +107,18 @@ impl Authorizer {
         let (action, resource) =
             in_bucket.as_ref().map_or((action, resource), |(action, resource)| (*action, resource.as_str()));
         let access_request = AccessRequest { principal, action, resource: Resource::S3(resource), context: &context };
-        let policies = access.map(|access| ResourcePolicies {
-            object_acl: object.and_then(|object| object.acl.as_ref()),
-            ..access.policies()
+        let object_acl = object.and_then(|object| object.acl.as_ref());
+        // A fork withholds the object of another account as a snapshot does.
+        let keeping = access.filter(|access| access.keeps_owners);
+        let kept = keeping.and_then(|access| snapshot::acl(object_acl?.clone(), &access.bucket.owner));
+        let policies = access.map(|access| match kept.as_ref() {
+            None => ResourcePolicies { object_acl, ..access.policies() },
+            object_acl => ResourcePolicies {
+                object_acl,
+                acl: None,
+                ownership: ObjectOwnership::ObjectWriter,
+                ..access.policies()
+            },
         });
         let synonym = in_snapshot.and_then(|_| snapshot::also_deniable(action));
         let synonym = synonym.map(|action| AccessRequest { action, ..access_request });

@@ -23,6 +23,7 @@ pub(crate) mod possible;
 mod relative;
 pub(crate) mod resulting;
 pub(crate) mod returning_acls;
+pub(crate) mod returning_tags;
 mod shadow;
 mod snapshot;
 pub(crate) mod storage_full;

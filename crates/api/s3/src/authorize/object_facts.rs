@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use iam::Action;
 use iam::acl::Acl;
 use iam::condition::ConditionKey;
-use store::bucket::{Bucket, Hlc};
+use store::bucket::Bucket;
 use store::{Object, VersionName};
 
 use super::snapshot::{self, Today};
@@ -19,23 +19,15 @@ pub(super) struct ObjectFacts {
     /// The object's ACL, or `None` if it is private to the bucket owner.
     pub(super) acl: Option<Acl>,
     pub(super) tags: BTreeMap<String, String>,
-    /// For an object in a snapshot: its state in the live bucket, if that can change the authorization decision.
-    pub(super) today: Option<Today>,
+    /// For an object in a snapshot or a fork: its states in the live bucket and in the origins, if they can change the
+    /// authorization decision.
+    pub(super) today: Vec<Today>,
 }
 
 impl ObjectFacts {
     pub(super) fn new(acl: Option<Acl>, tags: BTreeMap<String, String>) -> Self {
-        Self { acl, tags, today: None }
+        Self { acl, tags, today: Vec::new() }
     }
-}
-
-/// Returns whether a bucket was created private and never configured since. It has then never admitted another account,
-/// so its owner owns all objects and needs no object ACL.
-fn is_as_created(BucketAccess { bucket, settings, .. }: &BucketAccess) -> bool {
-    let is_initial = settings.public_access.is_some_and(|block| block.ignore_public_acls)
-        && bucket.configured.millis() == bucket.created;
-    let is_unconfigured = bucket.snapshot_of.is_none() && (is_initial || bucket.configured == Hlc::ZERO);
-    is_unconfigured && settings.policy.is_none() && settings.acl.is_none()
 }
 
 impl Authorizer {
@@ -78,7 +70,8 @@ impl Authorizer {
         version: Option<VersionName>,
     ) -> Result<Option<ObjectFacts>> {
         let BucketAccess { bucket, settings, .. } = access;
-        let untouched = is_as_created(access) && request.caller.account.canonical_id() == bucket.owner;
+        let is_guest = request.caller.account.canonical_id() != bucket.owner;
+        let acl_counts = access.has_other_owners() || is_guest && settings.ownership().has_acls();
         let by_tags = |key: &ConditionKey| matches!(key, ConditionKey::ExistingObjectTag(_));
         let own = request.caller.policies();
         // In a snapshot, policies are evaluated for both the action on current objects and the action on versions.
@@ -89,14 +82,14 @@ impl Authorizer {
             .copied()
             .chain(in_snapshot)
             .any(|action| access.policies().needs(action, by_tags) || own.needs(action, by_tags));
-        if !tags_count && (untouched || !settings.ownership().has_acls()) {
+        if !tags_count && !acl_counts {
             return Ok(None);
         }
         // Objects copied from a migration source have no ACL, so the source is queried only if tags are needed.
         let bucket = if tags_count { bucket } else { &bucket.without_shadow() };
         // Ignore a missing object during authorization. The operation itself reports it.
         let Some(object) = self.object_if_present(bucket, key, version).await? else { return Ok(None) };
-        let today = if tags_count { self.today(bucket, key, &object).await? } else { None };
+        let today = if tags_count { Box::pin(self.today(access, key, &object)).await? } else { Vec::new() };
         let acl = object.acl.as_deref().map(bucket_config::acl::of_object).transpose()?;
         let acl =
             if bucket.snapshot_of.is_some() { acl.and_then(|acl| snapshot::acl(acl, &bucket.owner)) } else { acl };

@@ -3,8 +3,8 @@
 //! The owner may have withdrawn such an ACL since the snapshot. A key-by-key restore, which sets no ACL, then replaces
 //! the atomic one.
 
-use iam::acl::{Acl, Grantee};
-use store::snapshot::{Attribute, Effect};
+use iam::acl::{Acl, Grantee, Permission};
+use store::snapshot::{Attribute, Effect, NewObject};
 
 use super::{Authorizer, BucketAccess};
 use crate::error::Result;
@@ -18,12 +18,9 @@ pub(crate) struct ReturningAcls {
 
 impl ReturningAcls {
     pub(crate) async fn of(authorizer: &Authorizer, access: &BucketAccess) -> Result<Self> {
-        let (policies, owner) = (access.policies(), access.bucket.owner.clone());
-        if !policies.ownership.has_acls() {
-            return Ok(Self { owner, counts_public: false, counts_accounts: false });
-        }
-        let counts_accounts = 1 < authorizer.backend.directory.accounts().list().await?.len();
-        Ok(Self { owner, counts_public: !policies.block.ignore_public_acls, counts_accounts })
+        let (settings, accounts) = (&access.settings, authorizer.backend.directory.accounts());
+        let counts_accounts = settings.ownership().has_acls() && 1 < accounts.list().await?.len();
+        Ok(Self { owner: access.bucket.owner.clone(), counts_public: settings.honours_public_acls(), counts_accounts })
     }
 
     /// Returns whether any ACL can give access.
@@ -45,4 +42,12 @@ impl ReturningAcls {
         self.counts_public && acl.is_public()
             || self.counts_accounts && acl.grants.iter().any(|grant| is_other(&grant.grantee))
     }
+}
+
+/// Returns whether `object` belongs to another account that withholds it from `bucket_owner`, who would own its copy.
+pub(crate) fn is_withheld(object: &NewObject, bucket_owner: &str) -> bool {
+    let Some(text) = &object.acl else { return false };
+    let Ok(acl) = bucket_config::acl::of_object(text) else { return true };
+    let reads = |permission| matches!(permission, Permission::Read | Permission::FullControl);
+    super::snapshot::acl(acl, bucket_owner).is_some_and(|acl| !acl.grants.iter().any(|grant| reads(grant.permission)))
 }

@@ -5,7 +5,8 @@
 
 use iam::Action;
 use iam::acl::{Acl, Grantee};
-use store::bucket::Bucket;
+use meta::command::FORK_BASE;
+use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 use store::{Object, VersionName};
 
 use super::{BucketAccess, ObjectFacts, ResourceContext};
@@ -31,9 +32,9 @@ pub(super) const OPENING: [Action; 4] =
 pub(super) const CLOSED: &str = "because the server took this snapshot for its own use, so reading it requires \
     stonecrop:RestoreBucket, stonecrop:MergeBucket, stonecrop:ForkBucket or stonecrop:ExportBucket";
 
-/// The current state of a snapshot's version in the live bucket.
+/// The current state of a snapshot's version in the live bucket, or of a fork's version in an origin.
 pub(super) enum Today {
-    /// The snapshot's version still exists in the live bucket, but with different tags.
+    /// The version still exists there, but with different tags.
     Retagged(Box<ObjectFacts>),
     /// The snapshot's version was removed or overwritten in the live bucket, so its last tags are unknown.
     Gone,
@@ -81,7 +82,7 @@ impl Authorizer {
         };
         let prefix = resource_context.prefix.or(request.target.key());
         let of_bucket = ResourceContext { prefix, ..ResourceContext::new(access, None) };
-        let origins = &access.settings.origins.0;
+        let origins = &access.settings.lineage.local_names;
         let opens = |action| {
             self.decide(request, of_bucket, action, &access.bucket.name).is_ok()
                 || origins.iter().any(|name| self.decide(request, ResourceContext::default(), action, name).is_ok())
@@ -89,22 +90,40 @@ impl Authorizer {
         if OPENING.into_iter().any(opens) { Ok(()) } else { Err(CLOSED.to_owned()) }
     }
 
-    /// Returns the state of `object` of `snapshot` in the live bucket, or `None` if it still exists with the same tags.
-    pub(super) async fn today(&self, snapshot: &Bucket, key: &str, object: &Object) -> Result<Option<Today>> {
-        if snapshot.snapshot_of.is_none() || snapshot.is_deleted() {
-            return Ok(None);
+    /// Returns the states of `object` that differ from it: in the live bucket if it is in a snapshot, and in the
+    /// origins if a fork has inherited it and has not changed its tags.
+    pub(super) async fn today(&self, access: &BucketAccess, key: &str, object: &Object) -> Result<Vec<Today>> {
+        let (bucket, buckets, mut states) = (&access.bucket, self.backend.store.buckets(), Vec::new());
+        let tags_in = async |other: &Bucket| {
+            let version = Some(object.version.unwrap_or(VersionName::Null));
+            let found = self.object_if_present(&other.without_shadow(), key, version).await?;
+            Ok::<_, Error>(found.filter(|found| found.etag == object.etag).map(|found| found.tags))
+        };
+        let retagged = |tags| Today::Retagged(Box::new(ObjectFacts::new(None, tags)));
+        for origin in &access.origins {
+            states.extend(tags_in(origin).await?.filter(|tags| *tags != object.tags).map(retagged));
         }
-        let bucket = self.backend.store.buckets().source_of(snapshot).await?.without_shadow();
-        let found = self.object_if_present(&bucket, key, Some(object.version.unwrap_or(VersionName::Null))).await?;
-        Ok(match found.filter(|found| found.etag == object.etag) {
-            Some(found) if found.tags == object.tags => None,
-            Some(found) => Some(Today::Retagged(Box::new(ObjectFacts::new(None, found.tags)))),
-            None => Some(Today::Gone),
-        })
+        if !states.is_empty() {
+            let of_snapshot = bucket.snapshot_of.and_then(|_| bucket.name.rsplit_once(SNAPSHOT_SEPARATOR));
+            let fork = of_snapshot.map_or(bucket.name.as_str(), |(fork, _)| fork);
+            match buckets.find_since(&format!("{fork}{SNAPSHOT_SEPARATOR}{FORK_BASE}"), bucket.found_at).await {
+                Ok(first) if tags_in(&first).await?.as_ref() != Some(&object.tags) => states.clear(),
+                Ok(_) | Err(store::Error::NoSuchBucket) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        if bucket.snapshot_of.is_some() && !bucket.is_deleted() {
+            match tags_in(&buckets.source_of(bucket).await?).await? {
+                Some(tags) if tags == object.tags => {}
+                found => states.push(found.map_or(Today::Gone, retagged)),
+            }
+        }
+        Ok(states)
     }
 
-    /// Rejects `action` on an object in a snapshot unless the object's current tags permit it. A removed version has no
-    /// current tags. Only a caller who may restore it can access it, because a restore also restores its old tags.
+    /// Rejects `action` on an object in a snapshot or a fork unless the object's current tags permit it. A removed
+    /// version has no current tags. Only a caller who may restore it can access it, because a restore also restores its
+    /// old tags.
     pub(super) fn decide_by_today(
         &self,
         request: &Request,
@@ -115,19 +134,19 @@ impl Authorizer {
         let ResourceContext { access: Some(access), object: Some(object), .. } = resource_context else {
             return Ok(());
         };
-        match (&object.today, resource.split_once('/')) {
-            (Some(Today::Retagged(today)), _) => {
+        object.today.iter().try_for_each(|today| match (today, resource.split_once('/')) {
+            (Today::Retagged(today), _) => {
                 self.decide(request, ResourceContext::new(access, Some(today)), action, resource).map(drop)
             }
-            (Some(Today::Gone), Some((bucket, key))) => {
+            (Today::Gone, Some((bucket, key))) => {
                 let reason = "because a policy depends on tags and the bucket no longer has this version, so reading \
                               it requires stonecrop:RestoreBucket";
                 let decided =
                     self.decide(request, ResourceContext::for_key(access, key), Action::RestoreBucket, bucket);
                 decided.map(drop).map_err(|_| reason.to_owned())
             }
-            (Some(Today::Gone), None) | (None, _) => Ok(()),
-        }
+            (Today::Gone, None) => Ok(()),
+        })
     }
 }
 

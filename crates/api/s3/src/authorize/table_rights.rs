@@ -58,7 +58,10 @@ impl<'a> Rights<'a> {
             let is_allowed = |action| rights.decide(action, Resource::S3(name), None, Grant::Explicit).is_ok();
             super::snapshot::OPENING.into_iter().any(is_allowed)
         };
-        if access.is_implicit && !opens(bucket.plain_name()) && !access.settings.origins.0.iter().any(|it| opens(it)) {
+        if access.is_implicit
+            && !opens(bucket.plain_name())
+            && !access.settings.lineage.local_names.iter().any(|it| opens(it))
+        {
             return Err(format!("Access to the warehouse is denied {}", super::snapshot::CLOSED));
         }
         Ok(rights)

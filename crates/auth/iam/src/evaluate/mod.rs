@@ -76,7 +76,7 @@ pub struct ResourcePolicies<'a> {
     pub block: PublicAccessBlock,
     /// The names of the buckets that this one was forked from. Their restrictions apply to the fork too.
     pub origins: &'a [String],
-    /// The current policies of those buckets. Their denials apply to the requests that `policy` does not allow.
+    /// The policies of those buckets. Their denials apply to the requests that `policy` does not allow.
     pub origin_policies: &'a [OriginPolicy],
     /// Whether the bucket is deleted. Its policy can then no longer be repaired, so it does not bind the owner's root
     /// user.
@@ -215,7 +215,13 @@ pub fn may_exclude_objects(
     };
     let shared = identity.granted.iter().chain(identity.session.unwrap_or_default()).map(Arc::as_ref);
     let names = || query.restricting_origins().iter().map(String::as_str).chain([bucket]);
-    let of_buckets = resource.bucket_policies().filter(|_| !may_repair(&query, resource));
+    // A grant of all objects in the fork's own policy lifts the denials of its origins.
+    let objects = format!("{bucket}/");
+    let of_all = AccessQuery { resource: Resource::S3(&objects), set: Some(Scope::WholePrefix), ..query };
+    let is_lifted =
+        !resource.origin_policies.is_empty() && resource.policy.is_some_and(|it| it.allows(&of_all).is_some());
+    let binding = if is_lifted { ResourcePolicies { origin_policies: &[], ..*resource } } else { *resource };
+    let of_buckets = binding.bucket_policies().filter(|_| !may_repair(&query, resource));
     let mut policies = shared.chain(identity.boundary).chain(of_buckets);
     policies.any(|policy| names().any(|name| policy.may_exclude_objects(&query, name)))
 }

@@ -5,8 +5,8 @@ use meta::{View, query};
 use replication_wire::message;
 use replication_wire::protocol::{Pairing, Settings};
 use replication_wire::settings::{
-    INHERITANCE, INVENTORIES, Inheritance, KINDS, METADATA_TABLES, NOTIFICATIONS, Offer, QUOTA, RETENTION, SERVICES,
-    TABLE_MAINTENANCE,
+    INHERITANCE, INVENTORIES, Inheritance, KINDS, METADATA_TABLES, NOTIFICATIONS, ORIGINS, Offer, QUOTA, RETENTION,
+    SERVICES, TABLE_MAINTENANCE,
 };
 use serde_json::Value as Json;
 
@@ -14,6 +14,7 @@ use super::Records;
 use crate::bucket::{Bucket, ConfigurationKind, DefaultRetention, RetentionPeriod};
 use crate::error::{Error, Result};
 use crate::object::RetentionMode;
+use crate::snapshot::Origins;
 
 /// The largest size of the inventories that a replica receives. It stores all settings in one configuration of 2 MiB.
 const INVENTORIES_SIZE_MAX: usize = 1 << 20;
@@ -45,7 +46,7 @@ impl Records<'_> {
                 has_consumers: _,
                 copied: _,
                 snapshot_of: _,
-                origin: _,
+                origin,
                 binding: _,
                 site: _,
                 epoch: _,
@@ -58,12 +59,13 @@ impl Records<'_> {
             let mut settings = Settings { owner, region, configurations: [].into(), retention, quota };
             let mut omitted = Vec::new();
             for (kind, name) in KINDS.into_iter().filter(|(kind, _)| ![RETENTION, QUOTA].contains(kind)) {
-                let stored = read(kind)?;
-                let Some(text) = stored.and_then(|stored| portable(kind, &String::from_utf8_lossy(&stored))) else {
-                    continue;
+                let text = match kind {
+                    ORIGINS => Origins::portable(view, id, origin.unwrap_or(id))?,
+                    _ => read(kind)?.and_then(|stored| portable(kind, &String::from_utf8_lossy(&stored))),
                 };
+                let Some(text) = text else { continue };
                 settings.configurations.insert(kind, text);
-                omitted.extend(SERVICES.contains(&kind).then(|| name.to_owned()));
+                omitted.extend((SERVICES.contains(&kind) || kind == ORIGINS).then(|| name.to_owned()));
             }
             Ok(Offer { bucket: name, versioning, settings, omitted })
         };

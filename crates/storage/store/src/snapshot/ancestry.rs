@@ -131,13 +131,20 @@ impl Reader<'_> {
 /// Finds the fork without a recorded parent among `fork` and its ancestors. Returns it and its first snapshot.
 fn parentless_ancestor(view: &dyn View, mut fork: BucketId) -> meta::Result<Option<[BucketId; 2]>> {
     while let Some(first) = forked(view, fork)? {
-        let journal = State::read(view, fork, 0)?.journal;
-        let Some(fork_point) = journal.fork_point(fork) else { return Ok(Some([fork, first])) };
-        let parent = journal.forks.range(..fork).rfind(|(_, history)| history.in_snapshot(first).at("") == fork_point);
-        let Some((&parent, _)) = parent else { break };
+        if State::read(view, fork, 0)?.journal.fork_point(fork).is_none() {
+            return Ok(Some([fork, first]));
+        }
+        let Some(parent) = parent(view, fork)? else { break };
         fork = parent;
     }
     Ok(None)
+}
+
+/// Returns the bucket that `fork` was forked from, if its journal still shows that.
+pub(super) fn parent(view: &dyn View, fork: BucketId) -> meta::Result<Option<BucketId>> {
+    let (journal, first) = (State::read(view, fork, 0)?.journal, forked(view, fork)?.unwrap_or(PRESENT));
+    let mut older = journal.forks.range(..fork);
+    Ok(older.rfind(|(_, history)| Some(history.in_snapshot(first).at("")) == journal.fork_point(fork)).map(|it| *it.0))
 }
 
 /// Returns the snapshot `id` and its version vector. If it is deleted, returns the first snapshot of a fork of it.

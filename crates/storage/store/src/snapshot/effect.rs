@@ -1,7 +1,7 @@
 //! [`Effect`]: the change that a restore or a merge would make to a key. Policies, quotas and readability are checked
 //! against the effects before anything changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use encryption::{Envelope, Method};
 use meta::query::PlacedVersion;
@@ -58,6 +58,10 @@ pub enum EffectKind {
 pub struct NewObject {
     /// Its tags.
     pub tags: BTreeMap<String, String>,
+    /// The names of the tags in which it differs from the same content in the target.
+    pub changed_tags: BTreeSet<String>,
+    /// Its ACL in the source, in stored form.
+    pub acl: Option<String>,
     /// The new object's storage class, unless that is the standard one.
     pub storage_class: Option<String>,
     /// Its encryption method.
@@ -189,7 +193,13 @@ impl Effect {
             }
         }
         let kind = match after {
-            Some(object) => EffectKind::Put(new_object(view, source, key, object, before.as_ref())?),
+            Some(object) => {
+                let version = query::version_without_body(view, target.id, key, object.version.into())?;
+                let mut of_version = changed_tags(version.and_then(VersionRecord::object).as_ref(), &object);
+                let mut object = new_object(view, source, key, object, before.as_ref())?;
+                object.changed_tags.append(&mut of_version);
+                EffectKind::Put(object)
+            }
             None => EffectKind::Delete,
         };
         Ok(Self { key: key.to_owned(), kind, growth })
@@ -296,14 +306,23 @@ fn new_object(
 ) -> meta::Result<NewObject> {
     Ok(NewObject {
         sets: Vec::new(),
+        changed_tags: changed_tags(replaced, &object),
         envelopes: envelopes(view, source, key, &object)?,
         striped: (!object.segments().is_empty() || object.member().is_some() || 0 < object.annotations)
             .then(|| (source, object.version.into())),
         encryption: envelope_of(&object).map(|envelope| envelope.method),
         replaces: replaced.map(|replaced| replaced.etag.to_string()),
         storage_class: class_name(object.class()),
+        acl: object.acl,
         tags: object.tags,
     })
+}
+
+/// Returns the names of the tags that differ between two objects, if those have the same content.
+fn changed_tags(before: Option<&ObjectRecord>, after: &ObjectRecord) -> BTreeSet<String> {
+    let Some(before) = before.filter(|before| before.etag == after.etag) else { return BTreeSet::new() };
+    let names = before.tags.keys().chain(after.tags.keys());
+    names.filter(|name| before.tags.get(*name) != after.tags.get(*name)).cloned().collect()
 }
 
 fn envelope_of(record: &ObjectRecord) -> Option<Envelope> {

@@ -9,7 +9,7 @@ use meta::{Command, Refusal, View, query, warehouse};
 
 use super::ancestry::Ancestry;
 use super::bases::VersionVector;
-use super::effect::{Effect, Growth, signed};
+use super::effect::{Effect, Growth, NewObject, signed};
 use super::range::KeyRange;
 use super::tables::{self, Omissions, TableKeys};
 use super::{ChangePage, ChangedKey, KeySelection, ObjectBase, Snapshots};
@@ -48,7 +48,7 @@ pub enum KeyOutcome {
     Kept,
     /// A conflict is unresolved.
     Conflict,
-    /// The key was written during the restore or merge, so it is left unchanged.
+    /// The key is left unchanged, because it was written meanwhile or its copy would widen access.
     Skipped,
 }
 
@@ -175,10 +175,7 @@ impl Snapshots<'_> {
         let (unsaved, guards) = compared.await?;
         plan.undo = Some(undo.id);
         plan.guards = guards;
-        plan.effects.retain(|effect| !unsaved.contains(&effect.key));
-        for (_, outcome) in plan.keys.iter_mut().filter(|(change, _)| unsaved.contains(&change.key)) {
-            *outcome = KeyOutcome::Skipped;
-        }
+        plan.skip(&unsaved);
         Ok(())
     }
 
@@ -301,6 +298,21 @@ impl Plan {
         let ranges =
             if omissions.keys == TableKeys::NoCatalog { vec![range] } else { range.without(warehouse::PREFIX) };
         Self { ranges, omissions, ..self }
+    }
+
+    /// Skips the keys that would get an object that satisfies `is_refused`. Returns whether there are any.
+    pub fn skip_objects(&mut self, is_refused: impl Fn(&NewObject) -> bool) -> bool {
+        let refused = self.effects.iter().filter(|effect| effect.new_object().is_some_and(&is_refused));
+        let keys = BTreeSet::from_iter(refused.map(|effect| effect.key.clone()));
+        self.skip(&keys);
+        !keys.is_empty()
+    }
+
+    fn skip(&mut self, keys: &BTreeSet<String>) {
+        self.effects.retain(|effect| !keys.contains(&effect.key));
+        for (_, outcome) in self.keys.iter_mut().filter(|(change, _)| keys.contains(&change.key)) {
+            *outcome = KeyOutcome::Skipped;
+        }
     }
 
     /// Returns the changes that the page would make.

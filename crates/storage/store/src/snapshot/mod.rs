@@ -10,6 +10,7 @@
 //!   `bases` and the `lease` that serializes restores, merges and forks.
 //! * `ancestry` finds the common ancestors of a merge in the bases of its two sides. `relatives` maintains the bases
 //!   when buckets are forked and deleted, and `shared_bases` keeps those of a deleted fork that other buckets need.
+//! * `origins` records the buckets that a fork descends from, and their denials.
 
 mod ancestry;
 mod bases;
@@ -19,6 +20,7 @@ mod journal;
 mod key_usage;
 mod keys;
 mod lease;
+mod origins;
 mod range;
 mod readable;
 mod relatives;
@@ -41,6 +43,7 @@ pub(crate) use self::held::HeldCache;
 pub use self::journal::Attempt;
 pub use self::key_usage::KeyUsage;
 pub use self::keys::{Conflicts, KeyOutcome, Plan};
+pub use self::origins::{Origin, Origins, denials};
 pub use self::readable::MissingKeys;
 pub use self::run::UnfinishedRun;
 pub use self::schedule::{Schedule, is_time_name, time_name};

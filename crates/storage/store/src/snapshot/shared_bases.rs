@@ -31,6 +31,7 @@ impl Snapshots<'_> {
         if bucket.snapshot_of.is_some() {
             return deletion.await;
         }
+        self.save_denials(bucket).await?;
         let (id, origin) = (bucket.id, bucket.origin);
         let mut shared = BTreeSet::new();
         if id != origin {

@@ -14,15 +14,22 @@ use store::bucket::Bucket;
 use store::snapshot::{Effect, EffectPage, Growth, MissingKeys, Plan};
 
 use crate::authorize::denial::{check_effects, may_deny_attributes, may_deny_effects};
-use crate::authorize::returning_acls::ReturningAcls;
+use crate::authorize::returning_acls::{ReturningAcls, is_withheld};
+use crate::authorize::returning_tags::ReturningTags;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
+use crate::operate::extension::changes::joined;
+use crate::operate::extension::table_step::TableStep;
 use crate::request::Request;
 
 /// The maximum number of pages, of 1,000 versions each, that one request checks for an atomic restore.
 const PAGE_COUNT_MAX: usize = 100;
 /// The time after which a request for an atomic restore stops checking that further pages of versions are readable.
 const READABILITY_TIME_MAX: Duration = Duration::from_secs(5);
+const RETAGGED: &str = "objects are skipped if a tag on which a policy depends has changed since the snapshot. To \
+                        restore one, first give it the tags that it has in the snapshot";
+const WITHHELD: &str = "private objects of other accounts are skipped, because the bucket's owner would own their \
+                        copies. To take them over, disable the ACLs of their bucket (BucketOwnerEnforced)";
 
 /// The method by which a whole bucket is restored.
 pub(crate) enum Whole {
@@ -33,7 +40,7 @@ pub(crate) enum Whole {
         /// The [`encryption_warning`] for the versions that were checked for the restore.
         warning: Option<String>,
     },
-    /// Key by key, because a policy may deny the changes of an atomic restore, or an ACL would return.
+    /// Key by key, because a policy may deny the changes of an atomic restore, or an ACL or a tag would return.
     ByKey,
 }
 
@@ -63,6 +70,28 @@ impl Progress {
         let file = self.file.as_ref().map(|file| format!(",{file}")).unwrap_or_default();
         format!("{},{}{file}", self.growth.bytes, self.growth.objects)
     }
+}
+
+/// Skips the keys of a page whose copies would give more access than the bucket does now. Returns the reason.
+pub(crate) async fn skip_widening(
+    frontend: &Permitted<'_>,
+    request: &mut Request,
+    step: &TableStep<'_>,
+    plan: &mut Plan,
+) -> Result<Option<String>> {
+    let objects = || plan.effects().iter().filter_map(Effect::new_object);
+    let owner = request.found().owner.clone();
+    let has_tags = step.merge.is_none() && objects().any(|object| !object.changed_tags.is_empty());
+    let has_withheld = objects().any(|object| is_withheld(object, &owner));
+    let (mut retagged, mut withheld) = (None, None);
+    if has_tags {
+        let tags = ReturningTags::of(frontend, request).await?;
+        retagged = plan.skip_objects(|object| tags.are_on(object)).then(|| RETAGGED.to_owned());
+    }
+    if has_withheld && frontend.bucket_access(&step.source.name).await?.has_other_owners() {
+        withheld = plan.skip_objects(|object| is_withheld(object, &owner)).then(|| WITHHELD.to_owned());
+    }
+    Ok(joined([retagged, withheld]))
 }
 
 /// Checks one page of keys of a restore or a merge. Returns its growth together with that of the `earlier` pages.
@@ -107,7 +136,8 @@ pub(crate) async fn check_whole(frontend: &Permitted<'_>, request: &mut Request,
     }
     let checks_reading = !Step::of(&request.query)?.allows_unreadable;
     let acls = ReturningAcls::of(frontend, request.access()).await?;
-    let may_deny = acls.are_possible() || may_deny_effects(frontend, request);
+    let tags = ReturningTags::of(frontend, request).await?;
+    let may_deny = acls.are_possible() || tags.are_possible() || may_deny_effects(frontend, request);
     let mut inspects = checks_reading || encrypts(request);
     // The checks that a dry run continues are enough for a caller who may remove the default encryption.
     let needs_all = may_deny
@@ -125,6 +155,7 @@ pub(crate) async fn check_whole(frontend: &Permitted<'_>, request: &mut Request,
         let EffectPage { effects, conversions, next } = snapshots.whole_effects(&bucket, snapshot, cursor).await?;
         if may_deny
             && (acls.are_among(&effects)
+                || effects.iter().filter_map(Effect::new_object).any(|object| tags.are_on(object))
                 || check_effects(frontend, request, &effects).is_err()
                 || may_deny_attributes(frontend, request, &effects))
         {

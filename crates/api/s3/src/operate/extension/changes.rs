@@ -16,7 +16,9 @@ use store::snapshot::{Attempt, ChangedKey, Conflicts, Growth, KeyOutcome, KeySel
 use crate::authorize::denial::is_denied;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
-use crate::operate::extension::change_checks::{Progress, Whole, check_page, check_whole, encryption_warning};
+use crate::operate::extension::change_checks::{
+    Progress, Whole, check_page, check_whole, encryption_warning, skip_widening,
+};
 use crate::operate::extension::snapshot::{chosen_name, taken};
 use crate::operate::extension::table_step::{
     Presence, TableStep, apply_keys, journal_key, levels, released_folders, transfer_tables,
@@ -192,6 +194,7 @@ async fn carry_out(frontend: &Permitted<'_>, mut request: Request, step: TableSt
         let released = Box::pin(released_folders(frontend, &bucket, &step)).await?;
         plan = snapshots.plan_page(sides, selection, step.merge, released).await?;
     }
+    let of_skipped = Box::pin(skip_widening(frontend, &mut request, &step, &mut plan)).await?;
     let growth = check_page(frontend, &mut request, &plan, earlier).await?;
     let of_encryption = encryption_warning(&request, plan.effects());
     if let Some(attempt) = step.attempt {
@@ -200,7 +203,8 @@ async fn carry_out(frontend: &Permitted<'_>, mut request: Request, step: TableSt
         page.checked = Some(Progress { growth, file: None }.encode());
     }
     page.changes.extend(plan.keys.into_iter().map(|(change, key_outcome)| encode(change, Some(key_outcome))));
-    let warning = joined([plan.lacks_base.then(|| LOST_BASE.to_owned()), page.warning.take(), of_encryption]);
+    let warning =
+        joined([plan.lacks_base.then(|| LOST_BASE.to_owned()), page.warning.take(), of_skipped, of_encryption]);
     Ok(response::json(&ChangePage { next: plan.next, warning, ..page }))
 }
 

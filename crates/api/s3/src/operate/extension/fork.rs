@@ -42,7 +42,8 @@ pub(crate) async fn create(
     mut fork: NewBucket,
 ) -> Result<()> {
     frontend.check_reads_all(request, source)?;
-    forked::inherit(source, &mut fork)?;
+    let origins = frontend.store.snapshots().origins_of_fork(&source.bucket, &fork.name).await?;
+    forked::inherit(source, &origins, &mut fork)?;
     let name = fork.name.clone();
     let from = frontend.store.warehouses().forkable(&source.bucket).await?;
     let snapshots = frontend.store.snapshots();

@@ -15,7 +15,7 @@ use crate::operate::Permitted;
 use crate::operate::extension::export::encode_response;
 use crate::operate::settings::backup;
 use crate::operate::settings::inherited::{Heir, Trust};
-use crate::operate::settings::rights::{check_replaces_all, is_fenced_by, settable_kinds};
+use crate::operate::settings::rights::{check_replaces_all, fencing_kinds, settable_kinds};
 use crate::protocol::Response;
 use crate::protocol::header::metadata;
 use crate::request::{BucketAccess, Request};
@@ -77,8 +77,8 @@ pub(crate) async fn receive_replica(frontend: &Permitted<'_>, mut request: Reque
         }
         Receive::Offer(binding, offer) => {
             let settable = settable_kinds(frontend, &request);
-            let fences = is_fenced_by(frontend, &request, &offer);
-            Heir::load(frontend, bucket).await?.receive(binding, offer, trust, settable, fences).boxed().await?;
+            let fencing = fencing_kinds(frontend, &request, &offer);
+            Heir::load(frontend, bucket).await?.receive(binding, offer, trust, settable, &fencing).boxed().await?;
         }
         Receive::ClaimForRestore(acquire, offer, rules) => {
             request.caller.require_operator()?;

@@ -1,9 +1,9 @@
 //! The settings that a fork inherits: all that restrict access to its objects, and none that grant it (decision 0030).
 
-use bucket_config::{Abac, BucketPolicy, Document, Origins, Tags};
+use bucket_config::{Abac, BucketPolicy, Document, Tags};
 use iam::{ObjectOwnership, PublicAccessBlock};
-use serde_json::Value as Json;
 use store::bucket::NewBucket;
+use store::snapshot::{Origins, denials};
 
 use super::{kind, translation};
 use crate::error::{Error, ErrorCode, Result};
@@ -12,13 +12,14 @@ use crate::request::BucketAccess;
 
 /// The start of the bucket tags that describe one bucket, such as the mark of a sandbox.
 const OWN_TAGS: &str = "stonecrop:";
+const TOO_LARGE: &str = "The document is too large";
 
-/// Adds the restrictions that `source` has now to the configurations of `fork`.
+/// Adds the restrictions that `source` has now, and `origins`, to the configurations of `fork`.
 ///
 /// # Errors
 ///
 /// `InvalidRequest` if the fork cannot have one of them, for example because it would exceed a size limit.
-pub(crate) fn inherit(source: &BucketAccess, fork: &mut NewBucket) -> Result<()> {
+pub(crate) fn inherit(source: &BucketAccess, origins: &Origins, fork: &mut NewBucket) -> Result<()> {
     let (settings, origin) = (&source.settings, source.bucket.plain_name());
     // Forked objects keep their ACLs, which the owner may have withdrawn or disabled since.
     let (ownership, enforced) = stored(&ObjectOwnership::BucketOwnerEnforced);
@@ -28,11 +29,11 @@ pub(crate) fn inherit(source: &BucketAccess, fork: &mut NewBucket) -> Result<()>
     // A merge back must add no plaintext to an encrypted bucket.
     fork.configurations.extend(settings.encryption.as_ref().map(stored));
 
-    let mut origins = settings.origins.0.clone();
-    origins.retain(|name| name != origin);
-    origins.push(origin.to_owned());
-    origins.retain(|name| *name != fork.name);
-    add::<Origins>(fork, "list of origins", Origins(origins).write())?;
+    let text = origins.text();
+    if Origins::SIZE_MAX < text.len() {
+        return Err(refusal("list of origins", TOO_LARGE));
+    }
+    fork.configurations.insert(Origins::KIND, text.into_bytes());
 
     if settings.abac == Some(Abac::Enabled) {
         let requested = fork.configurations.get(&kind::<Tags>()).map(|text| Tags::parse(text, &fork.name));
@@ -45,25 +46,23 @@ pub(crate) fn inherit(source: &BucketAccess, fork: &mut NewBucket) -> Result<()>
         fork.configurations.extend([stored(&Abac::Enabled)]);
     }
 
-    // A policy in MinIO's dialect concerns only anonymous callers, to whom the fork grants nothing.
-    let Some(policy) = settings.policy.as_ref().filter(|document| !document.policy().is_minio()) else { return Ok(()) };
-    // Serializing the policy again removes escapes from the bucket's name.
-    let policy: Json = serde_json::from_str(&policy.write()).map_err(|_| ErrorCode::MalformedPolicy)?;
-    let Some(denials) = translation::denials(&policy.to_string())? else { return Ok(()) };
+    // The result has no escapes in the bucket's name, because the policy is serialized again.
+    let Some(denials) = settings.policy.as_ref().and_then(|it| denials(it.write().as_bytes())) else { return Ok(()) };
     let denials = translation::renamed_policy(&denials, origin, &fork.name);
     add::<BucketPolicy>(fork, "Deny statements", denials)
 }
 
 /// Gives `fork` the configuration `text`, unless it is invalid there.
 fn add<D: Document>(fork: &mut NewBucket, what: &str, text: String) -> Result<()> {
-    let reason = match D::parse(text.as_bytes(), &fork.name) {
-        Err(error) => error.message().to_owned(),
-        Ok(_) if D::SIZE_MAX < text.len() => "The document is too large".to_owned(),
-        Ok(_) => {
-            fork.configurations.insert(kind::<D>(), text.into_bytes());
-            return Ok(());
-        }
-    };
+    D::parse(text.as_bytes(), &fork.name).map_err(|error| refusal(what, error.message()))?;
+    if D::SIZE_MAX < text.len() {
+        return Err(refusal(what, TOO_LARGE));
+    }
+    fork.configurations.insert(kind::<D>(), text.into_bytes());
+    Ok(())
+}
+
+fn refusal(what: &str, reason: &str) -> Error {
     let message = format!("The fork cannot inherit the {what} of its origin: {reason}");
-    Err(Error::with_message(ErrorCode::InvalidRequest, message))
+    Error::with_message(ErrorCode::InvalidRequest, message)
 }

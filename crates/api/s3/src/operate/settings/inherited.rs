@@ -18,7 +18,7 @@ use replication_wire::message;
 use replication_wire::protocol::{Acquire, FencingToken, LifecycleRules, Settings};
 use replication_wire::settings::{
     Comparison, DENIALS_DEFERRED, DENIALS_MISSING, Difference, INHERITANCE, Inheritance, KINDS, METADATA_TABLES,
-    NOTIFICATIONS, Offer, QUOTA, RETENTION, SERVICES, Value, Values,
+    NOTIFICATIONS, ORIGINS, Offer, QUOTA, RETENTION, SERVICES, Value, Values,
 };
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
 
@@ -81,16 +81,16 @@ impl<'a> Heir<'a> {
     }
 
     /// Stores the settings (`offer`) of the source with this binding, and applies the `settable` kinds as far as a
-    /// replica may have them. If `fences` is set, the policy would lock out the source and is deferred until the
-    /// promotion.
+    /// replica may have them. The `fencing` kinds would lock out the source, and are deferred until the promotion.
     pub(crate) async fn receive(
         mut self,
         binding: FencingToken,
         offer: Offer,
         trust: Trust,
         mut settable: Vec<u8>,
-        fences: bool,
+        fencing: &[u8],
     ) -> Result<()> {
+        let fences = fencing.contains(&BucketPolicy::KIND);
         self.require_binding(binding).await?;
         let store = self.frontend.store;
         store.records().follow_versioning(&self.bucket, offer.versioning).await?;
@@ -116,6 +116,16 @@ impl<'a> Heir<'a> {
             if self.state.is_takeover {
                 self.apply(vec![(BucketPolicy::KIND, None)]).await?;
             }
+        }
+        if fencing.contains(&ORIGINS) {
+            settable.retain(|kind| *kind != ORIGINS);
+        } else if !settable.contains(&ORIGINS)
+            && !self.is_own(ORIGINS)
+            && let Some(Ok(offered)) = self.offered(ORIGINS).await
+            && let Some(joined) = translation::joined_origins(self.current.get(&ORIGINS), &offered)
+        {
+            // Origins only restrict access, so any caller may add some.
+            self.apply(vec![(ORIGINS, Some(joined))]).await?;
         }
         self.take_over(&settable).await;
         // The restricted policy only denies, so any caller may apply one that drops no Deny statement.

@@ -1,5 +1,6 @@
 //! [`HANDLING`]: how a restore and a replica treat each kind of bucket setting (decision 0028).
 
+use bucket_access::Lineage;
 use bucket_config::inventory::Inventories;
 use bucket_config::{
     Abac, Acceleration, BucketEncryption, BucketPolicy, Cors, DefaultStorageClass, Document, Lifecycle, LoggingStatus,
@@ -7,8 +8,8 @@ use bucket_config::{
 };
 use iam::acl::Acl;
 use iam::{Action, ObjectOwnership, PublicAccessBlock};
-use replication_wire::settings::{KINDS, METADATA_TABLES, QUOTA, RETENTION, TABLE_MAINTENANCE};
-use store::snapshot::Schedule;
+use replication_wire::settings::{KINDS, METADATA_TABLES, ORIGINS, QUOTA, RETENTION, TABLE_MAINTENANCE};
+use store::snapshot::{Origins, Schedule};
 
 use super::services;
 use crate::error::{ErrorCode, Result};
@@ -42,6 +43,12 @@ pub(super) const HANDLING: [Handling; KINDS.len()] = [
     document::<Tags>(Stage::Protect, &[Action::PutBucketTagging]),
     document::<Abac>(Stage::Protect, &[Action::PutBucketAbac]),
     document::<Payer>(Stage::Protect, &[Action::PutBucketRequestPayment]),
+    Handling {
+        kind: ORIGINS,
+        stage: Stage::Protect,
+        check: |text, _| parse_origins(text).map(drop),
+        actions: &[Action::PutBucketPolicy, Action::DeleteBucketPolicy],
+    },
     document::<BucketPolicy>(Stage::Protect, &[Action::PutBucketPolicy, Action::DeleteBucketPolicy]),
     document::<Acl>(Stage::Protect, &[Action::PutBucketAcl]),
     document::<BucketEncryption>(Stage::Finish, &[Action::PutEncryptionConfiguration]),
@@ -90,6 +97,13 @@ const fn document<D: Document>(stage: Stage, actions: &'static [Action]) -> Hand
 /// Describes a setting that is a field of the bucket's record, and has no document.
 const fn field(kind: u8, actions: &'static [Action]) -> Handling {
     Handling { kind, stage: Stage::Separate, check: |_, _| Err(ErrorCode::InvalidRequest.into()), actions }
+}
+
+/// Parses the origins that a backup or a replication source has sent. They cannot be buckets of this cluster.
+pub(super) fn parse_origins(text: &str) -> Result<Lineage> {
+    let origins = Origins::parse(text.as_bytes()).filter(|_| text.len() <= Origins::SIZE_MAX);
+    let origins = origins.filter(|origins| origins.all().iter().all(|origin| origin.bucket.is_none()));
+    Ok(Lineage::of(&origins.ok_or(ErrorCode::InvalidRequest)?)?)
 }
 
 /// Validates a configuration for the bucket with this name.

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bucket_config::{BucketPolicy, Document};
 use iam::{Action, PublicAccessBlock};
-use replication_wire::settings::{Offer, Value};
+use replication_wire::settings::{ORIGINS, Offer, Value};
 
 use super::inherited::all_kinds;
-use super::kinds::HANDLING;
+use super::kinds::{HANDLING, parse_origins};
 use super::translation;
 use crate::error::Result;
 use crate::operate::Context;
@@ -35,20 +35,29 @@ pub(crate) fn replaceable_kinds(frontend: &Context, request: &Request) -> Vec<u8
     kinds
 }
 
-/// Returns whether the Deny statements in the source's settings `offer` would reject the caller's replication requests
+/// Returns the kinds among the source's settings `offer` whose denials would reject the caller's replication requests
 /// to the bucket.
-pub(crate) fn is_fenced_by(frontend: &Context, request: &Request, offer: &Offer) -> bool {
+pub(crate) fn fencing_kinds(frontend: &Context, request: &Request, offer: &Offer) -> Vec<u8> {
     let BucketAccess { bucket, settings, .. } = request.access();
-    let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| !request.caller.is_operator());
-    let renamed = offered.map(|value| translation::renamed(BucketPolicy::KIND, &value, offer, bucket));
-    let Some(Value::Document(text)) = renamed.and_then(|value| translation::valid_denials(&value, &bucket.name)) else {
-        return false;
+    let values = offer.settings.values();
+    let is_fencing = |kind: &u8| {
+        let mut offered = Settings { tags: settings.tags.clone(), abac: settings.abac, ..Settings::default() };
+        match (*kind, values.get(kind)) {
+            (ORIGINS, Some(Value::Document(text))) => offered.lineage = parse_origins(text).unwrap_or_default(),
+            (_, Some(value)) => {
+                let renamed = translation::renamed(*kind, value, offer, bucket);
+                let Some(Value::Document(text)) = translation::valid_denials(&renamed, &bucket.name) else {
+                    return false;
+                };
+                offered.policy = BucketPolicy::parse(text.as_bytes(), &bucket.name).ok();
+            }
+            (_, None) => return false,
+        }
+        let access = BucketAccess::new(bucket.clone(), Arc::new(offered));
+        let is_refused = |action| frontend.check_bucket(request, &access, action).is_err();
+        [Action::ExportBucket, Action::ReceiveReplica].into_iter().any(is_refused)
     };
-    let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name).ok();
-    let settings = Settings { policy, tags: settings.tags.clone(), abac: settings.abac, ..Settings::default() };
-    let access = BucketAccess::new(bucket.clone(), Arc::new(settings));
-    let is_refused = |action| frontend.check_bucket(request, &access, action).is_err();
-    [Action::ExportBucket, Action::ReceiveReplica].into_iter().any(is_refused)
+    [BucketPolicy::KIND, ORIGINS].into_iter().filter(|_| !request.caller.is_operator()).filter(is_fencing).collect()
 }
 
 /// Authorizes the takeover of a bucket by a replication source, or the start of a two-way replication. Either can

@@ -8,7 +8,7 @@ use replication_wire::settings::{
 };
 use serde_json::Value as Json;
 use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
-use store::snapshot::Schedule;
+use store::snapshot::{Origins, Schedule};
 
 use super::{kinds, services, wildcards};
 use crate::error::{Error, ErrorCode, Result};
@@ -189,6 +189,16 @@ pub(super) fn joined_denials(current: &Value, offered: &Value, bucket: &str) -> 
     statements.extend(kept.into_iter().filter(|statement| !present.contains(statement)));
     joined["Statement"] = statements.into();
     valid_denials(&Value::Document(joined.to_string()), bucket)
+}
+
+/// Returns the origins of both values, unless they exceed the size limit.
+pub(super) fn joined_origins(current: Option<&Value>, offered: &Value) -> Option<Value> {
+    let mut all = Vec::new();
+    for value in current.into_iter().chain([offered]) {
+        let Value::Document(text) = value else { return None };
+        all.extend(Origins::parse(text.as_bytes())?.all().iter().cloned());
+    }
+    Some(Origins::from_iter(all).text()).filter(|text| text.len() <= Origins::SIZE_MAX).map(Value::Document)
 }
 
 /// Normalizes a statement for comparison: removes its `Sid`, sorts lists, and unwraps single-element lists.

@@ -1,0 +1,185 @@
+//! [`Origins`]: the buckets that a fork descends from, whose restrictions apply to it (decision 0030).
+//!
+//! The policy of an existing origin is read for each request. Its `Deny` statements are also saved in the fork before
+//! the origin is deleted, and in each copy of the fork, where they apply in its place.
+
+use std::collections::BTreeSet;
+
+use meta::{View, query};
+use replication_wire::settings::{ORIGINS, POLICY};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+use super::Snapshots;
+use super::ancestry::parent;
+use crate::bucket::{Bucket, BucketId, ConfigurationKind};
+use crate::error::{Error, Result};
+
+/// The number of times that the denials of a bucket are saved, if the settings of its forks keep changing.
+const TRY_COUNT_MAX: usize = 4;
+const POLICY_KIND: ConfigurationKind = ConfigurationKind::new(POLICY).expect("the kind is not zero");
+
+/// A bucket that a fork descends from.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Origin {
+    /// Its name.
+    pub name: String,
+    /// Its id, or `None` in a backup or a replica of the fork.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bucket: Option<BucketId>,
+    /// A policy with its last known `Deny` statements. It applies unless that bucket still exists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub denials: Option<String>,
+}
+
+/// The origins of a fork, or of the fork that a bucket is a copy of.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Origins(BTreeSet<Origin>);
+
+impl Origins {
+    /// The kind of bucket configuration that stores them.
+    pub const KIND: ConfigurationKind = ConfigurationKind::new(ORIGINS).expect("the kind is not zero");
+    /// The maximum size of their text in a new fork or a copy, in bytes.
+    pub const SIZE_MAX: usize = 512 * 1024;
+
+    /// Parses the output of [`Origins::text`].
+    pub fn parse(text: &[u8]) -> Option<Self> {
+        serde_json::from_slice(text).ok().map(Self)
+    }
+
+    /// Returns the stored form.
+    pub fn text(&self) -> String {
+        serde_json::json!(self.0).to_string()
+    }
+
+    /// Returns the origins, sorted by name and then by age.
+    pub fn all(&self) -> &BTreeSet<Origin> {
+        &self.0
+    }
+
+    /// Returns the stored origins of the bucket `id`, which descends from `first`. The forks of release 0.8 have none,
+    /// so theirs are those ancestors that still exist.
+    fn recorded(view: &dyn View, id: BucketId, first: BucketId) -> meta::Result<Self> {
+        if let Some(stored) = query::bucket_configuration(view, id, Self::KIND)? {
+            return Self::parse(&stored).ok_or(meta::Error::Inconsistent("the origins of a fork cannot be decoded"));
+        }
+        let (mut origins, mut child) = (BTreeSet::new(), id);
+        while child != first {
+            child = parent(view, child)?.unwrap_or(first);
+            let record = query::bucket_by_id(view, child)?;
+            origins.extend(record.map(|record| Origin { name: record.name, bucket: Some(child), denials: None }));
+        }
+        Ok(Self(origins))
+    }
+
+    /// Like [`Origins::recorded`], with the current denials of each relative that has the name of an origin.
+    fn current(view: &dyn View, id: BucketId, first: BucketId) -> meta::Result<Self> {
+        let Self(mut origins) = Self::recorded(view, id, first)?;
+        for name in BTreeSet::from_iter(origins.iter().map(|origin| origin.name.clone())) {
+            let is_relative = |it: &query::Bucket| it.id != id && it.record.origin.unwrap_or(it.id) == first;
+            let Some(found) = query::bucket(view, &name)?.filter(is_relative) else { continue };
+            let policy = query::bucket_configuration(view, found.id, POLICY_KIND)?;
+            origins.retain(|origin| origin.bucket != Some(found.id));
+            origins.insert(Origin { name, bucket: Some(found.id), denials: policy.as_deref().and_then(denials) });
+        }
+        Ok(origins.into_iter().collect())
+    }
+
+    /// Returns the text for a backup or a replica of the bucket `id`, unless it has no origin.
+    pub(crate) fn portable(view: &dyn View, id: BucketId, first: BucketId) -> meta::Result<Option<String>> {
+        let Self(origins) = Self::current(view, id, first)?;
+        let copied = Self::from_iter(origins.into_iter().map(|origin| Origin { bucket: None, ..origin }));
+        Ok((!copied.0.is_empty()).then(|| copied.text()))
+    }
+}
+
+/// Omits each origin that restricts no more than a later one of the same name.
+impl FromIterator<Origin> for Origins {
+    fn from_iter<I: IntoIterator<Item = Origin>>(origins: I) -> Self {
+        let all = BTreeSet::from_iter(origins);
+        let is_needed = |own: &&Origin| {
+            let mut namesakes = all.range(*own..).skip(1).take_while(|later| later.name == own.name);
+            !namesakes.any(|later| own.denials.is_none() || own.denials == later.denials)
+        };
+        Self(all.iter().filter(is_needed).cloned().collect())
+    }
+}
+
+impl Snapshots<'_> {
+    /// Returns the stored origins of a bucket. A snapshot has those of its bucket.
+    ///
+    /// # Errors
+    ///
+    /// Only server errors.
+    pub async fn origins(self, bucket: &Bucket) -> Result<Origins> {
+        let (id, first) = (bucket.snapshot_of.unwrap_or(bucket.id), bucket.origin);
+        let reading = self.metadata.read_since(bucket.found_at).await?;
+        self.metadata.query_small(reading, move |view| Origins::recorded(view, id, first)).await
+    }
+
+    /// Returns the origins for a new fork `name` of `source`. The denials of `source` itself are omitted, because they
+    /// become the fork's policy.
+    ///
+    /// # Errors
+    ///
+    /// Only server errors.
+    pub async fn origins_of_fork(self, source: &Bucket, name: &str) -> Result<Origins> {
+        let (id, first) = (source.snapshot_of.unwrap_or(source.id), source.origin);
+        let Origins(mut origins) = self.metadata.query(move |view| Origins::current(view, id, first)).await?;
+        origins.insert(Origin { name: source.plain_name().to_owned(), bucket: Some(id), denials: None });
+        Ok(origins.into_iter().filter(|origin| origin.name != name || origin.denials.is_some()).collect())
+    }
+
+    /// Saves the denials of `bucket`, which is about to be deleted, in its forks. A fork also saves those of its own
+    /// origins, because it can be recovered after their deletion.
+    pub(super) async fn save_denials(self, bucket: &Bucket) -> Result<()> {
+        let (id, first) = (bucket.id, bucket.origin);
+        for _ in 0..TRY_COUNT_MAX {
+            let mut is_saved = true;
+            for (fork, origins) in self.metadata.query(move |view| outdated(view, id, first)).await? {
+                let text = Some(origins.text().into_bytes());
+                match self.store.buckets().change_configuration(&fork, Origins::KIND, text).await {
+                    Err(Error::ConcurrentChange | Error::NoSuchBucket) => is_saved = false,
+                    // A fork must stay deletable when the metadata is full.
+                    Err(Error::DiskFull) if fork.id == id => {}
+                    saved => saved?,
+                }
+            }
+            if is_saved {
+                return Ok(());
+            }
+        }
+        Err(Error::ConcurrentChange)
+    }
+}
+
+/// Returns the forks that would lose a restriction through the deletion of `deleted`, each with its current origins.
+fn outdated(view: &dyn View, deleted: BucketId, first: BucketId) -> meta::Result<Vec<(Bucket, Origins)>> {
+    let mut found = Vec::new();
+    for id in query::forks(view, first)? {
+        let Some(record) = query::bucket_by_id(view, id)? else { continue };
+        let current = Origins::current(view, id, first)?;
+        let is_affected = |it: &Origin| it.bucket == Some(deleted) || id == deleted && it.denials.is_some();
+        if current.0.iter().any(is_affected)
+            && query::bucket_configuration(view, id, Origins::KIND)?.is_none_or(|stored| stored != current.text())
+        {
+            found.push((Bucket::of(query::Bucket { id, record }, 0), current));
+        }
+    }
+    Ok(found)
+}
+
+/// Returns a policy with the `Deny` statements of a stored bucket policy, if it has any. A policy in MinIO's dialect
+/// concerns only anonymous callers, to whom a fork grants nothing.
+pub fn denials(policy: &[u8]) -> Option<String> {
+    let mut policy = serde_json::from_slice::<Json>(policy).ok().filter(|policy| policy["Dialect"] != "MinIO")?;
+    let is_denial = |statement: &Json| statement["Effect"] == "Deny";
+    let has_any = match policy.get_mut("Statement")? {
+        Json::Array(all) => {
+            all.retain(is_denial);
+            !all.is_empty()
+        }
+        one => is_denial(one),
+    };
+    has_any.then(|| policy.to_string())
+}
