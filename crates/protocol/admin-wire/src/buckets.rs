@@ -48,6 +48,9 @@ pub struct ListedBucket {
     /// Whether the bucket's policy or ACL allows public access. Present only if the request has a `limit`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public: Option<bool>,
+    /// Whether public ACLs of objects take effect. Present only if the request has a `limit`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_acls: Option<bool>,
     /// Whether the bucket is a fork. Present only if it is.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fork: bool,

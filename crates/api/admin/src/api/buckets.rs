@@ -16,8 +16,8 @@ use crate::refused::Refused;
 /// The maximum number of buckets per page.
 const PAGE_SIZE: usize = 1000;
 
-/// Returns whether the named bucket is public, or `None` if that cannot be determined.
-pub(crate) type PublicReader = Arc<dyn Fn(String) -> BoxFuture<'static, Option<bool>> + Send + Sync>;
+/// Returns whether the named bucket is public and whether it honours public ACLs, or `None` if that is unknown.
+pub(crate) type PublicReader = Arc<dyn Fn(String) -> BoxFuture<'static, Option<(bool, bool)>> + Send + Sync>;
 
 /// Lists all buckets, or one page of them, with their quotas and usage.
 #[utoipa::path(
@@ -42,8 +42,11 @@ pub(crate) async fn list_buckets(
     let mut buckets = Vec::new();
     for (bucket, usage) in found {
         let quota = bucket.quota.unwrap_or_default();
+        let openness = if limit.is_some() { (state.is_public)(bucket.name.clone()).await } else { None };
+        let (public, public_acls) = openness.unzip();
         buckets.push(ListedBucket {
-            public: if limit.is_some() { (state.is_public)(bucket.name.clone()).await } else { None },
+            public,
+            public_acls,
             fork: bucket.snapshot_of.is_none() && bucket.origin != bucket.id,
             bucket: bucket.name,
             created: bucket.created.0,

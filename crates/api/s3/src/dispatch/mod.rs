@@ -137,6 +137,11 @@ impl Frontend {
         Some(self.context.bucket_access(bucket).await.ok()?.settings.is_public())
     }
 
+    /// Returns whether public ACLs of a bucket's objects take effect, or `None` if its settings cannot be read.
+    pub async fn honours_public_acls(&self, bucket: &str) -> Option<bool> {
+        Some(self.context.bucket_access(bucket).await.ok()?.settings.honours_public_acls())
+    }
+
     /// Returns the trace of recent requests, which operators can watch.
     pub fn trace(&self) -> Arc<RequestTrace> {
         self.recorders.trace.clone()

@@ -48,8 +48,9 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
     let shares = anonymous::parse(stored.as_deref().map(str::as_bytes)).unwrap_or_default();
     let status = request.bucket(Method::GET, "policyStatus")?.xml("PolicyStatus").await;
     let is_public = status.ok().map(|status| status.at("IsPublic") == "true");
+    let public_acls = honours_public_acls(request).await.ok();
     let (blocks, ownership) = (blocks(request).await, settings::OWNERSHIP.card(request).await);
-    Ok(super::page(request).tools(super::openness(is_public)).render(html! {
+    Ok(super::page(request).tools(super::openness(is_public, public_acls)).render(html! {
         .tools {
             @for (page, label) in [("connect", "Create a key for this bucket"), ("share-folder", "Share this bucket")] {
                 @if request.may_open(page) { a.button href=(url(page, &[("bucket", bucket)])) { (label) } }
@@ -61,6 +62,14 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         }
         .columns { (settings::card(request, "Block public access", blocks)) (ownership) }
     }))
+}
+
+async fn honours_public_acls(request: &PageRequest) -> Result<bool> {
+    if settings::read(request, "publicAccessBlock", BLOCK).await?.at("IgnorePublicAcls") == "true" {
+        return Ok(false);
+    }
+    let controls = settings::read(request, "ownershipControls", "OwnershipControls").await?;
+    Ok(controls.at("Rule/ObjectOwnership") != "BucketOwnerEnforced")
 }
 
 async fn blocks(request: &PageRequest) -> Result<Html> {

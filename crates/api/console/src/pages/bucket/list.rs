@@ -58,7 +58,9 @@ pub(crate) fn uploads_text(uploads: Option<IncompleteUploads>) -> Option<String>
     Some(format!("{} in {}", size(uploads.bytes), count(uploads.count, "incomplete upload")))
 }
 
-fn row(ListedBucket { bucket, usage, quota, public, fork, incomplete_uploads, .. }: &ListedBucket) -> Html {
+fn row(
+    ListedBucket { bucket, usage, quota, public, public_acls, fork, incomplete_uploads, .. }: &ListedBucket,
+) -> Html {
     let limit = |used: u64, most: u64, text: String| {
         html! {
             .quota { progress value=(used) max=(most.max(1)) aria-label="Quota used" {} (text) }
@@ -72,7 +74,7 @@ fn row(ListedBucket { bucket, usage, quota, public, fork, incomplete_uploads, ..
             @if let Some(uploads) = uploads_text(*incomplete_uploads) { small.extra { "and " (uploads) } }
         }
         td.number { (number(usage.objects)) }
-        td { (super::openness(*public)) }
+        td { (super::openness(*public, *public_acls)) }
         td.extra {
             @if let Some(most) = quota.bytes { (limit(usage.bytes, most, size(most))) }
             @if let Some(most) = quota.objects { (limit(usage.objects, most, count(most, "object"))) }

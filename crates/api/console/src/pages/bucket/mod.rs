@@ -95,10 +95,12 @@ pub(super) fn crumbs(bucket: &str, path: &str) -> Html {
     }
 }
 
-fn openness(is_public: Option<bool>) -> Html {
-    match is_public {
-        Some(true) => Tone::Fair.badge("Public"),
-        Some(false) => Tone::Plain.badge("Private"),
-        None => html! {},
+/// Labels a bucket by its policy status, and by whether it honours public ACLs. No listing shows object ACLs.
+fn openness(is_public: Option<bool>, public_acls: Option<bool>) -> Html {
+    match (is_public, public_acls) {
+        (Some(true), _) => Tone::Fair.badge("Public"),
+        (Some(false), Some(false)) => Tone::Plain.badge("Private"),
+        (Some(false), _) => Tone::Plain.badge("Objects can be public"),
+        (None, _) => html! {},
     }
 }

@@ -93,7 +93,7 @@ impl<R: FnOnce(&Totals, &[Change]) -> (String, String) + Send + 'static> Job<R> 
         };
         let reason = match (failure, run.totals.left()) {
             (None, 0) => return Ok(report(&run.totals, &entries)),
-            (None, left) => format!("It skipped {} that changed while it ran", count(left, "key")),
+            (None, left) => format!("It skipped {}", count(left, "key")),
             (Some(failure), _) if run.totals.undo.is_none() && !failure.status.is_server_error() => {
                 return Err(failure);
             }
