@@ -339,7 +339,11 @@ async fn run_node(
         },
     };
     let access = if config.observers.has_public_metrics { MetricsAccess::Public } else { MetricsAccess::Token };
-    let with_pause = |routes| fail_checks(routes, &["cluster"], adoption.write_pause.subscribe());
+    let with_pause = |routes| {
+        let (pause, frontend) = (adoption.write_pause.subscribe(), frontend.clone());
+        let routes = fail_checks(routes, &["cluster"], move || pause.borrow().clone());
+        fail_checks(routes, &["ready"], move || frontend.refusal().map(str::to_owned))
+    };
     let admin = with_pause(admin::admin_routes(env.clone(), metrics.clone(), state.clone(), local, access));
     let admin =
         s3::with_conditions(frontend.clone(), admin_pointer::of_admin(admin, stack.cluster.id())).merge(commands);

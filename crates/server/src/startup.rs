@@ -59,11 +59,8 @@ impl Startup {
         let (temporary, main) = (server(first)?, server(second)?);
         let (router, shutdown, drained) =
             (watch::Sender::new(None), CancellationToken::new(), CancellationToken::new());
-        let health = fail_checks(
-            admin::starting_routes(is_waiting.clone()),
-            &["ready", "cluster", "cluster/read"],
-            step.clone(),
-        );
+        let (checks, reason) = (&["ready", "cluster", "cluster/read"], step.clone());
+        let health = fail_checks(admin::starting_routes(is_waiting.clone()), checks, move || reason.borrow().clone());
         let held = s3::hold(env, health, router.subscribe(), is_waiting.clone(), step);
         let held = admin::refuse_while_waiting(held, is_waiting.clone());
         let (env, stop, guard) = (env.clone(), shutdown.clone(), drained.clone().drop_guard());
@@ -87,10 +84,14 @@ impl Startup {
 }
 
 /// Makes the health `checks` among `routes` fail while there is a `reason`.
-pub(crate) fn fail_checks(routes: Router, checks: &'static [&str], reason: watch::Receiver<Option<String>>) -> Router {
+pub(crate) fn fail_checks(
+    routes: Router,
+    checks: &'static [&str],
+    reason: impl Fn() -> Option<String> + Clone + Send + Sync + 'static,
+) -> Router {
     routes.route_layer(from_fn(move |request: Request, next: Next| {
         let is_named = request.uri().path().split_once("/health/").is_some_and(|(_, check)| checks.contains(&check));
-        let reason = reason.borrow().clone().filter(|_| is_named);
+        let reason = is_named.then(&reason).flatten();
         async move {
             match reason {
                 Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, reason + "\n").into_response(),

@@ -98,10 +98,13 @@ def test_a_full_queue_refuses_requests_and_loses_no_event(make_server, receiver)
 
     assert any(is_refused() for _ in range(5000))
     wait_until(lambda: b"the audit queue is full" in admin(own.admin_port, "info").stdout)
+    ready = HTTP.request("GET", f"{own.endpoint}/-/health/ready")
+    assert ready.status == 503 and b"the audit queue is full" in ready.data
     own.stop()
     receiver.answer = lambda body: 200
     own.start()
     wait_until(lambda: not is_refused())
+    wait_until(lambda: HTTP.request("GET", f"{own.endpoint}/-/health/ready").status == 200)
     wait_until(lambda: set(served) <= {event["requestPath"] for event in receiver.taken()})
 
 
