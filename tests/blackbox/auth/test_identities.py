@@ -426,7 +426,8 @@ def test_everything_is_there_after_a_restart_and_a_change_of_the_root_secret(mak
         server.start()
     server.environment["STONECROP_PREVIOUS_SECRET_KEY"] = SECRET_KEY
     server.start()
-    assert code(user.s3.list_buckets) is None and code(session.s3.list_buckets) is None
+    wait_until(lambda: code(session.s3.list_buckets) == "InvalidToken")
+    assert code(user.s3.list_buckets) is None
     server.stop()
     del server.environment["STONECROP_PREVIOUS_SECRET_KEY"]
     server.start()

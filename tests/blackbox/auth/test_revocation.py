@@ -145,10 +145,13 @@ def test_every_change_reaches_every_entrance_on_both_nodes(make_server, tmp_path
         probes = in_parallel(lambda cell: COLUMNS[cell[1]].open(Client(world, rows[cell[0]], nodes[cell[2] - 1])), cells)
         # This pass also fills the caches of both nodes.
         check(probes, closed=set())
-        for name, (change, _) in ROWS.items():
-            change(rows[name])
-        time.sleep(SETTLING_SECONDS)
-        check(probes, closed={(row, name, node) for row, name, node in probes if COLUMNS[name].kind in ROWS[row][1]})
+        # A rotation ends the sessions of all rows, so it comes after their check.
+        for changed in ([name for name in ROWS if name != "root-secret-rotated"], ["root-secret-rotated"]):
+            for name in changed:
+                ROWS[name][0](rows[name])
+            time.sleep(SETTLING_SECONDS)
+            own = {cell: probe for cell, probe in probes.items() if cell[0] in changed}
+            check(own, closed={(row, name, node) for row, name, node in own if COLUMNS[name].kind in ROWS[row][1]})
 
 
 def in_parallel(function, items):

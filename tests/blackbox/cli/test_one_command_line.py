@@ -352,7 +352,7 @@ def test_one_command_turns_a_node_into_a_cluster(cli, make_server):
         "admin bundle",
         "admin apply plan.toml --prune",
         "admin rotate-root-secret secret --delete-other-keys",
-        "admin rotate-root-secret secret --end-sessions",
+        "admin rotate-root-secret secret",
         "table maintain s3://lake on",
         "table maintain s3://lake run",
         "retention set s3://lake governance 1d --enable-lock",

@@ -142,7 +142,7 @@ def test_a_rotation_says_whether_its_secret_is_new(make_server, tmp_path):
     server, first, second = make_server().start(), tmp_path / "first", tmp_path / "second"
     assert "new secret was generated" in rotate(server, (ACCESS_KEY, SECRET_KEY), first)
     rotate(server, (ACCESS_KEY, first.read_text().strip()), second)
-    assert "No secret was generated" in rotate(server, (ACCESS_KEY, second.read_text().strip()), first)
+    assert "No secret was generated" in rotate(server, (ACCESS_KEY, second.read_text().strip()), second)
 
 
 @pytest.mark.nightly

@@ -15,11 +15,10 @@ from botocore.exceptions import ClientError
 from support.admin_api import ask
 from support.cluster import join_token
 from support.disk_faults import plug, unplug
-from support.identities import Identity, allow
 from support.kept_store import RELEASES, KeptStore
 from support.migration import run, start
 from support.stonecrop import binary, free_port, wait_until
-from support.stored_keys import MASTER, accepts, create_key, is_readable, lost_flag, refusal, start_nodes, stored_keys, write_secret
+from support.stored_keys import MASTER, create_key, is_readable, lost_flag, refusal, start_nodes, write_secret
 
 ROUTE = "/admin/v2/master-key"
 
@@ -153,19 +152,6 @@ def test_the_file_of_the_operator_restarts_a_cluster_and_a_sole_survivor(make_se
     subprocess.run([binary(), "recover", "--take-over", *nodes[1].disks], capture_output=True, check=True, timeout=120)
     assert "Node 1 may have it" in refusal(keep_only(nodes[1]))
     assert is_readable(keep_only(nodes[1], file).start().client())
-
-
-@pytest.mark.nightly
-def test_the_manual_replaces_the_sealing_key_of_generated_credentials(make_server, tmp_path):
-    [server] = start_nodes(make_server, 1)
-    access_key, secret = stored_keys(server)
-    ann = Identity(server, access_key, secret).user("ann", allow("s3:*"))
-    server.environment = {"STONECROP_ACCESS_KEY": "another-root", "STONECROP_SECRET_KEY": secret}
-    run(server.restart(), "admin", "rotate-root-secret", tmp_path / "secret", AWS_ACCESS_KEY_ID="another-root", AWS_SECRET_ACCESS_KEY=secret)
-    server.stop()
-    server.environment["STONECROP_SECRET_KEY"] = "the-final-secret"
-    server.flags += lost_flag(server)
-    assert accepts(server.start(), "another-root", "the-final-secret") and not accepts(server, ann.access_key, ann.secret_key)
 
 
 @pytest.mark.nightly

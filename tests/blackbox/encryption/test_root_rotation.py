@@ -29,7 +29,7 @@ def test_a_configured_secret_is_replaced_and_never_stored(make_server, tmp_path)
     assert accepts(server.start(), ACCESS_KEY, new)
 
 
-def test_a_rotation_ends_the_sessions_of_other_users_only_on_request(make_server, tmp_path):
+def test_a_rotation_ends_all_sessions_and_refuses_a_former_secret(make_server, tmp_path):
     server, file = make_server().start(), tmp_path / "secret"
 
     def session_of(identity):
@@ -39,17 +39,34 @@ def test_a_rotation_ends_the_sessions_of_other_users_only_on_request(make_server
     ann = root.user("ann", allow("s3:*"))
     of_root, of_user = session_of(root), session_of(ann)
     of_root.s3.list_buckets()
-    rotate(server, (ACCESS_KEY, SECRET_KEY), file)
-    with pytest.raises(ClientError, match="InvalidToken"):
-        of_root.s3.list_buckets()
-    assert of_user.s3.list_buckets()["Buckets"] == []
-    assert session_of(Identity(server, ACCESS_KEY, file.read_text().strip())).s3.list_buckets()["Buckets"] == []
+    printed = rotate(server, (ACCESS_KEY, SECRET_KEY), file)
+    assert "have ended" in printed and "sealing key was replaced" in printed
+    for session in (of_root, of_user):
+        pytest.raises(ClientError, session.s3.list_buckets).match("InvalidToken")
+    keys, of_user = (ACCESS_KEY, file.read_text().strip()), session_of(ann)
+    assert session_of(Identity(server, *keys)).s3.list_buckets()["Buckets"] == []
 
-    printed = rotate(server, (ACCESS_KEY, file.read_text().strip()), file, "--end-sessions")
-    assert "have ended" in printed and "sealing key of identities does not rotate" in printed
-    with pytest.raises(ClientError, match="InvalidToken"):
-        of_user.s3.list_buckets()
-    assert session_of(ann).s3.list_buckets()["Buckets"] == []
+    (tmp_path / "former").write_text(SECRET_KEY)
+    assert "has replaced this root secret" in rotate(server, keys, tmp_path / "former", code=1)
+    assert "sealing key was not replaced" in rotate(server, keys, file)
+    assert of_user.s3.list_buckets()["Buckets"] == [] and not accepts(server, ACCESS_KEY, SECRET_KEY)
+    assert "have ended" in rotate(server, keys, file, "--end-sessions")
+    pytest.raises(ClientError, of_user.s3.list_buckets).match("InvalidToken")
+
+
+def test_a_rotation_at_startup_replaces_the_sealing_key_once_all_nodes_have_the_secret(make_server):
+    nodes = start_nodes(make_server, 2)
+    access_key, old = stored_keys(nodes[0])
+    users = [Identity(nodes[0], access_key, old).user("ann", allow("s3:*"))]
+    session = users[0].session(users[0].sts.get_session_token()["Credentials"])
+    for node in nodes:
+        assert session.s3.list_buckets()["Buckets"] == []
+        node.environment |= {"STONECROP_SECRET_KEY": "the-new-secret", "STONECROP_PREVIOUS_SECRET_KEY": old}
+        node.restart()
+        users.append(Identity(node, access_key, "the-new-secret").user(f"user{len(users)}", allow("s3:*")))
+        assert all(accepts(each, user.access_key, user.secret_key) for each in nodes for user in users)
+    wait_until(lambda: any("the sealing key was replaced" in node.log() for node in nodes))
+    pytest.raises(ClientError, session.s3.list_buckets).match("InvalidToken")
 
 
 def test_a_bad_file_or_a_missing_proof_changes_nothing(make_server, tmp_path):

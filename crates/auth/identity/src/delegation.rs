@@ -14,6 +14,7 @@ use crate::access_key::random_secret;
 use crate::directory::{Directory, Found};
 use crate::error::{Error, LookUpError};
 use crate::known::Known;
+use crate::record::SEAL;
 use crate::root_secret::session_binding;
 use crate::seal::{Sealer, Seals, TokenKind};
 use crate::session::TemporaryCredential;
@@ -88,8 +89,11 @@ impl<'a> Tokens<'a> {
     ///
     /// [`Error::Meta`].
     pub async fn create(directory: &'a Directory) -> Result<Self, Error> {
-        let seals = directory.documents.seals().await?;
-        Ok(Self { directory, seals, salt: TokenSalt::latest(&directory.documents).await? })
+        if let Some(tokens) = Self::load(directory).await? {
+            return Ok(tokens);
+        }
+        directory.documents.seals().await?;
+        Self::load(directory).await?.ok_or_else(|| Error::Damaged { name: SEAL.to_owned() })
     }
 
     /// Loads the sealing key.
@@ -98,8 +102,15 @@ impl<'a> Tokens<'a> {
     ///
     /// [`LookUpError::BadToken`] if there is none, because no token has been issued then.
     pub async fn open(directory: &'a Directory) -> Result<Self, LookUpError> {
-        let seals = directory.documents.load_seals().await?.ok_or(LookUpError::BadToken)?;
-        Ok(Self { directory, seals, salt: TokenSalt::latest(&directory.documents).await? })
+        Self::load(directory).await?.ok_or(LookUpError::BadToken)
+    }
+
+    /// Reads the seal and the salt from one state, because a renewal of the sealing key changes both.
+    async fn load(directory: &'a Directory) -> Result<Option<Self>, Error> {
+        let documents = &directory.documents;
+        let view = documents.consensus.read().await?.view;
+        let (record, salt) = documents.read_in(view, |state| Ok((state.read(SEAL)?, TokenSalt::read(state)?))).await?;
+        record.map(|record| Ok(Self { directory, seals: documents.open_seal(record)?, salt })).transpose()
     }
 
     /// Issues a bearer token. Also returns its expiry time.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use env::{Backoff, Env, Jitter};
 use iam::{AccessKey, Credential, SecretKey};
 use meta::command::{DocumentState, SetDocument};
-use meta::{Command, Consensus, Refusal, View};
+use meta::{Command, Consensus, InMemory, Refusal, View};
 use parking_lot::{Mutex, RwLock};
 
 use crate::error::{Error, Result};
@@ -37,7 +37,8 @@ pub(crate) struct Documents {
     root: RwLock<Arc<Known>>,
     /// The access key of the cluster's root user. A rotation of the root secret does not change it.
     pub(crate) root_key: AccessKey,
-    seals: Mutex<Option<Arc<Seals>>>,
+    /// The newest seal that this node has opened, with its keys.
+    seals: Mutex<Option<(SealRecord, Arc<Seals>)>>,
     /// Serializes this node's identity changes. Of several concurrent changes, all but one would fail with a conflict.
     turn: tokio::sync::Mutex<Counts>,
 }
@@ -85,8 +86,9 @@ impl Documents {
     /// Makes `secret` the root secret of this node, if it unwraps the sealing key. Returns whether the node had a
     /// different secret.
     pub(crate) async fn adopt_root_secret(&self, secret: &SecretKey) -> Result<bool> {
-        let seals = Seals::unwrap(&self.seal_record().await?.0, secret)?;
-        *self.seals.lock() = Some(Arc::new(seals));
+        let (record, _) = self.seal_record().await?;
+        let seals = Arc::new(Seals::unwrap(&record, secret)?);
+        *self.seals.lock() = Some((record, seals));
         let mut root = self.root.write();
         let is_new = root.credential.secret_key != *secret;
         *root = Arc::new(Known::root(Credential { secret_key: secret.clone(), ..root.credential.clone() }));
@@ -96,24 +98,43 @@ impl Documents {
     /// Loads the sealing keys, which encrypt the secrets of identities. Returns `None` if they have not been created
     /// yet.
     pub(crate) async fn load_seals(&self) -> Result<Option<Arc<Seals>>> {
-        if let Some(seals) = self.seals.lock().clone() {
-            return Ok(Some(seals));
-        }
         let reading = self.consensus.read().await?;
         self.seals_of(reading.view).await
     }
 
-    /// Returns the cached sealing keys, or loads them from `view`. Returns `None` if they have not been created yet.
+    /// Returns the sealing keys of `view`, or `None` if they have not been created yet.
     pub(crate) async fn seals_of(&self, view: Arc<dyn View>) -> Result<Option<Arc<Seals>>> {
-        if let Some(seals) = self.seals.lock().clone() {
-            return Ok(Some(seals));
+        let record = self.read_in(view, |transaction| transaction.read(SEAL)).await?;
+        record.map(|record| self.open_seal(record)).transpose()
+    }
+
+    /// Returns the keys in `record`. While this node lacks its root secret, it uses the keys that it has opened before.
+    pub(crate) fn open_seal(&self, record: SealRecord) -> Result<Arc<Seals>> {
+        let (root, mut known) = (self.root(), self.seals.lock());
+        if let Some((_, seals)) = known.as_ref().filter(|(own, _)| *own == record) {
+            return Ok(seals.clone());
         }
-        let found = self.env.blocking(move || meta::query::document(view.as_ref(), SEAL)).await?;
-        let Some(found) = found else { return Ok(None) };
-        let record: SealRecord = decode(SEAL, &found.value)?;
-        let seals = Arc::new(Seals::unwrap(&record, &self.root().credential.secret_key)?);
-        *self.seals.lock() = Some(seals.clone());
-        Ok(Some(seals))
+        let seals = match Seals::unwrap(&record, &root.credential.secret_key) {
+            Ok(seals) => Arc::new(seals),
+            Err(error) => return known.as_ref().map(|(_, seals)| seals.clone()).ok_or(error),
+        };
+        // The record may come from a stale view.
+        if known.as_ref().is_none_or(|(_, own)| seals.includes(own)) {
+            *known = Some((record, seals.clone()));
+        }
+        Ok(seals)
+    }
+
+    /// Runs a short `query` on `view`. Leaves the reactor only if it needs a disk.
+    pub(crate) async fn read_in<T: Send + 'static>(
+        &self,
+        view: Arc<dyn View>,
+        query: fn(&Transaction<'_>) -> Result<T>,
+    ) -> Result<T> {
+        if let Ok(found) = query(&Transaction::new(&InMemory(view.as_ref()))) {
+            return Ok(found);
+        }
+        self.env.blocking(move || query(&Transaction::new(view.as_ref()))).await
     }
 
     /// Returns the sealing keys, which encrypt the secrets of identities. Creates them if necessary.
@@ -140,7 +161,7 @@ impl Documents {
             if Seals::unwrap(&record, new).is_ok() {
                 return Ok(());
             }
-            let record = Seals::unwrap(&record, previous)?.wrap(new, self.env.entropy.as_ref());
+            let record = record.rewrapped(previous, new, self.env.entropy.as_ref())?;
             self.set_seal(state, &record).await?;
             tracing::info!("user secrets are now encrypted under the new root secret");
         }

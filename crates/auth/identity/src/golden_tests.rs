@@ -300,7 +300,17 @@ fn golden_seals() {
     for (level, name, salt) in [(1, "session", TokenSalt::default()), (8, "salted-session", salt)] {
         samples.add(level, name, seals.token_key(TokenKind::Session, &salt).seal_text(b"secret", b"KEY", &entropy));
     }
+    let new = SecretKey::parse("new-root-secret").unwrap();
+    let rotated = seals.wrap(&root, &entropy).rewrapped(&root, &new, &entropy).unwrap();
+    let renewed = rotated.renewed(&new, &entropy).unwrap();
+    samples.add(9, "rotated-seal", encode(&rotated));
+    samples.add(9, "renewed-seal", encode(&renewed));
+    samples.add(9, "later-key", Seals::unwrap(&renewed, &new).unwrap().keys.seal(b"secret", b"KEY", &entropy));
     let kept = samples.keep();
+    let renewed = Seals::unwrap(&decode("iam/seal", &kept["renewed-seal"]).unwrap(), &new).unwrap();
+    for name in ["key", "later-key"] {
+        assert_eq!(renewed.keys.open(&kept[name], b"KEY").unwrap()[..], *b"secret");
+    }
     let seals = Seals::unwrap(&decode("iam/seal", &kept["seal"]).unwrap(), &root).unwrap();
     assert_eq!(seals.keys.open(&kept["key"], b"KEY").unwrap()[..], *b"secret");
     let salt = decode("iam/token-salt", &kept["token-salt"]).unwrap();

@@ -93,7 +93,7 @@ pub use provision::{NewIdentity, PlannedIdentities};
 pub use provision_grant::has_denial;
 pub use provision_state::{Applier, Begun, ProvisionState, Verdict};
 pub use role::{NewRole, Role, RoleChange, Roles};
-pub use root_secret::rotation_proof;
+pub use root_secret::{Renewal, rotation_proof};
 pub use session::{SessionRequest, SessionSubject, TemporaryCredential};
 pub use transaction::Page;
 pub use transfer::Identities;

@@ -1,13 +1,42 @@
 //! Rotation of the root secret on running nodes (decision 0007).
 //!
 //! The seal (the wrapped sealing key) determines which root secret is valid. A node adopts only a secret that unwraps
-//! it.
+//! it. A renewal then adds a sealing key that no former secret has wrapped.
 
 use iam::SecretKey;
+use meta::level::FeatureLevel;
 use ring::hmac;
 
 use crate::directory::Directory;
 use crate::error::Result;
+use crate::record::SEAL;
+use crate::seal::SealRecord;
+use crate::token_salt::TokenSalt;
+use crate::transaction::Transaction;
+
+/// The feature level from which a seal can have several keys.
+const RENEWAL_LEVEL: FeatureLevel = 9;
+
+/// The state of the renewal of the sealing key that follows a rotation of the root secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Renewal {
+    /// No rotation awaits a renewal.
+    Done,
+    /// The renewal waits for the end of an upgrade.
+    Deferred,
+    /// The renewal can take place.
+    Due,
+}
+
+impl Renewal {
+    fn of(transaction: &Transaction<'_>, seal: Option<&SealRecord>) -> Self {
+        match seal.filter(|seal| seal.is_renewal_due) {
+            None => Self::Done,
+            Some(_) if transaction.require_level(RENEWAL_LEVEL).is_err() => Self::Deferred,
+            Some(_) => Self::Due,
+        }
+    }
+}
 
 /// Returns the proof for a rotation of the root secret: the hexadecimal HMAC-SHA256 of `new` under `current`. It shows
 /// that the sender knows the current secret, which the holder of a session of the root user does not.
@@ -30,6 +59,18 @@ impl Directory {
         let current = self.root().credential.secret_key.clone();
         let key = hmac::Key::new(hmac::HMAC_SHA256, current.expose().as_bytes());
         hmac::verify(&key, new.expose().as_bytes(), &hex::decode(proof).ok()?).ok().map(|()| current)
+    }
+
+    /// Returns whether a rotation has replaced the root secret `secret`. Rotations before release 0.9 left no record.
+    ///
+    /// # Errors
+    ///
+    /// As [`Directory::prepare_rotation`].
+    pub async fn is_former_root_secret(&self, secret: &SecretKey) -> Result<bool> {
+        let seal = self.documents.view(|transaction| transaction.read::<SealRecord>(SEAL)).await?;
+        let Some(seal) = seal else { return Ok(false) };
+        let seals = self.documents.open_seal(seal.clone())?;
+        Ok(seal.has_replaced(&seals, secret))
     }
 
     /// Loads the sealing key into memory, so that the access keys of users keep working during a rotation of the root
@@ -62,5 +103,45 @@ impl Directory {
     /// rotation; [`Error::Meta`](crate::Error::Meta).
     pub async fn adopt_root_secret(&self, new: &SecretKey) -> Result<bool> {
         self.documents.adopt_root_secret(new).await
+    }
+
+    /// Returns the state of the renewal. Also loads any new sealing key, so that this node keeps it when another node
+    /// starts with a new root secret.
+    ///
+    /// # Errors
+    ///
+    /// As [`Directory::prepare_rotation`].
+    pub async fn renewal(&self) -> Result<Renewal> {
+        let read = |transaction: &Transaction<'_>| {
+            let seal = transaction.read::<SealRecord>(SEAL)?;
+            Ok((Renewal::of(transaction, seal.as_ref()), seal))
+        };
+        let (renewal, seal) = self.documents.view(read).await?;
+        seal.map(|seal| self.documents.open_seal(seal)).transpose()?;
+        Ok(renewal)
+    }
+
+    /// Adds a sealing key and ends all sessions, if that is [`Renewal::Due`]. A node that lacks the current root secret
+    /// cannot decrypt the secrets that are stored afterwards.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::OtherRootSecret`](crate::Error::OtherRootSecret) if this node lacks the current root secret;
+    /// [`Error::Contended`](crate::Error::Contended), [`Error::Meta`](crate::Error::Meta).
+    pub async fn renew_sealing_key(&self) -> Result<()> {
+        let (root, entropy) = (self.root(), self.documents.env.entropy.clone());
+        let renew = move |transaction: &mut Transaction<'_>| {
+            let seal = transaction.read::<SealRecord>(SEAL)?;
+            let Some(seal) = seal.filter(|seal| Renewal::of(transaction, Some(seal)) == Renewal::Due) else {
+                return Ok(false);
+            };
+            transaction.write(SEAL.to_owned(), &seal.renewed(&root.credential.secret_key, entropy.as_ref())?);
+            // Cached sessions and sessions that are being renewed depend on the salt.
+            TokenSalt::replace(transaction, entropy.as_ref()).map(|()| true)
+        };
+        if self.documents.change(renew).await? {
+            tracing::warn!("the sealing key was replaced after a rotation of the root secret: all sessions have ended");
+        }
+        Ok(())
     }
 }

@@ -1,11 +1,10 @@
 //! [`TokenSalt`]: the replaceable input to the keys of all sealed tokens (decision 0025).
 
-use meta::InMemory;
+use env::Entropy;
 use meta::level::FeatureLevel;
 use serde::{Deserialize, Serialize};
 
 use crate::directory::Directory;
-use crate::documents::Documents;
 use crate::error::Result;
 use crate::transaction::Transaction;
 
@@ -32,13 +31,13 @@ impl TokenSalt {
         Ok(transaction.read(DOCUMENT)?.unwrap_or_default())
     }
 
-    /// Returns the last committed salt. Leaves the reactor only if the read needs a disk.
-    pub(crate) async fn latest(documents: &Documents) -> Result<Self> {
-        let view = documents.consensus.read().await?.view;
-        if let Ok(salt) = Self::read(&Transaction::new(&InMemory(view.as_ref()))) {
-            return Ok(salt);
-        }
-        documents.env.blocking(move || Self::read(&Transaction::new(view.as_ref()))).await
+    /// Replaces the salt by a random one, which ends all tokens.
+    pub(crate) fn replace(transaction: &mut Transaction<'_>, entropy: &dyn Entropy) -> Result<()> {
+        transaction.require_level(LEVEL)?;
+        let mut random = [0; 32];
+        entropy.fill(&mut random);
+        transaction.write(DOCUMENT.to_owned(), &Self { salt: hex::encode(random) });
+        Ok(())
     }
 }
 
@@ -50,15 +49,8 @@ impl Directory {
     ///
     /// [`Error::Meta`](crate::Error::Meta), also below feature level 8; [`Error::Contended`](crate::Error::Contended).
     pub async fn end_sessions(&self) -> Result<()> {
-        let mut random = [0; 32];
-        self.documents.env.entropy.fill(&mut random);
-        let salt = TokenSalt { salt: hex::encode(random) };
-        let replace = move |transaction: &mut Transaction<'_>| {
-            transaction.require_level(LEVEL)?;
-            transaction.write(DOCUMENT.to_owned(), &salt);
-            Ok(())
-        };
-        self.documents.change(replace).await?;
+        let entropy = self.documents.env.entropy.clone();
+        self.documents.change(move |transaction| TokenSalt::replace(transaction, entropy.as_ref())).await?;
         tracing::warn!("the keys of tokens were replaced: all sessions have ended");
         Ok(())
     }

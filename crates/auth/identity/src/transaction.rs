@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use crate::error::{Error, Result};
 use crate::name::Listing;
 use crate::name_grants::NameGrants;
-use crate::record::{self, Record, STAMP};
+use crate::record::{self, Record, SEAL, STAMP};
 use crate::version;
 
 /// Maximum number of identity documents that a scan reads per batch.
@@ -286,9 +286,14 @@ impl<'a> Transaction<'a> {
         let stamp = self.stamp()?;
         let expected = if stamp == 0 { DocumentState::Absent } else { DocumentState::Version(stamp) };
         let stamp = SetDocument { name: STAMP.to_owned(), expected, value: Some(Vec::new()) };
-        let others = self.changes.into_iter();
-        let others = others.map(|(name, value)| SetDocument { name, expected: DocumentState::Any, value });
-        Ok(Some(SetDocuments { documents: std::iter::once(stamp).chain(others).collect() }))
+        let mut documents = vec![stamp];
+        for (name, value) in self.changes {
+            // A rotation of the root secret changes the seal without the stamp.
+            let seal = if name == SEAL { query::document(self.view, SEAL)? } else { None };
+            let expected = seal.map_or(DocumentState::Any, |seal| DocumentState::Version(seal.version));
+            documents.push(SetDocument { name, expected, value });
+        }
+        Ok(Some(SetDocuments { documents }))
     }
 }
 

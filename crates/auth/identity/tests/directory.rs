@@ -16,7 +16,7 @@ use identity::delegation::{Delegator, TableScope, Tokens};
 use identity::minio::Attachment;
 use identity::{
     Directory, Error, HolderKind, Identities, KeyChange, KeyHolder, Known, Listing, LookUpError, NewRole, PolicyText,
-    SessionRequest, SessionSubject, Status,
+    Renewal, SessionRequest, SessionSubject, Status,
 };
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading};
 use tempfile::TempDir;
@@ -68,9 +68,15 @@ struct World {
 
 impl World {
     async fn new() -> Self {
+        Self::at_level(meta::level::HIGHEST).await
+    }
+
+    async fn at_level(level: meta::level::FeatureLevel) -> Self {
         let folder = TempDir::new().unwrap();
         let mut env = Env::real();
-        let cluster = Cluster::open(&env, ClusterConfig::new(vec![folder.path().join("disk")])).await.unwrap();
+        let mut config = ClusterConfig::new(vec![folder.path().join("disk")]);
+        config.meta.highest_level = level;
+        let cluster = Cluster::open(&env, config).await.unwrap();
         let clock = Arc::new(StillClock { date: ManualClock::new(NOW), real: env.clock.clone() });
         env.clock = clock.clone();
         Self { env, clock, cluster, _folder: folder }
@@ -549,4 +555,81 @@ async fn ending_sessions_also_ends_a_concurrent_renewal() {
         let session = assume(&directory, &caller, "role").await;
         assert_eq!(directory.find(&session.access_key, Some(&session.token)).await.is_ok(), is_valid);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_renewal_keeps_every_secret_ends_sessions_and_locks_out_the_former_keys() {
+    let world = World::new().await;
+    let secret = |round: usize| SecretKey::parse(&format!("secret-{round}")).unwrap();
+    let (here, there) = (world.open("secret-0", None).await.unwrap(), world.open("secret-0", None).await.unwrap());
+    let (mut keys, mut foreign) = (vec![user(&here, "ann").await], Vec::new());
+    for round in 1..4 {
+        // This node never learns the new secret, so it has what a discarded disk reveals.
+        let stolen = world.open(secret(round - 1).expose(), None).await.unwrap();
+        let subject = SessionSubject::Own { account: account(), user: None, has_key_policy: false };
+        let request = || SessionRequest::new(subject.clone(), Duration::from_secs(900));
+        let earlier = here.begin_session(request()).await.unwrap();
+        there.find(&earlier.access_key, Some(&earlier.token)).await.unwrap();
+        foreign.push(there.seal_foreign("of-a-site", "site").await.unwrap());
+
+        here.commit_rotation(&secret(round - 1), &secret(round)).await.unwrap();
+        assert!(matches!(stolen.renew_sealing_key().await, Err(Error::OtherRootSecret)));
+        for node in [&here, &there] {
+            node.adopt_root_secret(&secret(round)).await.unwrap();
+            assert_eq!(node.renewal().await.unwrap(), Renewal::Due);
+        }
+        let name = format!("during-{round}");
+        let (one, other, during) =
+            tokio::join!(here.renew_sealing_key(), there.renew_sealing_key(), user(&there, &name));
+        one.and(other).unwrap();
+        assert_eq!(here.renewal().await.unwrap(), Renewal::Done);
+
+        let later = user(&there, &format!("after-{round}")).await;
+        let sealed = there.seal_foreign("of-a-site", "site").await.unwrap();
+        assert!(stolen.find(&later, None).await.is_err() && stolen.open_foreign(&sealed, "site").await.is_err());
+        keys.extend([during, later]);
+        foreign.push(sealed);
+        let (forged, fresh) =
+            (stolen.begin_session(request()).await.unwrap(), there.begin_session(request()).await.unwrap());
+        for node in [&here, &there, &world.open(secret(round).expose(), None).await.unwrap()] {
+            for key in &keys {
+                node.find(key, None).await.unwrap();
+            }
+            for sealed in &foreign {
+                assert_eq!(*node.open_foreign(sealed, "site").await.unwrap(), "of-a-site");
+            }
+            for (session, is_valid) in [(&earlier, false), (&forged, false), (&fresh, true)] {
+                assert_eq!(node.find(&session.access_key, Some(&session.token)).await.is_ok(), is_valid);
+            }
+            assert!(node.is_former_root_secret(&secret(0)).await.unwrap());
+            assert!(!node.is_former_root_secret(&secret(round)).await.unwrap());
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_renewal_never_undoes_a_concurrent_rotation() {
+    let world = World::new().await;
+    let secret = |round: usize| SecretKey::parse(&format!("secret-{round}")).unwrap();
+    let key = user(&world.open("secret-0", None).await.unwrap(), "ann").await;
+    for round in (1..40).step_by(2) {
+        let (current, next) = (secret(round), secret(round + 1));
+        let node = world.open(current.expose(), Some(secret(round - 1).expose())).await.unwrap();
+        let (rotated, _renewed) = tokio::join!(node.commit_rotation(&current, &next), node.renew_sealing_key());
+        rotated.unwrap();
+        let node = world.open(next.expose(), None).await.unwrap();
+        assert_eq!(node.renewal().await.unwrap(), Renewal::Due);
+        node.find(&key, None).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_renewal_waits_for_the_end_of_an_upgrade() {
+    let world = World::at_level(8).await;
+    let older = world.open("first-secret", None).await.unwrap();
+    user(&older, "ann").await;
+    let rotated = world.open("other-secret", Some("first-secret")).await.unwrap();
+    rotated.renew_sealing_key().await.unwrap();
+    assert_eq!(rotated.renewal().await.unwrap(), Renewal::Deferred);
+    older.find(&user(&rotated, "bob").await, None).await.unwrap();
 }

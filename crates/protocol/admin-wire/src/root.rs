@@ -12,8 +12,8 @@ pub struct NewRootSecret {
     /// The proof that the sender knows the current root secret: the HMAC-SHA256 of `secret_key` under that secret, in
     /// hexadecimal.
     pub proof: String,
-    /// Whether to replace the keys of session tokens and catalog tokens first, which ends the sessions of all users.
-    /// This requires feature level 8.
+    /// Whether to end the sessions of all users first, even if the secret is not new or the rotation then fails. This
+    /// requires feature level 8.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub end_sessions: bool,
 }
@@ -23,6 +23,13 @@ pub struct NewRootSecret {
 pub struct Rotation {
     /// The result of the root secret's rotation on each node of the cluster.
     pub nodes: Vec<NodeRotation>,
+    /// Whether the rotation has replaced the key that encrypts stored secrets. If a node has not confirmed the secret,
+    /// or an upgrade is unfinished, the nodes replace it later.
+    #[serde(default)]
+    pub sealing_key_replaced: bool,
+    /// Whether the sessions and catalog tokens of all users have ended.
+    #[serde(default)]
+    pub sessions_ended: bool,
 }
 
 /// The result of a rotation of the root secret on one node.

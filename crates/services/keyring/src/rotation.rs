@@ -1,6 +1,7 @@
 //! Rotates the root secret on running nodes. Decision 0007 states the rule.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use admin_wire::root::{NodeRotation, Rotation};
 use anyhow::{Context, bail};
@@ -8,12 +9,18 @@ use cluster::Topic;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
 use iam::SecretKey;
-use identity::Directory;
-use jobs::Group;
+use identity::{Directory, Renewal};
+use jobs::{Group, Schedule};
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::{KeyPair, Keyring, Origin};
+
+/// Interval between two checks for a renewal of the sealing key that a rotation has left undone.
+const RENEWAL_PERIOD: Duration = Duration::from_secs(30);
+
+/// The query whether a node has the current root secret. No secret contains a space.
+const CHECK: &[u8] = b"check the seal";
 
 /// A callback that replaces the root secret (first argument) with a new one (second argument) on all nodes. An error
 /// gives the reason why the rotation was not committed.
@@ -47,11 +54,23 @@ pub fn rotator(group: &Group, keyring: Keyring, directory: Arc<Directory>, origi
     participant.keyring.cluster.queries(Topic::RootSecret).respond(Arc::new(move |step: Vec<u8>| {
         let participant = weak.upgrade();
         async move {
+            if step == CHECK {
+                return serde_json::to_vec(&participant?.has_current_secret().await.ok()?).ok();
+            }
             let secret = if step.is_empty() { None } else { Some(SecretKey::parse(str::from_utf8(&step).ok()?).ok()?) };
             serde_json::to_vec(&participant?.take_step(secret.as_ref()).await).ok()
         }
         .boxed()
     }));
+    let schedule = Schedule::every(RENEWAL_PERIOD).starting_now();
+    group.periodic("sealing-key-renewal", schedule, participant.clone(), |participant, _| {
+        Box::pin(async move {
+            if participant.directory.renewal().await? == Renewal::Due {
+                participant.renew().await?;
+            }
+            anyhow::Ok(())
+        })
+    });
     let (requests, received) = mpsc::channel(1);
     group.draining_service("root-secret-rotation", |_, stop| participant.coordinate(received, stop));
     Arc::new(move |verified, secret| {
@@ -93,7 +112,38 @@ impl Participant {
             }
         }
         self.directory.commit_rotation(verified, secret).await.context("the rotation may not have been committed")?;
-        Ok(Rotation { nodes: self.take_step_everywhere(Some(secret)).await })
+        let nodes = self.take_step_everywhere(Some(secret)).await;
+        let context =
+            "the root secret was rotated, but not the sealing key: repeat the command, signed with the new secret";
+        let renewal = self.directory.renewal().await.context(context)?;
+        let sealing_key_replaced = match renewal {
+            // The job of some node has been faster, unless the secret is not new.
+            Renewal::Done => nodes.iter().any(|node| node.changed),
+            Renewal::Deferred => false,
+            Renewal::Due => self.renew().await.context(context)?,
+        };
+        // Until the renewal, a new token salt locks out a holder of the former secret and of a disk.
+        let sessions_ended =
+            sealing_key_replaced || (renewal != Renewal::Done && self.directory.end_sessions().await.is_ok());
+        Ok(Rotation { nodes, sealing_key_replaced, sessions_ended })
+    }
+
+    /// Renews the sealing key. Returns `false` if it must wait for a running node that has a former root secret.
+    ///
+    /// A node that does not respond is not awaited: it may be the lost one, and needs the current secret to start.
+    async fn renew(&self) -> identity::Result<bool> {
+        let responses = self.keyring.cluster.queries(Topic::RootSecret).query_others(CHECK).await;
+        if responses.into_values().flatten().any(|response| response == b"false") || !self.has_current_secret().await? {
+            return Ok(false);
+        }
+        self.directory.renew_sealing_key().await.map(|()| true)
+    }
+
+    async fn has_current_secret(&self) -> identity::Result<bool> {
+        match self.directory.check_seal().await {
+            Err(identity::Error::OtherRootSecret) => Ok(false),
+            checked => checked.map(|()| true),
+        }
     }
 
     /// Runs a step of a root secret rotation on all nodes. This node goes first, so that the stored credentials follow

@@ -11,7 +11,7 @@ use iam::SecretKey;
 use super::{AdminState, ApiResult, Sent};
 use crate::refused::Refused;
 
-/// Replaces the root secret on all nodes, without a restart.
+/// Replaces the root secret on all nodes, without a restart, and ends all sessions.
 ///
 /// All nodes must be running. The request can be repeated. Check `error` of each node in the response.
 #[utoipa::path(
@@ -31,6 +31,9 @@ pub(crate) async fn rotate_root_secret(
                        a session or another key of the root user cannot rotate it";
         return Err(Refused::denied(message));
     };
+    if state.directory.is_former_root_secret(&secret).await? {
+        return Err(Refused::invalid("an earlier rotation has replaced this root secret: use a new one".to_owned()));
+    }
     // The sessions end first, so that none of them can obtain a token of the new secret.
     if new.end_sessions {
         state.directory.end_sessions().await?;
@@ -39,5 +42,6 @@ pub(crate) async fn rotate_root_secret(
         let message = if new.end_sessions { format!("all sessions have ended, but {message}") } else { message };
         Refused::new(StatusCode::SERVICE_UNAVAILABLE, Code::Unavailable, message)
     };
-    Ok(Json((state.rotate_root)(verified, secret).await.map_err(unavailable)?))
+    let rotation = (state.rotate_root)(verified, secret).await.map_err(unavailable)?;
+    Ok(Json(Rotation { sessions_ended: rotation.sessions_ended || new.end_sessions, ..rotation }))
 }

@@ -52,9 +52,10 @@ async fn question(session: &Session, command: &AdminCommand) -> Option<String> {
             format!("Permanently delete the entries that {} has created and no longer lists", apply.plan.display())
         }
         AdminCommand::RotateRootSecret { delete_other_keys: true, .. } => {
-            "Replace the root secret, and permanently delete the root user's other access keys".to_owned()
+            "Replace the root secret, end all sessions, and permanently delete the root user's other access keys"
+                .to_owned()
         }
-        AdminCommand::RotateRootSecret { end_sessions: true, .. } => {
+        AdminCommand::RotateRootSecret { .. } => {
             "Replace the root secret, and end the sessions and catalog tokens of all users".to_owned()
         }
         AdminCommand::Upgrade(UpgradeAction::Finish) => {

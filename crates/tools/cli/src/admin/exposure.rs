@@ -7,11 +7,6 @@ use super::session::Session;
 use super::text;
 use crate::terminal;
 
-/// The limit of every rotation of the root secret.
-pub(super) const SEALING_KEY: &str = "The sealing key of identities does not rotate. A discarded disk and the root \
-    secret of its time reveal the access keys and site credentials on that disk, and in any later copy of the \
-    metadata. Replace them after each unwiped disk.";
-
 /// Returns the warnings of `rotate-ca`. Call it before the rotation, because a disk can be deleted halfway.
 pub(super) async fn of_authority(session: &Session) -> anyhow::Result<Vec<String>> {
     let mut warnings = vec![
@@ -19,7 +14,7 @@ pub(super) async fn of_authority(session: &Session) -> anyhow::Result<Vec<String
          that was possible, block other machines, check `stonecrop admin node list`, and repeat the command."
             .to_owned(),
         "The root secret, sessions, access keys and the master key are unchanged. After the loss of a disk, `stonecrop \
-         admin rotate-root-secret FILE --end-sessions --delete-other-keys` must precede this command, and `stonecrop \
+         admin rotate-root-secret FILE --delete-other-keys` must precede this command, and `stonecrop \
          admin rotate-master-key FILE` must follow it."
             .to_owned(),
     ];

@@ -11,7 +11,6 @@ use iam::SecretKey;
 use serde_json::json;
 
 use super::access_keys;
-use super::exposure::SEALING_KEY;
 use super::iam::Iam;
 use super::identities::Reply;
 use super::session::Session;
@@ -22,6 +21,11 @@ use crate::terminal;
 
 /// Maximum number of times that the root user's keys are listed for deletion. Until then, a key can create others.
 const LISTINGS_MAX: usize = 8;
+
+const REPLACED: &str = "The sealing key was replaced. A discarded disk still reveals the access keys and site \
+    credentials that were stored until now.";
+const NOT_REPLACED: &str = "The sealing key was not replaced. That needs a new secret on all nodes, and a finished \
+    upgrade to release 0.9 or later.";
 
 /// The treatment of the root user's stored access keys, which do not depend on the root secret.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,7 +49,9 @@ pub(super) async fn rotate(
     let response = session.request(request::rotate_root_secret(&new)).await;
     let mut response =
         response.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
-    let Rotation { nodes } = text::read(&terminal::plain_response(&response))?;
+    let Rotation { nodes, sealing_key_replaced, sessions_ended } = text::read(&terminal::plain_response(&response))?;
+    let sessions_ended = sessions_ended || end_sessions;
+    let warning = if sealing_key_replaced { REPLACED } else { NOT_REPLACED };
     session.endpoint = session.endpoint.with_keys(s3_client::Keys { secret_key: new.secret_key, ..current });
     let keys = review_keys(Iam(&session), others).await;
     if arguments.json {
@@ -55,26 +61,23 @@ pub(super) async fn rotate(
             }
         }
         response["generated"] = is_generated.into();
-        response["sessions_ended"] = end_sessions.into();
-        response["warnings"] = json!([SEALING_KEY]);
+        response["sessions_ended"] = sessions_ended.into();
+        response["warnings"] = json!([warning]);
         terminal::print_json(&response)?;
     } else {
         terminal::print(&if is_generated {
             format!("A new secret was generated in {file:?}.\n")
         } else {
-            format!(
-                "No secret was generated, because {file:?} exists. If it is from an earlier rotation, that former \
-                 secret is valid again: repeat the command with a new file.\n"
-            )
+            format!("No secret was generated, because {file:?} exists.\n")
         });
         terminal::print(&nodes.iter().map(|node| describe(node, file)).collect::<String>());
-        terminal::print(if end_sessions {
+        terminal::print(if sessions_ended {
             "The sessions and catalog tokens of all users have ended.\n"
         } else {
             "Other users' sessions stay valid, and a discarded disk may still issue sessions of the root user. To \
              revoke both, repeat the command with --end-sessions, signed with the new secret.\n"
         });
-        terminal::print(&format!("{SEALING_KEY}\n"));
+        terminal::print(&format!("{warning}\n"));
         terminal::print(keys.as_ref().map_or("", |keys| &keys.text));
     }
     let advice = "the rotation is incomplete: repeat the command with this file, signed with the new secret";
