@@ -46,7 +46,7 @@ def test_each_route_requires_its_documented_permission(make_server):
         for action in actions:
             root.grant(user, allow(action))
             assert user.send(method, path).status in (200, 400, 404, 409), (method, path, action)
-    own = ["ca-rotation", "join-tokens", "master-key", "minio-volume", "minio-volume/free", "plans", "root-secret"]
+    own = ["accounts/999/keys", "ca-rotation", "join-tokens", "master-key", "minio-volume", "minio-volume/free", "plans", "root-secret"]
     assert reserved == [*(f"/admin/v2/{route}" for route in own), "/admin/v1/token"]
 
 

@@ -97,6 +97,7 @@ macro_rules! routes {
 routes! {
     list_accounts() = GET "accounts" -> accounts::Accounts;
     create_account() body accounts::NewAccount = POST "accounts" -> accounts::CreatedAccount;
+    create_account_key(name) = POST "accounts/{name}/keys" -> accounts::CreatedAccount;
     remove_account(name) = DELETE "accounts/{name}" -> accounts::ChangedAccount;
     active_keys() = GET "active-keys" -> limits::ActiveKeys;
     activity() = GET "activity" -> activity::Activity;

@@ -6,7 +6,7 @@ use admin_wire::request;
 use axum::Json;
 use axum::extract::{Path, State};
 use http::StatusCode;
-use identity::AccountEntry;
+use identity::{AccountEntry, KeyHolder};
 
 use super::{AdminState, ApiResult, Sent};
 use crate::permission::Caller;
@@ -41,6 +41,27 @@ pub(crate) async fn create_account(
         account: describe(&created.entry),
         secret_key: created.secret_key,
     }))
+}
+
+/// Creates an access key for the root user of an account, such as one that a backup without secrets has restored.
+///
+/// The response contains the secret key, which cannot be retrieved again. The other keys stay valid.
+#[utoipa::path(
+    post,
+    path = request::create_account_key::PATH,
+    tag = "accounts",
+    params(("name" = String, Path, description = "The account name")),
+    responses((status = 200, body = CreatedAccount))
+)]
+pub(crate) async fn create_account_key(
+    State(state): State<AdminState>,
+    Path(name): Path<String>,
+) -> ApiResult<CreatedAccount> {
+    let found = state.directory.accounts().list().await?.into_iter().find(|it| it.account.display_name() == name);
+    let found = found.ok_or(identity::Error::NoSuchEntity { what: "account", name })?;
+    let holder = KeyHolder { account: found.account.account_id().to_owned(), user: None };
+    let key = state.directory.users().create_access_key(holder, None).await?;
+    Ok(Json(CreatedAccount { access_key: key.entry.id, account: describe(&found), secret_key: key.secret_key }))
 }
 
 /// Removes an account. The account must own no buckets and have no users, groups, roles or policies.

@@ -168,6 +168,7 @@ fn documented() -> OpenApiRouter<Guarded<AdminState>> {
         (routes!(classes::sweep_tier), AnyOf(&[Action::AdminSetTier])),
         (routes!(accounts::list_accounts), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(accounts::create_account), AnyOf(&[Action::AdminConfigUpdate])),
+        (routes!(accounts::create_account_key), Root),
         (routes!(accounts::remove_account), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(permissions::own_permissions), Signature),
         (routes!(plans::apply_plan), Root),

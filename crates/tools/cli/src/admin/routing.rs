@@ -70,6 +70,7 @@ fn account(action: &AccountAction) -> Request {
         AccountAction::Create { name, email, .. } => {
             request::create_account(&NewAccount { name: name.clone(), email: email.clone() }).untyped()
         }
+        AccountAction::CreateKey { name } => request::create_account_key(name).untyped(),
         AccountAction::Remove { name } => request::remove_account(name).untyped(),
     }
 }

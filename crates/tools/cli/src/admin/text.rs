@@ -75,7 +75,7 @@ pub(super) fn read<T: DeserializeOwned>(response: &Value) -> anyhow::Result<T> {
 fn account(action: &AccountAction, response: &Value) -> anyhow::Result<String> {
     let mut out = String::new();
     match action {
-        AccountAction::Create { .. } => {
+        AccountAction::Create { .. } | AccountAction::CreateKey { .. } => {
             let CreatedAccount { access_key, account, secret_key } = read(response)?;
             for (title, value) in [
                 ("account", account.name),

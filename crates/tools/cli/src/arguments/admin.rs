@@ -247,20 +247,18 @@ pub(crate) enum AdminCommand {
     Limit(LimitAction),
     /// Replace the root user's secret key on all nodes, without a restart.
     ///
-    /// All nodes must be running. Metrics tokens and the root user's sessions become invalid. If a node's configuration
-    /// sets the secret, update it before the node restarts.
+    /// All nodes must be running. The sessions of all users and the root user's metrics tokens become invalid. If a
+    /// node's configuration sets the secret, update it before the node restarts.
     RotateRootSecret {
         /// File that contains the new root secret. If the file does not exist, a secret is generated and written to it.
         ///
-        /// Use a new file for each rotation: the file of an earlier rotation makes that secret valid again.
+        /// A secret that an earlier rotation has replaced is refused.
         file: PathBuf,
         /// Also delete the root user's other access keys (service accounts). Without this flag, they are listed and
         /// stay valid.
         #[arg(long)]
         delete_other_keys: bool,
-        /// Also end the sessions and catalog tokens of all users, by replacing the keys that encrypt them.
-        ///
-        /// Use it after a disk has left without being wiped. Such a disk can otherwise issue sessions of the root user.
+        /// End the sessions and catalog tokens of all users first, even if the secret is not new or a node is down.
         #[arg(long)]
         end_sessions: bool,
     },
@@ -349,6 +347,14 @@ pub(crate) enum AccountAction {
         /// Set the email address by which access control lists can refer to the account.
         #[arg(long, value_name = "ADDRESS")]
         email: Option<String>,
+    },
+    /// Create an access key for the root user of an account, and print it. The secret key is shown only once.
+    ///
+    /// Use it if the account's keys are lost, or after restoring a backup that was made with --without-secrets. The
+    /// command needs the root credentials of the cluster. A root user has at most two keys.
+    CreateKey {
+        /// Account name.
+        name: String,
     },
     /// List all accounts with their ids.
     List,

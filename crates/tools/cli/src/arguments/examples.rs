@@ -18,6 +18,7 @@ pub const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin rotate-root-secret", &["admin rotate-root-secret new-root.secret"]),
     ("admin account", &["admin account list"]),
     ("admin account create", &["admin account create lab --email lab@example.com"]),
+    ("admin account create-key", &["admin account create-key lab"]),
     ("admin account list", &["admin account list"]),
     ("admin account delete", &["admin account delete lab"]),
     ("admin apply", &["admin apply web.yaml", "admin apply web.yaml --prune --dry-run"]),

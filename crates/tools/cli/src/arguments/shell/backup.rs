@@ -100,7 +100,7 @@ pub(crate) struct RunArguments {
 
     /// Omit access keys from a backup with --all.
     ///
-    /// Restored users then need new keys, and nobody can use a restored additional account.
+    /// Restored users then need new keys. For an additional account, run `stonecrop admin account create-key`.
     #[arg(long, conflicts_with = "buckets")]
     pub(crate) without_secrets: bool,
 
