@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from botocore.exceptions import ClientError
 
 from support.backups import ONLY_THE_NEWEST, flip, packs, save, user_with_vault
 from support.errors import code
@@ -97,6 +98,22 @@ def test_a_restore_revives_a_removed_user_only_on_request(make_server, tmp_path)
     run("backup", "restore", "vault", "--at", "2", "--with-identities", code=1, said="contains no identities")
 
 
+def test_an_account_from_a_backup_without_secrets_gets_a_new_root_key(make_server, tmp_path):
+    def as_root_of_lab(server, action):
+        keys = json.loads(admin(server.admin_port, "account", action, "lab", "--json").stdout)
+        return Identity(server, keys["access_key"], keys["secret_key"])
+
+    lost, new = make_server().start(), make_server().start()
+    lab = as_root_of_lab(lost, "create")
+    lab.s3.create_bucket(Bucket="results")
+    lab.s3.put_object(Bucket="results", Key="key", Body=b"saved")
+    run = user_with_vault(lost, tmp_path)
+    save(run, "--all", "--without-secrets")
+    run("backup", "restore", "vault", "--endpoint", new.endpoint)
+    assert contents(as_root_of_lab(new, "create-key").s3, "results") == {"key": b"saved"}
+    assert admin(new.admin_port, "account", "create-key", "missing").returncode == 1
+
+
 def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
     def plan(name, user, *keys, **others):
         entries = [{"access_key": key, "secret_key": f"secret-of-{key}"} for key in keys]
@@ -108,7 +125,8 @@ def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
 
     limits = {"buckets": ["docs"], "limits": [{"bucket": "docs", "read_requests": 500}]}
     lost = make_server(flags=["--provision", plan("start.json", "ann", "KEPTKEY000000000", "LEAKEDKEY0000000", "DROPPEDKEY", **limits)]).start()
-    apply(lost, plan("web.json", "bob", "LISTEDKEY", "PRUNEDKEY"))
+    site = {"name": "site", "access": "download", "tags": {"team": "web"}}
+    apply(lost, plan("web.json", "bob", "LISTEDKEY", "PRUNEDKEY", buckets=[site]))
     Identity(lost, ACCESS_KEY, SECRET_KEY).iam.delete_access_key(UserName="ann", AccessKeyId="LEAKEDKEY0000000")
     run = user_with_vault(lost, tmp_path)
     save(run, "--all")
@@ -119,7 +137,10 @@ def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
     new.stop()
     new.flags = ["--provision", plan("start.json", "ann", "KEPTKEY000000000", "LEAKEDKEY0000000", **limits)]
     new.start()
-    apply(new, plan("web.json", "bob", "LISTEDKEY"), "--prune")
+    apply(new, plan("web.json", "bob", "LISTEDKEY", buckets=[{"name": "site", "tags": site["tags"]}]), "--prune")
+    pytest.raises(ClientError, new.client().get_bucket_policy, Bucket="site").match("NoSuchBucketPolicy")
+    apply(new, plan("web.json", "bob", "LISTEDKEY", buckets=["site"]), "--prune")
+    pytest.raises(ClientError, new.client().get_bucket_tagging, Bucket="site").match("NoSuchTagSet")
     iam = Identity(new, ACCESS_KEY, SECRET_KEY).iam
     keys = [key["AccessKeyId"] for user in ("ann", "bob") for key in iam.list_access_keys(UserName=user)["AccessKeyMetadata"]]
     assert keys == ["KEPTKEY000000000", "LISTEDKEY"]

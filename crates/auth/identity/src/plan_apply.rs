@@ -157,7 +157,7 @@ impl Pass<'_, '_> {
         let mut claim = Claim { entry: name.clone(), ..stored.clone() };
         claim.plans.insert(self.run.name.clone());
         let mark = entry.mark(self.transaction, self.account)?;
-        claim.marks.retain(|own| Some(own) == mark.as_ref());
+        claim.keep_mark(mark.as_deref());
         let found = find(self.transaction, self.account, prepared)?;
         if let NewIdentity::Key { user, access_key, .. } = &prepared.wanted {
             let moves = matches!(&found, Found::Value(value) if !value.starts_with(&owner_prefix(user)));
@@ -202,12 +202,11 @@ impl Pass<'_, '_> {
         let was_listed = |value: &str| {
             claim.secrets.contains(secret_of(value)) || started.iter().any(|own| secret_of(own) == secret_of(value))
         };
+        // The claims of release 0.8 have no secrets, so they may have listed any.
+        let is_former = was_listed(&prepared.value) || !claim.plans.is_empty() && claim.secrets.is_empty();
         Ok(match found {
-            Found::Value(value) => was_listed(&prepared.value) && !was_listed(value),
-            // The claims of release 0.8 have no secrets.
-            Found::Nothing | Found::NoHolder => {
-                was_listed(&prepared.value) || !claim.plans.is_empty() && claim.secrets.is_empty()
-            }
+            Found::Value(value) => is_former && !was_listed(value) && secret_of(value) != secret_of(&prepared.value),
+            Found::Nothing | Found::NoHolder => is_former,
         })
     }
 

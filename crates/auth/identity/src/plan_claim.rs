@@ -56,6 +56,32 @@ impl Claim {
     /// The common start of the names of all claims.
     pub const PREFIX: &str = "applied/";
 
+    /// Stands for the ID of a restored bucket in a mark, which has the form `ID.DIGEST` for the settings of buckets.
+    const RESTORED: &str = "restored";
+
+    /// Returns this claim for a store that is restored from a backup, in which the buckets have other IDs.
+    #[must_use]
+    pub fn restored(self) -> Self {
+        if !self.entry.starts_with("bucket ") {
+            return self;
+        }
+        Self { marks: self.marks.iter().map(String::as_str).filter_map(Self::restored_mark).collect(), ..self }
+    }
+
+    fn restored_mark(mark: &str) -> Option<String> {
+        mark.split_once('.').map(|(_, digest)| format!("{}.{digest}", Self::RESTORED))
+    }
+
+    /// Returns whether a plan has created the incarnation `mark` of the entry.
+    pub fn has_mark(&self, mark: &str) -> bool {
+        self.marks.contains(mark) || Self::restored_mark(mark).is_some_and(|mark| self.marks.contains(&mark))
+    }
+
+    /// Forgets all incarnations except the `current` one.
+    pub fn keep_mark(&mut self, current: Option<&str>) {
+        self.marks = current.filter(|mark| self.has_mark(mark)).map(str::to_owned).into_iter().collect();
+    }
+
     /// Returns the name of the document that stores the claim of `entry`.
     pub fn document_name(entry: &str) -> String {
         format!("{}{}", Self::PREFIX, ProvisionState::digest(entry))
@@ -71,7 +97,7 @@ impl Claim {
             format!("the plan {other} lists it")
         } else if startup.latest().is_some() {
             "a startup plan has declared it".to_owned()
-        } else if !self.marks.contains(mark) {
+        } else if !self.has_mark(mark) {
             "it was created or replaced outside the plan".to_owned()
         } else {
             return Some(PlanEffect::Delete);

@@ -69,8 +69,9 @@ pub(super) struct State {
 }
 
 impl State {
+    /// Identifies the value and its bucket. The bucket of another account has nothing that a plan has created.
     pub(super) fn mark(&self) -> Option<String> {
-        self.value.as_deref().map(|value| self.mark_of(value))
+        self.value.as_deref().filter(|_| !self.is_foreign()).map(|value| self.mark_of(value))
     }
 
     fn mark_of(&self, value: &str) -> String {
@@ -135,7 +136,7 @@ impl Application<'_> {
         self.notes
             .change_claim(&entry, &|claim| {
                 claim.plans.insert(self.run.name.clone());
-                claim.marks.retain(|mark| Some(mark) == old.as_ref());
+                claim.keep_mark(old.as_deref());
                 claim.marks.extend((!is_reached && !matches!(step.goal, Goal::Bucket)).then(|| new.clone()));
             })
             .await?;
@@ -149,7 +150,7 @@ impl Application<'_> {
         };
         let after = self.state(&step.target).await?;
         let current = after.mark();
-        self.notes.change_claim(&entry, &|claim| claim.marks.retain(|mark| Some(mark) == current.as_ref())).await?;
+        self.notes.change_claim(&entry, &|claim| claim.keep_mark(current.as_deref())).await?;
         // A concurrent run may have set the same value.
         Ok(if after.value.as_deref() == Some(value) { Attempt::Done } else { outcome })
     }

@@ -60,7 +60,7 @@ impl<'a> Application<'a> {
             let state = self.state(&target).await?;
             let Some(policy) = state.value.as_deref().filter(|policy| is_open(policy, bucket)) else { continue };
             let (_, claim) = self.notes.claim(&target.entry()).await?;
-            let is_planned = state.mark().is_some_and(|mark| claim.marks.contains(&mark));
+            let is_planned = state.mark().is_some_and(|mark| claim.has_mark(&mark));
             let effect = if is_planned || is_canned(policy, bucket) {
                 PlanEffect::Delete
             } else {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use identity::{PlanEffect, PlanRun};
+use identity::{Claim, PlanEffect, PlanRun};
 use provision::{Applied, Error};
 use store::bucket::{NewBucket, Quota};
 
@@ -172,6 +172,26 @@ async fn a_revoked_secret_returns_with_no_plan() {
     assert!(!world.run(&applied_file([1, 2, 1, 1, 1]), &run).await.matches());
     let found = world.directory.find("EXTRA", None).await.unwrap();
     assert_eq!(found.known.credential.secret_key.expose(), "replaced-by-hand");
+}
+
+#[tokio::test]
+async fn a_claim_without_secrets_reverts_no_secret() {
+    let (world, run) = (World::open().await, pruning("a"));
+    world.run(&applied_file([1; 5]), &run).await;
+    let name = Claim::document_name("key EXTRA");
+    let mut stored = world.store.documents().list(name.clone()).await.unwrap();
+    let claim = Claim { secrets: BTreeSet::new(), ..Claim::decode(&name, &stored[0].value).unwrap() };
+    stored[0].value = claim.encode().into();
+    world.store.documents().replace(stored).await.unwrap();
+    let holder = KeyHolder { account: account(), user: Some("Ann".to_owned()) };
+    let change = KeyChange { secret_key: SecretKey::parse("replaced-by-hand").ok(), ..KeyChange::default() };
+    world.directory.users().update_access_key(holder, "EXTRA".to_owned(), change).await.unwrap();
+    for _repetition in 0..2 {
+        assert!(!world.run(&applied_file([1; 5]), &run).await.matches());
+    }
+    let found = world.directory.find("EXTRA", None).await.unwrap();
+    assert_eq!(found.known.credential.secret_key.expose(), "replaced-by-hand");
+    assert!(world.run(&applied_file([1, 2, 1, 1, 1]), &run).await.matches());
 }
 
 #[tokio::test]

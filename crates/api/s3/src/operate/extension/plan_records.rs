@@ -44,7 +44,7 @@ impl PlanRecords {
             }
         }
         for Document { name, value, .. } in store.documents().list(Claim::PREFIX.to_owned()).await? {
-            records.applied.push(Claim::decode(&name, &value)?);
+            records.applied.push(Claim::decode(&name, &value)?.restored());
         }
         Ok(records)
     }
