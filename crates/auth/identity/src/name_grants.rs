@@ -10,6 +10,8 @@
 //!    that has no holder.
 //! 5. A site withholds such an identity of its source, unless the source has sent the policy too.
 //! 6. A backup restores the identities together with their policies, so it is exempt.
+//! 7. A policy from a backup or a site lacks the records of its store. Each favoured ARN that has no holder when the
+//!    policy arrives is *reserved*: while that policy favours it, only a backup or a site can bring its holder.
 //!
 //! A policy that is saved while the identity is deleted counts as saved afterwards.
 
@@ -17,15 +19,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use iam::Policy;
+use meta::command::{DocumentState, SetDocument, SetDocuments};
 use meta::level::FeatureLevel;
 use meta::record::ConfigurationKind;
-use meta::{View, query};
+use meta::{Command, View, query};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::arn;
+use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::merge::DocumentSet;
+use crate::name::fold;
 use crate::provision_state::ProvisionState;
 use crate::record::{self, RoleRecord};
 use crate::transaction::Transaction;
@@ -133,16 +138,95 @@ impl NameGrants {
     }
 
     fn add(&mut self, policy: &Policy, place: &Place) {
-        for arn in policy.favoured_arns() {
-            let of_session = arn.rsplit_once('/').filter(|_| arn.starts_with("arn:aws:sts:"));
-            let arn = of_session.map_or(arn, |(role, _)| role);
-            self.0.entry(arn.to_owned()).or_default().push(place.clone());
+        for arn in favoured(policy) {
+            self.0.entry(arn).or_default().push(place.clone());
         }
     }
 
     fn places(&self, arn: &str) -> &[Place] {
         self.0.get(arn).map(Vec::as_slice).unwrap_or_default()
     }
+}
+
+/// Returns the ARNs that `policy` favours, in the form of [`NameHolder::arns`].
+fn favoured(policy: &Policy) -> BTreeSet<String> {
+    let shorten = |arn: &str| {
+        let of_session = arn.rsplit_once('/').filter(|_| arn.starts_with("arn:aws:sts:"));
+        of_session.map_or(arn, |(role, _)| role).to_owned()
+    };
+    policy.favoured_arns().into_iter().map(shorten).collect()
+}
+
+/// Returns whether `arn` is that of a user or role, and has no holder.
+fn is_unheld(transaction: &Transaction<'_>, arn: &str) -> Result<bool> {
+    let sessions = arn.strip_prefix("arn:aws:sts::").and_then(|rest| rest.split_once(":assumed-role/"));
+    let role = arn::parse(arn, "role").or(sessions).map(|named| (ROLES, named));
+    let Some((prefix, (account, name))) = role.or(arn::parse(arn, "user").map(|named| (USERS, named))) else {
+        return Ok(false);
+    };
+    let name = format!("{prefix}{account}/{}", fold(name));
+    let holder = transaction.read::<Value>(&name)?.and_then(|document| NameHolder::of(&name, &document));
+    Ok(holder.is_none_or(|holder| holder.arns().all(|own| own != arn)))
+}
+
+/// Returns the common start of the names of the documents that reserve `arn`. Each ends with a [`Place::id`].
+fn reservation_prefix(arn: &str) -> String {
+    format!("iam/reserved/{}/", ProvisionState::digest(arn))
+}
+
+/// Returns the IDs of the places that have reserved `arn`.
+fn reservations(transaction: &Transaction<'_>, arn: &str) -> Result<BTreeSet<String>> {
+    let mut places = BTreeSet::new();
+    transaction.scan(&reservation_prefix(arn), None, |place, _: Value| {
+        places.insert(place.to_owned());
+        true
+    })?;
+    Ok(places)
+}
+
+/// Returns the names of the documents that reserve the unheld ones of `arns` for a place.
+fn new_reservations(transaction: &Transaction<'_>, arns: &BTreeSet<String>, place: &str) -> Result<Vec<String>> {
+    let mut names = Vec::new();
+    for arn in arns {
+        names.extend(is_unheld(transaction, arn)?.then(|| reservation_prefix(arn) + place));
+    }
+    Ok(names)
+}
+
+impl Directory {
+    /// Reserves the names of the missing users and roles that `policy` favours. Call it before a bucket gets that
+    /// policy from a backup or a site. `origin` is the ID of the bucket, or of the first origin of a fork.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Damaged`], [`Error::Meta`].
+    pub async fn reserve_names(&self, policy: &Policy, origin: u64) -> Result<()> {
+        let arns = favoured(policy);
+        let read = move |transaction: &Transaction<'_>| new_reservations(transaction, &arns, &origin.to_string());
+        let value = Some(record::encode(&serde_json::Map::new()));
+        let set = |name| SetDocument { name, expected: DocumentState::Any, value: value.clone() };
+        let documents = Vec::from_iter(self.documents.view(read).await?.into_iter().map(set));
+        if documents.is_empty() {
+            return Ok(());
+        }
+        // The stamp stays, because a restore concludes from it that the identities have never changed.
+        let outcome = self.documents.consensus.propose(Command::SetDocuments(SetDocuments { documents })).await?;
+        outcome.map(drop).map_err(|_| Error::Meta(meta::Error::Inconsistent("a name cannot be reserved")))
+    }
+}
+
+/// Reserves the names of the missing users and roles that the roles written by `transaction` trust.
+pub(crate) fn reserve_trusted(transaction: &mut Transaction<'_>) -> Result<()> {
+    let mut names = Vec::new();
+    for name in transaction.changed_names().filter(|name| name.starts_with(ROLES)) {
+        let Some(role) = transaction.read::<RoleRecord>(name)? else { continue };
+        let Ok(policy) = Policy::of_role(&role.trust) else { continue };
+        names.extend(new_reservations(transaction, &favoured(&policy), &role.id)?);
+    }
+    for name in names {
+        transaction.write(name, &serde_json::Map::new());
+    }
+    Ok(())
 }
 
 /// Returns the policies that `holder` would inherit from a recorded predecessor.
@@ -163,7 +247,15 @@ fn inherited(transaction: &Transaction<'_>, holder: &NameHolder) -> Result<Vec<P
 ///
 /// [`Error::InvalidInput`].
 pub(crate) fn check_no_heir(transaction: &Transaction<'_>, holder: &NameHolder) -> Result<()> {
-    let Some(place) = inherited(transaction, holder)?.pop() else { return Ok(()) };
+    let mut places = inherited(transaction, holder)?;
+    for arn in holder.arns() {
+        let reserved = reservations(transaction, &arn)?;
+        if !reserved.is_empty() {
+            let favouring = transaction.name_grants()?.places(&arn).iter();
+            places.extend(favouring.filter(|place| reserved.contains(&place.id())).cloned());
+        }
+    }
+    let Some(place) = places.pop() else { return Ok(()) };
     Err(Error::InvalidInput(format!(
         "The name is not available, because {place} grants access to an earlier holder of {}. Remove it from that \
          policy first, or choose another name or path.",
@@ -187,7 +279,11 @@ pub(crate) fn record_changes(transaction: &mut Transaction<'_>) -> Result<()> {
     for holder in left {
         holder.arns().try_for_each(|arn| record_former(transaction, &arn, &holder.id))?;
     }
-    for name in arrived.iter().flat_map(NameHolder::arns).map(|arn| FormerHolder::document_name(&arn)) {
+    for arn in arrived.iter().flat_map(NameHolder::arns) {
+        for place in reservations(transaction, &arn)? {
+            transaction.erase(reservation_prefix(&arn) + &place);
+        }
+        let name = FormerHolder::document_name(&arn);
         if transaction.read::<FormerHolder>(&name)?.is_some() {
             transaction.erase(name);
         }
@@ -200,16 +296,12 @@ pub(crate) fn record_unheld(transaction: &mut Transaction<'_>) -> Result<()> {
     if transaction.require_level(RECORDING_LEVEL).is_ok() {
         return Ok(());
     }
-    let mut unheld: BTreeSet<String> = transaction.name_grants()?.0.keys().cloned().collect();
-    for prefix in [USERS, ROLES] {
-        transaction.scan(prefix, None, |name, document: Value| {
-            for arn in NameHolder::of(&format!("{prefix}{name}"), &document).iter().flat_map(NameHolder::arns) {
-                unheld.remove(&arn);
-            }
-            !unheld.is_empty()
-        })?;
+    for arn in Vec::from_iter(transaction.name_grants()?.0.keys().cloned()) {
+        if is_unheld(transaction, &arn)? {
+            record_former(transaction, &arn, "")?;
+        }
     }
-    unheld.iter().try_for_each(|arn| record_former(transaction, arn, ""))
+    Ok(())
 }
 
 /// Records `id` as the last holder of `arn`, if a policy favours it that the record does not have yet.

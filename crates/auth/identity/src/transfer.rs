@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::directory::Directory;
 use crate::error::{Error, Result};
 use crate::merge::{DocumentSet, Hashes, Merge, SUSPENSION, upgrade_base};
-use crate::name_grants::find_heirs;
+use crate::name_grants::{find_heirs, reserve_trusted};
 use crate::record::{
     AccountRecord, GroupRecord, KeyOwner, KeyRecord, PolicyRecord, ProviderRecord, RoleRecord, UseRecord, UserRecord,
 };
@@ -373,7 +373,7 @@ fn write(
         convert_secrets(name, &mut document, seal)?;
         transaction.write(name.clone(), &document);
     }
-    Ok(())
+    reserve_trusted(transaction)
 }
 
 fn describe_conflicts(Merge { conflicts, suspended_count, .. }: &Merge) -> Option<String> {

@@ -180,6 +180,32 @@ async fn a_new_cluster_is_not_saved_until_the_backup_is_restored_into_it() {
 }
 
 #[tokio::test]
+async fn a_restored_policy_reserves_its_missing_names_for_the_backup() {
+    let (backups, account) = (Backups::open(1).await, iam::Account::root().account_id().to_owned());
+    let create = async |door: &Door, name: &str| {
+        door.identities.users().create(account.clone(), name.to_owned(), "/".to_owned(), BTreeMap::new(), None).await
+    };
+    let arns = ["gone", "saved"].map(|name| format!("arn:aws:iam::{account}:user/{name}"));
+    let policy = serde_json::json!({ "Version": "2012-10-17", "Statement": [{
+        "Effect": "Allow", "Principal": { "AWS": arns }, "Action": "s3:GetObject", "Resource": "arn:aws:s3:::bucket/*",
+    }] });
+    create(&backups.door, "saved").await.unwrap();
+    backups.door.identities.accounts().delete("other".to_owned()).await.unwrap();
+    assert!(backups.door.put("/bucket?policy").body(policy.to_string()).send().await.status.is_success());
+    let (point, new) = (backups.run().await, Door::open().await);
+    let stamp = new.identities.export().await.unwrap().stamp();
+    backups.restore_to(&Network::to(&new), &point, "bucket", Target::Original(LifecycleRules::Kept)).await.unwrap();
+    assert_eq!(new.identities.export().await.unwrap().stamp(), stamp);
+    for name in ["gone", "saved"] {
+        assert!(create(&new, name).await.unwrap_err().to_string().contains("the policy of the bucket bucket"));
+    }
+    new.identities.receive(None, backups.door.identities.export().await.unwrap()).await.unwrap();
+    assert!(matches!(create(&new, "saved").await, Err(identity::Error::EntityAlreadyExists { .. })));
+    assert!(new.delete("/bucket?policy").send().await.status.is_success());
+    create(&new, "gone").await.unwrap();
+}
+
+#[tokio::test]
 async fn a_restore_replaces_no_object() {
     let backups = Backups::open(1).await;
     backups.door.store("a", "saved").await;

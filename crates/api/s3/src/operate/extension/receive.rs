@@ -86,7 +86,7 @@ pub(crate) async fn receive_replica(frontend: &Permitted<'_>, mut request: Reque
         }
         Receive::Protect(settings) => {
             request.caller.require_operator()?;
-            backup::protect(store, bucket, &settings).await?;
+            backup::protect(frontend, bucket, &settings).await?;
         }
         Receive::Finish(settings, rules) => {
             request.caller.require_operator()?;

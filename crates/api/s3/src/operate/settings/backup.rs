@@ -36,10 +36,12 @@ pub(super) async fn set_lifecycle(frontend: &Permitted<'_>, bucket: &Bucket, doc
 
 /// Restores the access control settings. Runs before the first object is restored. No switch of the bucket's own public
 /// access block is turned off.
-pub(crate) async fn protect(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
+pub(crate) async fn protect(frontend: &Permitted<'_>, bucket: &Bucket, settings: &Settings) -> Result<()> {
+    let store = frontend.store;
     let policy = settings.configurations.get(&BucketPolicy::KIND);
     if let Some(policy) = policy.and_then(|text| BucketPolicy::parse(text.as_bytes(), &bucket.name).ok()) {
         store.require_level(policy.level())?;
+        frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?;
     }
     let mut settings = settings.clone();
     if let Some(text) = settings.configurations.get_mut(&PublicAccessBlock::KIND)

@@ -477,6 +477,11 @@ impl<'a> Heir<'a> {
         if let Some(binding) = binding {
             self.require_binding(binding).await?;
         }
+        if let (BucketPolicy::KIND, Some(Value::Document(text))) = (kind, value)
+            && let Ok(policy) = BucketPolicy::parse(text.as_bytes(), &bucket.name)
+        {
+            self.frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?;
+        }
         let number = ConfigurationKind::new(kind).expect("kinds are not zero");
         match (kind, value) {
             (_, Some(Value::Retention(retention))) => buckets.set_lock(bucket, backup::lock(*retention)).await?,
