@@ -146,8 +146,9 @@ def slapd(tmp_path_factory):
         yield *ports, str(folder / "public.crt")
 
 
-def with_directory(make_server, url, lookup, **environment):
-    server = make_server(flags=["--ldap-url", url, "--ldap-group-base", "o=test", *lookup], environment=environment).start()
+def with_directory(make_server, url, lookup, assigned="lab:CN=lab, o=test", **environment):
+    flags = ["--ldap-url", url, "--ldap-group-base", "o=test", "--ldap-group-policy", assigned, *lookup]
+    server = make_server(flags=flags, environment=environment).start()
     server.policy = client(server, "iam").create_policy(PolicyName="lab", PolicyDocument=LAB)["Policy"]["Arn"]
     return server
 
@@ -157,7 +158,7 @@ def by_password(server, name, password="sesame", **more):
 
 
 @pytest.mark.parametrize("lookup", [BY_TEMPLATE, BY_SEARCH], ids=["template", "search"])
-def test_ldap_groups_name_the_policies(make_server, slapd, lookup):
+def test_ldap_groups_have_the_assigned_policies(make_server, slapd, lookup):
     server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", lookup)
     assert client(server, "sts", *by_password(server, "ANN")).get_caller_identity()["Arn"].endswith("/ldap:cn=ann,o=test")
     for name, password in [("ann", "wrong"), ("ann", ""), *((name, "sesame") for name in ["loner", "a*", "ann)(sn=*", r"\61nn"])]:
@@ -179,6 +180,19 @@ def test_ldap_groups_do_not_depend_on_how_the_name_is_typed(make_server, slapd, 
     exact = ["--ldap-group-filter", "(&(cn=lab)(description:caseExactMatch:=%s))"]
     server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", [*lookup, *exact])
     assert [len(by_password(server, name)) for name in ("ann", "Ann", "loner")] == [3, 3, 1]
+
+
+def test_the_name_of_an_ldap_group_grants_nothing_and_loses_no_denial(make_server, slapd):
+    server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", BY_SEARCH, assigned="lab:cn=lab,ou=other,o=test")
+    assert by_password(server, "ann") == ["AccessDenied"]
+    iam, deny = client(server, "iam"), {"Effect": "Deny", "Action": "s3:*", "Resource": "*"}
+
+    def login(*statements):
+        iam.create_policy_version(PolicyArn=server.policy, PolicyDocument=json.dumps({"Statement": statements}), SetAsDefault=True)
+        return by_password(server, "ann")
+
+    assert login(deny, json.loads(LAB)["Statement"]) == ["ValidationError"]
+    pytest.raises(ClientError, client(server, "s3", *login(deny)).list_buckets).match("explicit deny")
 
 
 def test_a_minio_policy_sees_the_ldap_user(make_server, slapd):
@@ -210,6 +224,7 @@ def test_ldap_in_the_console(make_server, slapd, open_tab):
 
 @pytest.mark.parametrize(("flags", "said"), [
     ("--oidc-client-id a", "needs --oidc-issuer"),
+    ("--ldap-group-policy cn=lab,o=a", "takes POLICY:DN"),
     ("--oidc-issuer http://login.invalid --oidc-client-id a", "takes an https:// URL"),
     ("--ldap-url ldap://localhost --ldap-group-base o=a", "either --ldap-user-dn"),
     ("--ldap-url ldap://localhost --ldap-group-base o=a --ldap-user-base o=a --ldap-user-filter (uid=a)", "with %s"),

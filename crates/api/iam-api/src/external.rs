@@ -1,5 +1,5 @@
-//! Sessions without a role, as in MinIO. A token claim or the user's LDAP groups name managed policies of the cluster's
-//! own account.
+//! Sessions without a role, as in MinIO. A token claim or the user's LDAP groups select managed policies of the
+//! cluster's own account.
 
 use std::collections::BTreeMap;
 use std::slice;
@@ -42,6 +42,8 @@ pub struct Logins {
 struct ExternalUser {
     name: String,
     policies: Vec<String>,
+    /// The names of the policies that apply only if they grant nothing.
+    restrictions: Vec<String>,
     /// The values of the `jwt:` and `ldap:` condition keys.
     claims: BTreeMap<String, Vec<String>>,
 }
@@ -59,9 +61,9 @@ struct WebIdentity {
 impl ExternalUser {
     fn into_request(self, seconds: u32) -> SessionRequest {
         let account = Account::root().account_id().to_owned();
-        let Self { name, policies, claims } = self;
+        let Self { name, policies, restrictions, claims } = self;
         SessionRequest::new(
-            SessionSubject::External { account, name, policies, claims },
+            SessionSubject::External { account, name, policies, restrictions, claims },
             Duration::from_secs(seconds.into()),
         )
     }
@@ -145,7 +147,7 @@ async fn verify(api: &IamApi, provider: &RelyingParty, text: &str, access_token:
     // Of the claims that are lists, MinIO reads only `groups`.
     let names = jwt_claims().filter(|name| *name == "groups" || token.claims.text(name).is_some());
     let claims = names.map(|name| (name.to_owned(), values(name))).collect();
-    let user = ExternalUser { name: format!("oidc:{subject}"), policies, claims };
+    let user = ExternalUser { name: format!("oidc:{subject}"), policies, restrictions: Vec::new(), claims };
     let expires = token.claims.seconds("exp").map(|seconds| UnixMillis(seconds.saturating_mul(1000)));
     Ok(WebIdentity { user, lacking, subject: subject.to_owned(), audience, expires })
 }
@@ -161,8 +163,7 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
     }
     let password = call.parameters.text("LDAPPassword").unwrap_or_default();
     let user = directory.authenticate(call.parameters.required("LDAPUsername")?, &password).await?;
-    let lacking =
-        "None of the user's LDAP groups matches the name of a policy. Built-in policies do not count.".to_owned();
+    let lacking = "No --ldap-group-policy gives an existing policy to one of the user's LDAP groups.".to_owned();
     let name = format!("ldap:{}", user.dn);
     let claims = [
         ("user", vec![user.dn.clone()]),
@@ -171,11 +172,8 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
         ("groups", user.group_dns),
     ];
     let claims = claims.map(|(name, values)| (name.to_owned(), values)).into();
-    write_credential(
-        call,
-        document,
-        &begin(call, ExternalUser { name, policies: user.groups, claims }, lacking).await?,
-    );
+    let user = ExternalUser { name, policies: user.policies, restrictions: user.other_groups, claims };
+    write_credential(call, document, &begin(call, user, lacking).await?);
     Ok(())
 }
 

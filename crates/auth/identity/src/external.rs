@@ -7,6 +7,7 @@ use meta::level::FeatureLevel;
 
 use crate::error::{Error, Result};
 use crate::name::{self, fold};
+use crate::provision_grant::{has_denial, has_effect};
 use crate::record::PolicyRecord;
 use crate::session::Subject;
 use crate::transaction::Transaction;
@@ -18,27 +19,41 @@ const LEVEL: FeatureLevel = 4;
 const POLICIES_MAX: usize = 20;
 
 /// Builds the session subject for the external user `name`. Names in `wanted` that match no policy are skipped, because
-/// providers also list unrelated groups.
+/// providers also list unrelated groups. A name in `restrictions` adds no permission, and loses no `Deny`.
 pub(crate) fn subject(
     transaction: &Transaction<'_>,
     account: &str,
     name: String,
     wanted: &[String],
+    restrictions: &[String],
 ) -> Result<Subject> {
     transaction.require_level(LEVEL)?;
     let has_level = transaction.require_level(version::EXTENDED_LEVEL).is_ok();
-    // The creator of an LDAP group chooses its name, so that name selects no built-in policy.
-    let selects_builtins = !name.starts_with("ldap:");
     let mut policies = BTreeMap::new();
     for policy in wanted.iter().filter(|policy| name::check("policy", policy, 128).is_ok()) {
         let is_selectable = |found: &Named| {
             managed::all().find(|builtin| builtin.id == found.id).is_none_or(|builtin| {
                 let is_named = builtin.dialect.is_amazon() || builtin.name == policy;
-                selects_builtins && is_named && (has_level || !builtin.is_extended())
+                is_named && (has_level || !builtin.is_extended())
             })
         };
         let found = find(transaction, account, policy)?.filter(is_selectable);
         policies.extend(found.map(|found| (fold(policy), found.id)));
+    }
+    for policy in restrictions.iter().filter(|policy| name::check("policy", policy, 128).is_ok()) {
+        let own = transaction.find::<PolicyRecord>(account, &fold(policy))?;
+        let Some(own) = own.filter(|_| !policies.contains_key(&fold(policy))) else { continue };
+        let document = own.versions.get(&own.default).map_or("", |version| &version.text.document).as_bytes();
+        if !has_denial(document) {
+            continue;
+        }
+        if has_effect(document, |effect| effect != "Deny") {
+            return Err(Error::Validation(format!(
+                "The policy {policy} has a Deny statement and is named like one of the user's groups, but no \
+                 --ldap-group-policy names that group."
+            )));
+        }
+        policies.insert(fold(policy), own.id);
     }
     match policies.len() {
         0 => Err(Error::no_such("policy", &wanted.join(", "))),

@@ -155,16 +155,21 @@ pub(crate) fn predecessor(policy: &str) -> Option<String> {
 
 /// Returns whether a policy document of either dialect has a Deny statement, or is unreadable.
 pub fn has_denial(document: &[u8]) -> bool {
-    fn search(json: &Value) -> bool {
+    has_effect(document, |effect| effect == "Deny")
+}
+
+/// Returns whether a policy document of either dialect has a statement with a sought effect, or is unreadable.
+pub(crate) fn has_effect(document: &[u8], is_sought: fn(&Value) -> bool) -> bool {
+    fn search(json: &Value, is_sought: fn(&Value) -> bool) -> bool {
         match json {
-            Value::Array(items) => items.iter().any(search),
-            Value::Object(members) => members
-                .iter()
-                .any(|(name, value)| (name.eq_ignore_ascii_case("Effect") && value == "Deny") || search(value)),
+            Value::Array(items) => items.iter().any(|item| search(item, is_sought)),
+            Value::Object(members) => members.iter().any(|(name, value)| {
+                (name.eq_ignore_ascii_case("Effect") && is_sought(value)) || search(value, is_sought)
+            }),
             _ => false,
         }
     }
-    serde_json::from_slice(document).ok().is_none_or(|json| search(&json))
+    serde_json::from_slice(document).ok().is_none_or(|json| search(&json, is_sought))
 }
 
 /// Returns the start of the recorded values of a user's access keys.

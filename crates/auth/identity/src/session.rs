@@ -174,6 +174,8 @@ pub enum SessionSubject {
         name: String,
         /// The names of the external user's policies. Unknown names are skipped, but at least one policy must exist.
         policies: Vec<String>,
+        /// Names that the operator has not chosen. A policy of such a name applies if it has only `Deny` statements.
+        restrictions: Vec<String>,
         /// The values of the `jwt:` and `ldap:` condition keys, by their names without a prefix.
         claims: Claims,
     },
@@ -302,8 +304,8 @@ impl Directory {
                         let policy = found.ok_or_else(|| Error::no_such("policy", &name))?;
                         (account, Subject::Policy { name: fold(&name), id: policy.id })
                     }
-                    SessionSubject::External { account, name, policies, .. } => {
-                        let subject = external::subject(transaction, &account, name, &policies)?;
+                    SessionSubject::External { account, name, policies, restrictions, .. } => {
+                        let subject = external::subject(transaction, &account, name, &policies, &restrictions)?;
                         (account, subject)
                     }
                 };

@@ -19,6 +19,40 @@ pub struct Config {
     pub users: Lookup,
     /// The LDAP search for the groups of a user.
     pub groups: Search,
+    /// The policies that the operator has given to groups.
+    pub group_policies: Vec<GroupPolicy>,
+}
+
+/// The assignment of a policy to the members of one group.
+#[derive(Clone, Debug)]
+pub struct GroupPolicy {
+    pub(crate) policy: String,
+    dn: String,
+}
+
+impl GroupPolicy {
+    /// Parses `POLICY:DN`. Returns `None` if a part is missing.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (policy, dn) = text.trim().split_once(':').filter(|(policy, dn)| !policy.is_empty() && dn.contains('='))?;
+        Some(Self { policy: policy.to_owned(), dn: comparable(dn) })
+    }
+
+    pub(crate) fn is_for(&self, dn: &str) -> bool {
+        self.dn == comparable(dn)
+    }
+}
+
+/// Returns a DN in lower case, and without the spaces before each of its components.
+fn comparable(dn: &str) -> String {
+    let (mut text, mut is_start, mut is_escaped) = (String::new(), true, false);
+    for character in dn.chars() {
+        if !(is_start && character == ' ') {
+            text.push(character.to_ascii_lowercase());
+            is_start = character == ',' && !is_escaped;
+            is_escaped = character == '\\' && !is_escaped;
+        }
+    }
+    text
 }
 
 /// The credentials of an LDAP directory entry that may run searches.
@@ -58,5 +92,21 @@ impl Search {
         let example = template::filter(filter, "name", "dn");
         let valid = example != filter && ldap3::parse_filter(&example).is_ok();
         valid.then(|| Self { base, filter: filter.to_owned() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_belongs_to_one_distinguished_name() {
+        let assigned = GroupPolicy::parse(r"lab: CN=Lab\, A:1, ou=storage").unwrap();
+        assert_eq!(assigned.policy, "lab");
+        assert!(assigned.is_for(r"cn=lab\, a:1,OU=Storage"));
+        for other in [r"cn=lab\,a:1,ou=storage", r"cn=lab\, a:1,ou=mine,ou=storage", "cn=lab,ou=storage"] {
+            assert!(!assigned.is_for(other), "{other}");
+        }
+        assert!(["lab", "lab:lab", ":cn=lab", "cn=lab,o=a"].iter().all(|text| GroupPolicy::parse(text).is_none()));
     }
 }

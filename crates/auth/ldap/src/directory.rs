@@ -36,8 +36,10 @@ pub struct Directory {
 pub struct User {
     /// The user's DN in the LDAP server's spelling, regardless of how the login name was typed.
     pub dn: String,
-    /// The common names of the user's groups.
-    pub groups: Vec<String>,
+    /// The names of the policies that the operator has given to the user's groups.
+    pub policies: Vec<String>,
+    /// The common names of the user's other groups. Whoever creates a group chooses them.
+    pub other_groups: Vec<String>,
     /// The DNs of the user's groups.
     pub group_dns: Vec<String>,
     /// The login name, in the LDAP server's spelling if the server reveals it.
@@ -111,8 +113,15 @@ impl Directory {
         let any: String = names.iter().map(|name| parenthesized(template::filter(filter, name, &entry.dn))).collect();
         let groups = search(&mut ldap, base, Scope::Subtree, &format!("(|{any})"), &["cn"]).await?;
         let group_dns = groups.iter().map(|group| group.dn.clone()).collect();
-        let groups = groups.into_iter().flat_map(|group| group.attrs.into_values().flatten()).collect();
-        Ok(User { dn: entry.dn, groups, group_dns, name: login })
+        let (mut policies, mut other_groups) = (Vec::new(), Vec::new());
+        for group in groups {
+            let assigned = Vec::from_iter(self.config.group_policies.iter().filter(|it| it.is_for(&group.dn)));
+            if assigned.is_empty() {
+                other_groups.extend(group.attrs.into_values().flatten());
+            }
+            policies.extend(assigned.into_iter().map(|it| it.policy.clone()));
+        }
+        Ok(User { dn: entry.dn, policies, other_groups, group_dns, name: login })
     }
 
     async fn bind_service_account(&self, ldap: &mut Ldap) -> Result<(), Error> {

@@ -8,7 +8,7 @@
 //! * An empty password is rejected locally, because the server would treat it as an anonymous bind.
 //! * A name is always escaped before it is substituted.
 //! * No password leaves this machine without TLS.
-//! * This crate has no policy code.
+//! * This crate knows policies only by name.
 
 mod config;
 mod directory;
@@ -16,6 +16,6 @@ mod error;
 mod spelling;
 mod template;
 
-pub use config::{Config, Lookup, Search, ServiceAccount};
+pub use config::{Config, GroupPolicy, Lookup, Search, ServiceAccount};
 pub use directory::{Directory, User};
 pub use error::Error;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use env::Files;
-use ldap::{Lookup, Search, ServiceAccount};
+use ldap::{GroupPolicy, Lookup, Search, ServiceAccount};
 use oidc::{Policies, Registration};
 use serde::Deserialize;
 
@@ -76,13 +76,18 @@ pub(super) struct LoginSettings {
     /// Find an LDAP user with this filter. `%s` is the user name [default: (uid=%s)].
     #[arg(long, value_name = "FILTER", env = "STONECROP_LDAP_USER_FILTER")]
     ldap_user_filter: Option<String>,
-    /// Search for LDAP groups below this base DN. The groups' common names are the names of the user's policies.
+    /// Search for LDAP groups below this base DN.
     #[arg(long, value_name = "DN", env = "STONECROP_LDAP_GROUP_BASE")]
     ldap_group_base: Option<String>,
     /// Find an LDAP user's groups with this filter. `%d` is the user's DN and `%s` the user name [default:
     /// (|(member=%d)(uniqueMember=%d))].
     #[arg(long, value_name = "FILTER", env = "STONECROP_LDAP_GROUP_FILTER")]
     ldap_group_filter: Option<String>,
+    /// Give a policy to the members of an LDAP group, such as `readonly:cn=staff,ou=groups,dc=example,dc=com`.
+    ///
+    /// Other groups grant nothing. Repeat the flag, or separate several assignments with semicolons.
+    #[arg(long, value_name = "POLICY:DN", env = "STONECROP_LDAP_GROUP_POLICY", value_delimiter = ';')]
+    ldap_group_policy: Option<Vec<String>>,
 }
 
 /// The external identity providers.
@@ -152,7 +157,11 @@ impl LoginSettings {
             &self.ldap_group_base,
             &self.ldap_group_filter,
         ];
-        if all.into_iter().all(Option::is_none) {
+        let takes = "--ldap-group-policy takes POLICY:DN, such as readonly:cn=staff,dc=example,dc=com";
+        let assignments = self.ldap_group_policy.iter().flatten().filter(|text| !text.trim().is_empty());
+        let group_policies = assignments.map(|text| GroupPolicy::parse(text).ok_or_else(|| Error::value(takes, text)));
+        let group_policies: Vec<_> = group_policies.collect::<Result<_, _>>()?;
+        if all.into_iter().all(Option::is_none) && group_policies.is_empty() {
             return Ok(None);
         }
         let needed = self.ldap_url.as_deref().zip(self.ldap_group_base.as_deref());
@@ -165,7 +174,7 @@ impl LoginSettings {
         let filter = self.ldap_group_filter.as_deref().unwrap_or("(|(member=%d)(uniqueMember=%d))");
         let groups = Search::new(base.to_owned(), filter)
             .ok_or_else(|| Error::value("--ldap-group-filter takes a filter with %d or %s", filter))?;
-        Ok(Some(ldap::Config { url, service_account, users: self.users()?, groups }))
+        Ok(Some(ldap::Config { url, service_account, users: self.users()?, groups, group_policies }))
     }
 
     fn users(&self) -> Result<Lookup, Error> {

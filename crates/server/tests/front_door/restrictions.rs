@@ -499,12 +499,19 @@ async fn a_site_withholds_the_successor_of_a_user_whom_its_policy_favours() {
 }
 
 #[tokio::test]
-async fn an_ldap_group_selects_no_builtin_policy() {
-    let door = Door::open().await;
-    for (name, expected) in [("ldap:cn=ann", false), ("oidc:ann", true)] {
-        let (name, policies) = (name.to_owned(), vec!["AdministratorAccess".to_owned()]);
-        let subject = SessionSubject::External { account: account(), name, policies, claims: BTreeMap::new() };
-        let request = SessionRequest::new(subject, Duration::from_secs(900));
-        assert_eq!(door.identities.begin_session(request).await.is_ok(), expected);
+async fn a_received_trust_policy_reserves_its_missing_names_for_its_source() {
+    for source_id in [None, Some(1)] {
+        let (source, target) = (Door::open().await, Door::open().await);
+        source.identities.accounts().delete("other".to_owned()).await.unwrap();
+        let send = async || target.identities.receive(source_id, source.identities.export().await.unwrap()).await;
+        let assume = json!({ "Effect": "Allow", "Action": "sts:AssumeRole" });
+        let trust = document(&[for_principal(&arn("user/alex"), assume)]);
+        let role = NewRole { name: "admin".to_owned(), path: "/".to_owned(), trust, ..NewRole::default() };
+        source.identities.roles().create(account(), role).await.unwrap();
+        send().await.unwrap();
+        assert!(create_user(&target, "alex").await.unwrap_err().to_string().contains("the role admin"));
+        create_user(&source, "alex").await.unwrap();
+        send().await.unwrap();
+        assert!(matches!(create_user(&target, "alex").await, Err(Error::EntityAlreadyExists { .. })));
     }
 }
