@@ -59,6 +59,7 @@ def test_a_rotation_at_startup_replaces_the_sealing_key_once_all_nodes_have_the_
     access_key, old = stored_keys(nodes[0])
     users = [Identity(nodes[0], access_key, old).user("ann", allow("s3:*"))]
     session = users[0].session(users[0].sts.get_session_token()["Credentials"])
+    assert accepts(nodes[1], users[0].access_key, users[0].secret_key)
     for node in nodes:
         assert session.s3.list_buckets()["Buckets"] == []
         node.environment |= {"STONECROP_SECRET_KEY": "the-new-secret", "STONECROP_PREVIOUS_SECRET_KEY": old}

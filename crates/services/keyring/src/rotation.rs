@@ -55,7 +55,7 @@ pub fn rotator(group: &Group, keyring: Keyring, directory: Arc<Directory>, origi
         let participant = weak.upgrade();
         async move {
             if step == CHECK {
-                return serde_json::to_vec(&participant?.has_current_secret().await.ok()?).ok();
+                return serde_json::to_vec(&participant?.has_current_secret().await.unwrap_or(false)).ok();
             }
             let secret = if step.is_empty() { None } else { Some(SecretKey::parse(str::from_utf8(&step).ok()?).ok()?) };
             serde_json::to_vec(&participant?.take_step(secret.as_ref()).await).ok()
@@ -128,7 +128,7 @@ impl Participant {
         Ok(Rotation { nodes, sealing_key_replaced, sessions_ended })
     }
 
-    /// Renews the sealing key. Returns `false` if it must wait for a running node that has a former root secret.
+    /// Renews the sealing key. Returns `false` if it must wait for a running node that may have a former secret.
     ///
     /// A node that does not respond is not awaited: it may be the lost one, and needs the current secret to start.
     async fn renew(&self) -> identity::Result<bool> {
