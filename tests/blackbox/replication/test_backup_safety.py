@@ -133,6 +133,7 @@ def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
     lost.kill()
 
     new = make_server().start()
+    new.client().create_bucket(Bucket="shifts-the-ids-of-restored-buckets")
     run("backup", "restore", "vault", "--endpoint", new.endpoint)
     new.stop()
     new.flags = ["--provision", plan("start.json", "ann", "KEPTKEY000000000", "LEAKEDKEY0000000", **limits)]
