@@ -345,17 +345,16 @@ pub enum Error {
         /// The disk.
         disk: placement::DiskId,
     },
-    /// The disk was removed, but its node has not confirmed that the disk is closed and no longer a witness.
+    /// A directory to add is that of an absent disk under another path, and objects may need that disk.
     #[error(
-        "disk {disk} was removed, but node {} still uses it: repeat the command until it succeeds before you \
-         detach the disk",
-        node.0
+        "{named:?} leads to {recorded:?}, and unreadable objects may need the disk that was there: reconnect that disk. \
+         If it will never return, add {recorded:?} with --accept-loss"
     )]
-    NotReleased {
-        /// The disk.
-        disk: placement::DiskId,
-        /// The disk's node.
-        node: placement::NodeId,
+    AliasOfNeeded {
+        /// The path in the command.
+        named: PathBuf,
+        /// The directory of the absent disk.
+        recorded: PathBuf,
     },
     /// Some objects cannot be read, and the disks that a command gives up may have their shards.
     #[error(

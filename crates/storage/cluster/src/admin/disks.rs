@@ -17,9 +17,8 @@ use crate::membership::fleet::Fleet;
 /// Maximum attempts of a disk command when the node's list of disks (the roster) changes during the safety checks.
 const ATTEMPTS_MAX: usize = 4;
 
-/// The interval between two queries for the witnesses of a node that has lost a disk, and the limit of the whole wait.
+/// The interval between two queries for the witnesses of a node that has lost a disk.
 const RELEASE_INTERVAL: Duration = Duration::from_millis(100);
-const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// An operator command for a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,9 +37,10 @@ pub enum DiskCommand {
 
 impl DiskCommand {
     pub(super) fn change(self, entry: &mut Entry) {
+        // The node visits the directory until it has erased the disk. The path of an absent disk may be that of the
+        // original store, if this is a copy.
+        entry.is_added |= self == Self::Remove && entry.state.is_responsive();
         entry.state = entry.state.after(self);
-        // Clearing `is_added` keeps later starts from opening the directory of a removed disk.
-        entry.is_added &= self != Self::Remove;
     }
 }
 
@@ -107,8 +107,7 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// As [`Cluster::command_disk`]. [`Error::NotReleased`] if the wait times out. The disk is then removed
-    /// nevertheless, and another call repeats only the wait.
+    /// As [`Cluster::command_disk`]. After an interruption, another call repeats only the wait.
     pub async fn remove_disk(&self, disk: &str) -> Result<String> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         let (node, id) = match find(&fleet, disk, |entry| !entry.state.is_removed()) {
@@ -116,11 +115,16 @@ impl Cluster {
             Err(_) => find(&fleet, disk, |_| true)?,
         };
         let index = self.consensus.read().await?.index;
-        let (reports, deadline) = (DiskReports::of(self), self.env.clock.monotonic() + RELEASE_TIMEOUT);
+        let reports = DiskReports::of(self);
         loop {
-            // A disk that is added in the same directory replaces the entry, so the node no longer reports this one.
+            // Up to release 0.8, a disk that is added in the same directory replaces the entry.
             let fleet = Fleet::read(self.consensus.newest().view.as_ref())?;
             let is_replaced = fleet.all_disks().all(|(_, other, _)| other != id);
+            let is_removed =
+                fleet.all_disks().any(|(owner, other, it)| (owner, other) == (node, id) && it.state.is_removed());
+            if !is_removed && !is_replaced {
+                return Err(Error::DiskChanged { disk: id });
+            }
             let is_released = match reports.fetch(node, Some(index)).await {
                 Some(report) => {
                     (is_replaced || report.has_released(id))
@@ -130,9 +134,6 @@ impl Cluster {
             };
             if is_released {
                 return Ok(id.to_string());
-            }
-            if deadline <= self.env.clock.monotonic() {
-                return Err(Error::NotReleased { disk: id, node });
             }
             self.env.clock.sleep(RELEASE_INTERVAL).await;
         }

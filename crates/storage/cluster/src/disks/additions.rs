@@ -14,7 +14,8 @@ use crate::disks::location::locate;
 use crate::disks::monitor::{Monitor, with_timeout};
 use crate::disks::opening::close_disks;
 use crate::disks::relief::{Relief, is_outgrown};
-use crate::disks::{Found, Site, check_disk_kind, look, resolve};
+use crate::disks::replacement::ReplacementCheck;
+use crate::disks::{Entry, Found, Site, check_disk_kind, look, resolve};
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
 use crate::metadata_access::{LocalCopy, MetadataAccess};
@@ -106,6 +107,7 @@ impl Monitor {
         self.look().await?;
         let site = self.inspect(&path).await?;
         let formatted = self.refuse(&Fleet::read(view.as_ref())?, &site)?;
+        self.refuse_alias(&path, &site).await?;
         let replaces = self.disks.roster().at(&site.path).map(|(disk, _)| disk).filter(|disk| Some(*disk) != formatted);
         let (disk, cluster_disk) = self.disks.add(site.path.clone(), formatted, replaces, kind).await?;
         if !self.directories.contains(&site.path) {
@@ -124,6 +126,7 @@ impl Monitor {
             let reason = "the disk was used before, and a stalled node needs an empty directory".to_owned();
             return Err(disk::Error::Failed { path: site.path, reason }.into());
         }
+        self.refuse_alias(path, &site).await?;
         let access = self.consensus.clone();
         let LocalCopy { raft: consensus, witnesses, .. } = access.local().expect("only a mirror can be outgrown");
         let relief = Relief { env: &self.env, consensus, witnesses };
@@ -178,6 +181,21 @@ impl Monitor {
         });
         let silent = || disk::Error::Failed { path: path.into(), reason: "the disk is not responding".to_owned() };
         with_timeout(&self.env, looked).await.ok_or_else(silent)?
+    }
+
+    /// Refuses to replace a needed disk under another path than its recorded one. The node that has received the
+    /// command cannot resolve the path `named`, so [`Cluster::refuse_loss`] has not recognized the disk.
+    async fn refuse_alias(&self, named: &Path, site: &Site) -> Result<()> {
+        let is_given_up = |(disk, entry): (DiskId, &Entry)| site.disk() != Some(disk) && !entry.state.is_removed();
+        if site.path.starts_with(named) || !self.disks.roster().at(&site.path).is_some_and(is_given_up) {
+            return Ok(());
+        }
+        let silent = self.silent_disks();
+        let check = ReplacementCheck { env: &self.env, metadata: &self.consensus, probes: &self.probes, silent };
+        match check.are_silent_needed(self.disks.node()).await? {
+            true => Err(Error::AliasOfNeeded { named: named.into(), recorded: site.path.clone() }),
+            false => Ok(()),
+        }
     }
 
     /// Checks that a directory can be added. Returns the ID of the disk in it, if it is already formatted.

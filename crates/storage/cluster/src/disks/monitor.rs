@@ -20,6 +20,7 @@ use crate::disks::additions::Addition;
 use crate::disks::cluster_disk::ClusterDisk;
 use crate::disks::metadata_scrub::MetadataScrub;
 use crate::disks::probes::DiskProbes;
+use crate::disks::replacement::ReplacementCheck;
 use crate::disks::state::{DesiredState, ObservedState};
 use crate::disks::wipe::Outcomes;
 use crate::disks::{Device, DiskSet, Found, OFFLINE, Roster, Site, Step, look, meta_directory, reconcile};
@@ -264,20 +265,26 @@ impl Monitor {
         let mut sites = Vec::new();
         let own = || cluster_disks.values().filter(|disk| disk.node == self.disks.node());
         let is_any_missing = own().any(|disk| disk.local().is_none());
-        let removed_at = |path: &PathBuf| {
-            let (id, entry) = self.disks.roster().at(path)?;
-            (entry.state.is_removed() && !is_any_missing && own().all(|disk| disk.path != *path)).then_some(id)
+        let roster = self.disks.roster();
+        let is_unused = |path: &PathBuf| {
+            roster.at(path).is_some_and(|(_, entry)| entry.state.is_removed())
+                && !is_any_missing
+                && own().all(|disk| disk.path != *path)
         };
+        let awaits_erasure =
+            |path: &PathBuf| roster.disks.iter().any(|(id, it)| it.path == *path && !self.erasures.is_finished(*id));
         // An inspection can make the unmount of a removed disk fail. A missing disk may return in its place, however.
         let mut directories = self.directories.clone();
-        directories.retain(|path| removed_at(path).is_none_or(|id| !self.erasures.is_erased(id)));
-        let unused = Vec::from_iter(directories.iter().filter(|path| removed_at(path).is_some()).cloned());
+        directories.retain(|path| !is_unused(path) || awaits_erasure(path));
+        let unused = Vec::from_iter(directories.iter().filter(|path| is_unused(path)).cloned());
         for path in directories {
             sites.push(self.site(path, &cluster_disks).await);
         }
         self.erase_removed(&sites).await;
         sites.retain(|site| !unused.contains(&site.path));
-        for step in reconcile(self.disks.roster(), &sites) {
+        let (steps, silent) = (reconcile(self.disks.roster(), &sites), self.silent_disks());
+        let check = ReplacementCheck { env: &self.env, metadata: &self.consensus, probes: &self.probes, silent };
+        for step in check.hold_back(&mut self.disks, &sites, steps).await {
             let path = match &step {
                 Step::Keep { disk, .. }
                     if cluster_disks.get(disk).is_some_and(|cluster_disk| cluster_disk.disk().is_some()) =>
@@ -324,7 +331,12 @@ impl Monitor {
         Ok(())
     }
 
-    async fn site(&mut self, path: PathBuf, cluster_disks: &BTreeMap<DiskId, ClusterDisk>) -> Site {
+    /// Returns the disks of the cluster that do not respond.
+    pub(super) fn silent_disks(&self) -> BTreeSet<DiskId> {
+        self.publisher.current().disks().iter().filter(|(_, disk)| !disk.is_responsive()).map(|(id, _)| *id).collect()
+    }
+
+    pub(super) async fn site(&mut self, path: PathBuf, cluster_disks: &BTreeMap<DiskId, ClusterDisk>) -> Site {
         let here =
             cluster_disks.iter().find(|(_, cluster_disk)| cluster_disk.path == path && cluster_disk.local().is_some());
         if let Some((id, _)) = here {

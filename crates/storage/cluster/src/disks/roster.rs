@@ -27,7 +27,8 @@ pub(crate) struct Entry {
     pub(crate) path: PathBuf,
     /// Whether the disk's directory was a mount point. If so, an empty unmounted directory there is not a new disk.
     pub(crate) is_mount_point: bool,
-    /// Whether an operator added the disk at run time. Its directory is then treated as configured.
+    /// Whether an operator added the disk at run time. Its directory is then treated as configured. For a removed
+    /// disk, whether its directory is visited until the disk is erased.
     pub(crate) is_added: bool,
     /// The disk's relative share of the data: its size in GiB when it joined.
     pub(crate) weight: u64,
@@ -44,10 +45,11 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    /// Returns the disk that was last seen at `path`. Prefers a disk that is not lost.
+    /// Returns the disk that was last seen at `path`. Prefers a disk that is not lost, and then one that is not
+    /// removed.
     pub(crate) fn at(&self, path: &Path) -> Option<(DiskId, &Entry)> {
         let here = self.disks.iter().filter(|(_, entry)| entry.path == path);
-        here.min_by_key(|(_, entry)| entry.state.is_lost()).map(|(id, entry)| (*id, entry))
+        here.min_by_key(|(_, entry)| (entry.state.is_lost(), entry.state.is_removed())).map(|(id, entry)| (*id, entry))
     }
 
     /// Returns the directories of the disks that were added at run time.

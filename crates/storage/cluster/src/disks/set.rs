@@ -1,6 +1,6 @@
 //! [`DiskSet`]: performs the steps that [`reconcile`] returns, one directory at a time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -188,6 +188,34 @@ impl DiskSet {
         self.keeper.change(change).await
     }
 
+    /// Records in the roster that `disks` are out of service.
+    ///
+    /// # Errors
+    ///
+    /// The metadata's errors.
+    pub(super) async fn note_absent(&mut self, disks: &BTreeSet<DiskId>) -> Result<()> {
+        let change = |roster: &mut Roster| {
+            for (_, entry) in roster.disks.iter_mut().filter(|(id, _)| disks.contains(id)) {
+                entry.state = entry.state.seen(ObservedState::Absent);
+            }
+        };
+        self.keeper.change(change).await
+    }
+
+    /// Records in the roster that the directory of the removed `disk` need not be visited again.
+    ///
+    /// # Errors
+    ///
+    /// The metadata's errors.
+    pub(super) async fn note_erased(&mut self, disk: DiskId) -> Result<()> {
+        let change = |roster: &mut Roster| {
+            if let Some(entry) = roster.disks.get_mut(&disk).filter(|entry| entry.state.is_removed()) {
+                entry.is_added = false;
+            }
+        };
+        self.keeper.change(change).await
+    }
+
     async fn open(&self, path: PathBuf) -> Result<Arc<Disk>> {
         Ok(open_known(&self.env, &path, &self.config).await?)
     }
@@ -209,7 +237,7 @@ impl DiskSet {
 
     async fn joined(&mut self, disk: DiskId, handle: &Disk, replaces: Option<DiskId>, origin: Origin) -> Result<()> {
         let (path, is_mount_point) = (handle.path().to_path_buf(), handle.is_mount_point());
-        let before = self.roster().at(&path).is_some_and(|(_, entry)| entry.is_added);
+        let before = self.roster().added().contains(&path);
         let is_added = before || origin != Origin::Named;
         let weight = weight(handle).await?;
         // A replacement inherits the kind, so that the storage classes of the old disk can be rebuilt on it.
@@ -221,9 +249,8 @@ impl DiskSet {
         };
         let entry = Entry { path: path.clone(), is_mount_point, weight, is_added, kind, ..Entry::default() };
         let change = |roster: &mut Roster| {
-            if let Some(old) = replaces {
-                roster.disks.remove(&old);
-            }
+            // A removed disk stays listed, so that it is erased and not used if it returns.
+            roster.disks.retain(|id, old| Some(*id) != replaces || old.state.is_removed());
             // A lost disk that rejoins keeps its desired state, unless the operator adds it explicitly.
             let ordered = roster.disks.get(&disk).filter(|_| origin == Origin::Named);
             let desired = ordered.map(|entry| entry.state.desired()).unwrap_or_default();

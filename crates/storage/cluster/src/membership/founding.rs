@@ -3,7 +3,8 @@
 //! 1. Disks with a valid node file are that member. Without one, their metadata shows what they are ([`Occupant`]).
 //! 2. A node that is told to join never serves a store of its own. An unused store is set aside. A used one is refused,
 //!    unless discovery makes it the first node of the cluster. The only member of a cluster counts as such a store if
-//!    its token or the listed machines belong to another cluster.
+//!    its token or the listed machines belong to another cluster. Without a token or a secret it cannot tell, and is
+//!    refused unless it has had other members.
 //! 3. Empty directories that had a store ([`StoreRecord`](crate::StoreRecord)) never get a new one. They may join a
 //!    running cluster, unless a file system that had a disk is not mounted.
 //! 4. The record of a single node does not hinder a start with `--join`, which gives that store up on purpose.
@@ -14,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use env::Env;
 
-use crate::config::{ClusterConfig, Entry, Purpose};
+use crate::config::{ClusterConfig, Entry, NodeConfig, Purpose};
 use crate::disks::opening::survey_all;
 use crate::disks::{Site, marker};
 use crate::error::{Error, Result};
@@ -156,6 +157,17 @@ impl Start<'_> {
             let (present, missing): (Vec<_>, Vec<_>) = sites.iter().partition(|site| site.disk().is_some());
             let missing = missing.iter().map(|site| site.path.clone()).collect();
             return Err(Error::MetadataMissing { present: present.len(), missing });
+        }
+        let names_others = |node: &NodeConfig| node.entry.seeds().iter().any(|seed| *seed != node.address);
+        if is_alone
+            && !self.can_join()
+            && self.config.node.as_ref().is_some_and(names_others)
+            && let Occupant::Founder { has_shrunk: false, .. } =
+                Occupant::of(self.env, self.config, cluster_id, sites).await
+        {
+            let reason = "--join needs --token or --cluster-secret. This node is the only member of its own cluster: \
+                          to serve that, omit --join";
+            return Err(Error::NotAdmitted { reason: reason.to_owned() });
         }
         if is_alone && is_outsider(self.env, self.config, self.links, cluster_id, sites).await? {
             return self.set_aside(sites, &path).await.map(|_| None);

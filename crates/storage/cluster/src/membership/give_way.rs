@@ -15,6 +15,7 @@ use env::{Env, FileLock, Files};
 use futures_util::future::BoxFuture;
 
 use crate::config::ClusterConfig;
+use crate::disks::names::{Content, LOCK};
 use crate::disks::opening::survey_all;
 use crate::disks::{Found, Site};
 use crate::error::{Error, Result};
@@ -22,29 +23,6 @@ use crate::membership::bootstrap::{cluster_of, refuse_unreadable};
 use crate::membership::occupant::Occupant;
 
 const PENDING: &str = "unused-store.new";
-const SUPERBLOCKS: [&str; 2] = ["superblock-0", "superblock-1"];
-const LOCK: &str = "lock";
-/// The other entries of a storage directory. Each may also have the suffix `.new`.
-const OWN_NAMES: [&str; 16] = [
-    "acme-account.json",
-    "acme-certificate.pem",
-    "added-disks",
-    "clock",
-    "credentials.toml",
-    "directory-stamp",
-    "extents",
-    "history",
-    "joined",
-    "meta",
-    "node",
-    "self-signed-key.pem",
-    "self-signed.crt",
-    "speedtest",
-    "witness-a",
-    "witness-b",
-];
-/// The starts of the names that the server generates.
-const OWN_PREFIXES: [&str; 4] = ["account-keys-", "encryption-key.toml", "meta.aside-", "superblock-"];
 
 /// Sets the store in `directory` aside if it is unused. Returns whether the directory has no store now.
 ///
@@ -69,7 +47,7 @@ pub(super) async fn give_way(env: &Env, config: &ClusterConfig, sites: &[Site]) 
     let _locks = env.blocking(locking).await?;
     // Only under the locks can no server use the store any more.
     let occupant = Occupant::of(env, config, cluster_id, sites).await;
-    if !matches!(occupant, Occupant::Nothing | Occupant::Unused | Occupant::Founder { is_unused: true }) {
+    if !matches!(occupant, Occupant::Nothing | Occupant::Unused | Occupant::Founder { is_unused: true, .. }) {
         return Ok(false);
     }
     let move_env = env.clone();
@@ -77,9 +55,9 @@ pub(super) async fn give_way(env: &Env, config: &ClusterConfig, sites: &[Site]) 
         let files = move_env.files.as_ref();
         for path in &paths {
             let pending = path.join(PENDING);
-            let moved = files
-                .create_directories_durably(&pending)
-                .and_then(|()| move_entries(files, (path, &pending), |name| SUPERBLOCKS.contains(&name)));
+            let moved = files.create_directories_durably(&pending).and_then(|()| {
+                move_entries(files, (path, &pending), |name| Content::of(name) == Some(Content::Superblock))
+            });
             moved.map_err(failed(path))?;
         }
         paths.iter().try_for_each(|path| complete(&move_env, path).map_err(failed(path))).map(|()| true)
@@ -119,17 +97,12 @@ pub(super) async fn resume(env: &Env, sites: &[Site]) -> Result<bool> {
 /// Performs step 2 in the directory `path`. Blocks.
 fn complete(env: &Env, path: &Path) -> io::Result<()> {
     let (files, pending) = (env.files.as_ref(), path.join(PENDING));
-    move_entries(files, (path, &pending), is_own)?;
+    move_entries(files, (path, &pending), |name| Content::of(name).is_some())?;
     let target = path.join(format!("{SET_ASIDE_PREFIX}-{:08x}", env.random_u128() >> 96));
     files.rename(&pending, &target)?;
     files.sync_directory(path)?;
     tracing::warn!(directory = %target.display(), "an unused store was set aside with its credentials, and can be deleted");
     Ok(())
-}
-
-fn is_own(name: &str) -> bool {
-    OWN_NAMES.contains(&name.strip_suffix(".new").unwrap_or(name))
-        || OWN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Moves the chosen entries of one directory to another. Durable on return. Blocks.

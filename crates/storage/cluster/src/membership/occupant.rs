@@ -35,6 +35,8 @@ pub(super) enum Occupant {
     Founder {
         /// Whether it would be [`Self::Unused`] as a single node.
         is_unused: bool,
+        /// Whether other nodes have joined and left.
+        has_shrunk: bool,
     },
     /// A member of a cluster, with a new node file from the certificate authority in its metadata.
     Member(Box<NodeFile>),
@@ -90,7 +92,8 @@ impl Occupant {
         if nodes.iter().any(|(_, address)| !address.is_empty()) {
             // A joining node may have received only the founder's first entries.
             let is_own = owner.is_some() || nodes.iter().any(|(_, known)| Some(known) == address.as_ref());
-            return Ok(if is_own { Self::Founder { is_unused } } else { Self::Stranger });
+            let has_shrunk = !fleet.nodes.removed.is_empty();
+            return Ok(if is_own { Self::Founder { is_unused, has_shrunk } } else { Self::Stranger });
         }
         Ok(match is_unused {
             true if nodes.is_empty() => Self::Nothing,

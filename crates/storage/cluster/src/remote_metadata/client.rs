@@ -9,7 +9,7 @@ use env::{Env, Mishap};
 use futures_util::future::select_ok;
 use jobs::JobHandle;
 use meta::excerpt::Digests;
-use meta::query::{GroupSelection, Question, RepairPage, ScanHandoffs, ScanRepairs};
+use meta::query::{GroupSelection, Question, ScanHandoffs, ScanRepairs};
 use meta::{Command, Consensus, ConsensusFuture, Outcome, Reading, View};
 use placement::{DiskId, NodeId};
 use tokio::sync::Mutex;
@@ -267,13 +267,17 @@ impl Consensus for RemoteMetadata {
 }
 
 impl RemoteMetadata {
+    /// Runs `question` linearizably on a metadata node.
+    pub(crate) async fn ask<Q: Question>(&self, question: &Q, groups: &GroupSelection) -> Result<Q::Answer> {
+        let body = encode(&(Q::KIND, groups.marks(), question));
+        Ok(decode(&self.call(Method::Query, body, QUERY_DEADLINE).await?.body)?)
+    }
+
     /// Returns whether the handoff index lists a shard on `disk`.
     pub(crate) async fn has_handoffs_on(&self, disk: DiskId) -> Result<bool> {
         let mut after = None;
         loop {
-            let body = encode(&(ScanHandoffs::KIND, GroupSelection::all().marks(), ScanHandoffs(after)));
-            let answer = self.call(Method::Query, body, QUERY_DEADLINE).await?.body;
-            let (entries, next): <ScanHandoffs as Question>::Answer = decode(&answer)?;
+            let (entries, next) = self.ask(&ScanHandoffs(after), &GroupSelection::all()).await?;
             let is_found = entries.iter().any(|entry| entry.exception.overrides.values().any(|it| *it == disk));
             if is_found || next.is_none() {
                 return Ok(is_found);
@@ -286,9 +290,7 @@ impl RemoteMetadata {
     pub(crate) async fn has_repairs(&self) -> Result<bool> {
         // With this limit, the scan ends at the first stripe.
         let question = ScanRepairs { after: None, spare_max: i16::MIN };
-        let body = encode(&(ScanRepairs::KIND, GroupSelection::all().marks(), question));
-        let page: RepairPage = decode(&self.call(Method::Query, body, QUERY_DEADLINE).await?.body)?;
-        Ok(page.later_spare.is_some())
+        Ok(self.ask(&question, &GroupSelection::all()).await?.later_spare.is_some())
     }
 }
 

@@ -26,6 +26,7 @@ use crate::disks::metadata_scrub::MetadataScrub;
 use crate::disks::monitor::Monitor;
 use crate::disks::opening::{OpenDisks, close_disks, open_disks};
 use crate::disks::probes::DiskProbes;
+use crate::disks::replacement::ReplacementCheck;
 use crate::disks::{
     DiskSet, Found, Roster, RosterKeeper, Site, Step, confirm_new_disks, is_left_alone, meta_directory,
     mount_depth_max, reconcile, refuse, survey,
@@ -285,6 +286,10 @@ impl Parts {
         let steps = reconcile(disks.roster(), &sites);
         let is_transient = self.consensus.witnesses().is_some_and(Witnesses::is_transient);
         let steps = if is_transient { without_admissions(steps, self.config.purpose)? } else { steps };
+        let probes = DiskProbes::new(self.env.clone());
+        let check =
+            ReplacementCheck { env: &self.env, metadata: &self.consensus, probes: &probes, silent: BTreeSet::new() };
+        let steps = Box::pin(check.hold_back(&mut disks, &sites, steps)).await;
         let existing = Pools::read(consensus.read().await?.view.as_ref())?;
         if let Some(pools) = existing.filter(|_| self.config.role().stores_shards()) {
             confirm_new_disks(&self.env, &self.config, pools.standard().table.profile(), &steps).await?;
@@ -367,7 +372,7 @@ impl Parts {
             mirror_errors: BTreeMap::new(),
             reclaim_at: Duration::ZERO,
             turns: BTreeMap::new(),
-            probes: DiskProbes::new(self.env.clone()),
+            probes,
             retries: BTreeMap::new(),
             devices: BTreeMap::new(),
             added_lists: BTreeMap::new(),
@@ -503,7 +508,10 @@ impl Parts {
             // Disks that a node had before its record may hold shards.
             let first_role = if roster.disks.is_empty() && role.stores_metadata() { role } else { Role::All };
             let record = nodes.members.entry(id).or_insert(NodeRecord { role: first_role, ..NodeRecord::default() });
-            (record.address, record.rack) = (address.to_owned(), rack.to_owned());
+            record.address = address.to_owned();
+            if !rack.is_empty() {
+                record.rack = rack.to_owned();
+            }
             nodes.check_role(NodeId(id), role)?;
             Ok(nodes.clone())
         };

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Cluster, Discarded, DiskCommand, Doubt, DoubtId, Doubts, Error, NodeCommand, Role, Topology};
+use cluster::{
+    Cluster, ClusterConfig, Discarded, DiskCommand, Doubt, DoubtId, Doubts, Error, NodeCommand, Role, Topology,
+};
 use env::{DeferringSpawn, Env, Files, OpenMode};
 use meta::level::HIGHEST;
-use placement::Slot;
+use placement::{DiskId, Slot};
 use tokio::sync::mpsc;
 
 use crate::disks::{in_flight, lose_after};
@@ -25,6 +27,33 @@ async fn open_with_credentials(world: &World) -> Cluster {
     node
 }
 
+async fn two_data_nodes_and_a_metadata_node() -> (Machines, [Cluster; 3]) {
+    let mut machines = Machines::new(3);
+    machines.roles[2] = Role::Metadata;
+    let first = machines.found(HIGHEST).await;
+    let second = machines.join(&first, 1, HIGHEST).await.unwrap();
+    let third = machines.join(&first, 2, HIGHEST).await.unwrap();
+    wait_for_voters(&first).await;
+    (machines, [first, second, third])
+}
+
+/// Drains and removes `disk`. With `Some(doubt)`, the metadata is in doubt from before the removal.
+async fn remove(world: &World, node: &Cluster, disk: DiskId, doubt: Option<DoubtId>) {
+    node.command_disk(&disk.to_string(), DiskCommand::Drain).await.unwrap();
+    wait_until("the drain", async || {
+        world.let_rounds_pass().await;
+        node.settle(&in_flight(&node.topology())).await.unwrap();
+        slots(&node.topology(), |slot| slot.read_sources().any(|holder| holder == disk)) == 0
+    })
+    .await;
+    if let Some(doubt) = doubt {
+        Doubts::raise(node, doubt, Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
+    }
+    node.command_disk(&disk.to_string(), DiskCommand::Remove).await.unwrap();
+    world.wait_for(node, |topology| !topology.disks().contains_key(&disk)).await;
+    world.let_rounds_pass().await;
+}
+
 async fn wait_until_remains(world: &World, expected: [bool; 2]) {
     wait_until("the erasure", async || {
         world.let_rounds_pass().await;
@@ -38,13 +67,7 @@ async fn a_removed_disk_is_erased_unless_the_metadata_is_in_doubt_and_founds_no_
     let world = World::new(52);
     let node = open_with_credentials(&world).await;
     let disk = disk_at(&node.topology(), 7);
-    node.command_disk(&disk.to_string(), DiskCommand::Drain).await.unwrap();
-    world.wait_for(&node, |topology| !in_flight(topology).is_empty()).await;
-    node.settle(&in_flight(&node.topology())).await.unwrap();
-    Doubts::raise(&node, DoubtId(1), Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
-    node.command_disk(&disk.to_string(), DiskCommand::Remove).await.unwrap();
-    world.wait_for(&node, |topology| !topology.disks().contains_key(&disk)).await;
-    world.let_rounds_pass().await;
+    remove(&world, &node, disk, Some(DoubtId(1))).await;
     assert!(node.await_erasure(&disk.to_string()).await.unwrap_err().contains("doubt"));
     assert_eq!(remains(&world), [true, true]);
 
@@ -82,14 +105,72 @@ async fn a_disk_that_was_removed_while_absent_keeps_its_shards_until_they_are_re
     node.close().await.unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_disk_is_erased_after_a_start_that_does_not_name_it() {
+    for named_count in [6, 7] {
+        let world = World::new(54);
+        let node = world.open(named_count).await;
+        if named_count == 6 {
+            node.add_disk(1, &path(7), None).await.unwrap();
+        }
+        world.files.open(&path(7).join("credentials.toml"), OpenMode::CreateNew).unwrap();
+        remove(&world, &node, disk_at(&node.topology(), 7), Some(DoubtId(1))).await;
+        node.close().await.unwrap();
+        let node = world.later().open(6).await;
+        assert_eq!(remains(&world), [true, true]);
+        Doubts::confirm(&node, &[DoubtId(1)].into()).await.unwrap();
+        wait_until_remains(&world, [false, false]).await;
+        assert_eq!(node.topology().disks().len(), 6);
+        node.close().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_disk_is_erased_and_not_used_when_it_returns_after_another_took_its_path() {
+    let world = World::new(55);
+    let node = open_with_credentials(&world).await;
+    let disk = disk_at(&node.topology(), 7);
+    remove(&world, &node, disk, Some(DoubtId(1))).await;
+    world.files.rename(&path(7), &path(8)).unwrap();
+    node.add_disk(1, &path(7), None).await.unwrap();
+    Doubts::confirm(&node, &[DoubtId(1)].into()).await.unwrap();
+    node.close().await.unwrap();
+    let node = world.later().open(8).await;
+    assert!(!node.topology().disks().contains_key(&disk));
+    wait_until("the erasure", async || {
+        world.let_rounds_pass().await;
+        !world.files.exists(&path(8).join("credentials.toml")).unwrap()
+    })
+    .await;
+    assert!(remains(&world)[1], "the new disk is untouched");
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_drive_is_not_called_erased_while_it_has_other_files() {
+    for other in ["lost+found", ".minio.sys"] {
+        let world = World::new(56);
+        let node = world.try_open(&ClusterConfig { subdirectory: Some("own"), ..config(6) }).await.unwrap();
+        world.files.create_directories(&path(7).join(other)).unwrap();
+        let name = node.add_disk(1, &path(7), None).await.unwrap();
+        let disk = *node.topology().disks().keys().find(|id| id.to_string() == name).unwrap();
+        remove(&world, &node, disk, None).await;
+        wait_until("the erasure", async || {
+            world.let_rounds_pass().await;
+            !world.files.exists(&path(7).join("own/extents/roots")).unwrap()
+        })
+        .await;
+        world.let_rounds_pass().await;
+        let outcome = node.await_erasure(&name).await;
+        assert_eq!(outcome.as_ref().is_err_and(|it| it.contains("MinIO")), other == ".minio.sys", "{outcome:?}");
+        assert!(world.files.exists(&path(7).join(other)).unwrap());
+        node.close().await.unwrap();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_removed_node_ends_erases_its_disk_and_never_starts_on_it() {
-    let mut machines = Machines::new(3);
-    machines.roles[2] = Role::Metadata;
-    let first = machines.found(HIGHEST).await;
-    let second = machines.join(&first, 1, HIGHEST).await.unwrap();
-    let leaving = machines.join(&first, 2, HIGHEST).await.unwrap();
-    wait_for_voters(&first).await;
+    let (machines, [first, second, leaving]) = two_data_nodes_and_a_metadata_node().await;
     let has = |name| machines.disk(2).join(name).exists();
     let leaving = machines.restart(leaving, 2, HIGHEST).await;
     assert!(has("node") && has("meta"));
@@ -109,12 +190,7 @@ async fn a_removed_node_ends_erases_its_disk_and_never_starts_on_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_removed_node_keeps_its_shards_while_the_metadata_is_in_doubt() {
     for holds_collection in [false, true] {
-        let mut machines = Machines::new(3);
-        machines.roles[2] = Role::Metadata;
-        let first = machines.found(HIGHEST).await;
-        let second = machines.join(&first, 1, HIGHEST).await.unwrap();
-        let leaving = machines.join(&first, 2, HIGHEST).await.unwrap();
-        wait_for_voters(&first).await;
+        let (machines, [first, second, leaving]) = two_data_nodes_and_a_metadata_node().await;
         wait_until("stable slots", async || {
             first.settle(&in_flight(&first.topology())).await.unwrap();
             slots(&leaving.topology(), |slot| !matches!(slot, Slot::Stable(_))) == 0

@@ -178,6 +178,31 @@ async fn an_unused_cluster_of_one_node_gives_way_to_a_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_of_one_node_that_is_told_to_join_without_a_secret_does_not_serve() {
+    let machines = Machines::new(2);
+    make_founder(&machines, 0).await;
+    let joining = |listed: &[usize]| {
+        let config = listing(&machines, 0, listed);
+        ClusterConfig { node: config.node.clone().map(|node| NodeConfig { discovery: None, ..node }), ..config }
+    };
+    assert!(matches!(open(joining(&[0, 1])).await.err(), Some(Error::NotAdmitted { .. })));
+    open(joining(&[0])).await.unwrap().close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_start_without_a_rack_keeps_the_recorded_one() {
+    let machines = Machines::new(1);
+    make_founder(&machines, 0).await;
+    for (given, expected) in [("east", "east"), ("", "east"), ("west", "west")] {
+        let mut config = addressed(&machines, 0);
+        config.node.as_mut().unwrap().rack = given.to_owned();
+        let node = open(config).await.unwrap();
+        assert_eq!(node.overview().await.unwrap().nodes[0].rack, expected);
+        node.close().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_store_gives_way_without_the_files_of_the_operator() {
     let (machines, env) = (Machines::new(1), Env::real());
     make_founder(&machines, 0).await;

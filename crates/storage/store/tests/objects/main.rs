@@ -36,6 +36,7 @@ mod nodes;
 mod rebuild_steps;
 mod removal;
 mod repair;
+mod replacement;
 mod rewrite;
 mod risk_order;
 mod rot;

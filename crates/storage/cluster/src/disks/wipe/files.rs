@@ -6,22 +6,12 @@ use std::path::{Path, PathBuf};
 use disk::{Disk, DiskIdentity};
 use env::{Env, FileLock, Files, OpenMode};
 
+use crate::disks::names::{Content, EXTENTS, INCOMPLETE, LOCK, MASTER_KEY};
 use crate::disks::{marker, small_file};
 use crate::error::{Error, Result};
 
 /// The start of the name of a directory that is being deleted. No reader thus finds a partial mirror or index.
 const DOOMED: &str = "erased.tmp-";
-
-/// The files with secrets that other disks or the metadata also have, or that the server obtains again.
-const SHARED_SECRETS: [&str; 5] =
-    ["node", "credentials.toml", "self-signed-key.pem", "acme-account.json", "acme-certificate.pem"];
-/// The start of the names of the files with master keys.
-const MASTER_KEY: &str = "encryption-key.toml";
-/// The start of the name of the file with new root keys of accounts, which only one disk gets.
-const ACCOUNT_KEYS: &str = "account-keys-";
-const MIRROR: &str = "meta";
-const ASIDE: &str = "meta.aside-";
-const EXTENTS: &str = "extents";
 
 /// A closed disk that no process can open.
 pub(crate) struct LockedDisk {
@@ -39,7 +29,7 @@ impl LockedDisk {
         };
         // The lock would create a file in a blank directory.
         check()?;
-        let lock = env.files.try_lock(&path.join("lock")).map_err(failed(&path))?;
+        let lock = env.files.try_lock(&path.join(LOCK)).map_err(failed(&path))?;
         let lock = lock.ok_or_else(|| disk::Error::InUse { path: path.clone() })?;
         check()?;
         Ok(Self { env, path, _lock: lock })
@@ -75,19 +65,22 @@ impl LockedDisk {
         erase().map_err(failed(&extents))
     }
 
+    /// Returns whether the disk is the `subdirectory` of a drive that also has other files.
+    pub(crate) fn shares_drive(&self, subdirectory: &str) -> Result<bool> {
+        let Some(drive) = self.path.parent().filter(|_| self.path.ends_with(subdirectory)) else { return Ok(false) };
+        let names = self.env.files.list(drive).map_err(failed(drive))?;
+        Ok(names.iter().any(|name| name != subdirectory && name != "lost+found"))
+    }
+
     fn erase_entry(&self, name: &str, heir: Option<&Path>) -> io::Result<()> {
         let (files, path) = (self.env.files.as_ref(), self.path.join(name));
-        if name == MIRROR || (name.starts_with(ASIDE) && heir.is_some()) {
-            return self.doom(&path);
-        }
-        let complete_name = name.strip_suffix(".new");
-        match heir {
-            _ if SHARED_SECRETS.contains(&complete_name.unwrap_or(name)) => shred(files, &path),
-            _ if !may_be_last_copy(name) => Ok(()),
-            _ if complete_name.is_some() => shred(files, &path),
-            Some(heir) => self.bequeath(name, heir).and_then(|()| shred(files, &path)),
-            None if is_recorded_master_key(name) => shred(files, &path),
-            None => Ok(()),
+        match (Content::of(name), heir) {
+            (Some(Content::Mirror), _) | (Some(Content::AsideMirror), Some(_)) => self.doom(&path),
+            (Some(Content::SharedSecret), _) => shred(files, &path),
+            (Some(Content::Keys), _) if name.ends_with(INCOMPLETE) => shred(files, &path),
+            (Some(Content::Keys), Some(heir)) => self.bequeath(name, heir).and_then(|()| shred(files, &path)),
+            (Some(Content::Keys), None) if is_recorded_master_key(name) => shred(files, &path),
+            _ => Ok(()),
         }
     }
 
@@ -101,7 +94,8 @@ impl LockedDisk {
         let content = read(self.path.join(name))?;
         // The heir's directory may be a bare mount point by now.
         Disk::inspect(&self.env, heir).map_err(io::Error::other)?;
-        let mut others = files.list(heir)?.into_iter().filter(|it| may_be_last_copy(it) && !it.ends_with(".new"));
+        let has_keys = |name: &String| Content::of(name) == Some(Content::Keys) && !name.ends_with(INCOMPLETE);
+        let mut others = files.list(heir)?.into_iter().filter(has_keys);
         if others.any(|other| read(heir.join(other)).is_ok_and(|found| found == content)) {
             return files.sync_directory(heir);
         }
@@ -147,10 +141,6 @@ fn shred(files: &dyn Files, path: &Path) -> io::Result<()> {
         file.sync_data()?;
     }
     Ok(())
-}
-
-fn may_be_last_copy(name: &str) -> bool {
-    name.starts_with(MASTER_KEY) || name.starts_with(ACCOUNT_KEYS)
 }
 
 /// Returns whether the file `name` has a master key of the cluster, which every node with metadata has.

@@ -1,24 +1,10 @@
-//! Erases removed disks.
-//!
-//! 1. Only the disk's own node erases it, in the disk monitor, which also runs `disk add`. It erases only one of the
-//!    monitor's own directories, whose superblock has the IDs of this cluster and of that disk under the disk's lock.
-//! 2. A linearizable read under that lock must show that the disk is removed, that no other node has added it, and that
-//!    no doubt holds garbage collection.
-//! 3. The disk and its mirror are closed, and it is no witness. Another disk of the node, the heir, is open, and has a
-//!    complete mirror if the node has metadata. A key file that the heir lacks is first copied to it.
-//! 4. Shards go only if no object can need them: no slot is vacant or being rebuilt, no shard awaits repair, and no
-//!    slot or handoff shard is on the disk. A disk that was removed while it was absent can thus be added again to
-//!    recover objects.
-//! 5. Only Stonecrop's own names are deleted. The superblocks, the ledger and the marker stay, so an erased disk never
-//!    counts as a blank one or as an interrupted first start.
-//! 6. Every step is idempotent, and is repeated in later rounds and starts, also for a disk that returns.
-//!
-//! [`departure`](crate::membership::departure) has the rule for a removed node.
+//! Erases removed disks, by the rule in decision 0039. [`departure`](crate::membership::departure) erases those of a
+//! removed node.
 
 mod files;
 mod outcomes;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,6 +24,7 @@ use crate::metadata_access::MetadataAccess;
 use crate::pools::Pools;
 
 pub(crate) use files::{LockedDisk, delete_leftovers};
+use outcomes::NEVER;
 pub(crate) use outcomes::Outcomes;
 
 /// The interval between two attempts to erase a disk that is present.
@@ -56,6 +43,8 @@ enum Obstacle {
     NoHeir,
     #[error("its shards are kept until all missing data is rebuilt, and only its keys and metadata are gone")]
     ShardsNeeded,
+    #[error("Stonecrop's files are erased, but its drive has other files, such as those of MinIO")]
+    SharedDrive,
     #[error("it is slow or does not respond")]
     Timeout,
     #[error("{}", .0.with_causes())]
@@ -63,30 +52,38 @@ enum Obstacle {
 }
 
 impl Monitor {
-    /// Erases the removed disks that are among `sites`, and records the outcome for each removed disk.
+    /// Erases the removed disks that are among `sites` or in their former directories, and records the outcome for each
+    /// removed disk.
     pub(super) async fn erase_removed(&mut self, sites: &[Site]) {
         let removed = self.disks.roster().disks.iter().filter(|(_, entry)| entry.state.is_removed());
-        for id in Vec::from_iter(removed.map(|(id, _)| *id)) {
+        for (id, entry) in Vec::from_iter(removed.map(|(id, entry)| (*id, entry.clone()))) {
             let is_in_use = self.publisher.current().disks().get(&id).is_some_and(|it| it.node == self.disks.node())
                 || self.consensus.is_witness(id);
             if is_in_use || !self.erasures.is_due(id, self.env.clock.monotonic()) {
                 continue;
             }
-            let Some(Site { path, .. }) = sites.iter().find(|site| site.disk() == Some(id)) else {
+            let is_elsewhere = entry.is_added && sites.iter().all(|site| site.path != entry.path);
+            let former = if is_elsewhere { Some(self.site(entry.path, &BTreeMap::new()).await) } else { None };
+            let Some(Site { path, .. }) = sites.iter().chain(&former).find(|site| site.disk() == Some(id)) else {
                 self.erasures.record(id, Err(Obstacle::Absent.to_string()), Duration::ZERO);
                 continue;
             };
-            let outcome = self.erase(id, path).await.map_err(|obstacle| obstacle.to_string());
-            if self.erasures.record(id, outcome.clone(), self.env.clock.monotonic() + RETRY_INTERVAL) {
+            let outcome = self.erase(id, path).await;
+            let retry_at = match outcome {
+                Ok(()) | Err(Obstacle::SharedDrive) => NEVER,
+                Err(_) => self.env.clock.monotonic() + RETRY_INTERVAL,
+            };
+            let outcome = outcome.map_err(|obstacle| obstacle.to_string());
+            if self.erasures.record(id, outcome.clone(), retry_at) {
                 match outcome {
                     Ok(()) => tracing::info!(disk = %id, path = %path.display(), "removed disk is erased"),
-                    Err(reason) => tracing::warn!(disk = %id, reason, "removed disk is not erased yet"),
+                    Err(reason) => tracing::warn!(disk = %id, reason, "removed disk is not completely erased"),
                 }
             }
         }
     }
 
-    async fn erase(&self, id: DiskId, path: &Path) -> std::result::Result<(), Obstacle> {
+    async fn erase(&mut self, id: DiskId, path: &Path) -> std::result::Result<(), Obstacle> {
         // This check only spares the disk of another node the lock.
         self.check_removed(id, self.consensus.newest().view.as_ref())?;
         let heir = self.heir().ok_or(Obstacle::NoHeir)?;
@@ -104,7 +101,12 @@ impl Monitor {
         if self.may_need_shards(id, view).await? {
             return Err(Obstacle::ShardsNeeded);
         }
-        Ok(self.probes.run(path, move || disk.erase_shards()).await.ok_or(Obstacle::Timeout)??)
+        let subdirectory = self.config.subdirectory;
+        let finish =
+            move || disk.erase_shards().and_then(|()| subdirectory.map_or(Ok(false), |it| disk.shares_drive(it)));
+        let shares_drive = self.probes.run(path, finish).await.ok_or(Obstacle::Timeout)??;
+        self.disks.note_erased(id).await?;
+        if shares_drive { Err(Obstacle::SharedDrive) } else { Ok(()) }
     }
 
     fn check_removed(&self, id: DiskId, view: &dyn View) -> std::result::Result<(), Obstacle> {

@@ -18,6 +18,9 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 /// Timeout for another node to respond.
 const DEADLINE: Duration = Duration::from_secs(5);
 
+/// The time of the next attempt for a disk that needs none.
+pub(super) const NEVER: Duration = Duration::MAX;
+
 /// Success if a disk is erased, and otherwise the reason as a phrase.
 type Outcome = Result<(), String>;
 
@@ -32,11 +35,12 @@ impl Outcomes {
     }
 
     pub(super) fn is_due(&self, disk: DiskId, now: Duration) -> bool {
-        self.0.lock().get(&disk).is_none_or(|(outcome, retry_at)| outcome.is_err() && *retry_at <= now)
+        self.0.lock().get(&disk).is_none_or(|(_, retry_at)| *retry_at <= now)
     }
 
-    pub(crate) fn is_erased(&self, disk: DiskId) -> bool {
-        self.of(disk) == Some(Ok(()))
+    /// Returns whether this node has erased all that it may erase on `disk`.
+    pub(crate) fn is_finished(&self, disk: DiskId) -> bool {
+        self.0.lock().get(&disk).is_some_and(|(_, retry_at)| *retry_at == NEVER)
     }
 
     /// Forgets a disk that has entered service.
