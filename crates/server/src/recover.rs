@@ -5,11 +5,12 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use cli::terminal;
-use cluster::{LogState, Proof, StoppedNode};
+use cluster::{ClusterConfig, LogState, Proof, StoppedNode};
 use serde_json::{Value, json};
 
 use crate::arguments::RecoverArguments;
 use crate::config::ranges;
+use crate::config::state::store_record;
 use crate::minio_volume::disks::locate;
 
 /// Prints the Raft state of the stopped node. With `--take-over`, also makes it the only voter.
@@ -35,7 +36,11 @@ pub(crate) fn run(arguments: &RecoverArguments) -> anyhow::Result<ExitCode> {
 /// Makes the node the only voter with `--take-over`, and returns its Raft log state from before that.
 async fn recover(env: &env::Env, arguments: &RecoverArguments) -> anyhow::Result<(LogState, Proof)> {
     let named = ranges::expand(arguments.disks.clone(), env.files.as_ref())?;
-    let disks = locate(env.files.as_ref(), &named).disks;
+    let located = locate(env.files.as_ref(), &named);
+    let record = store_record(env.files.as_ref(), &named, &located.drives);
+    let mut config = ClusterConfig { record, ..ClusterConfig::new(located.disks) };
+    config.follow_record(env).await;
+    let disks = config.disks;
     let node = StoppedNode::open(env, disks.clone()).await?;
     let (log_state, proof) = (node.log_state(), node.proof().clone());
     node.close().await;

@@ -92,7 +92,12 @@ pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<Ex
             exit::end_on_second_interrupt()?;
         }
         let mut config = config.clone();
-        while serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await? == End::Again {
+        loop {
+            match serve(env.clone(), &mut signals, config.clone(), metrics.clone(), resources).await {
+                Ok(End::Again) => {}
+                Err(error) if adopt_role(&mut config, &error) => continue,
+                end => return end.map(drop),
+            }
             // A restart would choose other ports.
             anyhow::ensure!(!config.is_ephemeral, "writes to the temporary directory failed: check its free space");
             tracing::warn!("restarting from the stored state");
@@ -101,9 +106,21 @@ pub(crate) fn run_configured(mut env: Env, config: &Config) -> anyhow::Result<Ex
                 node.entry = Entry::Member { seeds: Vec::new() };
             }
         }
-        anyhow::Ok(())
     })?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Gives a node without `--role` the role that its start has found, which may be recorded only in its metadata. Returns
+/// whether the start failed for that reason.
+fn adopt_role(config: &mut Config, error: &anyhow::Error) -> bool {
+    match (error.downcast_ref(), &mut config.cluster.node) {
+        (Some(cluster::Error::RoleChanged { existing, .. }), Some(node)) if !config.has_role => {
+            tracing::info!(role = %existing, "starting with the role with which this node has joined");
+            (node.role, config.has_role) = (*existing, true);
+            true
+        }
+        _ => false,
+    }
 }
 
 /// The resources that the server's components share.

@@ -126,7 +126,7 @@ def test_a_metadata_node_has_no_shards_and_no_capacity(trio):
     Operator(trio[0]).set_class("STANDARD", "--erasure", "6+3", code=1, said="the number of disks in service is 8")
 
 
-@pytest.mark.parametrize(("index", "wrong", "role"), [(2, [], "metadata"), (2, ["--role", "all"], "metadata"), (1, METADATA, "all")])
+@pytest.mark.parametrize(("index", "wrong", "role"), [(2, ["--role", "all"], "metadata"), (1, METADATA, "all")])
 def test_a_start_with_another_role_is_refused_with_the_remedy(trio, index, wrong, role):
     node = trio[index]
     flags, without_role = node.flags, [flag for flag in node.flags if flag not in METADATA]
@@ -140,6 +140,18 @@ def test_a_start_with_another_role_is_refused_with_the_remedy(trio, index, wrong
         node.flags = flags
         node.start()
     assert [entry["role"] for entry in Operator(node).overview()["nodes"] if entry["address"] == flags[1]] == [role]
+
+
+def test_a_start_without_a_role_keeps_the_recorded_one(trio):
+    node = trio[2]
+    flags = node.flags
+    node.stop()
+    try:
+        node.flags = [flag for flag in flags if flag not in METADATA]
+        node.start()
+        assert [entry["role"] for entry in Operator(node).overview()["nodes"] if entry["address"] == flags[1]] == ["metadata"]
+    finally:
+        node.flags = flags
 
 
 def test_a_node_that_has_just_died_does_not_become_the_only_voter(make_server):

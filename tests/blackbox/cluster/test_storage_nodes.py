@@ -140,14 +140,16 @@ def test_the_directories_of_a_storage_node_refuse_other_roles_and_offline_comman
     flags = node.flags
     node.stop()
     try:
-        for wrong in [[], ["--role", "all"], ["--role", "metadata"]]:
+        for wrong in [["--role", "all"], ["--role", "metadata"]]:
             node.flags = [*flags[: -len(STORAGE)], *wrong]
             assert "has the role storage, and a role never changes: start it with --role storage" in refusal(node)
         for done in [node.fsck(), recover(node), recover(node, "--take-over")]:
             assert done.returncode != 0 and "is a storage node, which has no metadata" in done.stderr, done
     finally:
-        node.flags = flags
+        # The node finds its role by itself.
+        node.flags = flags[: -len(STORAGE)]
         node.start()
+        node.flags = flags
     check_objects(nodes.s3, nodes.objects)
 
 

@@ -1,14 +1,16 @@
 """The README's store: one directory, then six, then three nodes. It survives the losses that its health status promises."""
 
+import os
 import pathlib
 import shutil
+import subprocess
 
 import pytest
 
 from support import kept_contents
 from support.classes import Operator, check_objects, put_objects
 from support.kept_description import describe_bucket, differences
-from support.stonecrop import free_port, wait_until
+from support.stonecrop import binary, free_port, wait_until
 from support.two_sites import commands
 
 KINDS = [getattr(kept_contents, name) for name in ("objects", "uploads", "versions", "locks", "secrets", "past")]
@@ -141,6 +143,18 @@ def test_a_shrunk_store_keeps_its_metadata_without_the_removed_disks(make_server
         shutil.rmtree(disk)
     assert all((disk / "meta/mirror").exists() for disk in server.disks)
     check_objects(server.start().client(), objects)
+
+
+def test_recover_finds_the_added_disks_without_the_named_one(make_server):
+    server = make_server().start()
+    for added in (server.root / "second", server.root / "third"):
+        Operator(server)("admin", "disk", "add", "1", str(added), "--yes")
+        wait_until((added / "meta/mirror").exists, what="a mirror")
+    server.stop()
+    server.lose_disk(0)
+    environment = {**os.environ, "XDG_STATE_HOME": str(server.state_home)}
+    done = subprocess.run([binary(), "recover", *server.disks], capture_output=True, text=True, timeout=60, env=environment, check=False)
+    assert done.returncode == 0 and "node 1 of cluster" in done.stdout, done
 
 
 def test_a_drain_names_the_mirror_that_no_other_disk_takes(make_server):

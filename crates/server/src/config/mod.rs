@@ -122,6 +122,8 @@ pub(crate) struct Config {
     pub(crate) s3: s3::Config,
     /// Whether the origins in `s3` are the operator's choice. Otherwise the store's default applies.
     pub(crate) has_cors_origins: bool,
+    /// Whether the role in `cluster` is more than the default for a new node.
+    pub(crate) has_role: bool,
     /// The kind of ETags that the migration sources of shadow buckets return.
     pub(crate) shadow_etags: s3_client::ETags,
     /// The TLS configuration for clients. `None` serves plain HTTP.
@@ -209,6 +211,7 @@ impl Settings {
         }
         let (mut store, mut s3) = (StoreConfig::default(), s3::Config::default());
         let mut cluster = ClusterConfig::new(Vec::new());
+        let has_role = self.nodes.has_role();
         // Conflicts between settings are reported before invalid values.
         cluster.node = self.nodes.check(files)?;
         let keys = self.encryption.check()?;
@@ -244,6 +247,7 @@ impl Settings {
             store,
             s3,
             has_cors_origins,
+            has_role,
             shadow_etags,
             tls,
             memory,

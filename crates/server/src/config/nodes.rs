@@ -66,8 +66,7 @@ pub(super) struct NodeSettings {
 
     /// Set the failure domain of this node: the name of its rack, room or zone, up to 64 bytes.
     ///
-    /// Nodes with the same name are assumed to fail together. Set it at every start: a start without it moves the node
-    /// to the unnamed rack.
+    /// Nodes with the same name are assumed to fail together. A start without it keeps the node in its rack.
     #[arg(long, value_name = "NAME", env = "STONECROP_RACK")]
     rack: Option<String>,
 
@@ -76,7 +75,7 @@ pub(super) struct NodeSettings {
     /// A small node with the role `metadata` lets two data nodes survive the loss of any one node. It stores all
     /// metadata, keys and objects of up to 16 KiB, and serves requests like any other node. A `storage` node adds
     /// capacity, and serves no clients. If all other nodes lose the disks with their metadata, all objects are lost. A
-    /// role never changes, so set it at every start.
+    /// node keeps the role with which it has joined, so later starts can omit the flag.
     #[arg(long, value_name = "ROLE", env = "STONECROP_ROLE")]
     role: Option<String>,
 }
@@ -99,6 +98,11 @@ impl NodeSettings {
         self.node_address = Some(machines.own);
         self.join = Some(machines.listed);
         Ok(())
+    }
+
+    /// Returns whether the operator has named a role.
+    pub(super) fn has_role(&self) -> bool {
+        self.role.as_ref().is_some_and(|name| !name.is_empty())
     }
 
     /// Validates the node settings. Returns `None` for a standalone node. Only a new node needs both seed addresses and
