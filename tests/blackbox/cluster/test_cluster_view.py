@@ -95,15 +95,6 @@ def test_disks_that_objects_need_are_given_up_only_on_request_and_can_return(mak
         refused = admin(server.admin_port, "disk", *words)
         assert refused.returncode == 1 and b"--accept-loss" in refused.stderr and not needed[0].exists()
     for disk in needed:
-        disk.mkdir()
-    wait_until(lambda: all("--accept-loss" in json.dumps(disk_at(server, disk)) for disk in needed), what="the refused replacement")
-    link = server.root / "link"
-    link.symlink_to(needed[0])
-    for alias in link, needed[1] / ".." / needed[0].name:
-        refused = admin(server.admin_port, "disk", "add", "1", str(alias))
-        assert refused.returncode == 1 and b"--accept-loss" in refused.stderr, refused
-    assert said(server, "info").startswith("UNAVAILABLE") and not any(needed[0].iterdir())
-    for disk in needed:
         said(server, "disk", "add", "1", str(disk), "--accept-loss")
     wait_until(lambda: b"first add it" in admin(server.admin_port, "heal", "lost").stderr)
     for disk in away:

@@ -96,6 +96,24 @@ def test_objects_are_not_lost_while_an_absent_disk_may_have_their_shards(make_se
     assert not unreadable(s3)
 
 
+def test_a_needed_disk_is_replaced_only_with_consent_under_any_spelling_of_its_path(make_server):
+    server = make_server(disks=3, flags=["--erasure", "3+0"]).start()
+    fill(server, count=2)
+    server.stop()
+    needed, link = server.disks[2], server.root / "link"
+    needed.rename(server.root / "away")
+    needed.mkdir()
+    link.symlink_to(needed)
+    server.start()
+    for path in (needed, link, server.disks[0] / ".." / needed.name):
+        refused = admin(server.admin_port, "disk", "add", "1", str(path))
+        assert refused.returncode == 1 and b"--accept-loss" in refused.stderr, refused
+    said = text(server, "info")
+    assert said.startswith("UNAVAILABLE") and "nothing replaces it" in said and not any(needed.iterdir()), said
+    text(server, "disk", "add", "1", str(needed), "--accept-loss")
+    wait_until(lambda: state(server) == "lost", what="the loss")
+
+
 def test_the_wait_for_repair_names_the_absent_disk_that_it_needs(make_server):
     server = make_server(disks=3, flags=["--erasure", "2+1"]).start()
     fill(server, count=2)
