@@ -21,6 +21,10 @@ use crate::membership::fleet::Fleet;
 use crate::metadata_access::MetadataAccess;
 use crate::pools::Pools;
 
+/// The reason that is reported for a disk whose replacement waits.
+const NEEDED: &str = "objects may need this disk, so nothing replaces it: reconnect it. If it will never return, use \
+    `stonecrop admin disk add` with --accept-loss";
+
 /// The check that precedes the replacement of a disk.
 pub(crate) struct ReplacementCheck<'a> {
     pub(crate) env: &'a Env,
@@ -47,16 +51,10 @@ impl ReplacementCheck<'_> {
         for step in steps {
             match replaced(&step).and_then(|disk| roster.disks.get_key_value(&disk)) {
                 Some((&disk, entry)) if !self.was_deleted(roster, sites, (disk, entry)).await => {
-                    let reason = format!(
-                        "objects may need this disk, so nothing replaces it: reconnect it. If it will never return, run \
-                         `stonecrop admin disk add {} {:?} --accept-loss`",
-                        disks.node().0,
-                        entry.path
-                    );
                     if let Step::Admit { path, formatted: formatted @ Some(_), .. } = step {
                         allowed.push(Step::Admit { path, formatted, replaces: None });
                     }
-                    allowed.extend((!entry.state.is_lost()).then_some(Step::Miss { disk, reason }));
+                    allowed.extend((!entry.state.is_lost()).then_some(Step::Miss { disk, reason: NEEDED.to_owned() }));
                 }
                 _ => allowed.push(step),
             }
