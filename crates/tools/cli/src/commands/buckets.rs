@@ -4,6 +4,8 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderValue};
 use s3_client::{Checksum, ChecksumKind, Scope, count};
 use s3_wire::Reason;
+use s3_wire::extension::replication::GetReplication;
+use s3_wire::extension::snapshots::RemoveBucket;
 use s3_wire::xml::Writer;
 use serde::Serialize;
 
@@ -114,9 +116,9 @@ impl Shell {
             if is_snapshot && mode == Mode::Act {
                 consent.confirm(&format!("Permanently delete the snapshot {}?", target.shown()))?;
             }
-            let is_removed = remains == Remains::Delete && mode == Mode::Act && remove_if_empty(&target).await?;
+            let mut is_removed = remains == Remains::Delete && mode == Mode::Act && remove_if_empty(&target).await?;
             if remains == Remains::Delete && !is_removed {
-                empty_bucket(self, &target, mode).await?;
+                is_removed = empty_bucket(self, &target, mode).await?;
             }
             if mode == Mode::Act && !is_removed {
                 target.service.delete_bucket(&target.bucket).await.map_err(target.error())?;
@@ -131,8 +133,8 @@ impl Shell {
     }
 }
 
-/// Deletes all object versions in a bucket. Fails if any remains.
-async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> {
+/// Deletes all object versions in a bucket. Fails if any remains. Returns whether the bucket was removed with them.
+async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<bool> {
     refuse_locked_versions(bucket).await?;
     let options = RemoveOptions {
         is_recursive: true,
@@ -151,14 +153,31 @@ async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<()> 
         },
     )?;
     if mode == Mode::Act {
+        if remove_if_replicated(bucket).await? {
+            return Ok(true);
+        }
         remove_catalog(shell, bucket, &options).await?;
     }
     let failures = shell.failures();
     let deleted = count(shell.remove_all(bucket, &options).await?, "version");
     if shell.failures() == failures {
-        return Ok(());
+        return Ok(false);
     }
     let message = format!("{deleted} deleted, but the bucket remains because its other versions cannot be deleted");
+    Err(Error::Refused { place: bucket.shown(), message })
+}
+
+/// Removes a replicated bucket in one step, and returns whether it is one. Single deletions would reach its replicas.
+async fn remove_if_replicated(bucket: &Remote) -> Result<bool> {
+    let status = bucket.service.call(&bucket.bucket, &GetReplication {}).await;
+    if !status.is_ok_and(|status| status.paired || !status.targets.is_empty()) {
+        return Ok(false);
+    }
+    let Err(error) = bucket.service.call(&bucket.bucket, &RemoveBucket {}).await else { return Ok(true) };
+    let message = format!(
+        "emptying the bucket would empty its replicas too, and it cannot be removed in one step ({error}): end its \
+         replication first with `stonecrop replicate delete`"
+    );
     Err(Error::Refused { place: bucket.shown(), message })
 }
 

@@ -267,7 +267,8 @@ pub(crate) struct RemoveBucketArguments {
 
     /// Permanently delete all objects and versions in the buckets first.
     ///
-    /// Nothing is deleted from a bucket in which object lock protects a version.
+    /// Nothing is deleted from a bucket in which object lock protects a version. A replicated bucket is removed in one
+    /// step, so that its replicas keep their objects.
     #[arg(long)]
     pub(crate) force: bool,
 
