@@ -182,11 +182,60 @@ def test_denials_reach_the_replica_or_the_status_says_so(here, there):
     here.run("replicate", "payroll", "tokyo", "--to", "copy")
     here.wait("payroll")
     assert [code(there.s3.get_object, Bucket="copy", Key=key) for key in ("open", "a/secret")] == [None, "AccessDenied"]
-    there.s3.put_bucket_policy(Bucket="copy", Policy=policy(deny("s3:GetObject", "arn:aws:s3:::copy/other", Principal="*")))
-    assert "lacks Deny statements of the source" in here.run("replicate", "status", "payroll", code=1)
     same = deny(["s3:GetObject"], ["arn:aws:s3:::copy/secret", "arn:aws:s3:::copy/*/secret"], Principal="*", Sid="Own")
     there.s3.put_bucket_policy(Bucket="copy", Policy=policy(same))
+    assert there.s3.get_bucket_policy(Bucket="copy")["Policy"] == policy(same)
     here.wait("payroll")
+
+
+def test_a_local_policy_follows_the_denials_of_the_source(here, there):
+    add_site(here.run, "tokyo", there.server.endpoint)
+    here.bucket({"first": b"1", "second": b"2", "own": b"3"}, "payroll")
+
+    def denying(key):
+        return deny("s3:GetObject", f"arn:aws:s3:::payroll/{key}", Principal="*")
+
+    def denied():
+        return [key for key in ("first", "second", "own") if code(there.s3.get_object, Bucket="payroll", Key=key)]
+
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(denying("first")))
+    here.run("replicate", "payroll", "tokyo")
+    here.wait("payroll")
+    local = policy(allow("s3:GetObject", "arn:aws:s3:::payroll/*", Principal="*"), denying("own"))
+    here.run("replicate", "pause", "payroll", "tokyo")
+    there.s3.put_bucket_policy(Bucket="payroll", Policy=local)
+    assert denied() == ["first", "own"] and [visit(there, f"payroll/{key}") for key in ("first", "second")] == [403, 200]
+    there.s3.delete_bucket_policy(Bucket="payroll")
+    assert denied() == ["first"]
+    here.run("replicate", "resume", "payroll", "tokyo")
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(denying("second")))
+    here.wait("payroll")
+    assert denied() == ["second"]
+    there.s3.put_bucket_policy(Bucket="payroll", Policy=local)
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(denying("first")))
+    here.wait("payroll")
+    assert denied() == ["first", "own"]
+    promote(there, "payroll")
+    assert denied() == ["first", "own"]
+    there.s3.put_bucket_policy(Bucket="payroll", Policy=local)
+    assert denied() == ["own"]
+
+
+def test_a_new_partner_gets_the_denials_of_the_bucket_unless_it_has_a_policy(here, there):
+    user = there.root.user("site", allow("*"))
+    add_site(here.run, "limited", there.server.endpoint, keys=(user.access_key, user.secret_key))
+    for bucket, action in ("payroll", "s3:DeleteObject"), ("closed", "s3:*"):
+        here.bucket({"secret": b"1"}, bucket, is_versioned=True)
+        denial = deny(action, [f"arn:aws:s3:::{bucket}", f"arn:aws:s3:::{bucket}/*"], Principal={"AWS": "*"}, Condition={"StringEquals": {"aws:username": "site"}})
+        here.s3.put_bucket_policy(Bucket=bucket, Policy=policy(allow("s3:GetObject", f"arn:aws:s3:::{bucket}/*", Principal="*"), denial))
+        here.run("replicate", bucket, "limited", "--two-way", "--to", f"{bucket}-copy")
+    here.wait("payroll")
+    assert code(user.s3.delete_object, Bucket="payroll-copy", Key="secret") == "AccessDenied"
+    assert visit(there, "payroll-copy/secret") == 403
+    here.wait("closed", "failing", saying="a policy of its own")
+    assert code(there.s3.get_object, Bucket="closed-copy", Key="secret") == "NoSuchKey"
+    there.s3.put_bucket_policy(Bucket="closed-copy", Policy=policy(deny("s3:GetObjectTorrent", "arn:aws:s3:::closed-copy/*", Principal="*")))
+    here.wait("closed")
 
 
 def test_any_key_brings_denials_and_the_status_names_those_that_would_refuse_it(here, there):

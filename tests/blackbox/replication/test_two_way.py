@@ -213,12 +213,27 @@ def test_either_side_ends_a_pair_and_a_replica_becomes_a_partner(here, there):
     here.wait(bucket, "failing", saying="promoted")
     pair(here, bucket, "--recover-from", "both", "--yes")
     here.run("replicate", "stop", bucket, "tokyo")
+    late = there.s3.put_object(Bucket=bucket, Key="late", Body=b"2")["VersionId"]
     here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="--recover-from")
+    there.s3.delete_object(Bucket=bucket, Key="late", VersionId=late)
     for side in here, there:
         assert "is not replicated" in side.run("replicate", "status", bucket, code=1) and contents(side.s3, bucket) == {"key": b"1"}
         side.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})
     assert not there.snapshots(bucket)
     here.run("replicate", bucket, "tokyo", "--two-way", code=1, said="suspended")
+
+
+@pytest.mark.parametrize("flags", [(), ("--two-way", ANY_WINS)], ids=["replica", "partner"])
+def test_the_forced_removal_of_a_bucket_sends_no_deletion(here, there, flags):
+    bucket = here.bucket({"key": b"1"})
+    here.run("replicate", bucket, "tokyo", *flags)
+    here.wait(bucket)
+    user = here.root.user("cleaner", allow("s3:*"))
+    keys = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}
+    here.run("rb", "--force", f"s3://{bucket}", code=1, said="would empty its replicas too", **keys)
+    assert contents(here.s3, bucket) == {"key": b"1"}
+    here.run("rb", "--force", f"s3://{bucket}")
+    assert code(here.s3.head_bucket, Bucket=bucket) == "404" and contents(there.s3, bucket) == {"key": b"1"}
 
 
 def test_a_pair_needs_the_root_user_here_and_the_right_to_replace_all_there(here, there, link):
@@ -234,7 +249,7 @@ def test_a_pair_needs_the_root_user_here_and_the_right_to_replace_all_there(here
     here.wait(bucket, "failing", saying="stonecrop:RestoreBucket")
     failed = here.server.metrics()["stonecrop_replication_failed_rounds_total"]
     wait_until(lambda: failed + 2 <= here.server.metrics()["stonecrop_replication_failed_rounds_total"])
-    assert len(here.snapshots(bucket)) <= 1
+    assert len(here.snapshots(bucket)) <= 2
     assert not any(json.loads(call(side.server, "GET", f"{bucket}?stonecrop-replication")[1])["paired"] for side in (here, there))
     site = there.root.user("partner", allow(["s3:GetObjectVersion", "stonecrop:ExportBucket", "stonecrop:ReceiveReplica", "stonecrop:RestoreBucket"]))
     add_site(here.run, "tokyo", link.endpoint, keys=(site.access_key, site.secret_key))

@@ -38,9 +38,10 @@ impl Peer {
         self.export(&Export::Pairing).await
     }
 
-    /// Returns the source ids of the pairs that the remote bucket has left. Release 0.8 knows none.
-    pub async fn former_pairs(&self) -> Result<Vec<u128>> {
-        Ok(self.export_if_known(&Export::FormerPairs).await?.unwrap_or_default())
+    /// Returns whether the remote bucket has been a replica, a partner or the target of a restore. Release 0.8 keeps
+    /// no such record.
+    pub async fn has_received(&self) -> Result<bool> {
+        Ok(self.export_if_known(&Export::HasReceived).await?.unwrap_or_default())
     }
 
     /// Looks up the first versions in `names`, at least one, in `snapshot` or else in the live remote bucket.

@@ -75,8 +75,8 @@ pub enum Export {
     ReceivedSize(Name, u64),
     /// Deletes the pinned snapshots of the bucket's backups and the record of an expired one, so that none is overdue.
     ForgetBackups,
-    /// Returns the source ids of the pairs that the bucket has left.
-    FormerPairs,
+    /// Returns whether the bucket has been a replica, a partner or the target of a restore.
+    HasReceived,
 }
 
 /// A request that changes a replica or a paired bucket: `POST /BUCKET?stonecrop-receive`.
@@ -109,6 +109,8 @@ pub enum Receive {
     RequireLevel(u16),
     /// Copies a pinned snapshot into the undo snapshot `before-recovery-…`, which does not expire.
     Preserve(SnapshotPin),
+    /// Gives a bucket without a policy the Deny statements of its future partner.
+    Restrict(Offer),
 }
 
 /// A replication or backup request about the whole cluster, which only the root user may send: `POST

@@ -63,7 +63,7 @@ pub const KINDS: [(u8, &str); 22] = [
 pub const SERVICES: [u8; 4] = [NOTIFICATIONS, INVENTORIES, TABLE_MAINTENANCE, METADATA_TABLES];
 
 /// All other kinds of bucket configuration, each with the reason why no copy of the bucket has it (decision 0028).
-pub const LOCAL_KINDS: [(u8, &str); 8] = [
+pub const LOCAL_KINDS: [(u8, &str); 9] = [
     (22, "it is compiled from the lifecycle rules"),
     (40, "a migration ends, and has the credentials of its source"),
     (41, "it is the progress of a migration"),
@@ -72,6 +72,7 @@ pub const LOCAL_KINDS: [(u8, &str); 8] = [
     (INHERITANCE, "it is the state of a replica"),
     (50, "it describes the backups of this bucket"),
     (55, "it describes the last import into this bucket"),
+    (57, "it describes the past of this bucket"),
 ];
 
 /// Returns whether `kind` is in [`KINDS`] or in [`LOCAL_KINDS`], as every kind of bucket configuration must be.

@@ -20,7 +20,7 @@ use replication_wire::readability::Readability;
 use s3_wire::extension::replication::Recovery;
 use s3_wire::sites::{NewSite, SiteOptions, TargetState};
 use store::PutRequest;
-use store::bucket::Bucket;
+use store::bucket::{Bucket, ConfigurationKind};
 use store::snapshot::SnapshotTerm;
 use tokio::sync::Notify;
 
@@ -566,7 +566,8 @@ async fn an_interrupted_recovery_keeps_the_chosen_side_and_preserves_the_other()
             }
             let before = [clusters.here.versions("bucket").await, clusters.there.versions("bucket").await];
             for count in 0.. {
-                assert!(matches!(clusters.pair(Overwrites::LastWriterWins).await, Err(Error::BaseLost)), "{cause}");
+                let refusal = clusters.pair(Overwrites::LastWriterWins).await.unwrap_err();
+                assert!(refusal.to_string().contains("--recover-from"), "{cause}: {refusal}");
                 clusters.network.cut_after(count);
                 let recovered = clusters.recover(recovery).await;
                 if !clusters.network.reconnect() {
@@ -576,6 +577,10 @@ async fn an_interrupted_recovery_keeps_the_chosen_side_and_preserves_the_other()
             }
             let replaced = if recovery == Recovery::Local { &clusters.there } else { &clusters.here };
             replaced.store("later", "new").await;
+            if recovery == Recovery::Both {
+                // Its first pass has the state at the time of the command.
+                clusters.run_round().await;
+            }
             assert_eq!(clusters.round().await, TargetState::Proven, "{cause}, {recovery:?}");
             assert!(clusters.are_equal().await);
             assert_eq!(clusters.here.keys().await, expected, "{cause}, {recovery:?}");
@@ -610,29 +615,101 @@ async fn an_ended_pair_that_the_other_site_starts_again_revives_no_deleted_objec
     }
 }
 
-#[tokio::test]
-async fn a_promoted_replica_that_becomes_a_partner_revives_no_deleted_object() {
+/// Returns a source and its promoted replica, which both have the objects `keys`.
+async fn promoted(keys: &[&str]) -> Clusters {
     let clusters = Clusters::open().await;
-    for key in ["a", "b"] {
+    for key in keys {
         clusters.here.store(key, "old").await;
     }
     clusters.link(rule(), Existing::Refuse).await.unwrap();
     assert_eq!(clusters.round().await, TargetState::Proven);
     Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap();
     clusters.network.peer("bucket").order(&Receive::Promote).await.unwrap();
-    clusters.there.remove("a").await;
-    Box::pin(check_needs_recovery(&clusters.reversed().await, Recovery::Local, &["b"])).await;
+    // The idle loop of the ended link would look like the end of the pair's round.
+    let mut links = clusters.here.store.documents().list("sites/link/".to_owned()).await.unwrap();
+    links.iter_mut().for_each(|link| link.value = Bytes::new());
+    clusters.here.store.documents().replace(links).await.unwrap();
+    clusters
 }
 
 #[tokio::test]
-async fn a_former_partner_is_merged_with_an_unrelated_bucket() {
+async fn a_promoted_replica_that_becomes_a_partner_revives_no_deleted_object() {
+    for written in [&[][..], &["b"]] {
+        for is_reversed in [false, true] {
+            let clusters = promoted(&["a"]).await;
+            clusters.there.remove("a").await;
+            for key in written {
+                clusters.there.store(key, "new").await;
+            }
+            let (clusters, recovery) =
+                if is_reversed { (clusters.reversed().await, Recovery::Local) } else { (clusters, Recovery::Remote) };
+            Box::pin(check_needs_recovery(&clusters, recovery, written)).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn copies_without_a_record_are_recognized_by_a_common_version() {
+    let clusters = promoted(&["a", "b"]).await;
+    let (buckets, mark) = (clusters.there.store.buckets(), ConfigurationKind::new(57).unwrap());
+    buckets.set_configuration(&buckets.find("bucket").await.unwrap(), mark, None).await.unwrap();
+    clusters.there.remove("a").await;
+    Box::pin(check_needs_recovery(&clusters, Recovery::Remote, &["b"])).await;
+}
+
+#[tokio::test]
+async fn deletions_after_the_pairing_of_equal_copies_stay() {
+    let clusters = promoted(&["a", "b", "c"]).await;
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    clusters.here.remove("a").await;
+    clusters.there.remove("b").await;
+    clusters.interrupted_rounds().await;
+    assert_eq!(clusters.here.keys().await, ["c"]);
+}
+
+#[tokio::test]
+async fn the_first_round_finishes_a_comparison_that_the_command_could_not() {
+    for differ in [false, true] {
+        let mut started_count = 0;
+        for count in 0.. {
+            let clusters = promoted(&["a", "b"]).await;
+            if differ {
+                clusters.there.remove("a").await;
+            }
+            clusters.network.cut_after(count);
+            let started = clusters.pair(Overwrites::LastWriterWins).await;
+            if !clusters.network.reconnect() {
+                break;
+            }
+            if started.is_ok() {
+                started_count += 1;
+                assert_eq!(clusters.round().await, if differ { TargetState::Failing } else { TargetState::Proven });
+                if differ {
+                    Box::pin(check_needs_recovery(&clusters, Recovery::Remote, &["b"])).await;
+                }
+            }
+        }
+        assert!(0 < started_count);
+    }
+}
+
+#[tokio::test]
+async fn a_former_partner_fills_a_new_bucket() {
     let old = diverged().await;
     old.network.peer("bucket").order(&Receive::Promote).await.unwrap();
     let clusters = Box::pin(Clusters::open_to(old.there, |_| ())).await;
-    clusters.here.store("a", "unrelated").await;
     clusters.pair(Overwrites::LastWriterWins).await.unwrap();
     assert_eq!(clusters.round().await, TargetState::Proven);
     assert_eq!(clusters.here.keys().await, ["a", "there"]);
+}
+
+#[tokio::test]
+async fn a_pair_that_ends_before_its_first_round_leaves_no_snapshot() {
+    let clusters = promoted(&["a"]).await;
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap();
+    let bucket = clusters.there.store.buckets().find("bucket").await.unwrap();
+    assert!(clusters.there.store.snapshots().list(&bucket).await.unwrap().is_empty());
 }
 
 #[tokio::test]

@@ -44,9 +44,9 @@ pub enum Error {
     /// Two-way replication cannot tell deleted versions from new ones. The operator must bring back the current disks
     /// of a site, or choose a side.
     #[error(
-        "{BASE_LOST}, because it was ended or a site is on old disks. Nothing is replicated, so that no deleted object \
-         comes back. Start that site on its current disks, or repeat `stonecrop replicate --two-way` with \
-         --recover-from local, remote or both"
+        "{BASE_LOST}, because a site is on old disks or the buckets have changed while they were not paired. Nothing \
+         is replicated, so that no deleted object comes back. Start that site on its current disks, or repeat \
+         `stonecrop replicate --two-way` with --recover-from local, remote or both"
     )]
     BaseLost,
     /// In two-way replication, the target's write receipts or fencing token do not match the acknowledged writes. No

@@ -8,7 +8,7 @@ use s3_wire::sites::{Limit, SiteOptions};
 use crate::divergence::Divergence;
 use crate::identities::SentStamp;
 use crate::link::{Existing, Link};
-use crate::pair::{FormerPair, Pair};
+use crate::pair::Pair;
 use crate::samples::{link, pair};
 use crate::site::Site;
 
@@ -33,7 +33,6 @@ fn golden_documents() {
     samples.add_postcard(7, "divergence", &Divergence { base, keys: vec!["key".into()], has_more: true });
     samples.add_postcard(8, "link-refuse-even-empty", &Link { existing: Existing::RefuseEvenEmpty, ..link() });
     samples.add_postcard::<SentStamp>(8, "sent", &(1 << 40));
-    samples.add_postcard(9, "former-pair", &FormerPair::of(&pair()));
     samples.add_postcard(9, "pair-with-sse-c", &Pair { sse_c: SseC::Copied, ..pair() });
     samples.check();
 }

@@ -72,14 +72,14 @@ fn messages_between_clusters_are_as_they_were() {
         ReceivedSize: [Export::ReceivedSize(name(), 300)],
         MissingKeys: [Export::MissingKeys(vec!["key".to_owned()])],
         ForgetBackups: [Export::ForgetBackups],
-        FormerPairs: [Export::FormerPairs],
+        HasReceived: [Export::HasReceived],
     });
     let since = |name: &str| match name.split([':', '.']).nth(2).unwrap() {
         "Pairing" | "Find" | "Pair" | "Keep" => 6,
         "Inspect" | "Readability" | "CompareSettings" | "Current" | "SettableKinds" => 7,
         "ReceivedSize" | "MissingKeys" | "ForgetBackups" => 8,
         "Offer" | "PromoteWithSettings" | "ClaimForRestore" => 7,
-        "RequireLevel" | "Preserve" | "FormerPairs" => 9,
+        "RequireLevel" | "Preserve" | "HasReceived" | "Restrict" => 9,
         _ => 5,
     };
     exports.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
@@ -96,6 +96,7 @@ fn messages_between_clusters_are_as_they_were() {
         ClaimForRestore: [Receive::ClaimForRestore(acquire, None, LifecycleRules::Disabled)],
         RequireLevel: [Receive::RequireLevel(9)],
         Preserve: [Receive::Preserve(pin)],
+        Restrict: [Receive::Restrict(offer())],
     });
     orders.iter().for_each(|(name, value)| samples.add_postcard(since(name), name, value));
     let questions = variants!(Cluster {

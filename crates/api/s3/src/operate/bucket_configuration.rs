@@ -15,6 +15,7 @@ use store::bucket::Bucket;
 
 use crate::decode;
 use crate::error::{Error, ErrorCode, Result};
+use crate::operate::settings::inherited::Heir;
 use crate::operate::settings::kind;
 use crate::operate::{Permitted, minio};
 use crate::protocol::header::single;
@@ -99,13 +100,17 @@ pub(super) async fn put_bucket_policy(frontend: &Permitted<'_>, mut request: Req
     if blocked && document.policy().is_public() {
         return Err(ErrorCode::AccessDenied.into());
     }
-    replace::<BucketPolicy>(frontend, request, Some(document.write())).await?;
-    Ok(response::empty(StatusCode::NO_CONTENT))
+    replace_policy(frontend, request, Some(document.write())).await
 }
 
 /// DeleteBucketPolicy.
 pub(super) async fn delete_bucket_policy(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    replace::<BucketPolicy>(frontend, request, None).await?;
+    replace_policy(frontend, request, None).await
+}
+
+async fn replace_policy(frontend: &Permitted<'_>, request: Request, policy: Option<String>) -> Result<Response> {
+    let policy = Box::pin(Heir::keep_denials(frontend, request.found(), policy)).await?;
+    replace::<BucketPolicy>(frontend, request, policy).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 

@@ -125,6 +125,17 @@ impl<'a> Buckets<'a> {
         }
     }
 
+    /// Binds both buckets to the pair with the id `source` outside a pass, and returns their new round number.
+    pub(super) async fn fence(&self, found: &Found, source: u128) -> Result<u64> {
+        // A random round belongs to no pass, and to no copy of either side's disks.
+        let binding = FencingToken { source, round: (self.sites.env.random_u128() >> 64) as u64 };
+        for side in [Side::There, Side::Here] {
+            let (expected, site) = (found.binding(side), side.number(source));
+            self.acquire(side, PairAcquire { expected, binding, site, versioning: found.versioning }).await?;
+        }
+        Ok(binding.round)
+    }
+
     pub(super) async fn pin(&self, side: Side, pin: SnapshotPin, seconds: u64) -> Result<()> {
         match side {
             Side::Here => Ok(self.records().pin(self.here, pin, seconds * 1000).await?),

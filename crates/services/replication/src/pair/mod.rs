@@ -4,7 +4,7 @@
 //!
 //! * `pass` merges a snapshot of one side into the other side, by a three-way merge against the base.
 //! * `round` alternates the direction of the passes, and validates the base.
-//! * `recovery` continues a pair that has lost its base. `ancestry` recognizes new pairs that need one.
+//! * `start` finds the first base of a pair. `recovery` continues a pair that has none.
 //! * `conflicts` preserves the versions that lose a merge.
 //! * `buckets` provides one interface to both sides, and `status` reports their replication status.
 //! * `retention` applies a bucket's default retention to the versions that it receives (decision 0033).
@@ -14,7 +14,6 @@
 //! * `repair` restores unreadable versions from the partner.
 //! * `lifecycle` compares the rules of both buckets before they become a pair.
 
-mod ancestry;
 mod buckets;
 mod conflicts;
 mod failures;
@@ -28,6 +27,7 @@ mod restore;
 mod retention;
 mod round;
 mod side;
+mod start;
 mod status;
 
 use replication_wire::protocol::{FencingToken, Receive, SnapshotPin, Versioning};
@@ -40,9 +40,9 @@ use self::buckets::{Buckets, Found};
 #[cfg(test)]
 pub(crate) use self::conflicts::Conflict;
 pub(crate) use self::conflicts::Conflicts;
-pub(crate) use self::recovery::FormerPair;
 use self::round::Validity;
 pub(crate) use self::side::{BySide, Side};
+use self::start::Relation;
 use crate::error::{Error, Result};
 use crate::link::{ATTEMPTS_MAX, check_target_name};
 use crate::site::Sites;
@@ -185,10 +185,7 @@ impl Sites {
             ));
         }
         for _ in 0..ATTEMPTS_MAX {
-            let mut pair = match self.pair_of(bucket).await? {
-                Some(pair) => pair,
-                None => self.new_pair(bucket, site, target).await?,
-            };
+            let mut pair = self.pair_of(bucket).await?.unwrap_or_else(|| self.new_pair(bucket, site, target));
             if (pair.value.site.as_str(), pair.value.target.as_str()) != (site, target) {
                 return Err(Error::Invalid(
                     "a bucket can have only one two-way replication: stop the existing replication first",
@@ -207,7 +204,9 @@ impl Sites {
             }
             self.in_time(lifecycle::check_new_pair(&buckets, &pair.value, &found)).await?;
             let start = async {
-                self.check_copies(&buckets, &mut pair.value, &found, recovery).await?;
+                if starts == 1 && recovery.is_none() && found.pairings[Side::There].is_some() {
+                    self.refuse_diverged(&buckets, pair.value.source).await?;
+                }
                 self.in_time(self.ensure_base(&buckets, &mut pair, &found, recovery)).await?;
                 pair.save(&self.store).await
             };
@@ -225,35 +224,22 @@ impl Sites {
         Err(store::Error::ConcurrentChange.into())
     }
 
-    /// Refuses to merge differing copies of a bucket without a base, unless `recovery` chooses one.
-    async fn check_copies(
-        &self,
-        buckets: &Buckets<'_>,
-        pair: &mut Pair,
-        found: &Found,
-        recovery: Option<Recovery>,
-    ) -> Result<()> {
-        let joins_bucket = found.pairings[Side::There].is_some() && found.binding(Side::There).is_none();
-        let starts_union = joins_bucket && pair.progress.validity(found) == Validity::Dispensable;
-        if !starts_union || !self.in_time(ancestry::are_copies(buckets)).await? {
+    /// Refuses a new pair of diverged copies. The first round stops such a pair if the comparison fails here.
+    async fn refuse_diverged(&self, buckets: &Buckets<'_>, source: u128) -> Result<()> {
+        let pin = self.in_time(start::pin(buckets, source)).await?;
+        if !matches!(self.in_time(start::compare(buckets, pin)).await, Ok(Relation::Diverged)) {
             return Ok(());
         }
-        if recovery.is_some() {
-            recovery::stop(pair);
-            return Ok(());
+        for side in Side::BOTH {
+            self.in_time(buckets.release(side, pin.holder)).await?;
         }
-        // Buckets that are too large for a comparison within the timeout may differ.
-        match self.in_time(ancestry::are_equal(buckets)).await {
-            Ok(true) => Ok(()),
-            Ok(false) | Err(_) => Err(Error::Invalid(
-                "the buckets are copies of each other and may differ, so pairing them could bring back deleted \
-                 objects: name the current side with --recover-from local or remote, or merge them with \
-                 --recover-from both",
-            )),
-        }
+        Err(Error::Invalid(
+            "the buckets differ and may be copies of each other, so pairing them could bring back deleted objects: \
+             name the current side with --recover-from local or remote, or merge them with --recover-from both",
+        ))
     }
 
-    /// Applies `recovery` to a pair that has lost its base, and refuses to start such a pair without one.
+    /// Applies `recovery` to a pair without a base, and refuses to start a pair that has lost its base without one.
     async fn ensure_base(
         &self,
         buckets: &Buckets<'_>,
@@ -263,6 +249,10 @@ impl Sites {
     ) -> Result<()> {
         match (pair.value.progress.validity(found), recovery) {
             (Validity::Lost, Some(recovery)) => recovery::recover(buckets, pair, found, recovery).await,
+            (Validity::Dispensable, Some(recovery)) if found.pairings[Side::There].is_some() => {
+                recovery::stop(&mut pair.value);
+                recovery::recover(buckets, pair, found, recovery).await
+            }
             (Validity::Lost, None) => match self.pair_of(buckets.here).await? {
                 // A pass has advanced since the progress was read.
                 Some(now) if now.value.progress != pair.value.progress => Err(store::Error::ConcurrentChange.into()),
@@ -282,17 +272,15 @@ impl Sites {
             let Some(pair) = self.pair_of(bucket).await?.filter(|pair| pair.value.site == site) else {
                 return Ok(false);
             };
-            let removal = async {
-                FormerPair::remember(&self.store, &pair.value).await?;
-                pair.remove(&self.store).await
-            };
-            match removal.await {
+            match pair.remove(&self.store).await {
                 Err(Error::Store(store::Error::ConcurrentChange)) => continue,
                 removed => removed?,
             }
             let binding = self.store.records().describe(bucket).await?.binding;
             if binding.is_some_and(|binding| binding.source == pair.value.source) {
                 self.store.records().promote(bucket).await?;
+            } else {
+                self.store.records().release(bucket, holder(pair.value.source), None).await?;
             }
             self.release_site(&pair.value).await;
             return Ok(true);
@@ -310,6 +298,8 @@ impl Sites {
             let peer = self.connect(&pair.site).await?.peer(&pair.target);
             if peer.describe().await?.binding.is_some_and(|binding| binding.source == pair.source) {
                 peer.order(&Receive::Promote).await?;
+            } else {
+                peer.release(holder(pair.source), None).await?;
             }
             Ok(())
         };
@@ -321,8 +311,8 @@ impl Sites {
         }
     }
 
-    async fn new_pair(&self, bucket: &Bucket, site: &str, target: &str) -> Result<Stored<Pair>> {
-        let mut pair = Pair {
+    fn new_pair(&self, bucket: &Bucket, site: &str, target: &str) -> Stored<Pair> {
+        let pair = Pair {
             bucket_id: bucket.id,
             bucket: bucket.name.clone(),
             site: site.to_owned(),
@@ -336,8 +326,7 @@ impl Sites {
             error: None,
             sse_c: SseC::Omitted,
         };
-        FormerPair::recall(&self.store, &mut pair).await?;
-        Ok(Stored::new(Pair::name_of(bucket), pair))
+        Stored::new(Pair::name_of(bucket), pair)
     }
 }
 

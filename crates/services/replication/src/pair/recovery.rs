@@ -4,8 +4,7 @@
 //!
 //! 1. A pair that has had a base never continues without one, unless the remote bucket no longer exists. Each round
 //!    fails with [`Error::BaseLost`], and stores only that error. The pair continues if the right disks return.
-//! 2. Repeating the pairing command resets nothing. Neither does ending the pair, which leaves a [`FormerPair`].
-//!    Any other new pair of differing [copies](super::ancestry) needs a recovery too, whichever site starts it.
+//! 2. Repeating the pairing command resets nothing. A [new pair](super::start) of diverged copies stops too.
 //! 3. A [`Recovery`] from one side fences both buckets, pins the other side, and copies that pin into a snapshot that
 //!    does not expire. It then stores the pin as the base, by compare-and-swap. Until then the pair stays stopped.
 //! 4. The next pass thus makes the other side equal to the chosen one. The snapshot has all that it removes, and later
@@ -13,53 +12,13 @@
 //! 5. A recovery from both sides starts with an empty base, which deletes nothing.
 
 use replication_wire::SetDigest;
-use replication_wire::protocol::{FencingToken, LASTING_UNDO_LEVEL, PairAcquire, Receive, SnapshotPin};
+use replication_wire::protocol::{LASTING_UNDO_LEVEL, Receive, SnapshotPin};
 use s3_wire::extension::replication::Recovery;
-use serde::{Deserialize, Serialize};
-use store::Store;
-use store::bucket::BucketId;
 
 use super::buckets::{Buckets, Found};
 use super::{Ended, Pair, Progress, Side, holder};
 use crate::error::{Error, Result};
 use crate::stored::Stored;
-
-/// The partner of the last pair of a bucket that was ended while it had a merge base.
-#[derive(PartialEq, Serialize, Deserialize)]
-pub(crate) struct FormerPair {
-    site: String,
-    target: String,
-}
-
-impl FormerPair {
-    /// Records the partner of a pair that is about to end.
-    pub(super) async fn remember(store: &Store, pair: &Pair) -> Result<()> {
-        if pair.progress.base().is_none() {
-            return Ok(());
-        }
-        let name = Self::name(pair.bucket_id);
-        let mut stored = Stored::find(store, &name).await?.unwrap_or_else(|| Stored::new(name, Self::of(pair)));
-        stored.value = Self::of(pair);
-        stored.save(store).await
-    }
-
-    /// Makes a new pair start as stopped if its buckets were paired before.
-    pub(super) async fn recall(store: &Store, pair: &mut Pair) -> Result<()> {
-        let stored = Stored::<Self>::find(store, &Self::name(pair.bucket_id)).await?;
-        if stored.is_some_and(|stored| stored.value == Self::of(pair)) {
-            stop(pair);
-        }
-        Ok(())
-    }
-
-    pub(crate) fn of(pair: &Pair) -> Self {
-        Self { site: pair.site.clone(), target: pair.target.clone() }
-    }
-
-    fn name(bucket: BucketId) -> String {
-        format!("sites/former-pair/{}", bucket.0)
-    }
-}
 
 /// Gives a pair a base that no side has, so that only a recovery continues it.
 pub(super) fn stop(pair: &mut Pair) {
@@ -92,23 +51,17 @@ pub(super) async fn recover(
     pair.value.error = Some(Error::BaseLost.to_string());
     pair.save(&sites.store).await?;
     let source = pair.value.source;
-    // A random round belongs to no pass, and to no copy of either side's disks.
-    let binding = FencingToken { source, round: (sites.env.random_u128() >> 64) as u64 };
-    for side in [Side::There, Side::Here] {
-        let (expected, site) = (found.binding(side), side.number(source));
-        buckets.acquire(side, PairAcquire { expected, binding, site, versioning: found.versioning }).await?;
+    let site_round = buckets.fence(found, source).await?;
+    let (pin, taken) = (SnapshotPin::new(holder(source), sites.env.random_u128()), sites.env.clock.now().0);
+    buckets.pin(replaced.unwrap_or(Side::Here), pin, connection.site.options.hold_seconds).await?;
+    match replaced {
+        Some(Side::Here) => sites.store.records().preserve(buckets.here, pin).await?,
+        Some(Side::There) => there.order(&Receive::Preserve(pin)).await?,
+        None => {}
     }
-    let mut progress = Progress::default();
-    if let Some(side) = replaced {
-        let pin = SnapshotPin::new(holder(source), sites.env.random_u128());
-        buckets.pin(side, pin, connection.site.options.hold_seconds).await?;
-        match side {
-            Side::Here => sites.store.records().preserve(buckets.here, pin).await?,
-            Side::There => there.order(&Receive::Preserve(pin)).await?,
-        }
-        progress = based_on(side, pin, sites.env.clock.now().0);
-    }
-    pair.value.progress = Progress { site_round: binding.round, ..progress };
+    // An open pass keeps the next round from comparing the buckets again.
+    let union = || Progress { open: Some((pin, taken)), ..Progress::default() };
+    pair.value.progress = Progress { site_round, ..replaced.map_or_else(union, |side| based_on(side, pin, taken)) };
     pair.value.is_made = true;
     pair.value.error = None;
     Ok(())

@@ -15,7 +15,8 @@ use replication_wire::{SetDigest, Span, SseC};
 use super::buckets::{Buckets, Found};
 use super::failures::Failures;
 use super::pass::{Pass, Unfinished};
-use super::{BySide, Ended, Pair, Progress, Side, holder, repair};
+use super::start::{self, Relation};
+use super::{BySide, Ended, Pair, Progress, Side, holder, recovery, repair};
 use crate::error::{Error, Result, UNREADABLE};
 use crate::site::Sites;
 use crate::stored::Stored;
@@ -30,7 +31,7 @@ const STEP_MASK: u64 = 0xffff;
 pub(super) enum Validity {
     /// Both sides contain the merge base.
     Valid,
-    /// The progress is invalid, but an empty base revives nothing: the pair is new, or the remote bucket is gone.
+    /// The progress is invalid, but the pair can [start] anew: it has had no base, or the remote bucket is gone.
     Dispensable,
     /// The progress is invalid, and an empty base could bring back deleted versions.
     Lost,
@@ -89,8 +90,12 @@ impl Round<'_> {
     /// Runs replication passes in alternating directions. The first `forced` ones run even if both sides are the same.
     async fn take_turns(&mut self, forced: usize) -> Result<()> {
         for count in 0..PASSES_MAX {
-            let found = self.buckets.inspect(&self.pair.value).await?;
+            let mut found = self.buckets.inspect(&self.pair.value).await?;
             self.doubt(&found)?;
+            let progress = &self.pair.value.progress;
+            if progress.base().is_none() && progress.open.is_none() {
+                found = Box::pin(self.find_base(found)).await?;
+            }
             let has_tried_both = 2 <= count && self.pair.value.progress.failed().next().is_some();
             if has_tried_both || (forced <= count && self.is_idle().await?) {
                 break;
@@ -113,6 +118,40 @@ impl Round<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Creates a missing partner, gives a pair of equal buckets its first merge base, and stops a pair of diverged
+    /// copies. Returns the bindings and snapshots for the next pass.
+    async fn find_base(&mut self, found: Found) -> Result<Found> {
+        self.require_running().await?;
+        if found.pairings[Side::There].is_none() {
+            self.pair.value.is_made = false;
+            self.save().await?;
+            let there = &self.buckets.there;
+            there.service.create_bucket(&there.bucket, HeaderMap::new()).await?;
+        }
+        let source = self.pair.value.source;
+        let snapshot = start::pin(&self.buckets, source).await?;
+        let digests = match start::compare(&self.buckets, snapshot).await? {
+            Relation::Unrelated => return start::restrict(&self.buckets, snapshot).await.map(|()| found),
+            Relation::Equal(digests) => digests,
+            Relation::Diverged => {
+                recovery::stop(&mut self.pair.value);
+                self.save().await?;
+                return Err(Error::BaseLost);
+            }
+        };
+        // Saving the pair's state is a compare-and-swap, which fences a former leader.
+        self.save().await?;
+        let site_round = self.buckets.fence(&found, source).await?;
+        let pinned = self.buckets.sites.store.snapshots().find(self.buckets.here, &snapshot.name()).await?;
+        let (taken, ended) = (pinned.bucket.created.0, self.now());
+        let last = |side| Some(Ended { snapshot, taken, ended, set_digest: digests[side].clone(), failed: Vec::new() });
+        let last = BySide::new(last(Side::Here), last(Side::There));
+        (self.pair.value.progress, self.pair.value.is_made) =
+            (Progress { last, site_round, ..Progress::default() }, true);
+        self.save().await?;
+        self.buckets.inspect(&self.pair.value).await
     }
 
     /// Repairs each side from the last snapshot of the other side, and updates its readability in `readabilities`.
@@ -176,7 +215,7 @@ impl Round<'_> {
     }
 
     async fn pass(&mut self, found: &Found) -> Result<()> {
-        let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open(found).await?);
+        let (source, (snapshot, taken)) = (self.pair.value.progress.turn, self.open().await?);
         self.require_running().await?;
         let (target, set_digest) = (source.other(), self.compute_digest(source, snapshot).await?);
         // The remote bucket is claimed first, so that the local bucket stays unpaired if the site refuses.
@@ -305,13 +344,8 @@ impl Round<'_> {
 
     /// Starts a replication pass: persists it, which fences a former leader, and takes its snapshot unless it already
     /// has one.
-    async fn open(&mut self, found: &Found) -> Result<(SnapshotPin, u64)> {
-        let Buckets { sites, there, connection, .. } = &self.buckets;
-        if found.pairings[Side::There].is_none() {
-            self.pair.value.is_made = false;
-            self.pair.save(&sites.store).await?;
-            there.service.create_bucket(&there.bucket, HeaderMap::new()).await?;
-        }
+    async fn open(&mut self) -> Result<(SnapshotPin, u64)> {
+        let Buckets { sites, connection, .. } = &self.buckets;
         let Pair { source, progress: Progress { turn, open, .. }, .. } = self.pair.value;
         let new = || (SnapshotPin::new(holder(source), sites.env.random_u128()), self.now());
         let (snapshot, taken) = open.unwrap_or_else(new);
@@ -413,7 +447,7 @@ impl Progress {
             None => open.is_none_or(|open| found.has(source, open) || !is_of_open_pass(target)),
         };
         // The site's snapshots reveal a base that this cluster has forgotten, if its disks predate the first pass.
-        let is_site_ahead = !is_site_known && !there.pins.is_empty();
+        let is_site_ahead = !is_site_known && there.pins.iter().any(|tag| *tag != start::TAG);
         if has_base && has_open && is_site_known && found.binding(Side::Here).is_some() {
             Validity::Valid
         } else if self.base().is_some() || is_site_ahead {

@@ -9,10 +9,12 @@ use replication_wire::{Name, Record};
 
 use super::receive::stored;
 use super::{PAGE_ANNOTATIONS_MAX, Records, convert, description, record};
-use crate::bucket::{Bucket, SNAPSHOT_SEPARATOR};
-use crate::documents::Document;
+use crate::bucket::{Bucket, ConfigurationKind, SNAPSHOT_SEPARATOR};
 use crate::error::{Error, Result};
 use crate::metadata::Metadata;
+
+/// The configuration that marks a bucket which [has received](Records::has_received) the versions of another one.
+pub(super) const RECEIVED: ConfigurationKind = ConfigurationKind::new(57).expect("the kind is not zero");
 
 impl Records<'_> {
     /// Checks that the feature level supports two-way replication.
@@ -72,26 +74,14 @@ impl Records<'_> {
         Ok(())
     }
 
-    /// Returns the source ids of the pairs that the bucket has left.
+    /// Returns whether the bucket has been a replica, a partner or the target of a restore, and was promoted since.
     ///
     /// # Errors
     ///
     /// Only server errors.
-    pub async fn former_pairs(self, bucket: &Bucket) -> Result<Vec<u128>> {
-        let prefix = former_pairs_prefix(bucket);
-        let documents = self.store.documents().list(prefix.clone()).await?;
-        Ok(documents.iter().filter_map(|it| u128::from_str_radix(it.name.strip_prefix(&prefix)?, 16).ok()).collect())
-    }
-
-    /// Records the pair that the bucket is about to leave, if it has one.
-    pub(super) async fn remember_pair(self, bucket: &Bucket) -> Result<()> {
-        let Pairing { description, is_paired, .. } = self.pairing(bucket).await?;
-        let Some(binding) = description.binding.filter(|_| is_paired) else { return Ok(()) };
-        let name = format!("{}{:032x}", former_pairs_prefix(bucket), binding.source);
-        match self.store.documents().replace(vec![Document { name, version: 0, value: vec![1].into() }]).await {
-            Err(Error::ConcurrentChange) => Ok(()),
-            created => created,
-        }
+    pub async fn has_received(self, bucket: &Bucket) -> Result<bool> {
+        let id = bucket.id;
+        self.store.metadata().query(move |view| Ok(query::bucket_configuration(view, id, RECEIVED)?.is_some())).await
     }
 
     /// Deletes the pinned snapshots of a binding's holder, except those with the tags `kept`. Does nothing if a later
@@ -179,10 +169,6 @@ impl Records<'_> {
         };
         self.store.metadata().query(move |view| Ok(fingerprint(view))).await?
     }
-}
-
-fn former_pairs_prefix(bucket: &Bucket) -> String {
-    format!("former-pairs/{}/", bucket.id.0)
 }
 
 /// Refuses to delete or expire a snapshot that two-way replication needs. Only the pair itself releases it.

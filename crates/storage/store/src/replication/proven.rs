@@ -87,7 +87,7 @@ impl Records<'_> {
     /// [`Records::receive`].
     pub async fn promote(self, bucket: &Bucket) -> Result<()> {
         let Some(binding) = self.describe(bucket).await?.binding else { return Ok(()) };
-        self.remember_pair(bucket).await?;
+        self.store.buckets().set_configuration(bucket, super::pair::RECEIVED, Some(vec![1])).await?;
         let (id, expected, metadata) = (bucket.id, stored(binding), self.store.metadata());
         let proven = metadata.query(move |view| proven_tables(view, id)).await?;
         // A round that was verified before an upgrade has no mark, and may be the only state with complete tables.

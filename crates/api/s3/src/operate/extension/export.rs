@@ -108,7 +108,7 @@ pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request
             encode_response(&missing)
         }
         Export::ReceivedSize(name, modified) => encode_response(&records.received_size(bucket, &name, modified)),
-        Export::FormerPairs => encode_response(&records.former_pairs(bucket).await?),
+        Export::HasReceived => encode_response(&records.has_received(bucket).await?),
         Export::SettableKinds => encode_response(&rights::replaceable_kinds(frontend, &request)),
         Export::CompareSettings => encode_response(&Heir::load(frontend, bucket).await?.compare().boxed().await),
     })

@@ -1,6 +1,6 @@
 //! The receiving side of replication and of restores from a backup (`docs/formats/canonical.md`).
 
-use bucket_config::{BucketEncryption, acl, tags};
+use bucket_config::{BucketEncryption, BucketPolicy, acl, tags};
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream};
 use replication_wire::Record;
@@ -13,9 +13,9 @@ use crate::authorize::catalog;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::operate::extension::export::encode_response;
-use crate::operate::settings::backup;
 use crate::operate::settings::inherited::{Heir, Trust};
 use crate::operate::settings::rights::{check_replaces_all, fencing_kinds, settable_kinds};
+use crate::operate::settings::{backup, denials, kind};
 use crate::protocol::Response;
 use crate::protocol::header::metadata;
 use crate::request::{BucketAccess, Request};
@@ -67,6 +67,12 @@ pub(crate) async fn receive_replica(frontend: &Permitted<'_>, mut request: Reque
         Receive::Preserve(pin) => {
             check_replaces_all(frontend, &request)?;
             store.records().preserve(bucket, pin).await?;
+        }
+        Receive::Restrict(offer) => {
+            check_replaces_all(frontend, &request)?;
+            if let Some(policy) = denials::of_partner(frontend, &request, &offer)? {
+                store.buckets().change_configuration(bucket, kind::<BucketPolicy>(), Some(policy.into_bytes())).await?;
+            }
         }
         Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
         // A client of an older release does not display the settings inherited from the source, so its promotion of a

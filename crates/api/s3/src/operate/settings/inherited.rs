@@ -4,7 +4,7 @@
 //! takeover binds an existing bucket to a new source and overwrites it. Three rules apply:
 //!
 //! 1. A value that was set at the replica is kept. Only a takeover replaces it, and never a public access block. The
-//!    block that a new bucket starts with was not set there.
+//!    block that a new bucket starts with was not set there. A policy also gets the source's Deny statements.
 //! 2. No setting that grants access or deletes data applies before the promotion (`translation`).
 //! 3. A request of the operator applies all offered values. Any other request applies only the values that its caller
 //!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source. Any caller
@@ -22,6 +22,7 @@ use replication_wire::settings::{
 };
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
 
+use super::denials::{Policy, has_denials};
 use super::{backup, services, translation};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
@@ -128,20 +129,49 @@ impl<'a> Heir<'a> {
             self.apply(vec![(ORIGINS, Some(joined))]).await?;
         }
         self.take_over(&settable).await;
-        // The restricted policy only denies, so any caller may apply one that drops no Deny statement.
-        let policy = self.outcome(BucketPolicy::KIND).await.value;
-        if !fences && translation::has_denials(policy.as_ref(), self.current.get(&BucketPolicy::KIND)) {
-            settable.push(BucketPolicy::KIND);
-        }
-        // A changed Deny statement applies beside its predecessor, which this caller may not remove.
-        let joins = !fences && !settable.contains(&BucketPolicy::KIND) && !self.is_own(BucketPolicy::KIND);
-        if let Some((current, offered)) = self.current.get(&BucketPolicy::KIND).zip(policy.as_ref()).filter(|_| joins)
-            && let Some(joined) = translation::joined_denials(current, offered, &self.bucket.name)
-        {
-            self.apply(vec![(BucketPolicy::KIND, Some(joined))]).await?;
+        if !fences {
+            let may_remove = settable.contains(&BucketPolicy::KIND);
+            // The restricted policy only denies, so any caller may apply one that drops no Deny statement.
+            let policy = self.outcome(BucketPolicy::KIND).await.value;
+            if self.is_own(BucketPolicy::KIND) {
+                self.follow_denials(may_remove).await?;
+            } else if may_remove || has_denials(policy.as_ref(), self.current.get(&BucketPolicy::KIND)) {
+                settable.push(BucketPolicy::KIND);
+            } else if let Some(joined) = self.policy_with_denials(false) {
+                self.apply(vec![(BucketPolicy::KIND, Some(Value::Document(joined)))]).await?;
+            }
         }
         self.restrict(&settable).await?;
         self.save().await
+    }
+
+    /// Returns what to store if a client sets the `policy` of `bucket`, or deletes it. A replica keeps the Deny
+    /// statements of its source that are in force, unless the client deletes a policy that has nothing else.
+    pub(crate) async fn keep_denials(
+        frontend: &'a Permitted<'a>,
+        bucket: &Bucket,
+        policy: Option<String>,
+    ) -> Result<Option<String>> {
+        if frontend.store.buckets().configuration(bucket, KIND).await?.is_none() {
+            return Ok(policy);
+        }
+        let heir = Self::load(frontend, bucket).await?;
+        let [source, current, new] = [
+            heir.renamed(BucketPolicy::KIND),
+            heir.current.get(&BucketPolicy::KIND).cloned(),
+            policy.clone().map(Value::Document),
+        ]
+        .map(|value| Policy::of(value.as_ref()));
+        let in_force = source.shared_with(&current);
+        // Such a deletion lets the next round through if a statement has come to deny the source's key.
+        let is_lifted = policy.is_none() && !heir.is_own(BucketPolicy::KIND);
+        if heir.binding.is_none() || is_lifted || new.has_denials(&in_force) {
+            return Ok(policy);
+        }
+        let message = "The policy of a replica must have the Deny statements of its source. They cannot be added to \
+                       this policy, because it has another version or dialect, or would be too large";
+        let joined = new.with_denials(&in_force).and_then(|joined| joined.write(&bucket.name));
+        joined.map(Some).ok_or_else(|| Error::with_message(ErrorCode::InvalidBucketState, message))
     }
 
     /// Binds a bucket that may have its own settings to a new source. Its lifecycle rules are set aside if they are
@@ -260,13 +290,12 @@ impl<'a> Heir<'a> {
         for (kind, name) in KINDS {
             let Outcome { value, note } = self.outcome(kind).await;
             if let Some(note) = note {
-                let lacks_denials = kind == BucketPolicy::KIND
-                    && !translation::has_denials(value.as_ref(), self.renamed(kind).as_ref());
+                let lacks_denials =
+                    kind == BucketPolicy::KIND && !has_denials(value.as_ref(), self.renamed(kind).as_ref());
                 let note = if lacks_denials { format!("{note}; {DENIALS_MISSING}") } else { note };
                 differences.push(differing(name, &note));
             } else if value.as_ref() != self.current.get(&kind) {
-                let defers =
-                    kind == BucketPolicy::KIND && !translation::has_denials(self.current.get(&kind), value.as_ref());
+                let defers = kind == BucketPolicy::KIND && !has_denials(self.current.get(&kind), value.as_ref());
                 let note = value.map(|value| translation::consequence(kind, &value, &self.bucket.name));
                 let note = note.map(|note| if defers { format!("{note}; {DENIALS_DEFERRED}") } else { note });
                 differences.push(Difference { is_pending: true, ..differing(name, note.as_deref().unwrap_or("none")) });
@@ -368,6 +397,24 @@ impl<'a> Heir<'a> {
         self.apply(changes).await
     }
 
+    /// Updates the source's Deny statements in the bucket's own policy.
+    async fn follow_denials(&mut self, may_remove: bool) -> Result<()> {
+        let Some(text) = self.policy_with_denials(may_remove) else { return Ok(()) };
+        // The compare-and-swap keeps a policy that a client has set meanwhile.
+        let (buckets, kind) = (self.frontend.store.buckets(), super::kind::<BucketPolicy>());
+        buckets.change_configuration(&self.bucket, kind, Some(text.clone().into_bytes())).await?;
+        self.current.insert(BucketPolicy::KIND, Value::Document(text));
+        Ok(())
+    }
+
+    /// Returns the bucket's policy with the source's Deny statements, if that is valid and differs from it.
+    fn policy_with_denials(&self, may_remove: bool) -> Option<String> {
+        let source = Policy::of(self.renamed(BucketPolicy::KIND).as_ref());
+        let current = Policy::of(self.current.get(&BucketPolicy::KIND));
+        let kept = if may_remove { current.clone().without_withdrawn(&source) } else { current.clone() };
+        kept.with_denials(&source).filter(|joined| *joined != current)?.write(&self.bucket.name)
+    }
+
     /// Returns whether the source's default encryption is SSE-KMS or DSSE-KMS.
     fn offers_kms(&self) -> Result<bool> {
         let Some(Value::Document(text)) = self.renamed(BucketEncryption::KIND) else { return Ok(false) };
@@ -376,7 +423,8 @@ impl<'a> Heir<'a> {
     }
 
     fn is_own(&self, kind: u8) -> bool {
-        let is_adopted = |value: &Value| self.state.adopted.contains(&value.stamp(kind));
+        let is_added = |value: &Value| kind == BucketPolicy::KIND && Policy::of(Some(value)).is_added();
+        let is_adopted = |value: &Value| self.state.adopted.contains(&value.stamp(kind)) || is_added(value);
         !self.is_initial(kind) && self.current.get(&kind).is_some_and(|value| !is_adopted(value))
     }
 

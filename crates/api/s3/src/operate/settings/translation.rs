@@ -151,46 +151,6 @@ pub(super) fn valid_denials(policy: &Value, bucket: &str) -> Option<Value> {
     denials(text).ok()?.filter(|text| BucketPolicy::parse(text.as_bytes(), bucket).is_ok()).map(Value::Document)
 }
 
-/// Returns whether `policy` contains each Deny statement of `source`.
-pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> bool {
-    let [(present, is_minio), (wanted, wants_minio)] = [policy, source].map(|value| {
-        let Some(Value::Document(text)) = value else { return (Vec::new(), false) };
-        let mut policy: Json = serde_json::from_str(text).unwrap_or_default();
-        let mut statements = policy.get_mut("Statement").map(wildcards::take_list).unwrap_or_default();
-        statements.iter_mut().for_each(normalize);
-        (statements, policy["Dialect"] == "MinIO")
-    });
-    // In MinIO's dialect, the same statement denies only anonymous requests.
-    let present = if is_minio && !wants_minio { Vec::new() } else { present };
-    wanted.iter().all(|statement| statement["Effect"] != "Deny" || present.contains(statement))
-}
-
-/// Returns a policy with the Deny statements of both policies, if `current` lacks one of `offered` and the result is
-/// valid for `bucket`.
-pub(super) fn joined_denials(current: &Value, offered: &Value, bucket: &str) -> Option<Value> {
-    if has_denials(Some(current), Some(offered)) {
-        return None;
-    }
-    let parse = |policy| {
-        let Value::Document(text) = valid_denials(policy, bucket)? else { return None };
-        serde_json::from_str::<Json>(&text).ok()
-    };
-    let (mut old, mut joined) = parse(current).zip(parse(offered))?;
-    // These members change the meaning of a statement.
-    if ["Version", "Dialect"].into_iter().any(|member| old.get(member) != joined.get(member)) {
-        return None;
-    }
-    let mut statements = wildcards::take_list(joined.get_mut("Statement")?);
-    let mut present = statements.clone();
-    present.iter_mut().for_each(normalize);
-    let mut kept = wildcards::take_list(old.get_mut("Statement")?);
-    // This also removes each `Sid`, which must be unique.
-    kept.iter_mut().for_each(normalize);
-    statements.extend(kept.into_iter().filter(|statement| !present.contains(statement)));
-    joined["Statement"] = statements.into();
-    valid_denials(&Value::Document(joined.to_string()), bucket)
-}
-
 /// Returns the origins of both values, unless they exceed the size limit.
 pub(super) fn joined_origins(current: Option<&Value>, offered: &Value) -> Option<Value> {
     let mut all = Vec::new();
@@ -199,19 +159,6 @@ pub(super) fn joined_origins(current: Option<&Value>, offered: &Value) -> Option
         all.extend(Origins::parse(text.as_bytes())?.all().iter().cloned());
     }
     Some(Origins::from_iter(all).text()).filter(|text| text.len() <= Origins::SIZE_MAX).map(Value::Document)
-}
-
-/// Normalizes a statement for comparison: removes its `Sid`, sorts lists, and unwraps single-element lists.
-fn normalize(json: &mut Json) {
-    match json {
-        Json::Object(fields) => {
-            fields.remove("Sid");
-            fields.values_mut().for_each(normalize);
-        }
-        Json::Array(values) if values.len() == 1 => *json = values.remove(0),
-        Json::Array(values) => values.sort_by_cached_key(Json::to_string),
-        _ => {}
-    }
 }
 
 /// Returns the policy with only its Deny statements, or `None` if it has none.

@@ -151,7 +151,7 @@ pub(crate) struct NewReplication {
     #[arg(long, requires = "two_way")]
     pub(crate) last_writer_wins: bool,
 
-    /// Pair copies of a bucket that differ, or continue a pair that was ended or has stopped: local, remote or both.
+    /// Pair copies of a bucket that differ, or continue a pair that has stopped: local, remote or both.
     ///
     /// With local or remote, that side is current, and the other side is made equal to it. The other side's versions
     /// stay in its snapshot before-recovery-… until you delete that. With both, each side receives the versions that it
