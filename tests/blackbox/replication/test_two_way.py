@@ -224,16 +224,20 @@ def test_either_side_ends_a_pair_and_a_replica_becomes_a_partner(here, there):
 
 
 @pytest.mark.parametrize("flags", [(), ("--two-way", ANY_WINS)], ids=["replica", "partner"])
-def test_the_forced_removal_of_a_bucket_sends_no_deletion(here, there, flags):
+def test_the_forced_removal_of_a_bucket_sends_no_deletion(here, there, link, flags):
     bucket = here.bucket({"key": b"1"})
     here.run("replicate", bucket, "tokyo", *flags)
     here.wait(bucket)
-    user = here.root.user("cleaner", allow("s3:*"))
+    user = here.root.user(f"cleaner-{bucket}", allow("s3:*"))
     keys = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}
     here.run("rb", "--force", f"s3://{bucket}", code=1, said="would empty its replicas too", **keys)
     assert contents(here.s3, bucket) == {"key": b"1"}
     here.run("rb", "--force", f"s3://{bucket}")
-    assert code(here.s3.head_bucket, Bucket=bucket) == "404" and contents(there.s3, bucket) == {"key": b"1"}
+    assert code(here.s3.head_bucket, Bucket=bucket) == "404"
+    # The next round ends the replication.
+    wait_until(lambda: call(here.server, "POST", "?stonecrop-sites&remove=tokyo")[0] == 204)
+    assert contents(there.s3, bucket) == {"key": b"1"}
+    add_site(here.run, "tokyo", link.endpoint)
 
 
 def test_a_pair_needs_the_root_user_here_and_the_right_to_replace_all_there(here, there, link):
