@@ -345,7 +345,7 @@ impl Round<'_> {
     /// Starts a replication pass: persists it, which fences a former leader, and takes its snapshot unless it already
     /// has one.
     async fn open(&mut self) -> Result<(SnapshotPin, u64)> {
-        let Buckets { sites, connection, .. } = &self.buckets;
+        let Buckets { sites, there, connection, .. } = &self.buckets;
         let Pair { source, progress: Progress { turn, open, .. }, .. } = self.pair.value;
         let new = || (SnapshotPin::new(holder(source), sites.env.random_u128()), self.now());
         let (snapshot, taken) = open.unwrap_or_else(new);

@@ -43,8 +43,9 @@ pub(super) async fn compare(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<R
             return Ok(Relation::Unrelated);
         }
     }
-    let here = buckets.compute_digest(Side::Here, all.clone()).await?;
-    let there = buckets.compute_digest(Side::There, all.clone()).await?;
+    let sse_c = buckets.sites.sse_c_with(&buckets.there).await?;
+    let here = buckets.compute_digest_as(Side::Here, all.clone(), sse_c).await?;
+    let there = buckets.compute_digest_as(Side::There, all.clone(), sse_c).await?;
     if here.readable() == there.readable() {
         return Ok(Relation::Equal(BySide::new(here, there)));
     }
