@@ -184,6 +184,8 @@ impl Endpoint {
         }
         let now = self.skew.as_ref().map_or(now, |skew| skew.applied_to(now));
         let sign_error = |error: &dyn std::fmt::Display| Error::Sign { reason: error.to_string() };
+        // The holder of a presigned URL does not send the endpoint's headers.
+        let common = settings.expires_in.is_none().then_some(&self.headers);
         settings.percent_encoding_mode = PercentEncodingMode::Single;
         settings.uri_path_normalization_mode = UriPathNormalizationMode::Disabled;
         let identity = credentials.into();
@@ -210,6 +212,7 @@ impl Endpoint {
         let own = call
             .headers
             .iter()
+            .chain(common.into_iter().flatten())
             .filter_map(|(name, value)| Some((name.as_str(), str::from_utf8(value.as_bytes()).ok()?)));
         let headers = std::iter::once(("host", authority)).chain(own);
         let body = match call.cover {
