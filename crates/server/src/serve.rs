@@ -501,7 +501,7 @@ async fn open<'a>(
     let keyring = Keyring::new(env.clone(), stack.cluster.clone(), &config.cluster);
     let master_keys = MasterKeys::unlock(&keyring, &stack.store, &config.keys, authorities).await?;
     master_keys.clone().start_resuming(tasks.group());
-    let may_lack_keys = keyring.may_lack_keys(&config.keys).await?;
+    let may_lack_keys = master_keys.may_lack_keys().await?;
     let vault_watch = VaultWatch::if_needed(&env, &stack.store).await;
     tier::S3Connector::install(&env, &stack.store, authorities, crate::config::forward_proxies());
     let (pair, origin, directory) = keyring.root(&config.root_start()).await?;

@@ -153,6 +153,23 @@ def test_a_write_that_passes_the_fence_is_kept_and_each_rollback_needs_a_choice(
     assert new_keys(server.restart()) == ["new-ours"]
 
 
+def test_a_freed_volume_no_longer_needs_the_variable_with_minios_key(on_volume):
+    server = on_volume("encrypted").start()
+    run(server, "free", "--yes", "--discard-omitted")
+    keys = {"AWS_ACCESS_KEY_ID": "root", "AWS_SECRET_ACCESS_KEY": "rootsecret"}
+    migration.run(server, "admin", "rotate-master-key", str(server.root / "master.toml"), "--yes", **keys)
+    server.stop()
+    secret = server.environment.pop("MINIO_KMS_SECRET_KEY").split(":")[1].encode()
+    s3, encrypted_count = server.start().client(), 0
+    for bucket, objects in server.served["buckets"].items():
+        for key, version in ((key, version) for key in objects for version in objects[key] if "sha256" in version):
+            found = s3.get_object(Bucket=bucket, Key=key, VersionId=version["id"])
+            assert hashlib.sha256(found["Body"].read()).hexdigest() == version["sha256"]
+            encrypted_count += "ServerSideEncryption" in found
+    assert encrypted_count
+    assert not any(secret in path.read_bytes() for path in server.root.glob("*/.stonecrop/**/*") if path.is_file())
+
+
 def test_omissions_need_consent_and_a_damaged_store_frees_nothing(on_volume):
     server = on_volume("omissions")
     server.flags += run(server, "check", *server.disks, code=1).split()[-2:]

@@ -135,6 +135,7 @@ impl Freeing {
         let volume = stop.run_until_cancelled(self.compare(request)).await.context(STOPPING)??;
         self.announce("verifying the store");
         stop.run_until_cancelled(self.verify()).await.context(STOPPING)??;
+        keyring::keep_minio_key(&self.cluster, &self.store, &self.adoption.config.keys).await?;
         self.announce("locking MinIO out, and comparing again");
         if let Err(error) = self.fence(volume, request, stop).await {
             self.adoption.lift_fences().await;

@@ -129,7 +129,7 @@ impl Keyring {
     /// # Errors
     ///
     /// Fails if the key file or the metadata cannot be read.
-    pub async fn may_lack_keys(&self, config: &KeysConfig) -> anyhow::Result<bool> {
+    pub(crate) async fn may_lack_keys(&self, config: &KeysConfig) -> anyhow::Result<bool> {
         let keys = local_keys(&self.env, config.service.as_ref())?;
         let (view, limit) = (self.cluster.consensus().read().await?.view, keys.len() + 1);
         let prefix = format!("agreed/{}", fingerprint_document(&named_document("")));

@@ -39,6 +39,8 @@ pub struct MasterKeys {
 
 struct InUse {
     envelopes: Arc<Envelopes>,
+    /// The named keys that `envelopes` has.
+    config: KeysConfig,
     /// The history whose keys `envelopes` has.
     loaded: Mutex<Recorded>,
 }
@@ -69,12 +71,22 @@ impl MasterKeys {
         });
         this.respond_to_nodes();
         let (recorded, masters) = this.find_at_start(store, config).await?;
+        let config = &keyring.with_minio_key(&masters, config).await?;
         keyring.check_named_keys(store, &masters[0], config).await?;
         let envelopes = keys::envelopes(&keyring.env, &masters, config, authorities)?;
         store.keys().unlock(envelopes.clone());
         *this.turn.lock().await = masters.len();
-        this.in_use.get_or_init(|| InUse { envelopes, loaded: Mutex::new(recorded) });
+        this.in_use.get_or_init(|| InUse { envelopes, config: config.clone(), loaded: Mutex::new(recorded) });
         Ok(this)
+    }
+
+    /// Returns whether objects may need a key that this node lacks.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the key file or the metadata cannot be read.
+    pub async fn may_lack_keys(&self) -> anyhow::Result<bool> {
+        self.keyring.may_lack_keys(&self.in_use()?.config).await
     }
 
     async fn find_at_start(&self, store: &Store, config: &KeysConfig) -> anyhow::Result<(Recorded, Vec<MasterKey>)> {

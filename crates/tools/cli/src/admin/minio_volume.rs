@@ -72,7 +72,8 @@ fn confirm(
     let consent = if arguments.yes { Consent::Given } else { Consent::Ask };
     let answer = consent.confirm(&format!(
         "{}: Incomplete uploads and the records of failed writes were not copied (`stonecrop minio-volume check` lists \
-         them).{omitted} Permanently delete these and all other files of MinIO in {}, and give up the rollback?",
+         them).{omitted} If the server has MINIO_KMS_SECRET_KEY, the store keeps that key on its disks. \
+         Permanently delete these and all other files of MinIO in {}, and give up the rollback?",
         session.url,
         status.drives.join(", ")
     ));
@@ -87,7 +88,6 @@ fn describe(FreeStatus { deleted_files, kept_count, kept, .. }: &FreeStatus) -> 
         0 => "The volume is freed.\n".to_owned(),
         _ => format!("The volume is freed: deleted {} of MinIO.\n", count(*deleted_files, "file")),
     };
-    text += "If MinIO had MINIO_KMS_SECRET_KEY, keep that key: encrypted objects still need it.\n";
     if 0 < *kept_count {
         text += &format!("Left {} in place:\n", count(*kept_count, "path"));
         text.extend(kept.iter().map(|path| format!("  {path}\n")));
