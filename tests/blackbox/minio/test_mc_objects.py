@@ -139,6 +139,18 @@ def test_customer_keys_apply_by_prefix(mc, s3, bucket, at, tmp_path):
     assert not versions(s3, bucket)
 
 
+@pytest.mark.parametrize("command", ["cp", "mirror"])
+@pytest.mark.parametrize(("method", "alias"), [("SSE-S3", "twin"), ("SSE-C", "twin"), ("SSE-C", "store")])
+def test_the_copy_of_an_encrypted_object_is_plain_only_on_request(mc, store, s3, bucket, at, command, method, alias):
+    mc.variables["MC_HOST_twin"] = mc.variables["MC_HOST_store"].replace("127.0.0.1", "localhost")
+    s3.put_object(Bucket=bucket, Key="in/key", Body=b"secret", **(customer(1) if method == "SSE-C" else {"ServerSideEncryption": "AES256"}))
+    words = [command, *["--recursive"] * (command == "cp"), *["--enc-c", f"{at}/in/={'01' * 32}"] * (method == "SSE-C")]
+    for folder, flags, encryption in (("kept", [], "AES256"), ("plain", ["--allow-unencrypted"], None)):
+        mc(*words, *flags, f"{at}/in/", f"{alias}/{bucket}/{folder}/")
+        found = s3.get_object(Bucket=bucket, Key=f"{folder}/key")
+        assert (found["Body"].read(), found.get("ServerSideEncryption")) == (b"secret", encryption)
+
+
 def test_preserved_files_keep_mode_and_time_and_are_not_copied_again(mc, at, tmp_path):
     write(tmp_path, {"in/tool": b"x"})
     (tmp_path / "in/tool").chmod(0o4750)

@@ -26,7 +26,7 @@ impl WriteArguments {
         Ok(shell.transferring(TransferOptions {
             headers: self.headers(shell.env.clock.now())?,
             encryption: self.encryption(shell)?,
-            relays_encryption: !self.allow_unencrypted && !shell.services.is_mc(),
+            relays_encryption: !self.allow_unencrypted,
             preserves: self.preserve,
             parts_at_once: self.parallel.map_or(usual.parts_at_once, usize::from),
             files_at_once: self.max_workers.filter(|count| 0 < *count).map(u32::from),

@@ -20,7 +20,7 @@ pub(crate) struct TransferOptions {
     pub(crate) headers: HeaderMap,
     /// The headers for server-side encryption, by the start of the target's path. The longest match applies.
     pub(crate) encryption: Vec<(String, HeaderMap)>,
-    /// Whether a copy to another service requests the encryption of its source.
+    /// Whether a copy requests encryption if its source has SSE-C, or is encrypted in another service.
     pub(crate) relays_encryption: bool,
     /// Whether the attributes of files and the tags of objects are kept.
     pub(crate) preserves: bool,

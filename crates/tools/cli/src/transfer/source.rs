@@ -169,15 +169,16 @@ pub(crate) fn headers_of(path: &Path) -> HeaderMap {
     HeaderMap::from_iter([(http::header::CONTENT_TYPE, HeaderValue::from_static(kind))])
 }
 
-/// Returns the headers that give a copy in another service the protection of `source`, with that service's own key.
-fn encryption_of(source: &Description) -> HeaderMap {
+/// Returns the headers that give a copy the protection of `source`, with the key of the target's service.
+pub(super) fn encryption_of(source: &Description) -> HeaderMap {
     const ENCRYPTION: HeaderName = HeaderName::from_static("x-amz-server-side-encryption");
     // Amazon S3 gives SSE-S3 to all objects, so it is not a choice of their owner there.
     let is_amazon = source.headers.get("server").is_some_and(|server| server == "AmazonS3");
     let method = if source.has_restricting_kms() {
         Some("aws:kms")
     } else {
-        (source.headers.contains_key(ENCRYPTION) && !is_amazon).then_some("AES256")
+        let has_customer_key = source.headers.contains_key("x-amz-server-side-encryption-customer-algorithm");
+        (has_customer_key || source.headers.contains_key(ENCRYPTION) && !is_amazon).then_some("AES256")
     };
     method.map(|method| (ENCRYPTION, HeaderValue::from_static(method))).into_iter().collect()
 }

@@ -10,7 +10,7 @@ use s3_client::{Checksum, ChecksumKind, ObjectName, Part, Service, Upload};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::options::customer_key;
-use super::source::Source;
+use super::source::{Source, encryption_of};
 use super::upload_record::UploadRecord;
 use super::{Mover, file_attributes, part_size, part_size_min, ranges};
 use crate::services::place::Remote;
@@ -47,13 +47,20 @@ impl Mover {
             if self.options.preserves { tags_of(source).await.map_err(source.error())? } else { HeaderMap::new() };
         let (mut source, encryption) = Source::object(source, size, self.options.part_size).await?;
         let inherits = self.options.relays_encryption && !encryption.is_empty() && !self.options.encrypts(target);
-        if inherits && !self.encrypts_by_default(target).await {
+        let requests = inherits && !self.encrypts_by_default(target).await;
+        if requests {
             source = source.with_headers(encryption);
         }
         if let Source::Whole { .. } = source {
             self.options.download_limit.pass(size).await;
         }
-        self.send(source.with_headers(self.options.headers_for(target, kept)), memory, target).await
+        match self.send(source.with_headers(self.options.headers_for(target, kept)), memory, target).await {
+            Err(Error::Service { place, source }) if requests && source.has_code(&["NotImplemented"]) => {
+                let advice = "The source is encrypted: --allow-unencrypted permits an unencrypted copy";
+                Err(Error::Refused { place, message: format!("{}. {advice}", source.summary()) })
+            }
+            sent => sent,
+        }
     }
 
     /// Uploads `source`. `memory` is the reservation for a body that is already in memory.
@@ -186,8 +193,14 @@ impl Mover {
         let service = &target.service;
         let description =
             service.head(source).await.map_err(target.with_bucket(source.bucket).at(source.key).error())?;
-        let mut headers = if self.options.encrypts(target) { HeaderMap::new() } else { description.encryption() };
-        if !headers.is_empty() && source.bucket != target.bucket && self.encrypts_by_default(target).await {
+        let mut headers = description.encryption();
+        // The server cannot reuse the customer key (SSE-C) of a source.
+        let is_new = headers.is_empty();
+        if is_new && self.options.relays_encryption {
+            headers = encryption_of(&description);
+        }
+        let yields = !headers.is_empty() && (is_new || source.bucket != target.bucket);
+        if self.options.encrypts(target) || yields && self.encrypts_by_default(target).await {
             headers.clear();
         }
         if description.size <= COPY_SIZE_MAX {

@@ -54,7 +54,7 @@ pub(crate) struct WriteArguments {
     #[arg(long, value_name = "PATH=NAME", value_delimiter = ',')]
     pub(crate) enc_kms: Vec<String>,
 
-    /// Do not request the encryption of the source object for a copy to another service.
+    /// Do not request encryption for the copy of an object that has SSE-C, or is encrypted in another service.
     #[arg(long)]
     pub(crate) allow_unencrypted: bool,
 
