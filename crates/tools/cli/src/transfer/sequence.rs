@@ -8,6 +8,7 @@ use http::HeaderMap;
 use s3_client::{Checksum, ChecksumKind, Part, Summing, Upload};
 
 use super::upload::complete;
+use super::upload_record::UploadRecord;
 use super::{Mover, PART_SIZE, part_size};
 use crate::services::place::Remote;
 use crate::{Error, Result};
@@ -81,7 +82,7 @@ impl Mover {
 
     /// Uploads `body` with `headers`. The request that commits the object also has the headers `commit`.
     ///
-    /// A sequence cannot resume, so a multipart upload first aborts the incomplete uploads of its key.
+    /// A sequence cannot resume, so a multipart upload first aborts the one that an interrupted run has left.
     pub(crate) async fn send_sequence(
         &self,
         body: Sequence,
@@ -99,13 +100,24 @@ impl Mover {
             self.progress.advance(size);
             return Ok(());
         }
-        abort_uploads(target).await?;
+        // A conversion keeps no records, and its target has no other client.
+        let record = if self.records.as_os_str().is_empty() {
+            abort_uploads(target).await?;
+            None
+        } else {
+            UploadRecord::open(&self.env, &self.records, "sequence", target).await
+        };
+        if let Some(id) = record.as_ref().and_then(UploadRecord::id) {
+            abort(target, &Upload::new(&target.bucket, &target.key, id)).await?;
+        }
         let upload = target.service.begin_upload(target.name(), headers).await.map_err(target.error())?;
+        record.iter().for_each(|record| record.write(&upload.id));
         let upload = Upload { completion: commit, ..upload };
         let sent = self.send_sequence_parts(body, target, &upload).await;
         if sent.is_err() {
             abort(target, &upload).await?;
         }
+        record.into_iter().for_each(UploadRecord::remove);
         sent
     }
 
