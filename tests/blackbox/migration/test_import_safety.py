@@ -91,7 +91,7 @@ def test_a_service_account_is_a_key_of_its_parent(admin, take):
     for _ in range(2):
         take({"owner": [EVERYTHING]}, {"job": job}, code=0)
     assert [key["AccessKeyId"] for key in admin.list_access_keys(UserName="owner")["AccessKeyMetadata"]] == ["owner", "job"]
-    for change in ({"name": "other"}, {"description": ""}, {"sessionPolicy": {"Version": "", "Statement": None}}):
+    for change in ({"name": "other"}, {"description": ""}):
         assert set(take({"owner": [EVERYTHING]}, {"job": job | change})) == {"key job"}
 
 
@@ -142,14 +142,14 @@ def test_a_bucket_policy_gives_users_nothing_that_it_denies_to_anonymous_callers
     assert statuses == [200, 403]
 
 
-def test_keys_that_were_removed_between_two_imports_are_reported(admin, take):
+def test_an_active_key_that_no_import_has_recorded_is_reported(admin, take):
     admin.create_user(UserName="native")
     admin.create_access_key(UserName="native")
-    take({"stayer": [EVERYTHING], "leaver": [EVERYTHING]}, {"leaked": {"parent": "stayer"}}, code=0)
+    take({"stayer": [EVERYTHING]}, code=0)
+    key = admin.create_access_key(UserName="stayer")["AccessKey"]["AccessKeyId"]
     differences = take({"stayer": [EVERYTHING]})
-    assert set(differences) == {"key leaver", "key leaked"} and differences["key leaked"].startswith("extra")
-    for user, key in (("leaver", "leaver"), ("stayer", "leaked")):
-        admin.update_access_key(UserName=user, AccessKeyId=key, Status="Inactive")
+    assert set(differences) == {f"key {key}"} and differences[f"key {key}"].startswith("extra")
+    admin.update_access_key(UserName="stayer", AccessKeyId=key, Status="Inactive")
     take({"stayer": [EVERYTHING]}, code=0)
 
 
@@ -193,7 +193,7 @@ def test_an_exact_import_of_an_empty_bucket_deletes_only_on_request(old, new, ol
     new.client().put_object(Bucket=old_bucket, Key="key")
     words = ["import", old.endpoint, "--bucket", old_bucket, "--exact"]
     assert "--allow-empty-source" in run(new, *words, code=1) and versions(new.client(), old_bucket)
-    run(new, *words, "--allow-empty-source")
+    run(new, *words, "--allow-empty-source", "--allow-changed-target")
     assert not versions(new.client(), old_bucket)
 
 
@@ -417,19 +417,18 @@ def test_acls_and_annotations_are_reported_until_the_target_has_them(old, new, o
     imported(new, old, "--bucket", old_bucket, "--verify")
 
 
-def test_an_import_warns_about_a_bucket_that_it_cannot_check_and_marks_it_before_it_compares(old, new, old_bucket):
-    words, warning = ["import", f"{old.endpoint}/{old_bucket}"], "cannot check whether clients"
+def test_an_import_refuses_a_bucket_with_objects_of_unknown_origin(old, new, old_bucket):
+    words, warning = ["import", f"{old.endpoint}/{old_bucket}"], "no record of an import"
     new.client().create_bucket(Bucket=old_bucket)
     new.client().put_object(Bucket=old_bucket, Key="written")
     # A run that changes nothing must not take the clients' objects for imported ones.
     assert warning not in run(new, *words, code=1)
     old.client().put_object(Bucket=old_bucket, Key="deleted")
-    with Gateway(old) as source:
-        is_copied = lambda: "deleted" in versions(new.client(), old_bucket)
-        source.rule = lambda it: refusal(400, "Cut") if "encoding-type" in it.path and is_copied() else None
-        assert warning in run(new, "import", f"{source.endpoint}/{old_bucket}", code=1)
-    new.client().delete_object(Bucket=old_bucket, Key="deleted")
-    assert "--allow-changed-target" in run(new, *words, code=1)
+    for flags in (["--dry-run"], [], ["--exact"]):
+        assert warning in run(new, *words, *flags, code=1)
+    assert set(versions(new.client(), old_bucket)) == {"written"}
+    run(new, *words, "--allow-changed-target", code=1)
+    assert set(versions(new.client(), old_bucket)) == {"written", "deleted"}
 
 
 @pytest.mark.skipif(bool(MINIO), reason="MinIO's SSE-KMS becomes SSE-S3")

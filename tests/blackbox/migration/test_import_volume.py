@@ -9,9 +9,8 @@ import pytest
 from botocore.exceptions import ClientError
 
 from support.gateway import Gateway, refusal
-from support.migration import environment, run, start
-from support.stonecrop import ROOT, binary, s3_client
-from support.terminal import Session
+from support.migration import run, start
+from support.stonecrop import ROOT, s3_client
 
 ARCHIVES = ROOT / "tests/minio-volumes"
 
@@ -108,15 +107,19 @@ def test_unreadable_versions_are_omitted_in_the_same_way_by_each_run(target, tmp
     assert "Uploads" not in s3.list_multipart_uploads(Bucket="full")
 
 
-def test_a_killed_import_leaves_no_upload_after_the_next(target, tmp_path):
-    volume = Volume("large", tmp_path)
+def test_the_next_import_aborts_the_upload_of_a_killed_one_and_no_other(target, tmp_path):
+    volume, s3 = Volume("large", tmp_path), target.client()
     with Gateway(target) as gateway:
         process = start(target, "import", *volume.drives, "--endpoint", gateway.endpoint)
         gateway.before_body = lambda it: (process.kill() or refusal(500, "InternalError")) if "partNumber" in it.path else None
         process.communicate()
-    assert target.client().list_multipart_uploads(Bucket="full")["Uploads"]
-    assert volume.differences(target, "--verify") == []
-    check_served(target.client(), volume)
+        gateway.before_body = lambda _: None
+        name = {"Bucket": "full", "Key": s3.list_multipart_uploads(Bucket="full")["Uploads"][0]["Key"]}
+        name["UploadId"] = s3.create_multipart_upload(**name)["UploadId"]
+        assert volume.differences(target, "--verify", "--endpoint", gateway.endpoint) == []
+    assert [upload["UploadId"] for upload in s3.list_multipart_uploads(Bucket="full").get("Uploads", [])] == [name["UploadId"]]
+    s3.abort_multipart_upload(**name)
+    check_served(s3, volume)
 
 
 def test_an_exact_import_keeps_the_last_copy_of_a_lost_version(target, tmp_path):
@@ -161,14 +164,3 @@ def test_mistakes_are_refused_before_any_write(target, tmp_path):
     assert not target.client().list_buckets()["Buckets"]
     (tmp_path / "key").write_text(volume.served["static_key"] + "\n")
     volume.run(target, "--no-objects", MINIO_KMS_SECRET_KEY="", MINIO_KMS_SECRET_KEY_FILE=str(tmp_path / "key"))
-
-
-def test_a_converted_volume_is_imported_again_only_after_a_confirmation(target, tmp_path):
-    volume = Volume("lenient", tmp_path)
-    (volume.root / "drive1/.stonecrop-converted").touch()
-    variables = environment(target, target.root) | volume.variables
-    with Session.interactive([binary(), "import", *volume.drives], "n", env=variables) as session:
-        assert session.process.wait(120) != 0
-    assert b"[y/N]" in session.shown and not target.client().list_buckets()["Buckets"]
-    assert "already converted" not in volume.run(target, "--dry-run", code=1)
-    assert "access keys that were deleted" in volume.run(target, "--yes", "--no-objects")

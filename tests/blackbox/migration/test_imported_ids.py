@@ -236,7 +236,8 @@ def test_an_import_reports_the_ids_that_a_lower_feature_level_did_not_keep(old, 
         assert "version IDs do not work for 3 versions" in run(server, "import", f"{old.endpoint}/{old_bucket}")
         run(server, "admin", "upgrade", "finish")
         Writer(old, old_bucket, seed=1).write(b"later")
-        summary = imported(server, old, "--bucket", old_bucket, "--exact")[1]
+        # That feature level has no import mark.
+        summary = imported(server, old, "--bucket", old_bucket, "--exact", "--allow-changed-target")[1]
         assert (summary["copied"], summary["changed_ids"]) == (1, 3)
     finally:
         store.kill()

@@ -49,7 +49,7 @@ def run(server, *words, code=0, **variables):
 def imported(server, old, *flags, code=0):
     """The table of differences of an import by subject, and its summary."""
     lines = run(server, "import", old.endpoint, "--json", *flags, code=code).split("\n")[:-1]
-    warnings = ("stonecrop: cannot check whether clients", "stonecrop: added ", "stonecrop: an import would refuse", "stonecrop: s3://")
+    warnings = tuple(f"stonecrop: {start}" for start in ("added ", "an import would refuse", "applied ", "disabled ", "s3://"))
     *rows, summary = [json.loads(line) for line in lines if not line.startswith(warnings)]
     assert summary["failed"] == 0, rows[:5]
     return {row["subject"]: f"{row['kind']}: {row['detail']}" for row in rows}, summary

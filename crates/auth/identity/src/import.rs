@@ -1,7 +1,7 @@
 //! Import of identities from another object store, and encryption of the credentials used to access other servers.
 //!
-//! An identity is created atomically with all its policies, because a missing policy might contain a `Deny`. An
-//! existing identity is never overwritten.
+//! An identity is created atomically with all its policies, because a missing policy might contain a `Deny`. Only
+//! `import_changes` changes an existing identity.
 
 use std::collections::BTreeSet;
 
@@ -116,7 +116,7 @@ impl Directory {
         secret.ok_or_else(|| Error::Damaged { name: address.to_owned() })
     }
 
-    fn check_foreign(&self, name: &str, identity: &ForeignIdentity) -> Result<()> {
+    pub(crate) fn check_foreign(&self, name: &str, identity: &ForeignIdentity) -> Result<()> {
         let name = name.to_owned();
         match identity {
             ForeignIdentity::Policy(text) => {
@@ -147,7 +147,7 @@ fn builtin(name: &str) -> Option<&'static managed::Builtin> {
 }
 
 /// Returns the ARN of the policy `name`. The account's own policy takes precedence over a built-in one.
-fn policy_arn(transaction: &Transaction<'_>, name: &str) -> Result<String> {
+pub(crate) fn policy_arn(transaction: &Transaction<'_>, name: &str) -> Result<String> {
     let root = Account::root();
     let own: Option<PolicyRecord> = transaction.find(root.account_id(), &fold(name))?;
     Ok(builtin(name)
@@ -161,7 +161,7 @@ fn grants_of(transaction: &Transaction<'_>, policies: &BTreeSet<String>) -> Resu
 }
 
 /// Returns a form of a policy in which formatting and order do not count. MinIO exports its sets in arbitrary order.
-fn canonical(text: &PolicyText) -> (Dialect, Value) {
+pub(crate) fn canonical(text: &PolicyText) -> (Dialect, Value) {
     fn normalize(json: &mut Value) {
         match json {
             Value::Object(fields) => {

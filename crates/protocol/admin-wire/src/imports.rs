@@ -21,6 +21,34 @@ pub struct IdentityImport {
     /// Whether to create an identity that was deleted after an earlier import. Otherwise the request is refused.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restore: bool,
+    /// The ID of the migration source. An identity that was imported from it receives the changes made there since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
+    /// Whether a policy, group or user that the identity needs is absent or different. The identity is then not
+    /// created, and gains no policy or group.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_dependency: bool,
+}
+
+/// All users and access keys that a migration source still has.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SourceIdentities {
+    /// The ID of the migration source.
+    pub source: String,
+    /// The names of its users.
+    pub users: BTreeSet<String>,
+    /// The IDs of its access keys.
+    pub keys: BTreeSet<String>,
+}
+
+/// The imported identities that a request has disabled, because their migration source has deleted them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct Revoked {
+    /// The names of the users.
+    pub users: Vec<String>,
+    /// The IDs of the access keys.
+    pub keys: Vec<String>,
 }
 
 /// An identity to import. Policies and groups are referenced by name and must already exist.
@@ -82,6 +110,9 @@ pub enum Identity {
 pub struct Imported {
     /// The result of the comparison with an existing identity of the same name.
     pub found: Presence,
+    /// Whether the source has changed the identity since its last import. `found` describes the state afterwards.
+    #[serde(default)]
+    pub changed: bool,
 }
 
 words! {
@@ -91,7 +122,7 @@ words! {
         Missing = "missing",
         /// An identity that is identical to the imported one already exists.
         Same = "same",
-        /// A different identity with the same name exists and is left unchanged.
+        /// A different identity with the same name exists.
         Different = "different",
     }
 }

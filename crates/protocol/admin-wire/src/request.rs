@@ -131,6 +131,7 @@ routes! {
     stop_heal() = POST "heal/stop" -> work::Done;
     held() = GET "held" -> work::Held;
     import_identity() body imports::IdentityImport = POST "imports" -> imports::Imported;
+    revoke_imported() body imports::SourceIdentities = POST "import-revocations" -> imports::Revoked;
     list_jobs() = GET "jobs" -> jobs::ClusterJobs;
     create_join_token() = POST "join-tokens" -> cluster::JoinToken;
     list_limits() = GET "limits" -> limits::RateLimits;

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use env::UnixMillis;
 use http::{HeaderMap, Method, Response, StatusCode};
 use md5::{Digest, Md5};
-use s3_wire::replica::IMPORTING;
 use s3_wire::replica::SNOWBALL_EXTRACT;
 use s3_wire::table_files::KEEP_TABLES;
 use s3_wire::timestamp;
@@ -329,16 +328,6 @@ impl Service {
     pub async fn delete_same_outside_tables(&self, name: ObjectName<'_>, etag: Option<&str>) -> Result<()> {
         let call = Call::new(Method::DELETE, object_path(name.bucket, name.key, name.version));
         self.delete_if(call.with_header(KEEP_TABLES, "true")?, etag).await
-    }
-
-    /// Like [`Service::delete_same`], but Stonecrop does not count the deletion as a change by a client.
-    ///
-    /// # Errors
-    ///
-    /// Same as [`Service::buckets`].
-    pub async fn delete_same_for_import(&self, name: ObjectName<'_>, etag: Option<&str>) -> Result<()> {
-        let call = Call::new(Method::DELETE, object_path(name.bucket, name.key, name.version));
-        self.delete_if(call.with_header(IMPORTING, "true")?, etag).await
     }
 
     async fn delete_if(&self, mut call: Call, etag: Option<&str>) -> Result<()> {

@@ -1,6 +1,6 @@
 //! The headers of replication and migration requests from one object store to another.
 
-/// The header of a DeleteObject request that an import sends. Such a deletion is no change by a client.
+/// The header of an import's requests. With the value `checked`, a change fails once a client has changed the bucket.
 pub const IMPORTING: &str = "x-stonecrop-importing";
 
 /// The header with the original last-modified time of a replicated version, in RFC 3339 format.

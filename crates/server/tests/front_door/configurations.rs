@@ -185,7 +185,7 @@ async fn of_concurrent_changes_that_replace_the_same_rules_only_one_succeeds() {
 async fn an_import_begins_only_while_the_objects_are_as_the_last_one_has_left_them() {
     let door = Door::open().await;
     let step = async |step: &str| door.post(&format!("/bucket?stonecrop-import&step={step}")).send().await.error().0;
-    assert_eq!(door.post("/bucket?stonecrop-import&step=begin").send().await.text(), r#"{"checked":true}"#);
+    assert_eq!(door.post("/bucket?stonecrop-import&step=check").send().await.text(), r#"{"checked":true}"#);
     door.store("kept", "1").await;
     assert_eq!(door.post("/bucket?stonecrop-import&step=begin").send().await.text(), r#"{"checked":false}"#);
     for (key, content) in [("added", Some("")), ("added", None), ("kept", Some("2")), ("kept", None)] {
@@ -199,4 +199,25 @@ async fn an_import_begins_only_while_the_objects_are_as_the_last_one_has_left_th
         assert_eq!([step("force").await, step("begin").await], [200; 2]);
     }
     assert_eq!(step("other").await, 400);
+}
+
+#[tokio::test]
+async fn a_change_by_a_client_stops_an_unfinished_import() {
+    let door = Door::open().await;
+    let step = async |step: &str| door.post(&format!("/bucket?stonecrop-import&step={step}")).send().await.error().0;
+    let import = async |kind| door.put("/bucket/key").header("x-stonecrop-importing", kind).send().await.error().0;
+    let changes = [
+        door.put("/bucket/key"),
+        door.put("/bucket/copy").header("x-amz-copy-source", "/bucket/key"),
+        door.put("/bucket/key?tagging").body("<Tagging><TagSet></TagSet></Tagging>"),
+        door.put("/bucket/renamed?renameObject").header("x-amz-rename-source", "/bucket/key"),
+        door.delete("/bucket/key?tagging"),
+        door.delete("/bucket/key"),
+    ];
+    for (index, change) in changes.into_iter().enumerate() {
+        assert_eq!([step("force").await, import("checked").await, step("check").await], [200; 3], "{index}");
+        assert!(change.send().await.status.is_success(), "{index}");
+        assert_eq!([import("checked").await, import("forced").await], [412, 200], "{index}");
+        assert_eq!([step("end").await, step("begin").await], [200, 412], "{index}");
+    }
 }

@@ -14,9 +14,9 @@ use parking_lot::Mutex;
 use replication_wire::protocol::SnapshotPin;
 use s3_wire::ErrorCode;
 use s3_wire::snapshots::is_inventory_name;
-use store::Store;
 use store::bucket::{Bucket, BucketId, ConfigurationKind, Hlc, SNAPSHOT_SEPARATOR};
 use store::snapshot::SnapshotKind;
+use store::{ImportState, Store};
 
 use crate::{Error, Lineage, Result};
 
@@ -105,6 +105,8 @@ pub struct Settings {
     pub abac: Option<Abac>,
     /// The default storage class of new objects.
     pub storage_class: Option<DefaultStorageClass>,
+    /// The state of the import mark.
+    pub import: Option<ImportState>,
     /// The buckets that this one was forked from.
     pub lineage: Lineage,
 }
@@ -154,6 +156,7 @@ impl Settings {
             public_access: read(store, bucket).await?,
             // ACLs grant nothing in a deleted bucket, so its owner must be able to recover all objects.
             ownership: Some(ObjectOwnership::BucketOwnerEnforced),
+            import: store.buckets().import_state(bucket).await?,
             lineage: read_lineage(store, bucket, &mut 0).await?,
             tags: read(store, bucket).await?,
             abac: read(store, bucket).await?,

@@ -2,7 +2,7 @@
 //!
 //! Other totals show that something else has changed the bucket since, as clients do after their switch. Another
 //! import would undo these changes. The totals show nothing while an import runs, or after an interrupted one. Each
-//! deletion by a client then outdates the mark, so that the next import does not restore the object.
+//! change by a client then outdates the mark.
 
 use std::ops::Bound;
 
@@ -19,7 +19,31 @@ const RUNNING: &[u8] = b"running";
 /// The feature level from which [`RUNNING`] is written.
 const RUNNING_LEVEL: level::FeatureLevel = 9;
 
+/// The state of a bucket's import mark.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ImportState {
+    /// An import is running, or was interrupted.
+    Running,
+    /// An import has ended, and the mark has the totals of that time.
+    Ended,
+    /// A client has changed the bucket since.
+    Outdated,
+}
+
 impl Buckets<'_> {
+    /// Returns the state of the bucket's import mark, if it has one.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn import_state(self, bucket: &Bucket) -> Result<Option<ImportState>> {
+        Ok(self.configuration(bucket, KIND).await?.map(|mark| match &mark[..] {
+            RUNNING => ImportState::Running,
+            OUTDATED => ImportState::Outdated,
+            _ => ImportState::Ended,
+        }))
+    }
+
     /// Marks the bucket's present totals as the result of an import. Any mark but that of a running import
     /// stays. Does nothing below the feature level of marks.
     ///
@@ -28,15 +52,16 @@ impl Buckets<'_> {
     /// Those of [`Buckets::set_configuration`].
     pub async fn mark_imported(self, bucket: &Bucket) -> Result<()> {
         let level = self.cluster.consensus().newest().view.level();
-        if level < level::IMPORT_MARKS || self.configuration(bucket, KIND).await?.is_some_and(|mark| mark != RUNNING) {
+        let (mark, unchanged) = self.configuration_for_update(bucket, KIND).await?;
+        if level < level::IMPORT_MARKS || mark.is_some_and(|mark| mark != RUNNING) {
             return Ok(());
         }
         let mark = self.present_mark(bucket).await?;
-        self.set_configuration(bucket, KIND, Some(mark)).await
+        self.set_configuration(&unchanged, KIND, Some(mark)).await
     }
 
     /// Returns whether the bucket's import mark differs from its totals, or the imported bucket was replaced.
-    /// Returns `None` if the bucket has objects, and no mark of an import that has ended.
+    /// Returns `None` if the bucket has objects and no mark.
     ///
     /// # Errors
     ///
@@ -44,9 +69,9 @@ impl Buckets<'_> {
     pub async fn has_changed_since_import(self, bucket: &Bucket) -> Result<Option<bool>> {
         let present = self.present_mark(bucket).await?;
         Ok(match self.configuration(bucket, KIND).await? {
-            Some(mark) if mark != RUNNING => Some(mark != present),
-            _ if self.replaces_import(bucket).await? => Some(true),
-            _ => present.iter().all(|byte| *byte == 0).then_some(false),
+            Some(mark) => Some(mark != RUNNING && mark != present),
+            None if self.replaces_import(bucket).await? => Some(true),
+            None => present.iter().all(|byte| *byte == 0).then_some(false),
         })
     }
 
@@ -64,29 +89,13 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// Outdates the mark of a running or interrupted import. Call it before a client deletes objects.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Buckets::set_configuration`].
-    pub async fn outdate_running_import(self, bucket: &Bucket) -> Result<()> {
-        if self.configuration(bucket, KIND).await?.is_some_and(|mark| mark == RUNNING) {
-            self.set_configuration(bucket, KIND, Some(OUTDATED.to_vec())).await?;
-        }
-        Ok(())
-    }
-
-    /// Makes the import mark differ, if an import has ended. Call it after a change of tags or locks, which leaves the
-    /// totals unchanged.
+    /// Makes the import mark differ from all totals. Call it before a change by a client that the totals would miss.
     ///
     /// # Errors
     ///
     /// Those of [`Buckets::set_configuration`].
     pub async fn outdate_import_mark(self, bucket: &Bucket) -> Result<()> {
-        if self.configuration(bucket, KIND).await?.is_some_and(|mark| mark != OUTDATED && mark != RUNNING) {
-            self.set_configuration(bucket, KIND, Some(OUTDATED.to_vec())).await?;
-        }
-        Ok(())
+        self.set_configuration(bucket, KIND, Some(OUTDATED.to_vec())).await
     }
 
     async fn present_mark(self, bucket: &Bucket) -> Result<Vec<u8>> {

@@ -14,6 +14,9 @@ use crate::error::Result;
 /// The number of settings that a record keeps. It exceeds the number that an import copies.
 const SETTING_COUNT_MAX: usize = 32;
 
+/// The entry of a record which shows that an earlier import has left only a mark, as those of release 0.8 do.
+const UNRECORDED: &str = "unrecorded";
+
 /// The record of a bucket name in one account.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Record {
@@ -37,6 +40,9 @@ impl Buckets<'_> {
     ) -> Result<BTreeMap<String, String>> {
         let found = self.import_record(&bucket.owner, &bucket.name).await?;
         let mut record = found.clone().unwrap_or(Record { id: bucket.id, settings: BTreeMap::new() });
+        if found.is_none() && self.import_state(bucket).await?.is_some() {
+            record.settings.insert(UNRECORDED.to_owned(), String::new());
+        }
         record.settings.extend(setting);
         if found.as_ref() != Some(&record) && record.settings.len() <= SETTING_COUNT_MAX {
             self.write_import_record(bucket, &record).await?;
@@ -53,22 +59,33 @@ impl Buckets<'_> {
         Ok(self.import_record(owner, name).await?.is_some())
     }
 
-    /// Records that the identity `name` of the given `kind` was imported. Durable on return.
+    /// Stores the `record` of the imported identity `name` of the given `kind`. Durable on return.
     ///
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be changed.
-    pub async fn record_identity_import(self, kind: &str, name: &str) -> Result<()> {
-        self.write_import_document(identity_document(kind, name), b"{}".to_vec()).await
+    pub async fn record_identity_import(self, kind: &str, name: &str, record: Vec<u8>) -> Result<()> {
+        self.write_import_document(identity_document(kind, name), record).await
     }
 
-    /// Returns whether [`Buckets::record_identity_import`] has recorded an identity.
+    /// Returns the record of an identity, if it was imported.
     ///
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be read.
-    pub async fn was_identity_imported(self, kind: &str, name: &str) -> Result<bool> {
-        Ok(self.import_document(identity_document(kind, name)).await?.is_some())
+    pub async fn identity_import(self, kind: &str, name: &str) -> Result<Option<Vec<u8>>> {
+        self.import_document(identity_document(kind, name)).await
+    }
+
+    /// Returns the records of all imported identities of the given `kind`.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn identity_imports(self, kind: &str) -> Result<Vec<Vec<u8>>> {
+        let prefix = identity_document(kind, "");
+        let found = self.metadata.query(move |view: &dyn View| query::documents(view, &prefix, None, usize::MAX));
+        Ok(found.await?.into_iter().map(|(_, document)| document.value.to_vec()).collect())
     }
 
     /// Returns whether an imported bucket was deleted, and `bucket` has taken its name.

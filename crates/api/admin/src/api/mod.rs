@@ -191,6 +191,7 @@ fn documented() -> OpenApiRouter<Guarded<AdminState>> {
         (routes!(shadows::pace_shadow), AnyOf(&[Action::AdminStartBatchJob])),
         (routes!(shadows::abandon_shadow), AnyOf(&[Action::AdminCancelBatchJob])),
         (routes!(imports::import_identity), AnyOf(&[Action::AdminImportIAM])),
+        (routes!(imports::revoke_imported), AnyOf(&[Action::AdminImportIAM])),
         (routes!(work::heal_status), AnyOf(&[Action::AdminServerInfo, Action::AdminHeal])),
         (routes!(work::lost_versions), AnyOf(&[Action::AdminHeal])),
         (routes!(work::start_heal), AnyOf(&[Action::AdminHeal])),

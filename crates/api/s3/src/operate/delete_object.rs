@@ -2,7 +2,6 @@
 
 use http::{HeaderMap, StatusCode};
 use iam::{Action, Permit};
-use s3_wire::replica::IMPORTING;
 use s3_wire::table_files::KEEP_TABLES;
 use s3_wire::timestamp;
 use s3_wire::xml::{Element, Writer};
@@ -12,7 +11,7 @@ use store::{Deleted, Deletion, Precondition, VersionName};
 use crate::authorize::{catalog, version_id};
 use crate::decode::digest;
 use crate::error::{Error, ErrorCode, Result};
-use crate::operate::extension::replica;
+use crate::operate::extension::{import, replica};
 use crate::operate::{Context, Permitted, object_lock};
 use crate::protocol::header::{condition, refusal, single};
 use crate::protocol::{Response, check_key, response};
@@ -37,10 +36,6 @@ pub(super) async fn delete_object(frontend: &Permitted<'_>, request: Request) ->
         }
     }
     let deletion = Deletion { key, version, conditions: precondition(&request.headers)?, governance, replica };
-    // An import writes its delete markers as replicas.
-    if deletion.replica.is_none() && !request.headers.contains_key(IMPORTING) {
-        note_deletion(frontend, request.found()).await;
-    }
     let deleted = ignore_missing(frontend.store.delete_object(request.found(), deletion).await)?;
     let mut response = response::empty(StatusCode::NO_CONTENT);
     response::set_version(response.headers_mut(), deleted.version);
@@ -48,12 +43,6 @@ pub(super) async fn delete_object(frontend: &Permitted<'_>, request: Request) ->
         response::set(response.headers_mut(), response::DELETE_MARKER, "true");
     }
     Ok(response)
-}
-
-/// Keeps a later import from restoring what a client deletes now.
-async fn note_deletion(frontend: &Permitted<'_>, bucket: &Bucket) {
-    // A store that is too full for the mark must still delete.
-    drop(Box::pin(frontend.store.buckets().outdate_running_import(bucket)).await);
 }
 
 /// Returns whether the client has asked to keep the files of tables (decision 0067).
@@ -147,7 +136,7 @@ pub(super) async fn delete_objects(frontend: &Context, mut request: Request) -> 
     let deletions = entries.iter().filter_map(|entry| entry.deletion.as_ref().ok().cloned()).collect();
     let outcomes = match permitted {
         Some(frontend) => {
-            note_deletion(&frontend, &bucket).await;
+            import::admit_change(&frontend, &request).await?;
             frontend.store.delete_objects(request.found(), deletions).await
         }
         None => Vec::new(),

@@ -74,6 +74,10 @@ macro_rules! handlers {
             };
             match (start, permitted) {
                 (Start::Unauthorized(start), _) => start(context, request),
+                (Start::Authorized(start), Some(permitted)) if import::watches(&request) => Box::pin(async move {
+                    import::admit_change(permitted, &request).await?;
+                    start(permitted, request).await
+                }),
                 (Start::Authorized(start), Some(permitted)) => start(permitted, request),
                 (Start::Authorized(_), None) => Box::pin(async { Err(ErrorCode::AccessDenied.into()) }),
             }

@@ -11,6 +11,7 @@ use store::object::{Governance, LegalHold, Retention};
 
 use crate::decode::digest;
 use crate::error::{Error, ErrorCode, Result};
+use crate::operate::extension::import;
 use crate::operate::{Context, Permitted};
 use crate::protocol::header::lock;
 use crate::protocol::{Response, response};
@@ -109,8 +110,8 @@ pub(super) async fn put_object_retention(frontend: &Context, mut request: Reques
     };
     let governance = governance(frontend, &request, request.key())?;
     let (bucket, key) = (request.found(), request.key());
+    import::admit_change(frontend, &request).await?;
     frontend.store.object_settings().set_retention(bucket, key, version, retention, governance).await?;
-    frontend.store.buckets().outdate_import_mark(bucket).await?;
     Ok(response::empty(StatusCode::OK))
 }
 
@@ -132,8 +133,8 @@ pub(super) async fn put_object_legal_hold(frontend: &Context, mut request: Reque
     let frontend = &frontend.permitted(&frontend.check_described(&mut request, Action::PutObjectLegalHold).await?);
     require_lock(&request)?;
     let hold: LegalHold = status.and_then(lock::parse_hold).ok_or(ErrorCode::MalformedXml)?;
+    import::admit_change(frontend, &request).await?;
     frontend.store.object_settings().set_legal_hold(request.found(), request.key(), version, hold).await?;
-    frontend.store.buckets().outdate_import_mark(request.found()).await?;
     Ok(response::empty(StatusCode::OK))
 }
 

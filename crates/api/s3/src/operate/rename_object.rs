@@ -9,6 +9,7 @@ use store::{Object, Precondition, ReadConditions};
 use crate::authorize::{catalog, resulting};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Context;
+use crate::operate::extension::import;
 use crate::protocol::header::{condition, single};
 use crate::protocol::{Response, check_key, response};
 use crate::request::Request;
@@ -43,7 +44,9 @@ pub(super) async fn rename_object(frontend: &Context, mut request: Request) -> R
     // Without conditions, a concurrent overwrite of the source is no reason to fail.
     let rename = RenameRequest { expected: object.filter(|_| resulting::has_conditions(&request)), ..rename };
 
-    let result = frontend.permitted(&permit).store.rename_object(request.found(), request.key(), rename).await?;
+    let frontend = &frontend.permitted(&permit);
+    import::admit_change(frontend, &request).await?;
+    let result = frontend.store.rename_object(request.found(), request.key(), rename).await?;
 
     let mut renamed = response::empty(StatusCode::OK);
     response::set_written(&mut renamed, &result);

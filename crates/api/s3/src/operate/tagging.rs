@@ -8,6 +8,7 @@ use store::VersionName;
 
 use crate::decode;
 use crate::error::Result;
+use crate::operate::extension::import;
 use crate::operate::{Context, Permitted};
 use crate::protocol::header::tagging;
 use crate::protocol::{Response, response};
@@ -32,6 +33,7 @@ pub(super) async fn put_object_tagging(frontend: &Context, mut request: Request)
     let action = request.operation.action(&request.query);
     let frontend = &frontend.permitted(&frontend.check_described(&mut request, action).await?);
     let tags = tags?;
+    import::admit_change(frontend, &request).await?;
     set(frontend, request, version, tags, StatusCode::OK).await
 }
 
@@ -58,7 +60,6 @@ async fn set(
         version => version,
     };
     frontend.store.object_settings().set_tags(bucket, key, version, tags).await?;
-    frontend.store.buckets().outdate_import_mark(bucket).await?;
     let mut response = response::empty(status);
     response::set_version(response.headers_mut(), version);
     Ok(response)

@@ -45,13 +45,13 @@ pub(crate) struct ImportArguments {
     dry_run: bool,
     /// Permanently delete versions that exist only in the target, and replace objects and settings that differ.
     ///
-    /// Buckets and identities that exist only in the target are kept, and so are identities that differ.
+    /// Buckets and identities that exist only in the target are kept. This flag has no effect on identities.
     #[arg(long)]
     exact: bool,
     /// Allow --exact to delete all versions in a target bucket whose source bucket is empty.
     #[arg(long, requires = "exact")]
     allow_empty_source: bool,
-    /// Undo the changes that were made in the target since the last import.
+    /// Undo the changes that were made in the target, and import into buckets that have other objects.
     ///
     /// This restores the buckets, objects, settings and identities that were deleted there. With --exact, it also
     /// deletes the objects that clients have written, and replaces their tags, locks and settings.

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{pending, select};
-use minio_volume::{CONVERTED, Stamp, StaticKey, Volume};
-use parking_lot::Mutex;
+use minio_volume::{Stamp, StaticKey, Volume};
 use s3_client::Service;
+use s3_wire::replica::IMPORTING;
 use zeroize::Zeroizing;
 
 use super::report::Report;
@@ -74,9 +74,6 @@ impl Shell {
         if let (Some(user), Some(password)) = (&root_user, self.minio_variable("MINIO_ROOT_PASSWORD")?) {
             volume = volume.with_root(user, &password);
         }
-        if options.mode == Mode::Act {
-            self.confirm_converted(&drives).await?;
-        }
         let stamp = self.stamp(&drives).await?;
         let check = async || if self.stamp(&drives).await? == stamp { Ok(()) } else { Err(Error::VolumeInUse) };
         if options.mode == Mode::Act {
@@ -115,20 +112,6 @@ impl Shell {
         Ok(())
     }
 
-    /// Warns about a volume that a server has converted. A conversion by release 0.8 has left no records of an import.
-    async fn confirm_converted(&self, drives: &[PathBuf]) -> Result<()> {
-        let marks = Vec::from_iter(drives.iter().map(|drive| drive.join(CONVERTED)));
-        let files = self.env.files.clone();
-        if !self.env.blocking(move || marks.iter().any(|mark| matches!(files.exists(mark), Ok(true)))).await {
-            return Ok(());
-        }
-        self.output.notice(
-            "a server has already converted this volume. If that was release 0.8, an import into its store restores \
-             the objects, users and access keys that were deleted since",
-        );
-        self.consent.confirm("Import the volume again?")
-    }
-
     async fn stamp(&self, drives: &[PathBuf]) -> Result<Stamp> {
         let drives = drives.to_vec();
         Ok(self.env.blocking(move || Stamp::read(&drives)).await?)
@@ -147,7 +130,10 @@ impl Shell {
     }
 
     fn prepare_import(&self, source: Box<dyn Source>, name: &str, options: ImportOptions) -> Result<Arc<Import>> {
-        let target = Remote::parse(&self.services, "s3://")?;
+        let mut target = Remote::parse(&self.services, "s3://")?;
+        let kind = if options.allows_changed_target { "forced" } else { "checked" };
+        let endpoint = target.service.endpoint().clone().with_header(IMPORTING, kind).map_err(target.error())?;
+        target.service = Service::new(&self.env, endpoint);
         if options.is_exact && options.mode == Mode::Act {
             let buckets =
                 if options.buckets.is_empty() { "all imported buckets".to_owned() } else { options.buckets.join(", ") };
@@ -160,7 +146,8 @@ impl Shell {
         let report = Arc::new(Report::of_command(&env, self.output.clone()));
         let mover =
             Mover::new(&env, report.progress.transfer.clone(), self.services.upload_records()).limited(options.rate);
-        Ok(Arc::new(Import { env, options, source, target, admin, mover, report, refused: Mutex::default() }))
+        let (refused, follows_unrecorded) = Default::default();
+        Ok(Arc::new(Import { env, options, source, target, admin, mover, report, refused, follows_unrecorded }))
     }
 
     /// Runs an import with a progress bar, until it ends or `watch` fails.

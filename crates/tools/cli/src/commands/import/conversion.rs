@@ -129,6 +129,7 @@ pub fn convert(env: &Env, conversion: Conversion) -> BoxFuture<'_, anyhow::Resul
             mover: Mover::new(env, progress.transfer.clone(), PathBuf::new()),
             report: Arc::new(Report::of_conversion(env, progress)),
             refused: Mutex::default(),
+            follows_unrecorded: false.into(),
         });
         match import.run().await {
             Ok(()) => Ok(import.report.outcome()),

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use admin_wire::buckets::{BucketQuota, NewQuota};
-use admin_wire::imports::{Identity, IdentityImport, Imported, Presence};
+use admin_wire::imports::{Identity, IdentityImport, Imported, Presence, Revoked, SourceIdentities};
 use admin_wire::{Refusal, Request, request};
 use env::UserFiles;
 use http::StatusCode;
-use s3_client::Service;
+use s3_client::{Service, printable};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -20,7 +20,7 @@ use super::Import;
 use super::objects::Pair;
 use super::report::Kind;
 use super::source::Export;
-use super::switch::CHANGED_SETTING;
+use super::switch::{CHANGED_SETTING, MAYBE_DELETED};
 use crate::commands::minio_export::{self, Archive, Identities, Remark};
 use crate::{Error, Result};
 
@@ -85,7 +85,7 @@ impl Exports {
 async fn correct_members(import: &Import, iam: &mut Archive) -> Result<()> {
     let mut members = BTreeMap::new();
     for group in iam.groups_of_silo().map_err(unusable("the IAM export"))? {
-        let place = format!("the group {}", s3_client::printable(&group));
+        let place = format!("the group {}", printable(&group));
         let refused = |reason: String| Error::Refused {
             place: place.clone(),
             message: format!("only a running Silo tells which of its exported members are revoked: {reason}"),
@@ -112,23 +112,64 @@ impl Import {
         })
     }
 
-    /// Creates each identity whose dependencies are identical in the source and the target.
+    /// Disables the users and keys that the source has deleted since their import. Returns the ID of the source if the
+    /// target follows its changes, which release 0.8 does not.
+    async fn revoke_deleted(&self, Identities { entries, remarks }: &Identities) -> Result<Option<String>> {
+        let Some(admin) = self.admin.as_ref().filter(|_| self.acts()) else { return Ok(None) };
+        let Some(source) = self.source.id().await? else { return Ok(None) };
+        let subjects = entries.iter().map(|(name, identity)| describe(name, identity).0);
+        let subjects = Vec::from_iter(subjects.chain(remarks.iter().map(|remark| remark.subject.clone())));
+        let names = |kind| subjects.iter().filter_map(|it| it.strip_prefix(kind)).map(str::to_owned).collect();
+        let request = request::revoke_imported(&SourceIdentities {
+            source: source.clone(),
+            users: names("user "),
+            keys: names("key "),
+        });
+        let place = admin.endpoint().to_string();
+        let response = match admin.administer(request.method, &request.path, request.body).await {
+            // The import of the first identity reports an endpoint that is not the admin API.
+            Err(s3_client::Error::Refused { status, .. }) if [400, 404, 405, 501].contains(&status.as_u16()) => {
+                return Ok(None);
+            }
+            response => response.map_err(|source| Error::Service { place: place.clone(), source })?,
+        };
+        let revoked = serde_json::from_slice(&response);
+        let Revoked { users, keys } = revoked.map_err(|_| Error::Refused { place, message: NO_ADMIN.to_owned() })?;
+        for (kind, name) in users.iter().map(|name| ("user", name)).chain(keys.iter().map(|name| ("key", name))) {
+            self.report.notice(&format!("disabled {kind} {}, which the source has deleted", printable(name)));
+        }
+        Ok(Some(source))
+    }
+
+    /// Creates each identity whose dependencies are identical in the source and the target, and applies the changes
+    /// that the source has made since an earlier import.
     pub(super) async fn import_identities(&self, exports: &Exports, is_in_use: bool) -> Result<()> {
-        let Some(Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
+        let Some(all @ Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
+        let source = self.revoke_deleted(all).await?;
         let mut present = BTreeSet::new();
         remarks.iter().try_for_each(|Remark { subject, text }| self.report.row(Kind::Differs, subject, text))?;
         for (name, identity) in entries {
             let Some(admin) = &self.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
             let (subject, needs) = describe(name, identity);
             let lacking = needs.iter().find(|needed| !present.contains(*needed));
-            let dry_run = !self.acts() || lacking.is_some();
-            let mut sent = IdentityImport { name: name.clone(), identity: identity.clone(), dry_run, restore: false };
+            let is_withheld = lacking.is_some() || self.may_revive();
+            let mut sent = IdentityImport {
+                name: name.clone(),
+                identity: identity.clone(),
+                dry_run: !self.acts() || is_withheld && source.is_none(),
+                restore: false,
+                source: source.clone(),
+                lacks_dependency: is_withheld && source.is_some(),
+            };
             let mut found = call_admin(self, admin, request::import_identity(&sent)).await?;
             if found.is_err() && self.options.allows_changed_target && !self.report.is_conversion() {
                 sent.restore = true;
                 found = call_admin(self, admin, request::import_identity(&sent)).await?;
             }
-            let found = found.map(|Imported { found }| found);
+            if found.as_ref().is_ok_and(|found| found.changed) {
+                self.report.notice(&format!("applied the source's changes to {}", printable(&subject)));
+            }
+            let found = found.map(|Imported { found, .. }| found);
             if let (Some(lacking), Ok(Presence::Missing) | Err(_)) = (lacking, &found) {
                 self.report.row(Kind::Missing, &subject, &format!("skipped, because {lacking} is not imported"))?;
                 continue;
@@ -136,6 +177,7 @@ impl Import {
             match found {
                 // An earlier import has created the identity. The dependency that differs has its own row.
                 Ok(Presence::Same) if lacking.is_some() => {}
+                Ok(Presence::Missing) if is_withheld => self.report.row(Kind::Missing, &subject, MAYBE_DELETED)?,
                 Ok(Presence::Missing) if sent.dry_run => {
                     self.report.row(Kind::Missing, &subject, "the identity")?;
                     present.insert(subject);
@@ -150,15 +192,15 @@ impl Import {
                 Ok(_) if matches!(identity, Identity::Policy { .. }) => {
                     self.report.row(Kind::Differs, &subject, OTHER_POLICY)?
                 }
-                Ok(_) => self.report.row(Kind::Differs, &subject, "the target's identity is left unchanged")?,
+                Ok(_) => self.report.row(Kind::Differs, &subject, "the target's identity differs, and is kept")?,
                 Err(reason) => self.report.row(Kind::Missing, &subject, &reason)?,
             }
         }
         Ok(())
     }
 
-    /// Reports the target's active access keys that the MinIO export lacks, because they may have been removed from the
-    /// source since an earlier import.
+    /// Reports the target's active access keys that the MinIO export lacks, and that [`Self::revoke_deleted`] has no
+    /// record of. The source may have deleted them since an import by release 0.8.
     ///
     /// An imported user has a key of its own name. The keys of other users count only if the export has the user.
     pub(super) async fn report_extra_keys(&self, exports: &Exports) -> Result<()> {

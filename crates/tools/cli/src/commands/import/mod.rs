@@ -29,7 +29,7 @@ mod volume_source;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use env::Env;
@@ -90,6 +90,8 @@ struct Import {
     report: Arc<Report>,
     /// The buckets that were skipped, so that each is reported once.
     refused: Mutex<BTreeSet<String>>,
+    /// Whether one of the buckets was the target of an import that has left no records.
+    follows_unrecorded: AtomicBool,
 }
 
 impl Import {
@@ -158,13 +160,20 @@ impl Import {
         }
         names.sort();
         names.dedup();
-        let mut pairs = Vec::new();
+        // The existing buckets come first, because they tell whether the others may be created.
+        let (mut existing, mut absent) = (Vec::new(), Vec::new());
         for name in names {
+            let is_absent = matches!(self.target.service.has_bucket(&name).await, Ok(false));
+            if is_absent { absent.push(name) } else { existing.push(name) }
+        }
+        let mut pairs = Vec::new();
+        for name in existing.into_iter().chain(absent) {
             match self.prepare_bucket(&name, exports).await {
                 Ok(pair) => pairs.push(Arc::new(pair)),
                 Err(error) => self.skip_bucket(&name, error).await?,
             }
         }
+        pairs.sort_by(|one: &Arc<Pair>, other| one.target.bucket.cmp(&other.target.bucket));
         if self.acts() && pairs.iter().any(|pair| pair.existed) {
             pairs.iter().filter(|pair| !pair.existed).for_each(|pair| self.note_addition(&pair.target.shown()));
         }

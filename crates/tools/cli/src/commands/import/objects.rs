@@ -125,7 +125,7 @@ impl Import {
             self.omit_gaps(pair, pass, &mut key).await?;
             if needs_prediction && self.needs_changes(&key, &Plan::new(key.their_versions(), &key.ours)) {
                 needs_prediction = false;
-                self.predict_refusal(pair).await;
+                self.predict_refusal(pair).await?;
             }
             if self.examine(pair, pass, &key)? {
                 if pass == Pass::Copy {
@@ -215,7 +215,8 @@ impl Import {
         };
         match done {
             Err(error) if pass == Pass::Copy && is_overtaken(&error) => {
-                self.report.needs_another_pass.store(true, Relaxed)
+                pair.note_overtaken().await;
+                self.report.needs_another_pass.store(true, Relaxed);
             }
             Err(error) => self.report.fail(error),
             Ok(()) => {}
@@ -243,7 +244,7 @@ impl Import {
         }
         for extra in if deletes { &plan.extra[..] } else { &[] } {
             let (target, etag) = (pair.target.at_version(extra), (!extra.is_marker()).then_some(extra.etag.as_str()));
-            target.service.delete_same_for_import(target.name(), etag).await.map_err(target.error())?;
+            target.service.delete_same(target.name(), etag).await.map_err(target.error())?;
             self.report.deleted.fetch_add(1, Relaxed);
         }
         Ok(())

@@ -236,7 +236,9 @@ impl Import {
             Some(block) if is_initial => Some(with_ignored_acls(Element::parse(&block, setting.root).ok().as_ref())),
             document => document,
         };
-        let may_replace = (self.options.is_exact || self.report.is_conversion()) && !is_implied;
+        // A bucket that the source has closed since must not stay public.
+        let is_copied = setting.name == "policy" && self.is_copied_policy(pair, &found);
+        let may_replace = (self.options.is_exact || self.report.is_conversion() || is_copied) && !is_implied;
         // Replication rules are not imported: they refer to the source's replication targets, which are not sites of
         // this store.
         let may_set = self.acts() && setting.name != "replication" && (found.is_empty() || may_extend || may_replace);
@@ -260,6 +262,9 @@ impl Import {
         }
         if is_written || found == wanted {
             self.record_setting(pair, setting.name, &found).await?;
+            if setting.name == "policy" && !found.is_empty() {
+                self.record_copied_policy(pair, &found).await?;
+            }
         }
         for rule in absent(present.as_deref()) {
             if !found.is_empty() && !reported.contains(&rule) {

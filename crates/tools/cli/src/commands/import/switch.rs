@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use s3_client::{Checksum, ChecksumKind};
 use s3_wire::extension::snapshots::{FindImport, ImportStep, MarkImport};
@@ -18,10 +19,20 @@ use crate::{Error, Result};
 
 /// The detail of a setting that [`Import::may_change`] protects.
 pub(super) const CHANGED_SETTING: &str =
-    "the setting was changed in the target after an earlier import: --allow-changed-target permits a change";
+    "the setting may have been changed in the target after an earlier import: --allow-changed-target permits a change";
 
 /// The entry of an import record which shows that a setting without a digest was absent at the first import.
 const BASELINE: &str = "baseline";
+
+/// The entry of an import record with the digest of the source and of the bucket policy that was copied from it.
+const COPIED_POLICY: &str = "copied-policy";
+
+/// The entry of an import record which shows that an earlier import has left no records, as in release 0.8.
+const UNRECORDED: &str = "unrecorded";
+
+/// The reason why an item is not created after such an import.
+pub(super) const MAYBE_DELETED: &str =
+    "it may have been deleted after an earlier import, which left no record: --allow-changed-target creates it";
 
 const RISK: &str = "If clients have switched to it, an import restores what they have deleted, and --exact deletes \
                     what they have written";
@@ -33,55 +44,53 @@ pub(super) enum Knowledge {
     None,
     /// The bucket has no version that the source lacks.
     Imported,
-    /// The import has removed the mark in order to change them.
+    /// The import has suspended the mark in order to change them.
     Changing,
+    /// They may include changes of clients, and the import has the consent to change them. The mark stays as it is.
+    Overriding,
 }
 
 impl Import {
-    /// Fails if the target bucket has changed since an import last ended, and warns if that cannot be told. It must
-    /// precede each change of an object.
+    /// Fails unless the target bucket is known to have no change by a client. It must precede each change of an object.
     pub(super) async fn begin_changes(&self, pair: &Pair) -> Result<()> {
-        // The lock makes concurrent tasks wait for the first request, after which the mark is gone.
+        // The lock makes concurrent tasks wait for the first request.
         let mut knowledge = pair.knowledge.lock().await;
-        if *knowledge == Knowledge::Changing {
+        if matches!(*knowledge, Knowledge::Changing | Knowledge::Overriding) {
             return Ok(());
         }
-        let (place, is_allowed) = (pair.target.shown(), self.options.allows_changed_target);
-        let obstacle = match send(pair, if is_allowed { ImportStep::Force } else { ImportStep::Begin }).await {
-            Ok(ImportMark { checked: true, .. }) => None,
-            Ok(_) | Err(s3_client::Error::NotStonecrop) => {
-                Some("it has objects, and no record of a finished import".to_owned())
+        // Only an exact import removes all changes of clients. After any other, they still need their protection.
+        let is_allowed = self.options.allows_changed_target;
+        let obstacle = match obstacle(pair, *knowledge, ImportStep::Check).await? {
+            None => obstacle(pair, *knowledge, ImportStep::Begin).await?,
+            Some(_) if is_allowed && self.options.is_exact => {
+                obstacle(pair, *knowledge, ImportStep::Force).await.map(|_| None)?
             }
-            Err(error) if error.has_code(&["PreconditionFailed"]) => {
-                let message = format!(
-                    "its objects have changed since the last import. {RISK}. Review the differences with --dry-run, \
-                     and add --allow-changed-target to proceed"
-                );
-                return Err(Error::Refused { place, message });
-            }
-            Err(error) if is_lasting(&error) => Some(error.summary()),
-            Err(error) => return Err(pair.target.error()(error)),
+            obstacle => obstacle,
         };
-        if let Some(obstacle) = obstacle.filter(|_| !is_allowed && *knowledge == Knowledge::None) {
-            self.report.notice_once(format!("cannot check whether clients have changed {place}: {obstacle}. {RISK}"));
-        }
-        *knowledge = Knowledge::Changing;
+        *knowledge = match obstacle {
+            None => Knowledge::Changing,
+            Some(_) if is_allowed => Knowledge::Overriding,
+            Some(obstacle) => {
+                let advice = "Review the differences with --dry-run, and add --allow-changed-target to proceed";
+                let message = format!("{obstacle}. {RISK}. {advice}");
+                return Err(Error::Refused { place: pair.target.shown(), message });
+            }
+        };
         Ok(())
     }
 
     /// Warns in a dry run if [`Self::begin_changes`] would refuse the bucket.
-    pub(super) async fn predict_refusal(&self, pair: &Pair) {
-        if self.options.allows_changed_target || !pair.exists {
-            return;
-        }
-        // A target that cannot answer would not refuse the import either.
-        if send(pair, ImportStep::Check).await.is_err_and(|error| error.has_code(&["PreconditionFailed"])) {
+    pub(super) async fn predict_refusal(&self, pair: &Pair) -> Result<()> {
+        if !self.options.allows_changed_target
+            && pair.exists
+            && let Some(obstacle) = obstacle(pair, Knowledge::None, ImportStep::Check).await?
+        {
+            let place = pair.target.shown();
             self.report.notice_once(format!(
-                "an import would refuse {} without --allow-changed-target: its objects have changed since the last \
-                 import. {RISK}",
-                pair.target.shown()
+                "an import would refuse {place} without --allow-changed-target: {obstacle}. {RISK}"
             ));
         }
+        Ok(())
     }
 
     /// Fails if the absent bucket `target` was deleted after an earlier import.
@@ -89,11 +98,15 @@ impl Import {
         if self.options.allows_changed_target {
             return Ok(());
         }
+        if self.may_revive() {
+            return Err(Error::Refused { place: target.shown(), message: MAYBE_DELETED.to_owned() });
+        }
         match target.service.call("", &FindImport { bucket: target.bucket.clone() }).await {
             Ok(found) if found.imported => {
                 let message = "it was deleted after an earlier import: --allow-changed-target restores it".to_owned();
                 Err(Error::Refused { place: target.shown(), message })
             }
+            Err(error) if error.has_code(&["AccessDenied"]) => Err(unchecked(target, "s3:ListAllMyBuckets")),
             Err(error) if !is_unsupported(&error) => Err(target.error()(error)),
             _ => Ok(()),
         }
@@ -101,7 +114,14 @@ impl Import {
 
     /// Records the import in the bucket `target`. Returns the recorded digests of its settings.
     pub(super) async fn record_bucket(&self, target: &Remote) -> Result<BTreeMap<String, String>> {
-        if self.acts() { record(target, None).await } else { Ok(BTreeMap::new()) }
+        let digests = if self.acts() { self.record(target, None).await? } else { BTreeMap::new() };
+        self.follows_unrecorded.fetch_or(digests.contains_key(UNRECORDED), Relaxed);
+        Ok(digests)
+    }
+
+    /// Returns whether an absent bucket or identity must not be created, because no record tells if it was deleted.
+    pub(super) fn may_revive(&self) -> bool {
+        self.follows_unrecorded.load(Relaxed) && !self.options.allows_changed_target
     }
 
     /// Returns whether the import may write the setting `name`, which has the values `found` in the target.
@@ -109,6 +129,7 @@ impl Import {
         let digests = pair.digests.lock();
         let is_unchanged = match digests.get(name) {
             Some(known) => *known == digest(found),
+            None if digests.contains_key(UNRECORDED) => false,
             // A resumed conversion may find a part of the rules that it has set.
             None => found.is_empty() || !digests.contains_key(BASELINE) || self.report.is_conversion(),
         };
@@ -117,7 +138,7 @@ impl Import {
 
     /// Records the settings that the target has at its first import, so that a later one recognizes any other.
     pub(super) async fn record_baseline(&self, pair: &Pair) -> Result<()> {
-        if pair.digests.lock().contains_key(BASELINE) {
+        if pair.digests.lock().keys().any(|name| name == BASELINE || name == UNRECORDED) {
             return Ok(());
         }
         for setting in &SETTINGS {
@@ -130,7 +151,7 @@ impl Import {
             }
         }
         // The entry applies from the next import on, so this one may still replace a quota.
-        record(&pair.target, Some((BASELINE.to_owned(), digest(&[])))).await.map(drop)
+        self.record(&pair.target, Some((BASELINE.to_owned(), digest(&[])))).await.map(drop)
     }
 
     /// Records that the import leaves the setting `name` with the values `found`.
@@ -138,13 +159,38 @@ impl Import {
         let digest = digest(found);
         let is_known = pair.digests.lock().get(name) == Some(&digest);
         if self.acts() && !is_known {
-            record(&pair.target, Some((name.to_owned(), digest.clone()))).await?;
+            self.record(&pair.target, Some((name.to_owned(), digest.clone()))).await?;
             pair.digests.lock().insert(name.to_owned(), digest);
         }
         Ok(())
     }
 
-    /// Names an item that the import has added to a target in use. Imports of release 0.8 have left no records.
+    /// Returns whether the target's policy, which has the values `found`, is a copy of an earlier one of this source.
+    pub(super) fn is_copied_policy(&self, pair: &Pair, found: &[String]) -> bool {
+        pair.digests.lock().get(COPIED_POLICY) == Some(&digest(&self.with_source(pair, found)))
+    }
+
+    /// Records that the target's policy, which has the values `found`, is that of the source.
+    pub(super) async fn record_copied_policy(&self, pair: &Pair, found: &[String]) -> Result<()> {
+        self.record_setting(pair, COPIED_POLICY, &self.with_source(pair, found)).await
+    }
+
+    fn with_source(&self, pair: &Pair, found: &[String]) -> Vec<String> {
+        [&[self.source.shown(&pair.target.bucket)], found].concat()
+    }
+
+    async fn record(&self, target: &Remote, setting: Option<(String, String)>) -> Result<BTreeMap<String, String>> {
+        let (setting, digest) = setting.unzip();
+        match target.service.call(&target.bucket, &MarkImport { step: ImportStep::Record, setting, digest }).await {
+            Err(error) if error.has_code(&["AccessDenied"]) && !self.options.allows_changed_target => {
+                Err(unchecked(target, "s3:PutBucketTagging"))
+            }
+            Err(error) if is_unsupported(&error) => Ok(BTreeMap::new()),
+            recorded => recorded.map(|mark| mark.settings).map_err(target.error()),
+        }
+    }
+
+    /// Names an item that the import has added to a target in use.
     pub(super) fn note_addition(&self, subject: &str) {
         let advice = "If it was removed there on purpose, remove it again";
         self.report.notice_once(format!("added {} to the target. {advice}", s3_client::printable(subject)));
@@ -157,8 +203,9 @@ impl Import {
         }
         for pair in pairs {
             let mut knowledge = pair.knowledge.lock().await;
-            // A failure is ignored, because the next import warns about a bucket without a mark.
-            if *knowledge != Knowledge::None && send(pair, ImportStep::End).await.is_ok() {
+            // A failure is ignored, because the mark of a running import protects the bucket too.
+            let is_known = matches!(*knowledge, Knowledge::Imported | Knowledge::Changing);
+            if is_known && send(pair, ImportStep::End).await.is_ok() {
                 *knowledge = Knowledge::None;
             }
         }
@@ -169,7 +216,15 @@ impl Pair {
     /// Notes that a complete listing has shown no version that only the target has.
     pub(super) async fn note_imported(&self) {
         let mut knowledge = self.knowledge.lock().await;
-        if *knowledge == Knowledge::None {
+        if matches!(*knowledge, Knowledge::None | Knowledge::Overriding) {
+            *knowledge = Knowledge::Imported;
+        }
+    }
+
+    /// Makes the next change check the mark again, because a client may have caused a failed precondition.
+    pub(super) async fn note_overtaken(&self) {
+        let mut knowledge = self.knowledge.lock().await;
+        if *knowledge == Knowledge::Changing {
             *knowledge = Knowledge::Imported;
         }
     }
@@ -179,15 +234,26 @@ async fn send(pair: &Pair, step: ImportStep) -> s3_client::Result<ImportMark> {
     pair.target.service.call(&pair.target.bucket, &MarkImport { step, setting: None, digest: None }).await
 }
 
-async fn record(target: &Remote, setting: Option<(String, String)>) -> Result<BTreeMap<String, String>> {
-    let (setting, digest) = setting.unzip();
-    match target.service.call(&target.bucket, &MarkImport { step: ImportStep::Record, setting, digest }).await {
-        Err(error) if is_unsupported(&error) => Ok(BTreeMap::new()),
-        recorded => recorded.map(|mark| mark.settings).map_err(target.error()),
-    }
+/// Takes `step`. Returns the reason why the bucket may have changes of clients, if there is one.
+async fn obstacle(pair: &Pair, knowledge: Knowledge, step: ImportStep) -> Result<Option<&'static str>> {
+    let reason = match send(pair, step).await {
+        Ok(ImportMark { checked: true, .. }) => return Ok(None),
+        Err(error) if error.has_code(&["PreconditionFailed"]) => "its objects have changed since the last import",
+        Err(error) if !is_unsupported(&error) => return Err(pair.target.error()(error)),
+        // The target keeps no mark, but this import knows the origin of the objects.
+        _ if knowledge == Knowledge::Imported => return Ok(None),
+        Ok(_) => "it has objects, and no record of an import",
+        Err(_) => "the target does not tell whether clients have changed it",
+    };
+    Ok(Some(reason))
 }
 
-/// Returns whether the target keeps no records for this caller. The import then names what it adds.
+fn unchecked(target: &Remote, action: &str) -> Error {
+    let message = format!("the import needs the permission {action} in order to undo no change in the target");
+    Error::Refused { place: target.shown(), message }
+}
+
+/// Returns whether the target keeps no records for this caller.
 fn is_unsupported(error: &s3_client::Error) -> bool {
     is_lasting(error) || matches!(error, s3_client::Error::NotStonecrop)
 }

@@ -68,7 +68,7 @@ impl Import {
                 (name, document) if self.options.is_exact && self.acts() => {
                     self.begin_changes(pair).await?;
                     target.service.set_detail(target.name(), name, document).await.map_err(target.error())?;
-                    // In a bucket without a mark, a client may have set the former value.
+                    // With `--allow-changed-target`, a client may have set the former value.
                     if let Some(former) = former {
                         let text = format!("{}: replaced the {name} of {version}, which was {former}", target.shown());
                         self.report.notice(&printable(&text));

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use bytes::Bytes;
 use env::Env;
@@ -32,6 +33,8 @@ pub(super) struct VolumeSource {
     buckets: BTreeMap<String, Bucket>,
     root_user: Option<String>,
     readers: Arc<Semaphore>,
+    /// Whether the export has omitted an unreadable identity.
+    lacks_identities: AtomicBool,
 }
 
 impl VolumeSource {
@@ -40,7 +43,8 @@ impl VolumeSource {
         let reader = volume.clone();
         let buckets = env.blocking(move || reader.served_buckets()).await?;
         let buckets = buckets.into_iter().map(|bucket| (bucket.name.clone(), bucket)).collect();
-        Ok(Self { env: env.clone(), volume, buckets, root_user, readers: Arc::new(Semaphore::new(BODIES_AT_ONCE)) })
+        let readers = Arc::new(Semaphore::new(BODIES_AT_ONCE));
+        Ok(Self { env: env.clone(), volume, buckets, root_user, readers, lacks_identities: AtomicBool::new(false) })
     }
 
     fn bucket(&self, name: &str) -> Result<&Bucket> {
@@ -58,6 +62,12 @@ impl Source for VolumeSource {
         self.root_user.clone()
     }
 
+    fn id(&self) -> Reading<'_, Option<String>> {
+        Box::pin(
+            async move { Ok(self.volume.id().filter(|_| !self.lacks_identities.load(Relaxed)).map(str::to_owned)) },
+        )
+    }
+
     fn is_minio<'a>(&'a self, _bucket: Option<&'a str>) -> Reading<'a, bool> {
         Box::pin(async { Ok(true) })
     }
@@ -69,6 +79,7 @@ impl Source for VolumeSource {
                     let volume = self.volume.clone();
                     let identities = self.env.blocking(move || volume.identities()).await?;
                     import.report.surveyed(&identities.findings)?;
+                    self.lacks_identities.store(identities.findings.iter().any(|it| it.kind.is_omission()), Relaxed);
                     identities.files
                 }
                 Export::Buckets => {
