@@ -8,7 +8,7 @@ use crate::level::{
     BOUNDED_QUEUES, BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, GUARDS, HANDOFF_INDEX, IMPORTED_IDS, LISTENERS,
     OWN_MANIFESTS, PAIRS, REPLAY_LIMIT, REPLICAS, SHARED_PARTS, SHARED_TRANSITIONS, SITES, TABLES,
 };
-use crate::record::{EXPIRED_BACKUP, EventKind, Queue, WriteId};
+use crate::record::{EXPIRED_BACKUP, EventKind, FORK_ORIGINS, Queue, WriteId};
 use crate::view::BucketId;
 use crate::warehouse::{MAINTENANCE, METADATA_TABLES};
 
@@ -191,8 +191,8 @@ fn properties(command: &Command) -> Properties<'_> {
         // The record of an expired backup replaces a snapshot, which is deleted on full disks too.
         C::SetBucketConfiguration(it) if it.value.is_some() && it.kind != EXPIRED_BACKUP =>
             (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
-        // Full disks must not prevent a sweep, or the report that a metadata table is failing.
-        C::ChangeBucketConfiguration(it) if matches!(it.change.kind, MAINTENANCE | METADATA_TABLES) =>
+        // Full disks must not prevent a sweep, the report that a metadata table is failing, or the deletion of an origin.
+        C::ChangeBucketConfiguration(it) if matches!(it.change.kind, MAINTENANCE | METADATA_TABLES | FORK_ORIGINS) =>
             (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::ChangeBucketConfiguration(it) if it.change.value.is_some() =>
             (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),

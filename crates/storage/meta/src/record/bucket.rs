@@ -225,6 +225,9 @@ pub const LIFECYCLE_DOCUMENT: ConfigurationKind = ConfigurationKind::new(21).exp
 /// The holder and the time of the last backup whose pinned snapshot has expired.
 pub const EXPIRED_BACKUP: ConfigurationKind = ConfigurationKind::new(50).expect("not zero");
 
+/// The configuration that lists the origins of a fork, with the denials of those that were deleted.
+pub const FORK_ORIGINS: ConfigurationKind = ConfigurationKind::new(60).expect("not zero");
+
 /// The compiled lifecycle rules of a bucket, which apply evaluates.
 pub(crate) const LIFECYCLE_RULES: ConfigurationKind = ConfigurationKind::new(22).expect("not zero");
 

@@ -39,7 +39,7 @@ pub use binding::FencingToken;
 pub(crate) use binding::ReceiptRecord;
 pub(crate) use bucket::LIFECYCLE_RULES;
 pub(crate) use bucket::{BucketNameRecord, ConfigurationRecord};
-pub use bucket::{BucketRecord, ConfigurationKind, EXPIRED_BACKUP, LIFECYCLE_DOCUMENT, Versioning};
+pub use bucket::{BucketRecord, ConfigurationKind, EXPIRED_BACKUP, FORK_ORIGINS, LIFECYCLE_DOCUMENT, Versioning};
 pub use bundle::{
     BUNDLE_WIDTH, BundleId, BundleRecord, Bundling, MEMBER_CHECKSUM_SIZE, MemberId, PackedMember, UNBUNDLED_SIZE_MAX,
 };

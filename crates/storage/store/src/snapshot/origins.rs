@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
+use meta::record::FORK_ORIGINS;
 use meta::{View, query};
-use replication_wire::settings::{ORIGINS, POLICY};
+use replication_wire::settings::POLICY;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
@@ -38,7 +39,7 @@ pub struct Origins(BTreeSet<Origin>);
 
 impl Origins {
     /// The kind of bucket configuration that stores them.
-    pub const KIND: ConfigurationKind = ConfigurationKind::new(ORIGINS).expect("the kind is not zero");
+    pub const KIND: ConfigurationKind = FORK_ORIGINS;
     /// The maximum size of their text in a new fork or a copy, in bytes.
     pub const SIZE_MAX: usize = 512 * 1024;
 
@@ -140,8 +141,6 @@ impl Snapshots<'_> {
                 let text = Some(origins.text().into_bytes());
                 match self.store.buckets().change_configuration(&fork, Origins::KIND, text).await {
                     Err(Error::ConcurrentChange | Error::NoSuchBucket) => is_saved = false,
-                    // A fork must stay deletable when the metadata is full.
-                    Err(Error::DiskFull) if fork.id == id => {}
                     saved => saved?,
                 }
             }
