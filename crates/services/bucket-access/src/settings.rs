@@ -156,7 +156,6 @@ impl Settings {
             public_access: read(store, bucket).await?,
             // ACLs grant nothing in a deleted bucket, so its owner must be able to recover all objects.
             ownership: Some(ObjectOwnership::BucketOwnerEnforced),
-            import: store.buckets().import_state(bucket).await?,
             lineage: read_lineage(store, bucket, &mut 0).await?,
             tags: read(store, bucket).await?,
             abac: read(store, bucket).await?,
@@ -183,6 +182,7 @@ impl Settings {
             acceleration: read_counted(store, bucket, &mut size).await?,
             abac: read_counted(store, bucket, &mut size).await?,
             storage_class: read_counted(store, bucket, &mut size).await?,
+            import: store.buckets().import_state(bucket).await?,
             lineage: read_lineage(store, bucket, &mut size).await?,
         };
         Ok((settings, size))
