@@ -345,6 +345,17 @@ pub enum Error {
         /// The disk.
         disk: placement::DiskId,
     },
+    /// The disk was removed, but its node has not confirmed that the disk is closed and no longer a witness.
+    #[error(
+        "disk {disk} was removed, but node {} still uses it: keep it connected, and repeat the command later",
+        node.0
+    )]
+    NotReleased {
+        /// The disk.
+        disk: placement::DiskId,
+        /// The disk's node.
+        node: placement::NodeId,
+    },
     /// A directory to add is that of an absent disk under another path, and objects may need that disk.
     #[error(
         "{named:?} leads to {recorded:?}, and unreadable objects may need the disk that was there: reconnect that disk. \

@@ -19,6 +19,8 @@ const ATTEMPTS_MAX: usize = 4;
 
 /// The interval between two queries for the witnesses of a node that has lost a disk.
 const RELEASE_INTERVAL: Duration = Duration::from_millis(100);
+/// The limit of that wait. It covers several rounds of a disk monitor that waits for a hung disk.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// An operator command for a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,7 +109,8 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// As [`Cluster::command_disk`]. After an interruption, another call repeats only the wait.
+    /// As [`Cluster::command_disk`]. [`Error::NotReleased`] if the wait times out. Another call then repeats only
+    /// the wait.
     pub async fn remove_disk(&self, disk: &str) -> Result<String> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         let (node, id) = match find(&fleet, disk, |entry| !entry.state.is_removed()) {
@@ -115,7 +118,7 @@ impl Cluster {
             Err(_) => find(&fleet, disk, |_| true)?,
         };
         let index = self.consensus.read().await?.index;
-        let reports = DiskReports::of(self);
+        let (reports, deadline) = (DiskReports::of(self), self.env.clock.monotonic() + RELEASE_TIMEOUT);
         loop {
             // Up to release 0.8, a disk that is added in the same directory replaces the entry.
             let fleet = Fleet::read(self.consensus.newest().view.as_ref())?;
@@ -134,6 +137,9 @@ impl Cluster {
             };
             if is_released {
                 return Ok(id.to_string());
+            }
+            if deadline <= self.env.clock.monotonic() {
+                return Err(Error::NotReleased { disk: id, node });
             }
             self.env.clock.sleep(RELEASE_INTERVAL).await;
         }
@@ -163,12 +169,13 @@ pub(crate) async fn find_disk(cluster: &Cluster, digits: &str) -> Result<(NodeId
     find(&Fleet::read(view.as_ref())?, digits, |entry| !entry.state.is_removed())
 }
 
-/// Returns the only candidate whose ID starts with `disk`.
+/// Returns the only candidate whose ID starts with `disk`. If several nodes list it, prefers the one that uses it, and
+/// then one that has yet to erase it.
 fn find(fleet: &Fleet, disk: &str, is_candidate: fn(&Entry) -> bool) -> Result<(NodeId, DiskId)> {
     let known = fleet.all_disks().filter(|(_, _, entry)| is_candidate(entry));
-    let mut found = known.filter(|(_, id, _)| !disk.is_empty() && id.to_string().starts_with(disk));
-    match (found.next(), found.next()) {
-        (Some((node, id, _)), None) => Ok((node, id)),
+    let found = Vec::from_iter(known.filter(|(_, id, _)| !disk.is_empty() && id.to_string().starts_with(disk)));
+    match found.iter().max_by_key(|(_, _, entry)| (!entry.state.is_lost(), entry.is_added)) {
+        Some(&(node, id, _)) if found.iter().all(|(_, other, _)| *other == id) => Ok((node, id)),
         _ => Err(Error::NoSuchDisk { disk: disk.to_owned() }),
     }
 }

@@ -186,6 +186,13 @@ impl Witnesses {
         }
     }
 
+    /// Returns the blocking check whether the closed `disk` at `path` has run apart from this node's history.
+    pub(crate) fn has_run_apart(&self, disk: DiskId, path: &Path) -> impl FnOnce() -> bool + Send + use<> {
+        let (env, path) = (self.context.env.clone(), path.to_path_buf());
+        let epoch = self.standing.borrow().proposed.clone();
+        move || file::read(&env, &path).is_ok_and(|ledger| epoch.relation(disk, &ledger) == Relation::Alien)
+    }
+
     /// Lists the slow mirrors again, so that a start can use any mirror. Call it before the metadata is closed.
     pub(crate) async fn prepare_stop(&self) {
         self.wish(|wish| (wish.is_stopping, wish.renewals) = (true, wish.renewals + 1)).await;

@@ -147,6 +147,76 @@ async fn a_removed_disk_is_erased_and_not_used_when_it_returns_after_another_too
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_image_from_before_an_erasure_spares_a_disk_that_was_added_again() {
+    let world = World::new(57);
+    let node = open_with_credentials(&world).await;
+    let disk = disk_at(&node.topology(), 7);
+    remove(&world, &node, disk, Some(DoubtId(1))).await;
+    node.close().await.unwrap();
+    let mut restored = world.later().later();
+    restored.files = world.files.image(1);
+
+    let node = world.later().open(6).await;
+    node.add_disk(1, &path(7), None).await.unwrap();
+    node.close().await.unwrap();
+    for ledger in ["witness-a", "witness-b"].map(|name| path(7).join(name)) {
+        let file = restored.files.open(&ledger, OpenMode::CreateOrOpen).unwrap();
+        file.write_all_at(&[&world.read(&ledger)], 0).unwrap();
+    }
+
+    let node = restored.open(6).await;
+    Doubts::confirm(&node, &[DoubtId(1)].into()).await.unwrap();
+    wait_until("the refusal", async || {
+        restored.let_rounds_pass().await;
+        !node.await_erasure(&disk.to_string()).await.is_err_and(|reason| reason.contains("doubt"))
+    })
+    .await;
+    assert!(node.await_erasure(&disk.to_string()).await.unwrap_err().contains("used after its removal"));
+    assert_eq!(remains(&restored), [true, true]);
+    node.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn the_erasure_of_a_disk_does_not_count_after_another_node_has_used_it() {
+    let machines = Machines::new(2);
+    let first = machines.found(HIGHEST).await;
+    let second = machines.join(&first, 1, HIGHEST).await.unwrap();
+    let drain = async |name: &str| {
+        first.command_disk(name, DiskCommand::Drain).await.unwrap();
+        wait_until("the drain", async || {
+            first.settle(&in_flight(&first.topology())).await.unwrap();
+            slots(&first.topology(), |slot| slot.read_sources().any(|disk| disk.to_string() == name)) == 0
+        })
+        .await;
+    };
+    let remove = async |name: &str| {
+        wait_until("the removal", async || {
+            first.settle(&in_flight(&first.topology())).await.unwrap();
+            first.remove_disk(name).await.is_ok()
+        })
+        .await;
+        first.await_erasure(name).await
+    };
+    let name = first.add_disk(1, &machines.disk(8), None).await.unwrap();
+    drain(&name).await;
+    assert_eq!(remove(&name).await, Ok(()));
+
+    Env::real().files.rename(&machines.disk(8), &machines.disk(9)).unwrap();
+    assert_eq!(first.add_disk(2, &machines.disk(9), None).await.unwrap(), name);
+    // The refused addition runs a round of the first node's monitor.
+    first.add_disk(1, &machines.disk(0), None).await.unwrap_err();
+    drain(&name).await;
+    Doubts::raise(&first, DoubtId(1), Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
+    assert!(remove(&name).await.unwrap_err().contains("doubt"));
+
+    Doubts::confirm(&first, &[DoubtId(1)].into()).await.unwrap();
+    wait_until("the erasure", async || remove(&name).await.is_ok()).await;
+    for node in [second, first] {
+        node.close().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_drive_is_not_called_erased_while_it_has_other_files() {
     for other in ["lost+found", ".minio.sys"] {
         let world = World::new(56);

@@ -37,6 +37,8 @@ enum Obstacle {
     Absent,
     #[error("it belongs to another node now")]
     Moved,
+    #[error("it was used after its removal, and may have data that this store lacks")]
+    UsedApart,
     #[error("the metadata is in doubt (see `stonecrop admin metadata list`)")]
     Doubt,
     #[error("no other disk of its node has the keys and the metadata")]
@@ -57,9 +59,12 @@ impl Monitor {
     pub(super) async fn erase_removed(&mut self, sites: &[Site]) {
         let removed = self.disks.roster().disks.iter().filter(|(_, entry)| entry.state.is_removed());
         for (id, entry) in Vec::from_iter(removed.map(|(id, entry)| (*id, entry.clone()))) {
-            let is_in_use = self.publisher.current().disks().get(&id).is_some_and(|it| it.node == self.disks.node())
-                || self.consensus.is_witness(id);
-            if is_in_use || !self.erasures.is_due(id, self.env.clock.monotonic()) {
+            if self.publisher.current().disks().contains_key(&id) || self.consensus.is_witness(id) {
+                // An earlier erasure says nothing about a disk that another node has added.
+                self.erasures.forget(id);
+                continue;
+            }
+            if !self.erasures.is_due(id, self.env.clock.monotonic()) {
                 continue;
             }
             let is_elsewhere = entry.is_added && sites.iter().all(|site| site.path != entry.path);
@@ -96,6 +101,11 @@ impl Monitor {
         let disk = Arc::new(locked.ok_or(Obstacle::Timeout)??);
         let view = self.consensus.read().await.map_err(crate::Error::from)?.view;
         self.check_removed(id, view.as_ref())?;
+        if let Some(witnesses) = self.consensus.witnesses()
+            && self.probes.run(path, witnesses.has_run_apart(id, path)).await.ok_or(Obstacle::Timeout)?
+        {
+            return Err(Obstacle::UsedApart);
+        }
         let own = disk.clone();
         self.probes.run(path, move || own.erase_secrets(Some(&heir))).await.ok_or(Obstacle::Timeout)??;
         if self.may_need_shards(id, view).await? {

@@ -1,6 +1,6 @@
 //! [`Outcomes`]: which removed disks this node has erased, for the operator who has removed them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use meta::Consensus;
@@ -78,10 +78,20 @@ impl Cluster {
 
     async fn erasure_of(&self, disk: &str) -> Option<Outcome> {
         let fleet = Fleet::read(self.consensus.newest().view.as_ref()).ok()?;
-        let mut removed = fleet.all_disks().filter(|(_, _, entry)| entry.state.is_removed());
-        let Some((node, id, _)) = removed.find(|(_, id, _)| id.to_string() == disk) else {
-            return Some(Err("another disk has taken its place, or it was added again".to_owned()));
-        };
+        // A disk that has moved stays on record at each of its nodes, and any of them may have it.
+        let entries = Vec::from_iter(fleet.all_disks().filter(|(_, id, _)| id.to_string() == disk));
+        if entries.is_empty() || entries.iter().any(|(_, _, entry)| !entry.state.is_removed()) {
+            return Some(Err("another disk has taken its place, or a node still lists it".to_owned()));
+        }
+        let mut reasons = BTreeSet::new();
+        for (node, id, _) in entries {
+            let Err(reason) = self.erasure_on(node, id).await? else { return Some(Ok(())) };
+            reasons.insert(reason);
+        }
+        Some(Err(Vec::from_iter(reasons).join(", or ")))
+    }
+
+    async fn erasure_on(&self, node: NodeId, id: DiskId) -> Option<Outcome> {
         if node == self.node() {
             return self.erasures.of(id);
         }
