@@ -66,7 +66,8 @@ pub(super) struct NodeSettings {
 
     /// Set the failure domain of this node: the name of its rack, room or zone, up to 64 bytes.
     ///
-    /// Nodes with the same name are assumed to fail together. A start without it keeps the node in its rack.
+    /// Nodes with the same name are assumed to fail together. A start without it keeps the node in its rack, and
+    /// `-` returns it to the unnamed rack.
     #[arg(long, value_name = "NAME", env = "STONECROP_RACK")]
     rack: Option<String>,
 

@@ -36,7 +36,8 @@ pub enum Purpose {
 pub struct NodeConfig {
     /// The `HOST:PORT` on which the node listens, and at which other nodes reach it.
     pub address: String,
-    /// The node's failure domain: the name of a rack, a room or a zone. An empty name keeps the recorded one.
+    /// The node's failure domain: the name of a rack, a room or a zone. An empty name keeps the recorded one, and
+    /// `-` selects the unnamed rack.
     pub rack: String,
     /// The role of the node. It must be the same at every start.
     pub role: Role,

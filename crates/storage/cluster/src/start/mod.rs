@@ -509,8 +509,10 @@ impl Parts {
             let first_role = if roster.disks.is_empty() && role.stores_metadata() { role } else { Role::All };
             let record = nodes.members.entry(id).or_insert(NodeRecord { role: first_role, ..NodeRecord::default() });
             record.address = address.to_owned();
-            if !rack.is_empty() {
-                record.rack = rack.to_owned();
+            match rack {
+                "" => {}
+                "-" => record.rack.clear(),
+                name => record.rack = name.to_owned(),
             }
             nodes.check_role(NodeId(id), role)?;
             Ok(nodes.clone())

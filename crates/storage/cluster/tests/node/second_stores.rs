@@ -193,7 +193,7 @@ async fn a_cluster_of_one_node_that_is_told_to_join_without_a_secret_does_not_se
 async fn a_start_without_a_rack_keeps_the_recorded_one() {
     let machines = Machines::new(1);
     make_founder(&machines, 0).await;
-    for (given, expected) in [("east", "east"), ("", "east"), ("west", "west")] {
+    for (given, expected) in [("east", "east"), ("", "east"), ("west", "west"), ("-", "")] {
         let mut config = addressed(&machines, 0);
         config.node.as_mut().unwrap().rack = given.to_owned();
         let node = open(config).await.unwrap();
