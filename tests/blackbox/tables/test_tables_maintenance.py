@@ -144,6 +144,25 @@ def test_a_table_to_which_another_catalog_commits_keeps_all_files(lake, s3, buck
     assert maintain(lake)["failures"] == [] and table.folder + f"data/{ORPHAN}" not in stored_keys(s3, bucket)
 
 
+@pytest.mark.parametrize("is_foreign", [False, True])
+def test_restored_files_without_the_mark_of_the_catalog_are_its_own(lake, s3, bucket, run, tmp_path, is_foreign):
+    untidy(lake).write("data/report.csv.metadata.json", b"{}")
+    # A copy through a folder has no marks, like a table of release 0.8.
+    run("sync", f"s3://{bucket}", str(tmp_path / "copy"))
+    run("rb", "--force", f"s3://{bucket}")
+    run("mb", f"s3://{bucket}")
+    run("sync", str(tmp_path / "copy"), f"s3://{bucket}")
+    run("snapshot", "create", bucket, "--name", "unmarked")
+    assert maintain(lake)["failures"] == []
+    table = lake.load("db.t").append(1)
+    if is_foreign:
+        key = f"{table.folder}metadata/00009-{uuid.uuid4()}.metadata.json"
+        s3.put_object(Bucket=bucket, Key=key, Body=json.dumps(table.metadata), ContentType="application/json")
+    run("table", "restore", bucket, "db.t", "--to", "unmarked", "--yes")
+    assert len(maintain(lake)["failures"]) == is_foreign
+    assert (f"{table.folder}data/{ORPHAN}" in stored_keys(s3, bucket)) == is_foreign
+
+
 def test_objects_that_precede_a_table_in_its_location_remain(lake, s3, bucket):
     lake.create_table("db.t", location=f"s3://{bucket}/t", properties={"gc.enabled": "false"}).append(1)
     lake.drop("db.t", purge=True)

@@ -7,8 +7,8 @@
 //! anywhere in the location is foreign if all of this holds:
 //!
 //! * It is neither the table's current file nor in its metadata log.
-//! * This catalog has not written it. From feature level 9 on, the catalog marks its files. A file that is older than
-//!   all marked ones needs only the catalog's content type.
+//! * This catalog has not written it. From feature level 9 on, the catalog marks its files. A file needs only the
+//!   catalog's content type if it is older than all marked ones, or states such a time, as a restored file does.
 //! * It was stored after the table's claim, or states a time after the start of the metadata log. Otherwise it belongs
 //!   to the table's history before its registration.
 //!
@@ -91,27 +91,53 @@ async fn foreign_metadata(attempt: &Attempt<'_>, entry: &Entry, metadata: &Metad
     let known: BTreeSet<_> = log.chain([current]).collect();
     let Some(claim) = attempt.open(&claim_key(&folder)).await?.map(|claim| claim.object) else { return Ok(None) };
     let claimed = claim.modified.0;
-    let mut first_marked = if claim.user_metadata.contains_key(WRITER) { claimed } else { u64::MAX };
-    // The time and the key of the newest unknown file that has only the catalog's content type.
-    let (mut last_unmarked, mut next) = (None, Some(String::new()));
+    let marked =
+        if claim.user_metadata.contains_key(WRITER) { claimed } else { first_marked(attempt, current).await? };
+    let marked = marked.max(claimed);
+    let mut next = Some(String::new());
     while let Some(after) = next {
         let (files, rest) = staged::list(attempt, &folder, after).await?;
-        for file in files.into_iter().filter(|file| METADATA_EXTENSIONS.iter().any(|end| file.key.ends_with(end))) {
+        for file in files.into_iter().filter(|file| is_metadata(&file.key) && !known.contains(file.key.as_str())) {
             let Some(object) = attempt.open(&file.key).await?.map(|reader| reader.object) else { continue };
-            let has_own_type = object.headers.get(CONTENT_TYPE).is_some_and(|it| it == JSON_TYPE || it == GZIP_TYPE);
-            if object.user_metadata.contains_key(WRITER) {
-                first_marked = first_marked.min(file.modified.0);
-            } else if known.contains(file.key.as_str()) {
-                continue;
-            } else if has_own_type {
-                last_unmarked = last_unmarked.max(Some((file.modified.0, file.key)));
-            } else if claimed < file.modified.0 || oldest_millis < updated_millis(attempt, &file.key).await? {
+            let (key, stored) = (&file.key, file.modified.0);
+            let is_foreign = if object.user_metadata.contains_key(WRITER) {
+                false
+            } else if object.headers.get(CONTENT_TYPE).is_some_and(|it| it == JSON_TYPE || it == GZIP_TYPE) {
+                marked < stored && i64::try_from(marked).unwrap_or(i64::MAX) < updated_millis(attempt, key).await?
+            } else {
+                claimed < stored || oldest_millis < updated_millis(attempt, key).await?
+            };
+            if is_foreign {
                 return Ok(Some(file.key));
             }
         }
         next = rest;
     }
-    Ok(last_unmarked.filter(|(modified, _)| first_marked.max(claimed) < *modified).map(|(_, key)| key))
+    Ok(None)
+}
+
+/// Returns whether `key` may be a metadata file. Other programs also use the extension, for example for sidecar files.
+fn is_metadata(key: &str) -> bool {
+    METADATA_EXTENSIONS.iter().any(|extension| key.ends_with(extension))
+        && (has_generated_name(key) || key.contains("/metadata/"))
+}
+
+/// Returns when the oldest marked metadata file beside the file `current` was stored, or the maximum if there is none.
+async fn first_marked(attempt: &Attempt<'_>, current: &str) -> Result<u64> {
+    let (mut first, mut next) = (u64::MAX, Some(String::new()));
+    while let Some(after) = next {
+        let (files, rest) = staged::list(attempt, current.trim_end_matches(|letter| letter != '/'), after).await?;
+        for file in files {
+            if file.modified.0 < first
+                && is_metadata(&file.key)
+                && attempt.open(&file.key).await?.is_some_and(|it| it.object.user_metadata.contains_key(WRITER))
+            {
+                first = file.modified.0;
+            }
+        }
+        next = rest;
+    }
+    Ok(first)
 }
 
 /// Returns the time of the commit that a metadata file states.
