@@ -370,7 +370,11 @@ def test_keys_that_are_typed_ahead_are_no_answer(cli, store):
     assert keys(store.client(), "ahead") == ["x/1"]
 
 
-@pytest.mark.parametrize("script", ['echo "$1" | xargs "$0" rm --recursive', 'yes | "$0" rm --recursive "$1"'], ids=["xargs", "pipe"])
+@pytest.mark.parametrize(
+    "script",
+    ['echo "$1" | xargs "$0" rm --recursive', 'yes | "$0" rm --recursive "$1"', 'yes | "$0" rm --recursive "$1" 2>/dev/null'],
+    ids=["xargs", "pipe", "only-output"],
+)
 def test_a_command_with_redirected_input_asks_on_its_terminal(cli, store, script):
     bucket = f"redirected-{len(script)}"
     fill(store.client(), bucket, "x/1")

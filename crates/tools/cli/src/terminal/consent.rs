@@ -1,7 +1,7 @@
 //! [`Consent`]: confirmation prompts.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, IsTerminal, Write, stderr, stdin};
+use std::io::{self, BufRead, BufReader, IsTerminal, Write, stderr, stdin, stdout};
 use std::os::fd::{AsFd, BorrowedFd};
 
 use rustix::termios::{QueueSelector, tcflush};
@@ -40,10 +40,10 @@ impl Consent {
     }
 }
 
-/// Returns the terminal of standard input, or else that of standard error, as under `xargs` and in a pipeline.
+/// Returns the terminal of standard input, or else that of an output, as under `xargs` and in a pipeline.
 fn terminal() -> Option<File> {
     let open = |stream: BorrowedFd<'_>| stream.try_clone_to_owned().ok().map(File::from).filter(File::is_terminal);
-    open(stdin().as_fd()).or_else(|| open(stderr().as_fd()))
+    open(stdin().as_fd()).or_else(|| open(stderr().as_fd())).or_else(|| open(stdout().as_fd()))
 }
 
 /// Shows `prompt`, and returns the next line that is typed.
