@@ -143,17 +143,43 @@ def test_an_object_that_remains_in_a_moved_or_deleted_folder_is_reported(tmp_pat
 
 
 @pytest.mark.parametrize("words", [("-r", "old/"), ("-r", "--versions", "old/"), ("old/busy",)], ids=["folder", "versions", "key"])
-def test_a_deletion_by_age_spares_an_object_that_is_written_after_the_listing(server, s3, bucket, tmp_path, words):
+@pytest.mark.parametrize("content", [b"new", b"old"])
+def test_a_deletion_by_age_spares_an_object_that_is_written_after_the_listing(server, s3, bucket, tmp_path, words, content):
     fill(s3, bucket, {"old/busy": b"old"} | ({"old/idle": b"old"} if "-r" in words else {}))
+
+    modified = lambda: s3.head_object(Bucket=bucket, Key="old/busy")["LastModified"]
+    listed = modified()
+
+    def rewrite():
+        fill(s3, bucket, {"old/busy": content})
+        return modified() != listed
 
     def overwrite(request):
         if request.command in ("POST", "DELETE"):
-            fill(s3, bucket, {"old/busy": b"new"})
+            wait_until(rewrite, what="another second")
 
     with Gateway(server) as gateway:
         gateway.rule = overwrite
         Commands(tmp_path, gateway.url)("rm", "--older-than", "0s", *words[:-1], f"s3://{bucket}/{words[-1]}")
-    assert contents(s3, bucket) == {"old/busy": b"new"}
+    assert contents(s3, bucket) == {"old/busy": content}
+
+
+def test_a_deletion_by_age_sends_another_server_no_time_and_accepts_a_vanished_object(server, s3, bucket, tmp_path):
+    fill(s3, bucket, {"old/a": b"old"})
+    bodies = []
+
+    def as_amazon(request):
+        if request.command == "POST":
+            bodies.append(request.body)
+            return 200, {}, b"<DeleteResult><Error><Key>old/a</Key><Code>NoSuchKey</Code></Error></DeleteResult>"
+        status, headers, content = request.forward()
+        return status, headers | {"server": "AmazonS3"}, content
+
+    with Gateway(server) as gateway:
+        gateway.rule = as_amazon
+        Commands(tmp_path, gateway.url)("rm", "-r", "--older-than", "0s", f"s3://{bucket}/old/")
+    [body] = bodies
+    assert b"<ETag>" in body and b"LastModifiedTime" not in body
 
 
 def test_a_key_that_is_no_file_name_prevents_deletions(run, s3, bucket, tmp_path):

@@ -1,10 +1,11 @@
 //! Listings of objects and of their versions, a page at a time.
 
 use env::UnixMillis;
-use http::Method;
+use http::{Method, Response};
 use s3_wire::uri::{decode_form, encode};
 use s3_wire::xml::Element;
 
+use crate::objects::is_of_stonecrop;
 use crate::service::{bucket_path, child_time, document, text};
 use crate::sign::Call;
 use crate::{Error, Result, Service};
@@ -90,6 +91,8 @@ pub struct Page {
     pub folders: Vec<String>,
     /// The cursor of the next page; `None` on the last page.
     pub next: Option<Next>,
+    /// Whether the server is Stonecrop.
+    pub is_of_stonecrop: bool,
 }
 
 /// The cursor for the next page of a listing.
@@ -136,7 +139,8 @@ impl Service {
             Listed::Objects => ("", "ListBucketResult", "ListObjectsV2"),
             Listed::Versions => ("versions&", "ListVersionsResult", "ListObjectVersions"),
         };
-        let page = document(&request_list(self, bucket, &format!("{flag}{query}")).await?, root, operation)?;
+        let response = request_list(self, bucket, &format!("{flag}{query}")).await?;
+        let page = document(response.body(), root, operation)?;
         let keys = Keys::of(&page);
         let mut objects = Vec::new();
         for entry in page.all_children() {
@@ -160,7 +164,12 @@ impl Service {
             let key = keys.read(&key).unwrap_or(key);
             Next(format!("key-marker={}&version-id-marker={}", encode(&key), encode(&version)))
         });
-        Ok(Page { objects, folders: folders(&page, &keys)?, next })
+        Ok(Page {
+            objects,
+            folders: folders(&page, &keys)?,
+            next,
+            is_of_stonecrop: is_of_stonecrop(response.headers()),
+        })
     }
 
     /// Returns the keys of the first 1000 incomplete multipart uploads in `bucket` that start with `prefix`.
@@ -170,15 +179,15 @@ impl Service {
     /// Same as [`Service::buckets`].
     pub async fn keys_of_uploads(&self, bucket: &str, prefix: &str) -> Result<Vec<String>> {
         let response = request_list(self, bucket, &format!("uploads&prefix={}", encode(prefix))).await?;
-        let page = document(&response, "ListMultipartUploadsResult", "ListMultipartUploads")?;
+        let page = document(response.body(), "ListMultipartUploadsResult", "ListMultipartUploads")?;
         let keys = Keys::of(&page);
         page.children("Upload").map(|upload| keys.read(&text(upload, "Key"))).collect()
     }
 }
 
-async fn request_list(service: &Service, bucket: &str, query: &str) -> Result<bytes::Bytes> {
+async fn request_list(service: &Service, bucket: &str, query: &str) -> Result<Response<bytes::Bytes>> {
     let path = format!("{}?{query}&encoding-type=url", bucket_path(bucket));
-    Ok(service.pool.request(&Call::new(Method::GET, path)).await?.into_body())
+    service.pool.request(&Call::new(Method::GET, path)).await
 }
 
 /// Decodes the keys of a page, which may be URL-encoded because XML cannot represent every key.

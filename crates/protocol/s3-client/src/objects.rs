@@ -69,6 +69,11 @@ impl Description {
         }
     }
 
+    /// Returns whether the server is Stonecrop.
+    pub fn is_of_stonecrop(&self) -> bool {
+        is_of_stonecrop(&self.headers)
+    }
+
     /// Returns the headers that a copy must preserve: `Content-Type` and similar headers, and the user metadata.
     /// [`SNOWBALL_EXTRACT`] is omitted, because the target would extract the object instead of storing it.
     pub fn attributes(&self) -> HeaderMap {
@@ -90,6 +95,10 @@ impl Description {
     }
 }
 
+pub(crate) fn is_of_stonecrop(headers: &HeaderMap) -> bool {
+    headers.get("server").is_some_and(|server| server == "Stonecrop")
+}
+
 /// One entry of a DeleteObjects request.
 #[derive(Clone, Debug, Default)]
 pub struct Deletion {
@@ -99,6 +108,8 @@ pub struct Deletion {
     pub version: Option<String>,
     /// The ETag that the object must still have. Servers without conditional deletes ignore it.
     pub etag: Option<String>,
+    /// The last-modified time that the object must still have. Amazon S3 supports it only in directory buckets.
+    pub modified: Option<UnixMillis>,
 }
 
 impl Deletion {
@@ -359,7 +370,7 @@ impl Service {
     async fn delete_listed(&self, call: Call, names: &[Deletion]) -> Result<Vec<Undeleted>> {
         let mut request = Writer::new("Delete");
         request.text("Quiet", "true");
-        for Deletion { key, version, etag } in names {
+        for Deletion { key, version, etag, modified } in names {
             request.open("Object");
             request.text("Key", key);
             if let Some(version) = version {
@@ -367,6 +378,9 @@ impl Service {
             }
             if let Some(etag) = etag {
                 request.text("ETag", &format!("\"{etag}\""));
+            }
+            if let Some(modified) = modified {
+                request.text("LastModifiedTime", &timestamp::http_date(*modified));
             }
             request.close();
         }

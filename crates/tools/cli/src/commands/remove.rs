@@ -19,8 +19,8 @@ use crate::{Error, Result, Shell};
 /// The maximum number of keys in one DeleteObjects request.
 const BATCH_SIZE: usize = 1000;
 
-/// The error code for an object that was replaced after it was selected. The new object is not selected, so it stays.
-const REPLACED: &str = "PreconditionFailed";
+/// The error codes for an object that was replaced or deleted after it was selected. A new object stays.
+const GONE: [&str; 2] = ["PreconditionFailed", "NoSuchKey"];
 
 /// The options of a deletion.
 #[derive(Clone, Debug)]
@@ -81,9 +81,11 @@ impl RemoveOptions {
     }
 
     /// Returns the deletion of a selected object or version. It spares an unselected object that takes its place.
-    fn deletion(&self, key: String, version: Option<String>, etag: String) -> Deletion {
+    /// Only the time `modified` identifies an object with the same content.
+    fn deletion(&self, key: String, version: Option<String>, etag: String, modified: Option<UnixMillis>) -> Deletion {
         let is_replaceable = version.as_ref().is_none_or(|id| id == "null");
-        Deletion { key, version, etag: (is_replaceable && self.selects_by_state() && !etag.is_empty()).then_some(etag) }
+        let etag = (is_replaceable && self.selects_by_state() && !etag.is_empty()).then_some(etag);
+        Deletion { key, version, modified: etag.as_ref().and(modified), etag }
     }
 
     /// Returns whether an object or version in the listing of `start` is to be deleted.
@@ -159,12 +161,12 @@ impl<'a> Deleter<'a> {
             self.table_files = TableFiles::Keep;
         }
         self.send_listed(&others).await?;
-        for Deletion { key, version, etag } in single {
+        for Deletion { key, version, etag, .. } in single {
             let object = self.bucket.at(&key);
             let name = s3_client::ObjectName { version: version.as_deref(), ..object.name() };
             match object.service.delete_same(name, etag.as_deref()).await {
                 Ok(()) => self.report_key(&key, version.as_deref()),
-                Err(error) if error.has_code(&[REPLACED]) => {}
+                Err(error) if error.has_code(&GONE) => {}
                 Err(error) => self.shell.output.fail(&object.error()(error)),
             }
         }
@@ -183,7 +185,7 @@ impl<'a> Deleter<'a> {
         };
         let mut left = left.map_err(self.bucket.error())?;
         let is_complete = left.is_empty();
-        for Undeleted { key, message, .. } in left.iter().filter(|it| it.code != REPLACED) {
+        for Undeleted { key, message, .. } in left.iter().filter(|it| !GONE.contains(&it.code.as_str())) {
             self.shell.output.fail(&Error::Undeleted { name: self.bucket.shown_key(key), message: message.clone() });
         }
         for Deletion { key, version, .. } in listed {
@@ -264,19 +266,20 @@ impl Shell {
         // Check that the object exists, because S3 reports success when a missing key is deleted, which would hide a
         // typing mistake.
         let age = options.filter.age;
-        let etag = match target.service.head_explained(target.name()).await {
+        let (etag, modified) = match target.service.head_explained(target.name()).await {
             Ok(found) if !age.has(found.modified, self.env.clock.now()) => return Ok(0),
-            Ok(found) => found.etag,
+            Ok(found) => (found.etag.clone(), found.is_of_stonecrop().then_some(found.modified)),
             // An object with a customer key (400) and a delete marker (405) exist, but cannot be read.
             Err(s3_client::Error::Refused { status, .. })
                 if matches!(status.as_u16(), 400 | 405) && age == Age::default() =>
             {
-                String::new()
+                (String::new(), None)
             }
             Err(error) => return Err(target.error()(error)),
         };
         let mut deleter = Deleter::new(self, target.clone(), options.mode, options.table_files());
-        deleter.delete(options.deletion(target.key.clone(), target.name().version.map(str::to_owned), etag)).await?;
+        let version = target.name().version.map(str::to_owned);
+        deleter.delete(options.deletion(target.key.clone(), version, etag, modified)).await?;
         deleter.finish().await
     }
 
@@ -330,7 +333,9 @@ impl Shell {
                 if object.is_marker() && options.mode == Mode::Act {
                     has_markers = true;
                 } else {
-                    deleter.delete(options.deletion(object.key, object.version.map(|it| it.id), object.etag)).await?;
+                    let modified = page.is_of_stonecrop.then_some(object.modified);
+                    let version = object.version.map(|it| it.id);
+                    deleter.delete(options.deletion(object.key, version, object.etag, modified)).await?;
                 }
             }
             next = page.next;
