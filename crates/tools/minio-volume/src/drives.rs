@@ -44,8 +44,6 @@ struct Membership {
 /// The drives of one deployment. Each set has a read quorum.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Drives {
-    /// The ID of the deployment.
-    pub(crate) id: String,
     /// Whether the only drive has the format `fs`.
     pub(crate) is_plain: bool,
     /// The formatted drives, in an order that does not depend on their paths. Other types hold indices into this list.
@@ -126,7 +124,7 @@ impl Drives {
         let (_, first) = formats.values().next().ok_or_else(|| Error::NoVolume { paths: paths.to_vec() })?;
         let is_plain = first.is_plain();
         let pools = BTreeSet::from_iter(formats.values().map(|(_, format)| &format.xl.sets));
-        let mut drives = Self { id: first.id.clone(), is_plain, pool_count: pools.len(), findings, ..Self::default() };
+        let mut drives = Self { is_plain, pool_count: pools.len(), findings, ..Self::default() };
         for ids in pools.into_iter().flatten() {
             drives.add_set(ids, &formats)?;
         }

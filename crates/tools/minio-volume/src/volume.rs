@@ -51,11 +51,6 @@ impl Volume {
         self.drives.is_plain
     }
 
-    /// Returns the ID of the deployment, which the earliest releases lack.
-    pub fn id(&self) -> Option<&str> {
-        Some(self.drives.id.as_str()).filter(|id| !id.is_empty())
-    }
-
     /// Returns the directories that are formatted drives.
     pub fn drives(&self) -> &[PathBuf] {
         &self.drives.paths

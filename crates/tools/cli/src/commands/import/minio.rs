@@ -16,11 +16,11 @@ use s3_client::{Service, printable};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::Import;
 use super::objects::Pair;
 use super::report::Kind;
 use super::source::Export;
 use super::switch::{CHANGED_SETTING, MAYBE_DELETED};
+use super::{Import, is_lasting};
 use crate::commands::minio_export::{self, Archive, Identities, Remark};
 use crate::{Error, Result};
 
@@ -37,6 +37,13 @@ pub(super) struct Exports {
     /// Whether the export of bucket settings was given as a file. It then takes precedence over the source's S3
     /// responses.
     is_given: bool,
+}
+
+/// The response to `mc admin info`.
+#[derive(Deserialize)]
+struct Deployment {
+    #[serde(rename = "deploymentID")]
+    id: String,
 }
 
 /// The response to `mc admin group info`.
@@ -112,11 +119,22 @@ impl Import {
         })
     }
 
+    /// Returns the ID of the MinIO that has just exported its identities. A file and drives have none, because they may
+    /// be older than an earlier import.
+    async fn running_source(&self) -> Result<Option<String>> {
+        let Some(source) = self.source.remote("").filter(|_| self.options.iam.is_none()) else { return Ok(None) };
+        match source.service.minio_admin(("GET", "info"), &[], Vec::new()).await {
+            Ok(response) => Ok(serde_json::from_slice(&response).ok().map(|Deployment { id }| id)),
+            Err(error) if is_lasting(&error) => Ok(None),
+            Err(error) => Err(source.error()(error)),
+        }
+    }
+
     /// Disables the users and keys that the source has deleted since their import. Returns the ID of the source if the
     /// target follows its changes, which release 0.8 does not.
     async fn revoke_deleted(&self, Identities { entries, remarks }: &Identities) -> Result<Option<String>> {
         let Some(admin) = self.admin.as_ref().filter(|_| self.acts()) else { return Ok(None) };
-        let Some(source) = self.source.id().await? else { return Ok(None) };
+        let Some(source) = self.running_source().await? else { return Ok(None) };
         let subjects = entries.iter().map(|(name, identity)| describe(name, identity).0);
         let subjects = Vec::from_iter(subjects.chain(remarks.iter().map(|remark| remark.subject.clone())));
         let names = |kind| subjects.iter().filter_map(|it| it.strip_prefix(kind)).map(str::to_owned).collect();

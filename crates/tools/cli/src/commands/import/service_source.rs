@@ -6,13 +6,12 @@ use bytes::Bytes;
 use futures_util::stream;
 use parking_lot::Mutex;
 use s3_client::{Checksum, Details, Histories, History, KeyRange, Object};
-use serde_json::Value;
 
+use super::Import;
 use super::minio::unusable;
 use super::report::{Kind, Report};
 use super::settings::Setting;
 use super::source::{Export, Reading, Source, SourceKey, SourceKeys};
-use super::{Import, is_lasting};
 use crate::Error;
 use crate::commands::minio_export::Archive;
 use crate::services::place::Remote;
@@ -43,17 +42,6 @@ impl Source for ServiceSource {
 
     fn root_user(&self) -> Option<String> {
         self.remote.service.endpoint().access_key()
-    }
-
-    fn id(&self) -> Reading<'_, Option<String>> {
-        Box::pin(async move {
-            let found = match self.remote.service.minio_admin(("GET", "info"), &[], Vec::new()).await {
-                Err(error) if !is_lasting(&error) => return Err(self.remote.error()(error)),
-                response => response.ok().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok()),
-            };
-            let id = found.as_ref().and_then(|found| found["deploymentID"].as_str());
-            Ok(Some(id.map_or_else(|| self.remote.service.endpoint().to_string(), str::to_owned)))
-        })
     }
 
     fn is_minio<'a>(&'a self, bucket: Option<&'a str>) -> Reading<'a, bool> {

@@ -237,14 +237,17 @@ impl Import {
             document => document,
         };
         // A bucket that the source has closed since must not stay public.
-        let is_copied = setting.name == "policy" && self.is_copied_policy(pair, &found);
+        // An export file or a drive may be older than the last import, and must not open it again.
+        let may_be_old = self.source.remote(bucket).is_none() || exports.of_bucket(bucket).is_some();
+        let is_copied = setting.name == "policy" && !may_be_old && self.is_copied_policy(pair, &found);
+        let may_reopen = setting.name == "policy" && may_be_old && found.is_empty() && self.has_lost_policy(pair);
         let may_replace = (self.options.is_exact || self.report.is_conversion() || is_copied) && !is_implied;
         // Replication rules are not imported: they refer to the source's replication targets, which are not sites of
         // this store.
         let may_set = self.acts() && setting.name != "replication" && (found.is_empty() || may_extend || may_replace);
         let mut reported = Vec::new();
         let is_written = may_set && (found != wanted || !absent(present.as_deref()).is_empty());
-        if is_written && !self.may_change(pair, setting.name, &found) {
+        if is_written && (may_reopen || !self.may_change(pair, setting.name, &found)) {
             return Ok(Some((Kind::Differs, CHANGED_SETTING.to_owned())));
         }
         if is_written {

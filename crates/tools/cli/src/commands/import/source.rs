@@ -33,10 +33,6 @@ pub(super) trait Source: Send + Sync {
     /// Returns the presumed name of MinIO's root user.
     fn root_user(&self) -> Option<String>;
 
-    /// Returns an ID that tells the store from other sources. Returns `None` if its export of identities has gaps,
-    /// which must not count as revocations.
-    fn id(&self) -> Reading<'_, Option<String>>;
-
     /// Returns whether the store is MinIO. The caller has access to `bucket`, or else to all buckets.
     fn is_minio<'a>(&'a self, bucket: Option<&'a str>) -> Reading<'a, bool>;
 

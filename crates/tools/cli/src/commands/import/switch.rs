@@ -170,6 +170,11 @@ impl Import {
         pair.digests.lock().get(COPIED_POLICY) == Some(&digest(&self.with_source(pair, found)))
     }
 
+    /// Returns whether the absence of the target's policy is protected, because an earlier import has copied one.
+    pub(super) fn has_lost_policy(&self, pair: &Pair) -> bool {
+        pair.has_entry(COPIED_POLICY) && !self.options.allows_changed_target
+    }
+
     /// Records that the target's policy, which has the values `found`, is that of the source.
     pub(super) async fn record_copied_policy(&self, pair: &Pair, found: &[String]) -> Result<()> {
         self.record_setting(pair, COPIED_POLICY, &self.with_source(pair, found)).await
@@ -213,6 +218,10 @@ impl Import {
 }
 
 impl Pair {
+    fn has_entry(&self, name: &str) -> bool {
+        self.digests.lock().contains_key(name)
+    }
+
     /// Notes that a complete listing has shown no version that only the target has.
     pub(super) async fn note_imported(&self) {
         let mut knowledge = self.knowledge.lock().await;

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use bytes::Bytes;
 use env::Env;
@@ -33,8 +32,6 @@ pub(super) struct VolumeSource {
     buckets: BTreeMap<String, Bucket>,
     root_user: Option<String>,
     readers: Arc<Semaphore>,
-    /// Whether the export has omitted an unreadable identity.
-    lacks_identities: AtomicBool,
 }
 
 impl VolumeSource {
@@ -43,8 +40,7 @@ impl VolumeSource {
         let reader = volume.clone();
         let buckets = env.blocking(move || reader.served_buckets()).await?;
         let buckets = buckets.into_iter().map(|bucket| (bucket.name.clone(), bucket)).collect();
-        let readers = Arc::new(Semaphore::new(BODIES_AT_ONCE));
-        Ok(Self { env: env.clone(), volume, buckets, root_user, readers, lacks_identities: AtomicBool::new(false) })
+        Ok(Self { env: env.clone(), volume, buckets, root_user, readers: Arc::new(Semaphore::new(BODIES_AT_ONCE)) })
     }
 
     fn bucket(&self, name: &str) -> Result<&Bucket> {
@@ -62,12 +58,6 @@ impl Source for VolumeSource {
         self.root_user.clone()
     }
 
-    fn id(&self) -> Reading<'_, Option<String>> {
-        Box::pin(
-            async move { Ok(self.volume.id().filter(|_| !self.lacks_identities.load(Relaxed)).map(str::to_owned)) },
-        )
-    }
-
     fn is_minio<'a>(&'a self, _bucket: Option<&'a str>) -> Reading<'a, bool> {
         Box::pin(async { Ok(true) })
     }
@@ -79,7 +69,6 @@ impl Source for VolumeSource {
                     let volume = self.volume.clone();
                     let identities = self.env.blocking(move || volume.identities()).await?;
                     import.report.surveyed(&identities.findings)?;
-                    self.lacks_identities.store(identities.findings.iter().any(|it| it.kind.is_omission()), Relaxed);
                     identities.files
                 }
                 Export::Buckets => {
