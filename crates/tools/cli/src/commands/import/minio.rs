@@ -25,6 +25,8 @@ use crate::commands::minio_export::{self, Archive, Identities, Remark};
 use crate::{Error, Result};
 
 const NO_ADMIN: &str = "--admin-endpoint must specify the admin address of the target store";
+/// The effect of a denial in a policy's compact JSON.
+const DENY: &str = r#""Effect":"Deny""#;
 const OTHER_POLICY: &str =
     "the target's policy has other statements or Amazon's dialect: `mc admin policy create` replaces it";
 
@@ -165,27 +167,52 @@ impl Import {
         let Some(all @ Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
         let source = self.revoke_deleted(all).await?;
         let mut present = BTreeSet::new();
+        // The policies with a `Deny` that the target refuses, and the groups that have one of them.
+        let mut denials = BTreeSet::new();
         remarks.iter().try_for_each(|Remark { subject, text }| self.report.row(Kind::Differs, subject, text))?;
         for (name, identity) in entries {
             let Some(admin) = &self.admin else { return self.report.row(Kind::Missing, "identities", NO_ADMIN) };
             let (subject, needs) = describe(name, identity);
             let lacking = needs.iter().find(|needed| !present.contains(*needed));
-            let is_withheld = lacking.is_some() || self.may_revive();
+            let denial = needs.iter().find(|needed| denials.contains(*needed));
             let mut sent = IdentityImport {
                 name: name.clone(),
                 identity: identity.clone(),
-                dry_run: !self.acts() || is_withheld && source.is_none(),
+                dry_run: !self.acts() || lacking.is_some() && source.is_none(),
                 restore: false,
                 source: source.clone(),
-                lacks_dependency: is_withheld && source.is_some(),
+                lacks_dependency: lacking.is_some() && source.is_some(),
             };
+            if let (Some(_), Identity::User { disabled, .. }) = (denial, &mut sent.identity) {
+                *disabled = true;
+            }
+            let comparison = IdentityImport { dry_run: true, ..sent.clone() };
+            if self.may_revive() && !sent.dry_run {
+                let compared = call_admin(self, admin, request::import_identity(&comparison)).await?;
+                sent.dry_run = !compared.is_ok_and(|it| it.found != Presence::Missing);
+            }
             let mut found = call_admin(self, admin, request::import_identity(&sent)).await?;
             if found.is_err() && self.options.allows_changed_target && !self.report.is_conversion() {
                 sent.restore = true;
                 found = call_admin(self, admin, request::import_identity(&sent)).await?;
             }
+            let is_lost_denial = match identity {
+                Identity::Policy { document, .. } if found.is_err() && source.is_some() && document.contains(DENY) => {
+                    // A policy that was deleted in the target passes this comparison.
+                    let comparison = IdentityImport { restore: true, ..comparison };
+                    call_admin(self, admin, request::import_identity(&comparison)).await?.is_err()
+                }
+                Identity::Group { disabled, .. } => denial.is_some() && !disabled,
+                _ => false,
+            };
+            denials.extend(is_lost_denial.then(|| subject.clone()));
             if found.as_ref().is_ok_and(|found| found.changed) {
-                self.report.notice(&format!("applied the source's changes to {}", printable(&subject)));
+                self.report.notice(&printable(&match (denial, identity) {
+                    (Some(denial), Identity::User { .. }) => {
+                        format!("disabled {subject}, because a Deny of {denial} is not imported")
+                    }
+                    _ => format!("applied the source's changes to {subject}"),
+                }));
             }
             let found = found.map(|Imported { found, .. }| found);
             if let (Some(lacking), Ok(Presence::Missing) | Err(_)) = (lacking, &found) {
@@ -195,7 +222,9 @@ impl Import {
             match found {
                 // An earlier import has created the identity. The dependency that differs has its own row.
                 Ok(Presence::Same) if lacking.is_some() => {}
-                Ok(Presence::Missing) if is_withheld => self.report.row(Kind::Missing, &subject, MAYBE_DELETED)?,
+                Ok(Presence::Missing) if self.may_revive() => {
+                    self.report.row(Kind::Missing, &subject, MAYBE_DELETED)?
+                }
                 Ok(Presence::Missing) if sent.dry_run => {
                     self.report.row(Kind::Missing, &subject, "the identity")?;
                     present.insert(subject);
