@@ -51,7 +51,7 @@ pub(crate) struct ImportArguments {
     /// Allow --exact to delete all versions in a target bucket whose source bucket is empty.
     #[arg(long, requires = "exact")]
     allow_empty_source: bool,
-    /// Undo the changes that were made in the target, and import into buckets that have other objects.
+    /// Undo the changes that were made in the target, and import into buckets with objects of unknown origin.
     ///
     /// This restores the buckets, objects, settings and identities that were deleted there. With --exact, it also
     /// deletes the objects that clients have written, and replaces their tags, locks and settings.

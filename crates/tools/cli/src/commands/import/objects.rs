@@ -147,6 +147,26 @@ impl Import {
         Ok(())
     }
 
+    /// Returns whether both buckets have a key whose plan passes `test`.
+    pub(super) async fn shares_key(&self, pair: &Pair, test: fn(&Plan<'_>) -> bool) -> Result<bool> {
+        let target = &pair.target;
+        let range = KeyRange { with_versions: pair.is_versioned, ..KeyRange::default() };
+        let mut their_keys = self.source.keys(&target.bucket, pair.is_versioned);
+        let mut our_keys = Histories::new(&target.service, &target.bucket, range);
+        let mut there: Option<Box<dyn SourceKey>> = None;
+        while let Some(here) = our_keys.next().await.map_err(target.error())? {
+            while there.as_ref().is_none_or(|key| key.name() < here.key.as_str()) {
+                let Some(next) = their_keys.next().await.transpose()? else { return Ok(false) };
+                there = Some(next);
+            }
+            let theirs = there.as_ref().filter(|key| key.name() == here.key);
+            if theirs.is_some_and(|key| test(&Plan::new(key.versions(), &here.versions))) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns the source's next key. It skips the entries that have only notes, such as foreign files in a volume.
     async fn next_key(&self, pass: Pass, keys: &mut SourceKeys) -> Result<Option<Box<dyn SourceKey>>> {
         while let Some(key) = keys.next().await.transpose()? {

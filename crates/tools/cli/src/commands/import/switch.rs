@@ -27,8 +27,12 @@ const BASELINE: &str = "baseline";
 /// The entry of an import record with the digest of the source and of the bucket policy that was copied from it.
 const COPIED_POLICY: &str = "copied-policy";
 
-/// The entry of an import record which shows that an earlier import has left no records, as in release 0.8.
+/// The entry of an import record which shows that an earlier import has left no records, as in release 0.8. A
+/// [`BASELINE`] overrides it.
 const UNRECORDED: &str = "unrecorded";
+
+/// The entry of an import record which shows that the bucket had unrelated objects before its first import.
+const OWN_OBJECTS: &str = "own-objects";
 
 /// The reason why an item is not created after such an import.
 pub(super) const MAYBE_DELETED: &str =
@@ -60,10 +64,14 @@ impl Import {
         }
         // Only an exact import removes all changes of clients. After any other, they still need their protection.
         let is_allowed = self.options.allows_changed_target;
-        let obstacle = match obstacle(pair, *knowledge, ImportStep::Check).await? {
-            None => obstacle(pair, *knowledge, ImportStep::Begin).await?,
+        let obstacle = match self.obstacle(pair, *knowledge, ImportStep::Check).await? {
+            None => self.obstacle(pair, Knowledge::Imported, ImportStep::Begin).await?,
             Some(_) if is_allowed && self.options.is_exact => {
-                obstacle(pair, *knowledge, ImportStep::Force).await.map(|_| None)?
+                self.obstacle(pair, Knowledge::Imported, ImportStep::Force).await?;
+                if pair.has_own_objects() {
+                    self.record_setting(pair, OWN_OBJECTS, &[]).await?;
+                }
+                None
             }
             obstacle => obstacle,
         };
@@ -83,7 +91,7 @@ impl Import {
     pub(super) async fn predict_refusal(&self, pair: &Pair) -> Result<()> {
         if !self.options.allows_changed_target
             && pair.exists
-            && let Some(obstacle) = obstacle(pair, Knowledge::None, ImportStep::Check).await?
+            && let Some(obstacle) = self.obstacle(pair, Knowledge::None, ImportStep::Check).await?
         {
             let place = pair.target.shown();
             self.report.notice_once(format!(
@@ -91,6 +99,31 @@ impl Import {
             ));
         }
         Ok(())
+    }
+
+    /// Takes `step`. Returns the reason why the bucket may have changes of clients, if there is one.
+    async fn obstacle(&self, pair: &Pair, knowledge: Knowledge, step: ImportStep) -> Result<Option<&'static str>> {
+        let is_exact = self.options.is_exact;
+        let is_checked = match send(pair, step).await {
+            Ok(mark) => mark.checked,
+            Err(error) if error.has_code(&["PreconditionFailed"]) => {
+                return Ok(Some("its objects have changed since the last import"));
+            }
+            Err(error) if !is_unsupported(&error) => return Err(pair.target.error()(error)),
+            Err(_) if knowledge == Knowledge::Imported => false,
+            Err(_) => return Ok(Some("the target does not tell whether clients have changed it")),
+        };
+        if is_exact && pair.has_own_objects() {
+            return Ok(Some("it had objects of its own before the first import"));
+        }
+        if is_checked || knowledge == Knowledge::Imported {
+            return Ok(None);
+        }
+        // Without a common key, nothing suggests an earlier migration, and no copy replaces an object.
+        if is_exact || self.shares_key(pair, |_| true).await? {
+            return Ok(Some("it has objects, and no record of an import"));
+        }
+        self.record_setting(pair, OWN_OBJECTS, &[OWN_OBJECTS.to_owned()]).await.map(|()| None)
     }
 
     /// Fails if the absent bucket `target` was deleted after an earlier import.
@@ -114,9 +147,7 @@ impl Import {
 
     /// Records the import in the bucket `target`. Returns the recorded digests of its settings.
     pub(super) async fn record_bucket(&self, target: &Remote) -> Result<BTreeMap<String, String>> {
-        let digests = if self.acts() { self.record(target, None).await? } else { BTreeMap::new() };
-        self.follows_unrecorded.fetch_or(digests.contains_key(UNRECORDED), Relaxed);
-        Ok(digests)
+        if self.acts() { self.record(target, None).await } else { Ok(BTreeMap::new()) }
     }
 
     /// Returns whether an absent bucket or identity must not be created, because no record tells if it was deleted.
@@ -129,7 +160,7 @@ impl Import {
         let digests = pair.digests.lock();
         let is_unchanged = match digests.get(name) {
             Some(known) => *known == digest(found),
-            None if digests.contains_key(UNRECORDED) => false,
+            None if digests.contains_key(UNRECORDED) && !digests.contains_key(BASELINE) => false,
             // A resumed conversion may find a part of the rules that it has set.
             None => found.is_empty() || !digests.contains_key(BASELINE) || self.report.is_conversion(),
         };
@@ -138,7 +169,13 @@ impl Import {
 
     /// Records the settings that the target has at its first import, so that a later one recognizes any other.
     pub(super) async fn record_baseline(&self, pair: &Pair) -> Result<()> {
-        if pair.digests.lock().keys().any(|name| name == BASELINE || name == UNRECORDED) {
+        if pair.has_entry(BASELINE) {
+            return Ok(());
+        }
+        // A forced import of everything creates all that an earlier one may have brought, so it completes the records.
+        let is_complete = self.options.allows_changed_target && self.options.buckets.is_empty();
+        if !is_complete && self.follows_migration(pair).await? {
+            self.follows_unrecorded.store(true, Relaxed);
             return Ok(());
         }
         for setting in &SETTINGS {
@@ -152,6 +189,19 @@ impl Import {
         }
         // The entry applies from the next import on, so this one may still replace a quota.
         self.record(&pair.target, Some((BASELINE.to_owned(), digest(&[])))).await.map(drop)
+    }
+
+    /// Returns whether a migration has filled the bucket without leaving records.
+    async fn follows_migration(&self, pair: &Pair) -> Result<bool> {
+        // A conversion or an interrupted import of release 0.8 has left no mark either, only versions of the source. So
+        // has a shadow, whose users `--no-objects` may still fetch from the service.
+        let is_suspect = self.options.with_objects || self.source.remote("").is_none();
+        let is_unknown = pair.existed && is_suspect && !pair.has_entry(UNRECORDED);
+        if is_unknown && self.shares_key(pair, |plan| !plan.same.is_empty()).await? {
+            let digests = self.record(&pair.target, Some((UNRECORDED.to_owned(), digest(&[])))).await?;
+            *pair.digests.lock() = digests;
+        }
+        Ok(pair.has_entry(UNRECORDED))
     }
 
     /// Records that the import leaves the setting `name` with the values `found`.
@@ -218,6 +268,10 @@ impl Import {
 }
 
 impl Pair {
+    fn has_own_objects(&self) -> bool {
+        self.digests.lock().get(OWN_OBJECTS).is_some_and(|known| *known != digest(&[]))
+    }
+
     fn has_entry(&self, name: &str) -> bool {
         self.digests.lock().contains_key(name)
     }
@@ -241,20 +295,6 @@ impl Pair {
 
 async fn send(pair: &Pair, step: ImportStep) -> s3_client::Result<ImportMark> {
     pair.target.service.call(&pair.target.bucket, &MarkImport { step, setting: None, digest: None }).await
-}
-
-/// Takes `step`. Returns the reason why the bucket may have changes of clients, if there is one.
-async fn obstacle(pair: &Pair, knowledge: Knowledge, step: ImportStep) -> Result<Option<&'static str>> {
-    let reason = match send(pair, step).await {
-        Ok(ImportMark { checked: true, .. }) => return Ok(None),
-        Err(error) if error.has_code(&["PreconditionFailed"]) => "its objects have changed since the last import",
-        Err(error) if !is_unsupported(&error) => return Err(pair.target.error()(error)),
-        // The target keeps no mark, but this import knows the origin of the objects.
-        _ if knowledge == Knowledge::Imported => return Ok(None),
-        Ok(_) => "it has objects, and no record of an import",
-        Err(_) => "the target does not tell whether clients have changed it",
-    };
-    Ok(Some(reason))
 }
 
 fn unchecked(target: &Remote, action: &str) -> Error {
