@@ -7,7 +7,7 @@ use std::path::Path;
 use cli::terminal::plain;
 use encryption::MASTER_KEY_NAME;
 use env::Env;
-use keyring::{KeyServiceConfig, KeysConfig, MASTER, envelopes, stored_master_keys};
+use keyring::{KeyServiceConfig, KeysConfig, MASTER, envelopes, stored_master_keys, with_minio_key};
 use s3_wire::snapshots::{KeyUsage, KeyUsagePage};
 use serde::Serialize;
 
@@ -37,6 +37,7 @@ impl KeyReport {
         masters.push((MASTER.generate)(&env));
         let service = key_file.map(|path| KeyServiceConfig::File(path.to_owned()));
         let config = KeysConfig { service, s3_key: None, lost_keys: Vec::new() };
+        let config = with_minio_key(&env, &stack.cluster, &masters, &config).await?;
         stack.store.keys().unlock(envelopes(&env, &masters, &config, &[])?);
         let rows = KeyUsagePage::sum_all(|after| async move { s3::key_usage_page(&stack.store, &after).await }).await?;
         let mut report = Self::default();

@@ -30,7 +30,7 @@ use installers::{Installer, Installers};
 pub use credentials::{KeyPair, ROOT, RootConfig, current_file, file_of};
 pub use keys::{KeyServiceConfig, KeysConfig, MASTER, envelopes, local_keys};
 pub use master::{MasterKeyError, MasterKeys, fingerprint as master_fingerprint, stored_master_keys};
-pub use minio_key::keep_minio_key;
+pub use minio_key::{keep_minio_key, with_minio_key};
 pub use missing_keys::MissingKeys;
 pub use root::{IncompleteKeyPair, Origin, RootStart};
 pub use rotation::{RootRotator, rotator};

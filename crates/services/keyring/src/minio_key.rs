@@ -7,11 +7,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cluster::Cluster;
 use encryption::{KeyFile, MasterKey};
+use env::Env;
 use store::Store;
 use zeroize::Zeroizing;
 
-use crate::Keyring;
-use crate::keys::{KeyServiceConfig, KeysConfig, envelopes};
+use crate::keys::{KeyServiceConfig, KeysConfig, envelopes, local_keys};
 
 const DOCUMENT: &str = "minio-key";
 
@@ -32,21 +32,25 @@ pub async fn keep_minio_key(cluster: &Cluster, store: &Store, config: &KeysConfi
     cluster.set_agreed(DOCUMENT, sealed).await.context("cannot store the key of MINIO_KMS_SECRET_KEY")
 }
 
-impl Keyring {
-    /// Returns `config` with the stored key of MinIO, if it has no other source of named keys.
-    pub(crate) async fn with_minio_key(
-        &self,
-        masters: &[MasterKey],
-        config: &KeysConfig,
-    ) -> anyhow::Result<KeysConfig> {
-        let mut config = config.clone();
-        let Some(sealed) = self.cluster.agree(DOCUMENT, None).await?.filter(|_| config.service.is_none()) else {
-            return Ok(config);
-        };
-        // A store whose master key is lost still starts, and reports the objects that need the key.
-        if let Ok(text) = envelopes(&self.env, masters, &config, &[])?.tier_key().unseal(&sealed, DOCUMENT) {
-            config.service = Some(KeyServiceConfig::Keys(KeyFile::parse(str::from_utf8(&text)?)?.keys));
-        }
-        Ok(config)
+/// Returns `config` with the stored key of MinIO in addition to its own named keys. A Vault excludes all other keys.
+///
+/// # Errors
+///
+/// Fails if the key file or the metadata cannot be read.
+pub async fn with_minio_key(
+    env: &Env,
+    cluster: &Cluster,
+    masters: &[MasterKey],
+    config: &KeysConfig,
+) -> anyhow::Result<KeysConfig> {
+    let mut config = config.clone();
+    let has_vault = matches!(config.service, Some(KeyServiceConfig::Vault { .. }));
+    let Some(sealed) = cluster.agree(DOCUMENT, None).await?.filter(|_| !has_vault) else { return Ok(config) };
+    // A store whose master key is lost still starts, and reports the objects that need the key.
+    if let Ok(text) = envelopes(env, masters, &config, &[])?.tier_key().unseal(&sealed, DOCUMENT) {
+        let mut keys = KeyFile::parse(str::from_utf8(&text)?)?.keys;
+        keys.extend(local_keys(env, config.service.as_ref())?);
+        config.service = Some(KeyServiceConfig::Keys(keys));
     }
+    Ok(config)
 }

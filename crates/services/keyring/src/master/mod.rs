@@ -71,8 +71,8 @@ impl MasterKeys {
         });
         this.respond_to_nodes();
         let (recorded, masters) = this.find_at_start(store, config).await?;
-        let config = &keyring.with_minio_key(&masters, config).await?;
         keyring.check_named_keys(store, &masters[0], config).await?;
+        let config = &crate::with_minio_key(&keyring.env, &keyring.cluster, &masters, config).await?;
         let envelopes = keys::envelopes(&keyring.env, &masters, config, authorities)?;
         store.keys().unlock(envelopes.clone());
         *this.turn.lock().await = masters.len();
