@@ -11,8 +11,8 @@ use env::Env;
 use http::HeaderMap;
 use iam::Guarded;
 use jobs::Group;
-use store::Store;
 use store::bucket::{Bucket, ConfigurationKind};
+use store::{ImportState, Store};
 use tokio::sync::Notify;
 
 use crate::attempt::Attempt;
@@ -198,6 +198,15 @@ impl Catalog {
         Err(if request.updates_entries() { Error::CommitFailed(contended().to_string()) } else { contended() })
     }
 
+    /// Keeps an unfinished import into `bucket` from undoing a change of its catalog (decision 0022).
+    async fn interrupt_import(&self, bucket: &Bucket) -> Result<()> {
+        if self.store.buckets().import_state(bucket).await? == Some(ImportState::Running) {
+            // A store that is too full for the mark must still drop tables.
+            drop(self.store.buckets().outdate_import_mark(bucket).await);
+        }
+        Ok(())
+    }
+
     /// Returns `None` if a concurrent change has invalidated the attempt. `number` counts the earlier attempts.
     async fn attempt(
         &self,
@@ -242,6 +251,7 @@ impl Catalog {
             None
         };
         vacated::settle(&mut attempt).await?;
+        Box::pin(self.interrupt_import(bucket)).await?;
         let stored_size = attempt.change.puts.iter().map(|put| put.body.len()).sum();
         let purged = purge::started_by(&attempt.change);
         if !attempt.commit().await? {
