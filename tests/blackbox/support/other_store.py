@@ -21,7 +21,7 @@ class OtherStore(Handler):
             content = bytes([content[0] ^ 1]) + content[1:]
         self.send_response_only(response.status)
         for name, value in response.getheaders():
-            if "checksum" not in name:
+            if "checksum" not in name.lower():
                 self.send_header(name, value)
         self.end_headers()
         with contextlib.suppress(ConnectionError):
