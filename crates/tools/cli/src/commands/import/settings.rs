@@ -239,8 +239,9 @@ impl Import {
         // A bucket that the source has closed since must not stay public.
         // An export file or a drive may be older than the last import, and must not open it again.
         let may_be_old = self.source.remote(bucket).is_none() || exports.of_bucket(bucket).is_some();
-        let is_copied = setting.name == "policy" && !may_be_old && self.is_copied_policy(pair, &found);
-        let may_reopen = setting.name == "policy" && may_be_old && found.is_empty() && self.has_lost_policy(pair);
+        let is_policy = setting.name == "policy";
+        let is_copied = is_policy && !may_be_old && !found.is_empty() && self.is_copied_policy(pair, &found);
+        let may_reopen = is_policy && may_be_old && found.is_empty() && self.protects_absent_policy(pair);
         let may_replace = (self.options.is_exact || self.report.is_conversion() || is_copied) && !is_implied;
         // Replication rules are not imported: they refer to the source's replication targets, which are not sites of
         // this store.
@@ -265,7 +266,7 @@ impl Import {
         }
         if is_written || found == wanted {
             self.record_setting(pair, setting.name, &found).await?;
-            if setting.name == "policy" && !found.is_empty() {
+            if is_policy && !(may_be_old && found.is_empty()) {
                 self.record_copied_policy(pair, &found).await?;
             }
         }
@@ -286,7 +287,7 @@ impl Import {
             Some(value) => Some((Kind::Differs, format!("only the migration source has {value}"))),
             // Extra values in the target count as a difference only for policies. Other configurations may gain default
             // values, such as rule IDs.
-            None if setting.name == "policy" && found != wanted => {
+            None if is_policy && found != wanted => {
                 Some((Kind::Differs, "the target's policy has additional statements".to_owned()))
             }
             None => None,

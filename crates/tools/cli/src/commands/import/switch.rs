@@ -35,8 +35,8 @@ const UNRECORDED: &str = "unrecorded";
 const OWN_OBJECTS: &str = "own-objects";
 
 /// The reason why an item is not created after such an import.
-pub(super) const MAYBE_DELETED: &str =
-    "it may have been deleted after an earlier import, which left no record: --allow-changed-target creates it";
+pub(super) const MAYBE_DELETED: &str = "it may have been deleted after an earlier import, which left no record: \
+                                        --no-objects --allow-changed-target creates it";
 
 const RISK: &str = "If clients have switched to it, an import restores what they have deleted, and --exact deletes \
                     what they have written";
@@ -220,8 +220,8 @@ impl Import {
         pair.digests.lock().get(COPIED_POLICY) == Some(&digest(&self.with_source(pair, found)))
     }
 
-    /// Returns whether the absence of the target's policy is protected, because an earlier import has copied one.
-    pub(super) fn has_lost_policy(&self, pair: &Pair) -> bool {
+    /// Returns whether the absence of the target's policy is protected, because an import has followed the source's.
+    pub(super) fn protects_absent_policy(&self, pair: &Pair) -> bool {
         pair.has_entry(COPIED_POLICY) && !self.options.allows_changed_target
     }
 
