@@ -5,6 +5,7 @@ import pytest
 from support.gateway import Gateway, refusal
 from support.migration import imported, run, start, versions
 from support.old_store import seen
+from support.warehouse import Warehouse
 
 
 def test_a_running_silo_is_imported_like_minio(old, new, old_bucket):
@@ -106,3 +107,15 @@ def test_an_import_after_an_interrupted_one_restores_no_deleted_object(old, new,
         new.client().delete_objects(Bucket=old_bucket, Delete={"Objects": [{"Key": "deleted"}]})
     assert "--allow-changed-target" in run(new, "import", f"{old.endpoint}/{old_bucket}", code=1)
     assert set(versions(new.client(), old_bucket)) == {"kept", "late"}
+
+
+def test_an_import_after_an_interrupted_one_deletes_no_new_namespace(old, new, old_bucket):
+    words = ["import", f"{old.endpoint}/{old_bucket}", "--exact"]
+    old.client().put_object(Bucket=old_bucket, Key="key")
+    with Gateway(new) as target:
+        target.rule = lambda it: refusal(400, "Cut") if "step=end" in it.path else None
+        run(new, *words, "--endpoint", target.endpoint)
+    lake = Warehouse(new, old_bucket)
+    lake.create_namespace("db")
+    assert "--allow-changed-target" in run(new, *words, code=1)
+    assert lake.call("GET", "namespaces")["namespaces"] == [["db"]]

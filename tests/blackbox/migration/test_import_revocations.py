@@ -1,18 +1,19 @@
 """A repeated import takes away the access that its source has revoked since, and keeps the changes of the target."""
 
 import json
+import re
 import subprocess
 
 import pytest
 import urllib3
 from botocore.exceptions import ClientError
 
-from support import old_store
 from support.gateway import Gateway, refusal
 from support.migration import environment, imported, run
 from support.minio_exports import archive, iam, policy, secret, statement
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, s3_client
 
+BUCKET = "shared"
 ALL, NOTHING = policy(statement("Allow", "s3:*")), policy(statement("Allow", "s3:GetBucketLocation"))
 
 
@@ -22,18 +23,35 @@ def target(make_server):
 
 
 @pytest.fixture
-def take(old, target, old_bucket, tmp_path):
-    def take(files, *flags, code=0, source=old):
-        (tmp_path / "iam.zip").write_bytes(archive(files))
-        return imported(target, source, "--bucket", old_bucket, "--iam", tmp_path / "iam.zip", *flags, code=code)[0]
+def minio(make_server):
+    """A Stonecrop with the bucket `BUCKET`, which passes for a running MinIO with the identities `files`."""
+
+    def rule(request):
+        route = request.path.removeprefix("/minio/admin/v3/").removesuffix("?")
+        own = {"export-iam": archive(source.files), "export-bucket-metadata": archive({}), "info": json.dumps(source.info).encode()}
+        status, headers, body = (200, {}, own[route]) if route in own else request.forward()
+        return status, headers | {"server": "MinIO"}, body
+
+    server = make_server().start()
+    server.client().create_bucket(Bucket=BUCKET)
+    with Gateway(server) as source:
+        source.rule, source.info, source.files, source.s3 = rule, {"deploymentID": "first"}, {}, server.client()
+        yield source
+
+
+@pytest.fixture
+def take(minio, target):
+    def take(files, *flags, code=0):
+        minio.files = files
+        return imported(target, minio, *flags, code=code)[0]
 
     return take
 
 
-def readers(server, bucket, keys):
+def readers(server, keys):
     def may_read(key):
         try:
-            return bool(s3_client(server.endpoint, key, secret(key)).list_objects_v2(Bucket=bucket))
+            return bool(s3_client(server.endpoint, key, secret(key)).list_objects_v2(Bucket=BUCKET))
         except ClientError as error:
             assert error.response["ResponseMetadata"]["HTTPStatusCode"] == 403, error
             return False
@@ -41,7 +59,7 @@ def readers(server, bucket, keys):
     return set(filter(may_read, keys))
 
 
-def test_each_kind_of_revocation_reaches_the_target(target, old_bucket, take):
+def test_each_kind_of_revocation_reaches_the_target(target, take):
     users = dict.fromkeys(["stayer", "deleted", "disabled", "detached", "denied"], "all") | {"member": "", "grouped": "", "narrowed": "own"}
     accounts = {name: {"parent": "stayer"} for name in ("removed", "off", "rotated", "limited", "expired")}
     accounts["of-root"] = {"parent": ACCESS_KEY}
@@ -49,7 +67,7 @@ def test_each_kind_of_revocation_reaches_the_target(target, old_bucket, take):
     before = iam(policies, users, {"staff": ("all", ["member"]), "team": ("all", ["grouped"])}, accounts)
     keys = {*users, *accounts}
     take(before)
-    assert readers(target, old_bucket, keys) == keys
+    assert readers(target, keys) == keys
 
     users |= {"detached": "", "denied": "all,deny"}
     del users["deleted"], accounts["removed"], accounts["of-root"]
@@ -58,16 +76,16 @@ def test_each_kind_of_revocation_reaches_the_target(target, old_bucket, take):
     accounts = {name: {"parent": "stayer"} | changes[name] for name in accounts}
     after = iam(policies | {"own": NOTHING}, users, {"staff": ("all", []), "team": ("", ["grouped"])}, accounts, disabled=["disabled"])
     take(after, "--dry-run", code=1)
-    assert readers(target, old_bucket, keys) == keys
+    assert readers(target, keys) == keys
     take(after)
-    assert readers(target, old_bucket, keys) == {"stayer"}
-    assert s3_client(target.endpoint, "rotated", "another-secret").list_objects_v2(Bucket=old_bucket)
+    assert readers(target, keys) == {"stayer"}
+    assert s3_client(target.endpoint, "rotated", "another-secret").list_objects_v2(Bucket=BUCKET)
     # A name that returns to the source may belong to someone else.
     take(before, code=1)
-    assert readers(target, old_bucket, keys) == keys - {"deleted", "removed", "of-root"}
+    assert readers(target, keys) == keys - {"deleted", "removed", "of-root"}
 
 
-def test_a_change_in_the_target_stays_and_does_not_prevent_a_revocation(target, old_bucket, take, tmp_path):
+def test_a_change_in_the_target_stays_and_does_not_prevent_a_revocation(target, take, tmp_path):
     users = {"closed": "all", "leaver": "own", "swapped": "all", "edited": "own"}
     take(iam({"all": ALL, "own": NOTHING}, users, {}, {}))
     (tmp_path / "own.json").write_text(json.dumps(ALL))
@@ -76,44 +94,85 @@ def test_a_change_in_the_target_stays_and_does_not_prevent_a_revocation(target, 
         subprocess.run(["mc", "admin", *words], executable=binary().resolve(), env=variables, check=True, capture_output=True)
     policies = {"all": ALL, "more": ALL, "own": policy(statement("Allow", "s3:GetObject"))}
     take(iam(policies, users | {"closed": "all,more", "swapped": "own"}, {}, {}, disabled=["leaver"]), code=1)
-    assert readers(target, old_bucket, users) == {"edited"}
+    assert readers(target, users) == {"edited"}
 
 
-def test_another_source_revokes_nothing(target, old_bucket, take, tmp_path):
+@pytest.mark.parametrize("info", [{"deploymentID": "second"}, {}])
+def test_another_source_at_the_same_address_revokes_nothing(target, minio, take, info):
+    minio.info = info and minio.info
     take(iam({"all": ALL}, {"first": "all", "both": "all"}, {}, {}))
-    other = old_store.start(tmp_path / "other")
-    try:
-        other.client().create_bucket(Bucket=old_bucket)
-        take(iam({"all": ALL}, {"both": ""}, {}, {}), source=other, code=1)
-    finally:
-        other.kill()
-    assert readers(target, old_bucket, ["first", "both"]) == {"first", "both"}
+    minio.info = info
+    take(iam({"all": ALL}, {"both": ""}, {}, {}), code=1)
+    assert readers(target, ["first", "both"]) == {"first", "both"}
 
 
-def test_a_bucket_that_the_source_has_closed_does_not_stay_public(old, target, old_bucket):
-    def status():
+def test_an_old_export_file_changes_no_identity(target, take, tmp_path):
+    (tmp_path / "iam.zip").write_bytes(archive(before := iam({"all": ALL}, {"leaver": "all"}, {}, {})))
+    take(before)
+    take(iam({"all": ALL}, {"leaver": "all", "joiner": "all"}, {}, {}, disabled=["leaver"]))
+    differences = take({}, "--iam", tmp_path / "iam.zip", code=1)
+    assert readers(target, ["leaver", "joiner"]) == {"joiner"}
+    assert set(differences) == {"user leaver", "key joiner"}
+
+
+def test_a_denial_that_cannot_be_imported_disables_its_users(target, take):
+    def export(denial, attached):
+        policies = {"all": ALL, "changed": policy(statement("Deny", denial)), "new": policy(statement("Deny", denial)), "not valid": ALL}
+        users = {"direct": f"all,{attached}", "member": "all", "holder": "all,changed", "other": "all" + ",not valid" * bool(attached)}
+        return iam(policies, users, {"staff": (attached, ["member"])}, {})
+
+    keys = {"direct", "member", "holder", "other"}
+    take(export("s3:PutObject", ""), code=1)
+    assert readers(target, keys) == keys
+    take(export("s3:ListBucket s3:Teleport", "new"), code=1)
+    assert readers(target, keys) == {"other"}
+    take(export("s3:GetObject", "new"), code=1)
+    assert readers(target, keys) == keys
+
+
+def test_a_bucket_that_the_source_has_closed_does_not_stay_public(old, target, old_bucket, tmp_path):
+    def status(*flags, code=0):
+        imported(target, old, "--bucket", old_bucket, *flags, code=code)
         return urllib3.request("GET", f"{target.endpoint}/{old_bucket}").status
 
-    public = json.dumps(policy(statement("Allow", "s3:ListBucket", old_bucket, Principal="*")))
-    old.client().put_bucket_policy(Bucket=old_bucket, Policy=public)
-    imported(target, old, "--bucket", old_bucket)
+    public, other = (policy(statement("Allow", action, old_bucket, Principal="*")) for action in ("s3:ListBucket", "s3:GetBucketLocation"))
+    (tmp_path / "old.zip").write_bytes(archive({f"export/{old_bucket}/policy.json": public}))
+    assert status() == status("--bucket-metadata", tmp_path / "old.zip", code=1) == 403
+    old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(public))
+    assert status() == 200
+    old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(other))
+    assert status() == status("--bucket-metadata", tmp_path / "old.zip", code=1) == 403
+    old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(public))
     assert status() == 200
     old.client().delete_bucket_policy(Bucket=old_bucket)
-    imported(target, old, "--bucket", old_bucket)
-    assert status() == 403
+    assert status() == status("--bucket-metadata", tmp_path / "old.zip", code=1) == 403
 
 
-def test_nothing_returns_after_an_import_that_has_left_no_records(old, target, old_bucket, take):
-    """Release 0.8 leaves only the mark. The second bucket, the user and the policy may have been deleted since."""
+def import_without_records(target, minio, steps="record"):
+    """Release 0.8 leaves only the mark. Its conversions and its interrupted imports leave nothing."""
     with Gateway(target) as gateway:
-        gateway.rule = lambda it: refusal(400, "InvalidArgument") if "step=record" in it.path else None
-        run(target, "import", f"{old.endpoint}/{old_bucket}", "--endpoint", gateway.endpoint)
-    other = f"a-{old_bucket}"
-    old.client().create_bucket(Bucket=other)
-    old.client().put_bucket_policy(
-        Bucket=old_bucket, Policy=json.dumps(policy(statement("Allow", "s3:ListBucket", old_bucket, Principal="*")))
-    )
+        gateway.rule = lambda it: refusal(400, "InvalidArgument") if re.search(f"step=({steps})", it.path) else None
+        run(target, "import", minio.endpoint, "--endpoint", gateway.endpoint)
+
+
+@pytest.mark.parametrize("steps", ["record", "record|begin|end"])
+def test_nothing_returns_after_an_import_that_has_left_no_records(target, minio, take, steps):
+    minio.files = iam({}, {}, {}, {})
+    minio.s3.put_object(Bucket=BUCKET, Key="key")
+    import_without_records(target, minio, steps)
+    # These may have been imported, and deleted since.
+    minio.s3.create_bucket(Bucket="other")
+    minio.s3.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps(policy(statement("Allow", "s3:ListBucket", BUCKET, Principal="*"))))
     files = iam({}, {"former": None}, {}, {})
     for _ in range(2):
-        assert set(take(files, "--bucket", other, code=1)) == {f"s3://{other}", f"s3://{old_bucket}?policy", "user former", "key former"}
-    take(files, "--bucket", other, "--allow-changed-target")
+        assert set(take(files, code=1)) == {"s3://other", f"s3://{BUCKET}?policy", "user former", "key former"}
+    take(files, "--no-objects", "--allow-changed-target")
+    # The records are complete now.
+    take(iam({}, {"former": None, "joiner": None}, {}, {}))
+
+
+def test_a_user_of_an_import_without_records_follows_a_replaced_policy(target, minio, take):
+    minio.files = iam({"all": ALL, "same": ALL}, {"mover": "all"}, {}, {})
+    import_without_records(target, minio)
+    take(iam({"all": ALL, "same": ALL}, {"mover": "same"}, {}, {}))
+    assert readers(target, ["mover"]) == {"mover"}

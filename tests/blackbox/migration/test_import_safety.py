@@ -420,7 +420,8 @@ def test_acls_and_annotations_are_reported_until_the_target_has_them(old, new, o
 def test_an_import_refuses_a_bucket_with_objects_of_unknown_origin(old, new, old_bucket):
     words, warning = ["import", f"{old.endpoint}/{old_bucket}"], "no record of an import"
     new.client().create_bucket(Bucket=old_bucket)
-    new.client().put_object(Bucket=old_bucket, Key="written")
+    for server in (old, new):
+        server.client().put_object(Bucket=old_bucket, Key="written", Body=server.endpoint)
     # A run that changes nothing must not take the clients' objects for imported ones.
     assert warning not in run(new, *words, code=1)
     old.client().put_object(Bucket=old_bucket, Key="deleted")
@@ -429,6 +430,21 @@ def test_an_import_refuses_a_bucket_with_objects_of_unknown_origin(old, new, old
     assert set(versions(new.client(), old_bucket)) == {"written"}
     run(new, *words, "--allow-changed-target", code=1)
     assert set(versions(new.client(), old_bucket)) == {"written", "deleted"}
+
+
+def test_a_first_import_joins_unrelated_objects_and_a_later_one_deletes_them_only_on_request(old, new, old_bucket):
+    words = ["import", f"{old.endpoint}/{old_bucket}"]
+    new.client().create_bucket(Bucket=old_bucket)
+    new.client().put_object(Bucket=old_bucket, Key="own")
+    for key in ("first", "second"):
+        old.client().put_object(Bucket=old_bucket, Key=key)
+        assert "--allow-changed-target" in run(new, *words, "--exact", code=1)
+        assert "--allow-changed-target" not in run(new, *words, code=1)
+    assert set(versions(new.client(), old_bucket)) == {"first", "own", "second"}
+    run(new, *words, "--exact", "--allow-changed-target")
+    old.client().delete_object(Bucket=old_bucket, Key="first")
+    run(new, *words, "--exact")
+    assert set(versions(new.client(), old_bucket)) == {"second"}
 
 
 @pytest.mark.skipif(bool(MINIO), reason="MinIO's SSE-KMS becomes SSE-S3")

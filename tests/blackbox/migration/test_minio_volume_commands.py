@@ -153,13 +153,19 @@ def test_a_write_that_passes_the_fence_is_kept_and_each_rollback_needs_a_choice(
     assert new_keys(server.restart()) == ["new-ours"]
 
 
-def test_a_freed_volume_no_longer_needs_the_variable_with_minios_key(on_volume):
+@pytest.mark.parametrize("has_key_file", [False, True])
+def test_a_freed_volume_no_longer_needs_the_variable_with_minios_key(on_volume, has_key_file):
     server = on_volume("encrypted").start()
     run(server, "free", "--yes", "--discard-omitted")
     keys = {"AWS_ACCESS_KEY_ID": "root", "AWS_SECRET_ACCESS_KEY": "rootsecret"}
     migration.run(server, "admin", "rotate-master-key", str(server.root / "master.toml"), "--yes", **keys)
     server.stop()
     secret = server.environment.pop("MINIO_KMS_SECRET_KEY").split(":")[1].encode()
+    if has_key_file:
+        key_file = ["--key-file", str(server.root / "keys.toml")]
+        migration.run(server, "key", "create", "later", *key_file)
+        migration.run(server, "fsck", *key_file, *server.disks)
+        server.flags += [*key_file, "--sse-s3-key", "later"]
     s3, encrypted_count = server.start().client(), 0
     for bucket, objects in server.served["buckets"].items():
         for key, version in ((key, version) for key in objects for version in objects[key] if "sha256" in version):
