@@ -40,7 +40,7 @@ pub struct Endpoint {
     pub(crate) credentials: Option<Credentials>,
     /// The addresses that the server's name may resolve to.
     pub(crate) reach: Reach,
-    /// Extra headers that are sent, unsigned, with every request.
+    /// Extra headers that are signed and sent with every request.
     pub(crate) headers: HeaderMap,
     /// The clock skew, if requests are signed with the server's time.
     pub(crate) skew: Option<Skew>,
