@@ -4,9 +4,10 @@ use meta::Command;
 use meta::command::{DropReason, DropSnapshot};
 use replication::{Existing, Overwrites};
 use replication_wire::protocol::Receive;
+use s3_wire::extension::replication::Recovery;
 use s3_wire::sites::TargetState;
 
-use super::{Clusters, MIB, rule};
+use super::{Clusters, MIB, SITE, rule};
 use crate::customer_keys::{self, check_copies, texts};
 use crate::network::Network;
 
@@ -115,6 +116,53 @@ async fn a_pair_copies_and_deletes_sse_c_objects_in_both_directions() {
     for side in [&clusters.here, &clusters.there] {
         assert_eq!(side.keys().await, ["empty", "inline", "striped", "tail"]);
     }
+}
+
+/// Returns the buckets of an ended pair, which both have the SSE-C objects `a` and `b`.
+async fn former_partners() -> Clusters {
+    let clusters = Clusters::at_levels(9, 9).await;
+    customer_keys::store(&clusters.here, "a", "1").await;
+    customer_keys::store(&clusters.there, "b", "2").await;
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap();
+    clusters
+}
+
+#[tokio::test]
+async fn copies_that_differ_only_in_an_sse_c_object_need_a_recovery() {
+    for (recovery, expected) in [(Recovery::Remote, &["b=2"][..]), (Recovery::Local, &["a=1", "b=2"])] {
+        let clusters = former_partners().await;
+        clusters.there.remove("a").await;
+        let refusal = clusters.pair(Overwrites::LastWriterWins).await.unwrap_err();
+        assert!(refusal.to_string().contains("--recover-from"), "{refusal}");
+        clusters.recover(recovery).await.unwrap();
+        assert_eq!(clusters.round().await, TargetState::Proven);
+        for side in [&clusters.here, &clusters.there] {
+            assert_eq!(texts(side).await, expected);
+        }
+    }
+}
+
+#[tokio::test]
+async fn sse_c_objects_that_are_deleted_after_the_pairing_of_equal_copies_stay_deleted() {
+    let clusters = former_partners().await;
+    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+    clusters.here.remove("a").await;
+    clusters.there.remove("b").await;
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert!(clusters.here.keys().await.is_empty() && clusters.there.keys().await.is_empty());
+}
+
+#[tokio::test]
+async fn an_sse_c_object_that_is_deleted_after_a_recovery_from_both_sides_stays_deleted() {
+    let clusters = former_partners().await;
+    clusters.there.remove("b").await;
+    clusters.recover(Recovery::Both).await.unwrap();
+    clusters.here.remove("a").await;
+    clusters.run_round().await;
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    assert_eq!(texts(&clusters.there).await, ["b=2"]);
 }
 
 #[tokio::test]

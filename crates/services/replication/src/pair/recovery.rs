@@ -50,7 +50,7 @@ pub(super) async fn recover(
     // The compare-and-swap confirms that the pair is stopped. Concurrent rounds have the same error, and save nothing.
     pair.value.error = Some(Error::BaseLost.to_string());
     pair.save(&sites.store).await?;
-    let source = pair.value.source;
+    let (source, sse_c) = (pair.value.source, sites.sse_c_with(there).await?);
     let site_round = buckets.fence(found, source).await?;
     let (pin, taken) = (SnapshotPin::new(holder(source), sites.env.random_u128()), sites.env.clock.now().0);
     buckets.pin(replaced.unwrap_or(Side::Here), pin, connection.site.options.hold_seconds).await?;
@@ -62,6 +62,7 @@ pub(super) async fn recover(
     // An open pass keeps the next round from comparing the buckets again.
     let union = || Progress { open: Some((pin, taken)), ..Progress::default() };
     pair.value.progress = Progress { site_round, ..replaced.map_or_else(union, |side| based_on(side, pin, taken)) };
+    pair.value.sse_c = sse_c;
     pair.value.is_made = true;
     pair.value.error = None;
     Ok(())
