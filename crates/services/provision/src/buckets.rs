@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bucket_config::{BucketPolicy, Document, initial_configurations};
+use bucket_config::{BucketPolicy, Document, PolicyStatements, initial_configurations};
 use env::Env;
 use iam::{Account, PublicAccessBlock};
 use identity::{Applier, Begun, Directory, ProvisionState, Verdict, has_denial};
 use meta::record::{Record, StateRecord};
 use meta::{Consensus, level, query};
 use store::Store;
-use store::bucket::{Bucket, NewBucket};
+use store::bucket::{Bucket, ConfigurationKind, NewBucket};
 
 use crate::canned;
 use crate::error::{Error, Result};
@@ -203,8 +203,35 @@ impl Buckets<'_> {
 
     async fn policy(&self, name: &str) -> Result<Option<String>> {
         let Some(bucket) = self.bucket(name).await? else { return Ok(None) };
-        let document = self.store.buckets().configuration(&bucket, kind::<BucketPolicy>()).await?;
+        self.document(&bucket, kind::<BucketPolicy>()).await
+    }
+
+    /// Reads a configuration. The statements that a replication source has added to a policy are no manual change.
+    pub(crate) async fn document(&self, bucket: &Bucket, of: ConfigurationKind) -> Result<Option<String>> {
+        let stored = self.stored(bucket, of).await?;
+        Ok(if of == kind::<BucketPolicy>() { stored.as_deref().and_then(PolicyStatements::own_text) } else { stored })
+    }
+
+    async fn stored(&self, bucket: &Bucket, kind: ConfigurationKind) -> Result<Option<String>> {
+        let document = self.store.buckets().configuration(bucket, kind).await?;
         Ok(document.map(|document| String::from_utf8_lossy(&document).into_owned()))
+    }
+
+    /// Sets or removes a configuration. A policy keeps the statements that a replication source has added.
+    pub(crate) async fn change(&self, bucket: &Bucket, of: ConfigurationKind, text: Option<&str>) -> Result<Attempt> {
+        let mut text = text.map(str::to_owned);
+        if of == kind::<BucketPolicy>() {
+            let added = PolicyStatements::of(self.stored(bucket, of).await?.as_deref()).added();
+            let planned = PolicyStatements::of(text.as_deref());
+            if !planned.has_denials(&added) {
+                text = planned.with_denials(&added).and_then(|joined| joined.write(&bucket.name));
+                if text.is_none() {
+                    let reason = "the Deny statements of the bucket's replication source do not fit into this policy";
+                    return Ok(Attempt::Refused(reason.to_owned()));
+                }
+            }
+        }
+        attempt(self.store.buckets().change_configuration(bucket, of, text.map(String::into_bytes)).await)
     }
 
     /// Returns the next bucket ID, and whether all buckets with an ID of at least `begun` still exist. If they do, no
@@ -236,10 +263,7 @@ impl Buckets<'_> {
             return Ok(Found { has_owner: false, value: None, stamp: String::new(), is_untouched: false });
         };
         let value = match setting.map_or_else(|| Some(kind::<BucketPolicy>()), Setting::kind) {
-            Some(kind) => {
-                let document = self.store.buckets().configuration(&bucket, kind).await?;
-                document.map(|document| String::from_utf8_lossy(&document).into_owned())
-            }
+            Some(kind) => self.document(&bucket, kind).await?,
             None => setting.and_then(|setting| value_in(&bucket, setting.name())),
         };
         let stamp = stamp(&bucket);
@@ -263,8 +287,8 @@ impl Buckets<'_> {
             Setting::Configuration { opens: true, .. } if self.is_closed(bucket).await? => {
                 return Ok(Attempt::Refused("the bucket blocks public policies".to_owned()));
             }
-            Setting::Configuration { kind, document, level, .. } => match self.store.require_level(*level) {
-                Ok(()) => buckets.change_configuration(bucket, *kind, Some(document.clone())).await,
+            Setting::Configuration { kind, level, .. } => match self.store.require_level(*level) {
+                Ok(()) => return self.change(bucket, *kind, Some(&setting.value())).await,
                 refused => refused,
             },
         };
@@ -272,14 +296,14 @@ impl Buckets<'_> {
     }
 
     async fn remove_policy(&self, bucket: &Bucket) -> Result<Attempt> {
-        let outcome = self.store.buckets().change_configuration(bucket, kind::<BucketPolicy>(), None).await;
-        if outcome.is_ok() {
+        let outcome = self.change(bucket, kind::<BucketPolicy>(), None).await?;
+        if matches!(outcome, Attempt::Done) {
             tracing::info!(
                 "the policy of the bucket {} was revoked: the provisioning plan no longer has it",
                 bucket.name
             );
         }
-        attempt(outcome)
+        Ok(outcome)
     }
 
     /// Returns whether the bucket's public access block forbids public policies.

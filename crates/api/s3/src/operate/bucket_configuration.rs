@@ -60,11 +60,17 @@ pub(super) async fn unchanged<D: Document>(
 ) -> Result<Bucket> {
     let Some(expected) = single(headers, s3_wire::REPLACES)? else { return Ok(bucket.clone()) };
     let (stored, bucket) = frontend.store.buckets().configuration_for_update(bucket, kind::<D>()).await?;
-    if !hex::encode(Md5::digest(show(stored.as_deref())?)).eq_ignore_ascii_case(expected) {
-        let message = "The configuration has changed since it was read. Nothing was saved.";
-        return Err(Error::with_message(ErrorCode::PreconditionFailed, message));
-    }
+    require_shown(expected, &show(stored.as_deref())?)?;
     Ok(bucket)
+}
+
+/// Fails unless `expected` is the MD5 of the configuration that a GET would return.
+fn require_shown(expected: &str, shown: &str) -> Result<()> {
+    if hex::encode(Md5::digest(shown)).eq_ignore_ascii_case(expected) {
+        return Ok(());
+    }
+    let message = "The configuration has changed since it was read. Nothing was saved.";
+    Err(Error::with_message(ErrorCode::PreconditionFailed, message))
 }
 
 /// Like [`set`], but honours the condition of [`unchanged`].
@@ -85,8 +91,10 @@ pub(super) fn found<D: Document>(document: Option<&D>, missing: ErrorCode) -> Re
 }
 
 /// GetBucketPolicy.
-pub(super) async fn get_bucket_policy(_: &Permitted<'_>, request: Request) -> Result<Response> {
-    let mut response = found(request.settings().policy.as_ref(), ErrorCode::NoSuchBucketPolicy)?;
+pub(super) async fn get_bucket_policy(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
+    let stored = request.settings().policy.as_ref().ok_or(ErrorCode::NoSuchBucketPolicy)?.write();
+    let shown = Box::pin(Heir::shown_policy(frontend, request.found(), stored)).await?;
+    let mut response = response::xml_text(shown.ok_or(ErrorCode::NoSuchBucketPolicy)?);
     response::set(response.headers_mut(), CONTENT_TYPE, "application/json");
     Ok(response)
 }
@@ -110,7 +118,15 @@ pub(super) async fn delete_bucket_policy(frontend: &Permitted<'_>, request: Requ
 
 async fn replace_policy(frontend: &Permitted<'_>, request: Request, policy: Option<String>) -> Result<Response> {
     let policy = Box::pin(Heir::keep_denials(frontend, request.found(), policy)).await?;
-    replace::<BucketPolicy>(frontend, request, policy).await?;
+    let (buckets, kind) = (frontend.store.buckets(), kind::<BucketPolicy>());
+    let mut bucket = request.found().clone();
+    if let Some(expected) = single(&request.headers, s3_wire::REPLACES)? {
+        let (stored, guarded) = buckets.configuration_for_update(&bucket, kind).await?;
+        let stored = String::from_utf8_lossy(&stored.unwrap_or_default()).into_owned();
+        require_shown(expected, &Box::pin(Heir::shown_policy(frontend, &bucket, stored)).await?.unwrap_or_default())?;
+        bucket = guarded;
+    }
+    buckets.set_configuration(&bucket, kind, policy.map(String::into_bytes)).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 

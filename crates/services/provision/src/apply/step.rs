@@ -102,10 +102,7 @@ impl Application<'_> {
         };
         let Some(bucket) = self.buckets.bucket(name).await? else { return Ok(State { bucket: None, value: None }) };
         let value = match settings::kind_named(setting) {
-            Some(kind) => {
-                let document = self.buckets.store.buckets().configuration(&bucket, kind).await?;
-                document.map(|document| String::from_utf8_lossy(&document).into_owned())
-            }
+            Some(kind) => self.buckets.document(&bucket, kind).await?,
             None if setting.is_empty() => Some(THERE.to_owned()),
             None => settings::value_in(&bucket, setting),
         };
@@ -193,7 +190,7 @@ impl Application<'_> {
             }
             (Target::Bucket(_, setting), Some(bucket)) => attempt(match settings::kind_named(setting) {
                 Some(_) if setting == "lifecycle" => buckets.set_lifecycle(bucket, None).await,
-                Some(kind) => buckets.change_configuration(bucket, kind, None).await,
+                Some(kind) => return self.buckets.change(bucket, kind, None).await,
                 None => {
                     assert_eq!(setting, "quota", "buckets, versioning and Object Lock are never deleted");
                     buckets.set_quota(bucket, None).await

@@ -10,7 +10,7 @@
 //!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source. Any caller
 //!    may add Deny statements that do not deny its own replication.
 
-use bucket_config::{BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle};
+use bucket_config::{BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle, PolicyStatements};
 use encryption::Protection;
 use iam::PublicAccessBlock;
 use iam::acl::Acl;
@@ -22,7 +22,7 @@ use replication_wire::settings::{
 };
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
 
-use super::denials::{Policy, has_denials};
+use super::denials::{has_denials, statements};
 use super::{backup, services, translation};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
@@ -161,7 +161,7 @@ impl<'a> Heir<'a> {
             heir.current.get(&BucketPolicy::KIND).cloned(),
             policy.clone().map(Value::Document),
         ]
-        .map(|value| Policy::of(value.as_ref()));
+        .map(|value| statements(value.as_ref()));
         let in_force = source.shared_with(&current);
         // Such a deletion lets the next round through if a statement has come to deny the source's key.
         let is_lifted = policy.is_none() && !heir.is_own(BucketPolicy::KIND);
@@ -172,6 +172,22 @@ impl<'a> Heir<'a> {
                        this policy, because it has another version or dialect, or would be too large";
         let joined = new.with_denials(&in_force).and_then(|joined| joined.write(&bucket.name));
         joined.map(Some).ok_or_else(|| Error::with_message(ErrorCode::InvalidBucketState, message))
+    }
+
+    /// Returns the `stored` policy of `bucket` as a client reads it. A replica returns a local policy as it was set,
+    /// because tools such as Terraform take the source's statements for a change that they must undo.
+    pub(crate) async fn shown_policy(
+        frontend: &'a Permitted<'a>,
+        bucket: &Bucket,
+        stored: String,
+    ) -> Result<Option<String>> {
+        let own = PolicyStatements::own_text(&stored);
+        if own.as_ref() == Some(&stored) || bucket.snapshot_of.is_some() {
+            return Ok(Some(stored));
+        }
+        let heir = Self::load(frontend, bucket).await?;
+        let is_local = own.is_none() || heir.is_own(BucketPolicy::KIND);
+        Ok(if heir.binding.is_some() && is_local { own } else { Some(stored) })
     }
 
     /// Binds a bucket that may have its own settings to a new source. Its lifecycle rules are set aside if they are
@@ -409,8 +425,8 @@ impl<'a> Heir<'a> {
 
     /// Returns the bucket's policy with the source's Deny statements, if that is valid and differs from it.
     fn policy_with_denials(&self, may_remove: bool) -> Option<String> {
-        let source = Policy::of(self.renamed(BucketPolicy::KIND).as_ref());
-        let current = Policy::of(self.current.get(&BucketPolicy::KIND));
+        let source = statements(self.renamed(BucketPolicy::KIND).as_ref());
+        let current = statements(self.current.get(&BucketPolicy::KIND));
         let kept = if may_remove { current.clone().without_withdrawn(&source) } else { current.clone() };
         kept.with_denials(&source).filter(|joined| *joined != current)?.write(&self.bucket.name)
     }
@@ -423,7 +439,7 @@ impl<'a> Heir<'a> {
     }
 
     fn is_own(&self, kind: u8) -> bool {
-        let is_added = |value: &Value| kind == BucketPolicy::KIND && Policy::of(Some(value)).is_added();
+        let is_added = |value: &Value| kind == BucketPolicy::KIND && statements(Some(value)).is_added();
         let is_adopted = |value: &Value| self.state.adopted.contains(&value.stamp(kind)) || is_added(value);
         !self.is_initial(kind) && self.current.get(&kind).is_some_and(|value| !is_adopted(value))
     }
