@@ -1,5 +1,6 @@
 //! Tests one-way and two-way replication between two clusters, one round at a time.
 
+mod copies;
 mod forks;
 mod sse_c;
 

@@ -1,6 +1,6 @@
 //! Management of sites and bucket replication, through the S3 API and through the requests of `stonecrop replicate`.
 
-use bucket_config::{Replication, ReplicationRule};
+use bucket_config::{BucketPolicy, Document, Replication, ReplicationRule};
 use http::StatusCode;
 use iam::{Account, Action};
 use replication::{Existing, Overwrites};
@@ -13,6 +13,7 @@ use store::bucket::Versioning;
 
 use crate::authorize::denial;
 use crate::error::{Error, ErrorCode, Result};
+use crate::operate::settings::{denials, kind};
 use crate::operate::{Permitted, bucket_configuration};
 use crate::protocol::{Response, response};
 use crate::request::Request;
@@ -118,7 +119,22 @@ async fn pair(frontend: &Permitted<'_>, request: Request, start: StartReplicatio
     }
     let overwrites = if start.last_writer_wins { Overwrites::LastWriterWins } else { Overwrites::KeptAsVersions };
     let target = start.link.to.as_deref().unwrap_or(request.bucket());
-    frontend.sites.start_pair(request.found(), (&start.link.site, target), overwrites, start.recovery).await?;
+    let (bucket, partner) = (request.found(), (start.link.site.as_str(), target));
+    // An empty bucket gets the partner's Deny statements before a round can fill it.
+    let offer = Box::pin(frontend.sites.offer_of_partner(bucket, partner)).await?;
+    let denials = offer.map(|offer| denials::of_partner(frontend, &request, &offer)).transpose()?.flatten();
+    let is_restricted = denials.is_some();
+    if let Some(text) = denials {
+        let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name)?;
+        frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?;
+        frontend.store.buckets().change_configuration(bucket, kind::<BucketPolicy>(), Some(text.into_bytes())).await?;
+    }
+    let started = frontend.sites.start_pair(bucket, partner, overwrites, start.recovery).await;
+    // After any other error, the pair may exist.
+    if is_restricted && matches!(started, Err(replication::Error::Invalid(_) | replication::Error::Unpaired { .. })) {
+        bucket_configuration::set::<BucketPolicy>(frontend, request.access(), None).await?;
+    }
+    started?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 

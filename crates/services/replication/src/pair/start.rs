@@ -3,13 +3,18 @@
 //! An empty base computes a union, which would bring back what only one of two copies has deleted. The pairing command
 //! takes the snapshots, so that later changes do not count as differences. The first round decides, without a timeout.
 
-use replication_wire::protocol::{Receive, SnapshotPin};
-use replication_wire::settings::POLICY;
-use replication_wire::{Record, SetDigest, Span};
+use std::collections::BTreeSet;
+
+use replication_wire::protocol::{Receive, SnapshotPin, Versioning};
+use replication_wire::settings::{Offer, POLICY};
+use replication_wire::{Change, Page, Record, SetDigest, Span};
+use store::bucket::Bucket;
 
 use super::buckets::Buckets;
 use super::{BySide, Side, holder};
 use crate::error::Result;
+use crate::link::check_target_name;
+use crate::site::Sites;
 
 /// The tag of both compared snapshots. It is fixed, so that a round finds those of the command.
 pub(super) const TAG: u64 = 1;
@@ -49,7 +54,7 @@ pub(super) async fn compare(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<R
     if here.readable() == there.readable() {
         return Ok(Relation::Equal(BySide::new(here, there)));
     }
-    let are_copies = has_received[Side::Here] || has_received[Side::There] || share_version(buckets, pin, all).await?;
+    let are_copies = has_received[Side::Here] || has_received[Side::There] || have_likeness(buckets, all).await?;
     Ok(if are_copies { Relation::Diverged } else { Relation::Unrelated })
 }
 
@@ -66,24 +71,73 @@ pub(super) async fn restrict(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<
     }
 }
 
-/// Returns whether the snapshots have a version in common. This reveals imports, forks and copies of release 0.8.
-async fn share_version(buckets: &Buckets<'_>, pin: SnapshotPin, mut span: Span) -> Result<bool> {
+/// Returns whether the snapshots of `span` have a [`Likeness`] in common. This reveals imports, forks, the copies that
+/// a client has made, and those of release 0.8.
+async fn have_likeness(buckets: &Buckets<'_>, mut span: Span) -> Result<bool> {
     loop {
-        let page = buckets.changes(Side::There, span.clone()).await?;
-        let records = Vec::from_iter(page.changes.into_iter().filter_map(|change| change.after));
-        let names = Vec::from_iter(records.iter().map(|record| record.name.clone()));
-        let found = buckets.look_up(Side::Here, Some(pin), &names).await?;
-        if records.iter().zip(found).any(|(one, other)| other.record.is_some_and(|other| is_same_write(one, &other))) {
-            return Ok(true);
+        let Page { changes, next } = buckets.changes(Side::There, span.clone()).await?;
+        let theirs = BTreeSet::from_iter(changes.into_iter().filter_map(Likeness::of));
+        let mut range = Span { until: next.clone(), ..span.clone() };
+        loop {
+            let ours = buckets.changes(Side::Here, range.clone()).await?;
+            if ours.changes.into_iter().filter_map(Likeness::of).any(|it| theirs.contains(&it)) {
+                return Ok(true);
+            }
+            range.after = ours.next;
+            if range.after.is_none() {
+                break;
+            }
         }
-        span.after = page.next;
+        span.after = next;
         if span.after.is_none() {
             return Ok(false);
         }
     }
 }
 
-fn is_same_write(one: &Record, other: &Record) -> bool {
-    one.modified == other.modified
-        && one.object.as_ref().map(|it| &it.content) == other.object.as_ref().map(|it| &it.content)
+/// What a version has in common with its copies.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Likeness {
+    /// The key and the ETag, which an upload of the same data has too.
+    Data(String, String),
+    /// The key and the date of a version without data. Unrelated buckets often have the same empty objects.
+    Date(String, u64),
+}
+
+impl Likeness {
+    fn of(change: Change) -> Option<Self> {
+        let Record { name, modified, object, .. } = change.after?;
+        Some(match object.filter(|object| 0 < object.content.size) {
+            Some(object) => Self::Data(name.key, object.content.etag),
+            None => Self::Date(name.key, modified),
+        })
+    }
+}
+
+impl Sites {
+    /// Returns the settings of `target` at `site`, if it exists and would fill the empty `bucket` in a new pair.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Invalid`](crate::Error::Invalid), [`Error::NoSite`](crate::Error::NoSite),
+    /// [`Error::Peer`](crate::Error::Peer), [`Error::Store`](crate::Error::Store).
+    pub async fn offer_of_partner(&self, bucket: &Bucket, (site, target): (&str, &str)) -> Result<Option<Offer>> {
+        check_target_name(target)?;
+        let is_empty = self.store.records().changes(bucket, Span::default()).await?.is_empty();
+        if !is_empty || self.pair_of(bucket).await?.is_some() {
+            return Ok(None);
+        }
+        let connection = self.connect(site).await?;
+        if connection.site.options.plain {
+            return Ok(None);
+        }
+        let offer = async {
+            let settings = match connection.peer(target).settings().await {
+                Err(error) if error.has_code("NoSuchBucket") => return Ok(None),
+                settings => settings?,
+            };
+            Ok(Some(Offer { bucket: target.to_owned(), versioning: Versioning::Never, settings, omitted: Vec::new() }))
+        };
+        self.in_time(offer).await
+    }
 }

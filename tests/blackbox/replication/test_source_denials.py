@@ -1,0 +1,84 @@
+"""The Deny statements of another site, in a policy that a client or a plan manages."""
+
+import hashlib
+import json
+
+import pytest
+
+from support.errors import code
+from support.identities import allow, deny, policy
+from support.replicas import promote, visit
+from support.sites import Side
+from support.two_sites import add_site
+
+pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
+
+DENIAL = policy(deny("s3:GetObject", "arn:aws:s3:::payroll/secret", Principal="*"))
+GRANT = allow("s3:GetObject", "arn:aws:s3:::payroll/*", Principal="*")
+
+
+@pytest.fixture
+def there(make_server):
+    return Side(make_server().start())
+
+
+@pytest.fixture
+def here(make_server, there):
+    here = Side(make_server().start())
+    add_site(here.run, "tokyo", there.server.endpoint)
+    return here
+
+
+def replicate(here):
+    here.bucket({"open": b"1", "secret": b"2"}, "payroll")
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=DENIAL)
+    here.run("replicate", "payroll", "tokyo")
+    here.wait("payroll")
+    here.run("replicate", "pause", "payroll", "tokyo")
+
+
+def is_denied(side):
+    return code(side.s3.get_object, Bucket="payroll", Key="secret") == "AccessDenied"
+
+
+def test_a_replica_returns_the_policy_that_was_set(here, there):
+    replicate(here)
+    local = json.dumps(json.loads(policy(GRANT)), indent=2)
+    there.s3.put_bucket_policy(Bucket="payroll", Policy=local)
+    assert there.s3.get_bucket_policy(Bucket="payroll")["Policy"] == local and is_denied(there)
+    there.s3.delete_bucket_policy(Bucket="payroll")
+    assert code(there.s3.get_bucket_policy, Bucket="payroll") == "NoSuchBucketPolicy" and is_denied(there)
+    there.s3.put_bucket_policy(Bucket="payroll", Policy=local)
+
+    # The console saves a policy only if it is still the one that it has shown.
+    def add_condition(request, **_):
+        request.headers["x-stonecrop-replaces"] = hashlib.md5(local.encode()).hexdigest()
+
+    console = there.server.client()
+    console.meta.events.register("before-sign.s3.PutBucketPolicy", add_condition)
+    assert [code(console.put_bucket_policy, Bucket="payroll", Policy=policy(GRANT)) for _ in range(2)] == [None, "PreconditionFailed"]
+    promote(there, "payroll")
+    assert "payroll/secret" in there.s3.get_bucket_policy(Bucket="payroll")["Policy"] and is_denied(there)
+
+
+def test_a_plan_revokes_its_policy_at_a_replica_and_keeps_the_denials(here, there):
+    def restart(access):
+        there.server.flags = ["--create-bucket", f"payroll:{access}"]
+        there.server.restart()
+
+    restart("download")
+    replicate(here)
+    for access, status in ("public", 200), ("private", 403):
+        restart(access)
+        assert visit(there, "payroll/open") == status and is_denied(there)
+
+
+def test_an_empty_coordinator_gets_the_denials_of_its_partner(here, there):
+    there.bucket({"open": b"1", "secret": b"2"}, "remote")
+    there.s3.put_bucket_policy(Bucket="remote", Policy=policy(GRANT, *json.loads(DENIAL)["Statement"]).replace("payroll", "remote"))
+    pairing = "replicate", here.bucket(name="payroll"), "tokyo", "--two-way", "--to", "remote"
+    here.run(*pairing, code=1, said="without versioning")
+    assert code(here.s3.get_bucket_policy, Bucket="payroll") == "NoSuchBucketPolicy"
+    here.run(*pairing, "--last-writer-wins")
+    here.wait("payroll")
+    assert is_denied(here) and visit(here, "payroll/open") == 403
