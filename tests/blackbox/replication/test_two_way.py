@@ -8,6 +8,7 @@ import random
 import pytest
 
 from support.errors import code
+from support.http_mock import Handler, Mock
 from support.identities import allow
 from support.machine_clock import machine_clock
 from support.member_tour import CUSTOMER
@@ -209,7 +210,7 @@ def test_either_side_ends_a_pair_and_a_replica_becomes_a_partner(here, there):
     here.run("replicate", bucket, "tokyo", "--two-way", "--to", "third", code=1, said="only one two-way replication")
     here.run("replicate", here.bucket(is_versioned=True), "tokyo", "--two-way", "--to", bucket, code=1, said="paired with another")
     here.run("site", "remove", "tokyo", code=1, said=bucket)
-    there.run("replicate", "promote", bucket, "--yes", said="(SSE-C). If the other side has any")
+    assert there.run.json("replicate", "promote", bucket, "--yes")[0]["warnings"] == []
     here.wait(bucket, "failing", saying="promoted")
     pair(here, bucket, "--recover-from", "both", "--yes")
     here.run("replicate", "stop", bucket, "tokyo")
@@ -238,6 +239,20 @@ def test_the_forced_removal_of_a_bucket_sends_no_deletion(here, there, link, fla
     wait_until(lambda: call(here.server, "POST", "?stonecrop-sites&remove=tokyo")[0] == 204)
     assert contents(there.s3, bucket) == {"key": b"1"}
     add_site(here.run, "tokyo", link.endpoint)
+
+
+def test_a_bucket_is_not_emptied_while_its_replication_status_fails(source):
+    class Failing(Handler):
+        def do_DELETE(self):
+            self.reply(409, b"<Error><Code>BucketNotEmpty</Code></Error>")
+
+        def do_GET(self):
+            self.server.paths.append(self.path)
+            self.reply(500 if "stonecrop-replication" in self.path else 404)
+
+    with Mock(Failing, paths=[]) as mock:
+        source.run("rb", "--force", "s3://photos", "--endpoint", mock.url, code=1)
+    assert "stonecrop-replication" in mock.paths[-1]
 
 
 def test_a_pair_needs_the_root_user_here_and_the_right_to_replace_all_there(here, there, link):

@@ -1,16 +1,18 @@
 //! Warnings about missing or unreadable objects, which are shown before a replica is promoted.
 
+use replication_wire::SseC;
 use replication_wire::protocol::{FencingToken, SnapshotPin, TAKEOVER_SNAPSHOT_PREFIX};
 use s3_client::count;
 
+use crate::peer::Peer;
 use crate::repair::ReadabilityStatus;
 
 const NO_ROUND: &str =
     "the bucket has no snapshot of a complete replication round, so it may lack objects of its source";
 const ONLY_TABLES: &str =
     "That round has all tables, but lacks any other objects whose replication was failing at that time";
-const PAIRED: &str = "while either site is below feature level 9, two-way replication omits objects with \
-                      customer-provided keys (SSE-C). If the other side has any, this bucket then lacks them";
+const PAIRED: &str = "below feature level 9, two-way replication omits objects with \
+                      customer-provided keys (SSE-C). If the other side has any, this bucket lacks them";
 const UNDO: &str = "the snapshot before-promotion-… keeps any later changes. With object lock, only the tables \
                     return, and later versions stay";
 
@@ -24,8 +26,15 @@ pub struct PromotionChecks {
     pub snapshots: Result<Vec<(String, String, Option<String>)>, String>,
     /// Whether a table catalog has arrived at the replica.
     pub has_catalog: bool,
-    /// Whether the bucket is one side of a pair. It then has no record of the other side's SSE-C objects.
-    pub is_paired: bool,
+    /// The result of [`Peer::may_lack_sse_c`].
+    pub may_lack_sse_c: bool,
+}
+
+impl Peer {
+    /// Returns whether the bucket is one side of a pair, and its cluster is not known to accept SSE-C versions.
+    pub async fn may_lack_sse_c(&self) -> bool {
+        self.pairing().await.is_ok_and(|it| it.is_paired) && !self.has_level(SseC::LEVEL).await.unwrap_or(false)
+    }
 }
 
 impl PromotionChecks {
@@ -70,7 +79,7 @@ impl PromotionChecks {
                 lines.push(format!("the bucket could not be checked for a complete replication round: {error}"))
             }
         }
-        lines.extend(self.is_paired.then(|| PAIRED.to_owned()));
+        lines.extend(self.may_lack_sse_c.then(|| PAIRED.to_owned()));
         lines
     }
 }

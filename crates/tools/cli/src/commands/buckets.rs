@@ -169,9 +169,12 @@ async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<bool
 
 /// Removes a replicated bucket in one step, and returns whether it is one. Single deletions would reach its replicas.
 async fn remove_if_replicated(bucket: &Remote) -> Result<bool> {
-    let status = bucket.service.call(&bucket.bucket, &GetReplication {}).await;
-    if !status.is_ok_and(|status| status.paired || !status.targets.is_empty()) {
-        return Ok(false);
+    match bucket.service.call(&bucket.bucket, &GetReplication {}).await {
+        Ok(status) if status.paired || !status.targets.is_empty() => {}
+        Err(error) if !super::import::is_lasting(&error) && !matches!(error, s3_client::Error::NotStonecrop) => {
+            return Err(bucket.error()(error));
+        }
+        _ => return Ok(false),
     }
     let Err(error) = bucket.service.call(&bucket.bucket, &RemoveBucket {}).await else { return Ok(true) };
     let message = format!(

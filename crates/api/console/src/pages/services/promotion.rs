@@ -91,8 +91,8 @@ async fn check(request: &PageRequest, peer: &Peer, binding: FencingToken) -> Pro
         Err(failure) => Err(failure.message),
     };
     let has_catalog = request.api().object(Method::HEAD, &peer.bucket, WAREHOUSE_KEY).run().await.is_ok();
-    let is_paired = peer.pairing().await.is_ok_and(|pairing| pairing.is_paired);
-    PromotionChecks { binding, readability, snapshots, has_catalog, is_paired }
+    let may_lack_sse_c = peer.may_lack_sse_c().await;
+    PromotionChecks { binding, readability, snapshots, has_catalog, may_lack_sse_c }
 }
 
 /// Returns a sentence for each setting that differs. `verb` describes those that promotion applies.

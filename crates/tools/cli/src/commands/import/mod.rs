@@ -224,7 +224,7 @@ impl Import {
 }
 
 /// Returns whether a retry would get the same error.
-fn is_lasting(error: &s3_client::Error) -> bool {
+pub(super) fn is_lasting(error: &s3_client::Error) -> bool {
     refusal_of_bucket(error).is_some() || error.has_code(&["NotImplemented"])
 }
 

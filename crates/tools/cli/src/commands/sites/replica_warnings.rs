@@ -18,6 +18,6 @@ pub(crate) async fn before_promotion(bucket: &Remote, peer: &Peer, binding: Fenc
         Err(error) => Err(error.to_string()),
     };
     let has_catalog = catalog_folder(bucket).await.is_some();
-    let is_paired = peer.pairing().await.is_ok_and(|pairing| pairing.is_paired);
-    PromotionChecks { binding, readability, snapshots, has_catalog, is_paired }.warnings()
+    let may_lack_sse_c = peer.may_lack_sse_c().await;
+    PromotionChecks { binding, readability, snapshots, has_catalog, may_lack_sse_c }.warnings()
 }
