@@ -79,7 +79,7 @@ pub(crate) fn state(
     let gate = frontend.gate.clone();
     let is_public = Arc::new(move |bucket: String| {
         let frontend = frontend.clone();
-        async move { frontend.is_public(&bucket).await.zip(frontend.honours_public_acls(&bucket).await) }.boxed()
+        async move { frontend.openness(&bucket).await }.boxed()
     });
     AdminState {
         env: env.clone(),

@@ -557,7 +557,7 @@ async fn carry_out(plan: &Plan, env: &Env, stack: &Stack, directory: &Directory)
 /// granted.
 async fn warn_of_public_buckets(plan: &Plan, frontend: &Frontend) {
     for bucket in plan.private_buckets() {
-        if frontend.is_public(bucket).await == Some(true) {
+        if frontend.openness(bucket).await.is_some_and(|(is_public, _)| is_public) {
             tracing::warn!(
                 bucket,
                 "the provisioning plan declares the bucket private, but it is public: revoke the access with \

@@ -230,7 +230,7 @@ def test_the_policy_editor_says_what_a_draft_allows_and_to_whom(tab, own, s3, bu
     s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"RestrictPublicBuckets": True})
     for page in ("buckets", "access"):
         tab.go(page, search=bucket, bucket=bucket)
-        tab.sees("Objects can be public")
+        tab.sees("May be public")
     tab.submit("Save", {"New objects": "The bucket owner (ACLs disabled)"}, tab.card("Object ownership"))
     tab.sees("Private")
     assert "BucketOwnerEnforced" in str(s3.get_bucket_ownership_controls(Bucket=bucket))

@@ -132,14 +132,11 @@ impl Frontend {
         find_remote(head.extensions.get().copied(), head, &self.context.config)
     }
 
-    /// Returns whether a bucket is public, as GetBucketPolicyStatus reports it, or `None` if it cannot be read.
-    pub async fn is_public(&self, bucket: &str) -> Option<bool> {
-        Some(self.context.bucket_access(bucket).await.ok()?.settings.is_public())
-    }
-
-    /// Returns whether public ACLs of a bucket's objects take effect, or `None` if its settings cannot be read.
-    pub async fn honours_public_acls(&self, bucket: &str) -> Option<bool> {
-        Some(self.context.bucket_access(bucket).await.ok()?.settings.honours_public_acls())
+    /// Returns whether a bucket is public, as GetBucketPolicyStatus reports it, and whether public ACLs of its objects
+    /// take effect. Returns `None` if its settings cannot be read.
+    pub async fn openness(&self, bucket: &str) -> Option<(bool, bool)> {
+        let settings = self.context.bucket_access(bucket).await.ok()?.settings;
+        Some((settings.is_public(), settings.honours_public_acls()))
     }
 
     /// Returns the trace of recent requests, which operators can watch.

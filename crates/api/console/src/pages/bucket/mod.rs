@@ -100,7 +100,7 @@ fn openness(is_public: Option<bool>, public_acls: Option<bool>) -> Html {
     match (is_public, public_acls) {
         (Some(true), _) => Tone::Fair.badge("Public"),
         (Some(false), Some(false)) => Tone::Plain.badge("Private"),
-        (Some(false), _) => Tone::Plain.badge("Objects can be public"),
+        (Some(false), _) => Tone::Plain.badge("May be public"),
         (None, _) => html! {},
     }
 }
