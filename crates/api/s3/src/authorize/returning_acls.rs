@@ -4,7 +4,7 @@
 //! the atomic one.
 
 use iam::acl::{Acl, Grantee, Permission};
-use store::snapshot::{Attribute, Effect, NewObject};
+use store::snapshot::{Attribute, Effect};
 
 use super::{Authorizer, BucketAccess};
 use crate::error::Result;
@@ -44,9 +44,9 @@ impl ReturningAcls {
     }
 }
 
-/// Returns whether `object` belongs to another account that withholds it from `bucket_owner`, who would own its copy.
-pub(crate) fn is_withheld(object: &NewObject, bucket_owner: &str) -> bool {
-    let Some(text) = &object.acl else { return false };
+/// Returns whether the object with the stored `acl` belongs to another account that withholds it from `bucket_owner`.
+pub(crate) fn is_withheld(acl: Option<&str>, bucket_owner: &str) -> bool {
+    let Some(text) = acl else { return false };
     let Ok(acl) = bucket_config::acl::of_object(text) else { return true };
     let reads = |permission| matches!(permission, Permission::Read | Permission::FullControl);
     super::snapshot::acl(acl, bucket_owner).is_some_and(|acl| !acl.grants.iter().any(|grant| reads(grant.permission)))

@@ -82,14 +82,14 @@ pub(crate) async fn skip_widening(
     let objects = || plan.effects().iter().filter_map(Effect::new_object);
     let owner = request.found().owner.clone();
     let has_tags = step.merge.is_none() && objects().any(|object| !object.changed_tags.is_empty());
-    let has_withheld = objects().any(|object| is_withheld(object, &owner));
+    let has_withheld = objects().any(|object| is_withheld(object.acl.as_deref(), &owner));
     let (mut retagged, mut withheld) = (None, None);
     if has_tags {
         let tags = ReturningTags::of(frontend, request).await?;
         retagged = plan.skip_objects(|object| tags.are_on(object)).then(|| RETAGGED.to_owned());
     }
     if has_withheld && frontend.bucket_access(&step.source.name).await?.has_other_owners() {
-        withheld = plan.skip_objects(|object| is_withheld(object, &owner)).then(|| WITHHELD.to_owned());
+        withheld = plan.skip_objects(|object| is_withheld(object.acl.as_deref(), &owner)).then(|| WITHHELD.to_owned());
     }
     Ok(joined([retagged, withheld]))
 }

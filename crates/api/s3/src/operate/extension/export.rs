@@ -16,6 +16,7 @@ use store::bucket::{Bucket, NewBucket, SNAPSHOT_SEPARATOR};
 
 use super::plan_records::PlanRecords;
 use crate::authorize::kms;
+use crate::authorize::returning_acls::is_withheld;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::operate::settings::inherited::Heir;
@@ -26,6 +27,8 @@ use crate::request::Request;
 const EXPORT_SIZE_MAX: usize = 256 * 1024;
 const READS_AT_ONCE: usize = 8;
 const BUCKET_PAGE_SIZE: usize = 1000;
+const WITHHELD: &str = "the object is private to another account. Use the root user's key, or disable the ACLs of the \
+                        bucket (BucketOwnerEnforced)";
 
 /// `GET /?stonecrop-hello`.
 pub(crate) async fn greet_peer(_: &Permitted<'_>, _: Request) -> Result<Response> {
@@ -74,7 +77,10 @@ pub(crate) async fn export_bucket(frontend: &Permitted<'_>, mut request: Request
             encode_response(&page)
         }
         Export::Sum(span) => encode_response(&records.compute_digest(bucket, span, sse_c).await?),
-        Export::Read(pin, excerpts) => read_all(frontend.store, bucket, pin, excerpts).await?,
+        Export::Read(pin, excerpts) => {
+            let is_limited = !request.caller.is_operator() && request.access().has_other_owners();
+            read_all(frontend.store, bucket, pin, excerpts, is_limited.then_some(bucket.owner.as_str())).await?
+        }
         Export::Pairing => {
             records.require_pairs()?;
             encode_response(&records.pairing(bucket).await?)
@@ -171,14 +177,33 @@ async fn create_bucket(store: &Store, name: &str, Settings { owner, region, .. }
     }
 }
 
-async fn read_all(store: &Store, bucket: &Bucket, pin: SnapshotPin, excerpts: Vec<Excerpt>) -> Result<Response> {
+/// Reads `excerpts`, except those of objects that another account withholds from the account `reader`.
+async fn read_all(
+    store: &Store,
+    bucket: &Bucket,
+    pin: SnapshotPin,
+    excerpts: Vec<Excerpt>,
+    reader: Option<&str>,
+) -> Result<Response> {
     if BATCH_COUNT_MAX < excerpts.len()
         || READ_SIZE_MAX < excerpts.iter().map(Excerpt::size).fold(0, u64::saturating_add)
     {
         return Err(ErrorCode::MaxMessageLengthExceeded.into());
     }
-    let snapshot = store.snapshots().find(bucket, &pin.name()).await?.bucket;
-    let reads: Vec<_> = excerpts.into_iter().map(|excerpt| read(store, &snapshot, excerpt)).collect();
+    let snapshot = &store.snapshots().find(bucket, &pin.name()).await?.bucket;
+    let mut withheld = Vec::new();
+    while let Some(reader) = reader
+        && withheld.len() < excerpts.len()
+    {
+        let names = excerpts[withheld.len()..].iter().map(|excerpt| excerpt.name.clone()).collect();
+        let acls = store.records().look_up(bucket, Some(pin), names).await?.into_iter().map(|it| it.record?.local.acl);
+        withheld.extend(acls.map(|acl| is_withheld(acl.as_deref(), reader)));
+    }
+    withheld.resize(excerpts.len(), false);
+    let unless_withheld = |(excerpt, is_withheld): (Excerpt, bool)| async move {
+        if is_withheld { Err(store::Error::InvalidRequest(WITHHELD)) } else { read(store, snapshot, excerpt).await }
+    };
+    let reads: Vec<_> = excerpts.into_iter().zip(withheld).map(unless_withheld).collect();
     let read: Vec<_> = stream::iter(reads).buffered(READS_AT_ONCE).collect().await;
     let outcomes: Outcomes = read.iter().map(|read| read.as_ref().err().map(store::Error::to_string)).collect();
     let payload: Vec<Bytes> = read.into_iter().flatten().collect();
