@@ -24,8 +24,10 @@ impl ReturningTags {
     /// Reads the policies of the caller's account, which owns the bucket of a restore.
     pub(crate) async fn of(authorizer: &Authorizer, request: &mut Request) -> Result<Self> {
         let account = request.caller.account.account_id().to_owned();
-        let of_identities = authorizer.backend.directory.deciding_object_tags(account).await?;
-        Ok(Self { access: request.access().clone(), of_identities })
+        let access = request.access().clone();
+        let buckets = access.settings.lineage.names.iter().chain([&access.bucket.name]).cloned().collect();
+        let of_identities = authorizer.backend.directory.deciding_object_tags(account, buckets).await?;
+        Ok(Self { access, of_identities })
     }
 
     /// Returns whether access depends on any tag.

@@ -3,6 +3,8 @@
 //! An implicit snapshot, which nobody has requested or scheduled, has objects that the owner believes to be deleted.
 //! Only a caller who may copy the bucket's past in another way can read or list it.
 
+use std::collections::BTreeMap;
+
 use iam::Action;
 use iam::acl::{Acl, Grantee};
 use meta::command::FORK_BASE;
@@ -13,6 +15,8 @@ use super::{BucketAccess, ObjectFacts, ResourceContext};
 use crate::authorize::Authorizer;
 use crate::error::{Error, ErrorCode, Result};
 use crate::request::Request;
+
+type Tags = BTreeMap<String, String>;
 
 /// Pairs of an IAM action on current objects and the corresponding action on versions.
 const OF_VERSIONS: [(Action, Action); 6] = [
@@ -91,9 +95,9 @@ impl Authorizer {
     }
 
     /// Returns the states of `object` that differ from it: in the live bucket if it is in a snapshot, and in the
-    /// origins if a fork has inherited it and has not changed its tags.
+    /// origins if a fork has inherited it. A tag that the fork has changed keeps its value there.
     pub(super) async fn today(&self, access: &BucketAccess, key: &str, object: &Object) -> Result<Vec<Today>> {
-        let (bucket, buckets, mut states) = (&access.bucket, self.backend.store.buckets(), Vec::new());
+        let (bucket, buckets, mut in_origins) = (&access.bucket, self.backend.store.buckets(), Vec::new());
         let tags_in = async |other: &Bucket| {
             let version = Some(object.version.unwrap_or(VersionName::Null));
             let found = self.object_if_present(&other.without_shadow(), key, version).await?;
@@ -101,17 +105,21 @@ impl Authorizer {
         };
         let retagged = |tags| Today::Retagged(Box::new(ObjectFacts::new(None, tags)));
         for origin in &access.origins {
-            states.extend(tags_in(origin).await?.filter(|tags| *tags != object.tags).map(retagged));
+            in_origins.extend(tags_in(origin).await?.filter(|tags| *tags != object.tags));
         }
-        if !states.is_empty() {
+        if !in_origins.is_empty() {
             let of_snapshot = bucket.snapshot_of.and_then(|_| bucket.name.rsplit_once(SNAPSHOT_SEPARATOR));
             let fork = of_snapshot.map_or(bucket.name.as_str(), |(fork, _)| fork);
             match buckets.find_since(&format!("{fork}{SNAPSHOT_SEPARATOR}{FORK_BASE}"), bucket.found_at).await {
-                Ok(first) if tags_in(&first).await?.as_ref() != Some(&object.tags) => states.clear(),
-                Ok(_) | Err(store::Error::NoSuchBucket) => {}
+                Ok(first) => match tags_in(&first).await? {
+                    Some(inherited) => in_origins.iter_mut().for_each(|it| apply_changes(it, &inherited, &object.tags)),
+                    None => in_origins.clear(),
+                },
+                Err(store::Error::NoSuchBucket) => {}
                 Err(error) => return Err(error.into()),
             }
         }
+        let mut states = Vec::from_iter(in_origins.into_iter().map(retagged));
         if bucket.snapshot_of.is_some() && !bucket.is_deleted() {
             match tags_in(&buckets.source_of(bucket).await?).await? {
                 Some(tags) if tags == object.tags => {}
@@ -148,6 +156,13 @@ impl Authorizer {
             (Today::Gone, None) => Ok(()),
         })
     }
+}
+
+/// Makes those changes in `tags` that lead from `before` to `after`.
+fn apply_changes(tags: &mut Tags, before: &Tags, after: &Tags) {
+    tags.retain(|name, _| after.contains_key(name) || !before.contains_key(name));
+    let changed = after.iter().filter(|(name, value)| before.get(*name) != Some(*value));
+    tags.extend(changed.map(|(name, value)| (name.clone(), value.clone())));
 }
 
 /// Maps a resource name in `snapshot` to the corresponding name in the live bucket, which policies use.
