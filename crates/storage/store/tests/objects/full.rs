@@ -6,7 +6,7 @@ use std::time::Duration;
 use cluster::{ClusterConfig, Topology};
 use env::{Env, SimFiles};
 use placement::Slot;
-use store::bucket::NewBucket;
+use store::bucket::{ConfigurationKind, NewBucket};
 use store::{Deletion, Error};
 
 use crate::node::{Node, bytes, disk_path};
@@ -54,6 +54,33 @@ async fn full_disks_refuse_objects_and_recover_when_space_returns() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     assert!(node.get("after").await.unwrap() == bytes(7, 8 << 20));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_origin_is_deleted_and_leaves_its_denials_while_the_metadata_is_full() {
+    let files = SimFiles::new(1);
+    let node = Node::open(files.clone(), 1, "1+0").await;
+    let (buckets, snapshots) = (node.store.buckets(), node.store.snapshots());
+    let kind = ConfigurationKind::new(replication_wire::settings::POLICY).unwrap();
+    let policy = br#"{"Statement":{"Effect":"Deny"}}"#;
+    buckets.create(NewBucket::new("bucket", "owner")).await.unwrap();
+    let origin = node.bucket().await;
+    snapshots.fork(&origin, NewBucket::new("fork", "owner")).await.unwrap();
+    buckets.set_configuration(&origin, kind, Some(policy.to_vec())).await.unwrap();
+    // Less than the reserve stays free.
+    let used = files.used(&disk_path(0));
+    files.set_capacity(&disk_path(0), used + used / 40);
+    for count in 0.. {
+        match buckets.set_configuration(&origin, kind, Some(policy.to_vec())).await {
+            Err(Error::DiskFull) => break,
+            stored => stored.unwrap(),
+        }
+        assert!(count < 200, "the metadata never fills");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    snapshots.with_cleanup(&origin, buckets.delete(&origin)).await.unwrap();
+    let origins = snapshots.origins(&buckets.find("fork").await.unwrap()).await.unwrap();
+    assert!(origins.all().first().is_some_and(|origin| origin.denials.is_some()), "{origins:?}");
 }
 
 /// Advances the intent epoch and collects the garbage of deletes and rejected writes.
