@@ -109,7 +109,7 @@ pub enum Receive {
     RequireLevel(u16),
     /// Copies a pinned snapshot into the undo snapshot `before-recovery-…`, which does not expire.
     Preserve(SnapshotPin),
-    /// Gives a bucket without a policy the Deny statements of its future partner.
+    /// Adds the origins of an offer to those of the bucket, and gives a bucket without a policy its Deny statements.
     Restrict(Offer),
 }
 

@@ -2,6 +2,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "the tests damage the files of a repository directly")]
 
+mod restrictions;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,7 +20,6 @@ use crate::customer_keys;
 use crate::door::Door;
 use crate::kms;
 use crate::network::Network;
-use crate::restrictions::{ann, deny_ann, fork_bucket_from_origin, reads};
 use crate::services;
 use crate::versions::Version;
 
@@ -64,7 +65,7 @@ impl Backups {
 
     async fn restore_to(&self, network: &Network, point: &Point, bucket: &str, target: Target) -> Result<Restored> {
         let (saved, peer) = (&point.buckets["bucket"], network.peer(bucket));
-        Ok(Box::pin(self.repository.restore(saved, &peer, target, async || true)).await?.restored)
+        Ok(Box::pin(self.repository.restore(("bucket", saved), &peer, target, async || true)).await?.restored)
     }
 
     async fn restore(&self, point: &Point, bucket: &str) -> Result<Restored> {
@@ -356,7 +357,7 @@ async fn a_restore_keeps_kms_encryption_and_reports_replaced_keys() {
     kms::write_originals(&backups.door).await;
     kms::unlock(&new, &["shared"]);
     let (point, peer) = (backups.run().await, Network::to(&new).peer("bucket"));
-    let restore = backups.repository.restore(&point.buckets["bucket"], &peer, Target::Copy, async || true);
+    let restore = backups.repository.restore(("bucket", &point.buckets["bucket"]), &peer, Target::Copy, async || true);
     assert_eq!(Box::pin(restore).await.unwrap().replaced_keys, ["local"]);
     kms::check_copies(&new).await;
 }
@@ -370,23 +371,13 @@ async fn a_restore_applies_the_settings_that_start_work_after_the_objects() {
     for rules in [LifecycleRules::Kept, LifecycleRules::Disabled] {
         let new = Door::open().await;
         let (saved, peer) = (&point.buckets["bucket"], Network::to(&new).peer("bucket"));
-        let restore = backups.repository.restore(saved, &peer, Target::Original(rules), async || true);
+        let restore = backups.repository.restore(("bucket", saved), &peer, Target::Original(rules), async || true);
         assert!(Box::pin(restore).await.unwrap().refused_settings.is_empty());
         assert_eq!(services::copies(&new).await, expected);
         new.store("b", "2").await;
         assert_eq!(services::queued_events(&new).await, 1);
         expected.entry(TABLE_MAINTENANCE).and_modify(|text| *text = text.replace("true", "false"));
     }
-}
-
-#[tokio::test]
-async fn a_restored_fork_keeps_the_denials_of_its_origin() {
-    let (backups, new) = (Backups::open(1).await, Door::open().await);
-    fork_bucket_from_origin(&backups.door).await;
-    deny_ann(&backups.door, "origin").await;
-    let (point, target) = (backups.run().await, Target::Original(LifecycleRules::Kept));
-    backups.restore_to(&Network::to(&new), &point, "bucket", target).await.unwrap();
-    assert_eq!(reads(&new, &ann(&new).await, "bucket").await, [403, 200]);
 }
 
 #[tokio::test]
@@ -398,7 +389,8 @@ async fn a_restore_reports_notification_rules_whose_target_is_missing() {
     backups.door.store.events().set_rules(&bucket, rules.into(), Vec::new()).await.unwrap();
     let (point, peer) = (backups.run().await, Network::to(&new).peer("bucket"));
     let target = Target::Original(LifecycleRules::Kept);
-    let report = Box::pin(backups.repository.restore(&point.buckets["bucket"], &peer, target, async || true)).await;
+    let report =
+        Box::pin(backups.repository.restore(("bucket", &point.buckets["bucket"]), &peer, target, async || true)).await;
     assert_eq!(report.unwrap().refused_settings, [("notification rules", rules.to_owned())]);
     new.store("a", "the bucket is writable").await;
 }
@@ -411,7 +403,8 @@ async fn a_restore_sends_no_inventory_to_the_bucket_of_another_account() {
     assert_eq!(new.put("/reports").by_other().send().await.status, StatusCode::OK);
     let (point, peer) = (backups.run().await, Network::to(&new).peer("bucket"));
     let target = Target::Original(LifecycleRules::Kept);
-    let report = Box::pin(backups.repository.restore(&point.buckets["bucket"], &peer, target, async || true)).await;
+    let report =
+        Box::pin(backups.repository.restore(("bucket", &point.buckets["bucket"]), &peer, target, async || true)).await;
     assert_eq!(report.unwrap().refused_settings[0].0, "inventories");
     assert!(services::copies(&new).await.is_empty());
 }

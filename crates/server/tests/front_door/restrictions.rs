@@ -23,15 +23,15 @@ fn arn(name: &str) -> String {
     format!("arn:aws:iam::{}:{name}", account())
 }
 
-fn document(statements: &[Value]) -> String {
+pub fn document(statements: &[Value]) -> String {
     json!({ "Version": "2012-10-17", "Statement": statements }).to_string()
 }
 
-fn statement(effect: &str, action: &str, resource: &str) -> Value {
+pub fn statement(effect: &str, action: &str, resource: &str) -> Value {
     json!({ "Effect": effect, "Action": action, "Resource": format!("arn:aws:s3:::{resource}") })
 }
 
-fn for_principal(name: &str, mut statement: Value) -> Value {
+pub fn for_principal(name: &str, mut statement: Value) -> Value {
     statement["Principal"] = json!({ "AWS": name });
     statement
 }
@@ -40,7 +40,7 @@ async fn status(call: Call<'_>) -> u16 {
     call.send().await.status.as_u16()
 }
 
-async fn succeed(call: Call<'_>) {
+pub async fn succeed(call: Call<'_>) {
     let response = call.send().await;
     assert!(response.status.is_success(), "{}", response.text());
 }
@@ -50,7 +50,7 @@ async fn create_user(door: &Door, name: &str) -> identity::Result<()> {
 }
 
 /// Creates a user with a policy, and returns a session of that user.
-async fn user(door: &Door, name: &str, statements: &[Value]) -> TemporaryCredential {
+pub async fn user(door: &Door, name: &str, statements: &[Value]) -> TemporaryCredential {
     let directory = &door.identities;
     create_user(door, name).await.unwrap();
     let holder = (HolderKind::User, name.to_owned());
@@ -62,7 +62,7 @@ async fn user(door: &Door, name: &str, statements: &[Value]) -> TemporaryCredent
     directory.begin_session(SessionRequest::derived(&known, subject, Duration::from_secs(900))).await.unwrap()
 }
 
-async fn with_salaries() -> Door {
+pub async fn with_salaries() -> Door {
     let door = Door::open().await;
     door.store("salaries/a", "secret").await;
     door.store("menu", "open").await;
@@ -147,7 +147,12 @@ pub async fn ann(door: &Door) -> TemporaryCredential {
 
 /// Returns the key of a new user who may do everything except set a bucket policy.
 pub async fn key_without_policy_rights(door: &Door) -> NewAccessKey {
-    user(door, "site", &[statement("Allow", "*", "*"), statement("Deny", "s3:PutBucketPolicy", "*")]).await;
+    key_of_user(door, &[statement("Allow", "*", "*"), statement("Deny", "s3:PutBucketPolicy", "*")]).await
+}
+
+/// Returns the key of a new user with a policy.
+pub async fn key_of_user(door: &Door, statements: &[Value]) -> NewAccessKey {
+    user(door, "site", statements).await;
     let holder = KeyHolder { account: account(), user: Some("site".to_owned()) };
     door.identities.users().create_access_key(holder, None).await.unwrap()
 }
@@ -190,6 +195,22 @@ async fn the_denials_of_a_deleted_origin_survive_a_recovery_and_the_reuse_of_its
 }
 
 #[tokio::test]
+async fn a_deleted_fork_gets_the_last_denials_of_an_origin_that_is_deleted_later() {
+    let door = with_salaries().await;
+    let ann = ann(&door).await;
+    for call in [door.post("/bucket?stonecrop-fork&to=gone"), door.put("/gone--at-last"), door.put("/bucket--at-last")]
+    {
+        succeed(call).await;
+    }
+    let gone = format!("deleted_gone_{}--at-last", door.store.buckets().find("gone").await.unwrap().id.0);
+    succeed(door.post("/gone?stonecrop-remove")).await;
+    deny_ann(&door, "bucket").await;
+    succeed(door.post("/bucket?stonecrop-remove")).await;
+    succeed(door.post(&format!("/{gone}?stonecrop-fork&to=gone"))).await;
+    assert_eq!(reads(&door, &ann, "gone").await, [403, 200]);
+}
+
+#[tokio::test]
 async fn forks_without_a_record_of_their_origins_get_the_denials_of_their_ancestors() {
     for denied in ["bucket", "first"] {
         let door = with_salaries().await;
@@ -227,6 +248,7 @@ async fn a_fork_is_read_by_the_tags_of_its_origin_until_it_sets_its_own() {
     succeed(door.put("/before--at-now")).await;
     succeed(door.put("/bucket/salaries/a?tagging").body(tagging("class", "secret"))).await;
     succeed(door.post("/bucket--at-early?stonecrop-fork&to=after")).await;
+    succeed(door.put("/before/salaries/a?tagging").body(tagging("colour", "red"))).await;
     for fork in ["before", "before--at-now", "after"] {
         assert_eq!(reads(&door, &ann, fork).await, [403, 200], "{fork}");
     }
@@ -261,6 +283,18 @@ async fn a_restore_brings_back_no_tag_that_a_policy_depends_on() {
         assert_eq!(page.text().matches("\"skipped\"").count(), 1, "{}", page.text());
         assert_eq!(reads(&door, &ann, "bucket").await, [403, 200]);
         assert_eq!(door.get("/bucket/other?tagging").send().await.element("Value"), Some("red"));
+    }
+}
+
+#[tokio::test]
+async fn a_restore_ignores_the_tag_conditions_for_other_buckets() {
+    for (resource, is_skipped) in [("bucket/m*", true), ("b?cket/*", true), ("bucket-2/*", false), ("other*", false)] {
+        let door = with_salaries().await;
+        user(&door, "ann", &[if_class("Deny", resource, "secret")]).await;
+        succeed(door.put("/bucket--at-early")).await;
+        succeed(door.put("/bucket/menu?tagging").body(tagging("class", "secret"))).await;
+        succeed(door.post("/bucket?stonecrop-restore&to=early&undo=undo")).await;
+        assert_eq!(door.get("/bucket/menu?tagging").send().await.element("Value").is_some(), is_skipped, "{resource}");
     }
 }
 
@@ -364,6 +398,12 @@ async fn no_snapshot_fork_or_restore_opens_the_objects_of_another_account() {
     }
     assert_eq!(status(door.put("/first/mine").header("x-amz-copy-source", "first/theirs")).await, 403);
     assert_eq!(status(door.get("/first/theirs").by_other()).await, 403);
+
+    succeed(door.put("/bucket/later").by_other()).await;
+    succeed(door.put("/bucket/ours")).await;
+    succeed(door.post("/bucket?stonecrop-fork&to=sibling")).await;
+    succeed(door.post("/first?stonecrop-merge&from=sibling&undo=undo")).await;
+    assert_eq!([status(door.get("/first/later")).await, status(door.get("/first/ours")).await], [404, 200]);
 
     for (key, expected) in [("theirs", 404), ("given", 200)] {
         succeed(door.delete(&format!("/bucket/{key}"))).await;

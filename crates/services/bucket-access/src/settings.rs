@@ -283,6 +283,10 @@ impl SettingsCache {
     /// Adds the existing origins of a fork. An unrelated bucket that has taken the name of one does not count.
     async fn with_origins(&self, store: &Store, mut access: BucketAccess) -> Result<BucketAccess> {
         let (bucket, lineage) = (&access.bucket, &access.settings.lineage);
+        // A bucket that is no fork has only the origins that it has received with its objects.
+        if bucket.origin == bucket.snapshot_of.unwrap_or(bucket.id) {
+            return Ok(access);
+        }
         access.origin_policies.clear();
         for name in &lineage.names {
             let origin = match Box::pin(store.buckets().find_since(name, bucket.found_at)).await {

@@ -14,13 +14,17 @@ use replication_client::{
     Bytestream, Failures, Peer, ReadabilityStatus, Reconciler, Repaired, Source, request_cluster,
 };
 use replication_wire::protocol::{
-    Acquire, BATCH_COUNT_MAX, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Versioning,
+    Acquire, BATCH_COUNT_MAX, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Settings,
+    Versioning,
 };
 use replication_wire::readability::Depth;
-use replication_wire::settings::{ACL, ENCRYPTION, KINDS, LIFECYCLE, Offer, POLICY, SERVICES, TABLE_MAINTENANCE};
+use replication_wire::settings::{
+    ACL, ENCRYPTION, KINDS, LIFECYCLE, ORIGINS, Offer, POLICY, SERVICES, TABLE_MAINTENANCE,
+};
 use replication_wire::{Change, Encryption, Name, Page, Piece, Record, Span, SseC};
 use s3_client::Service;
 use s3_wire::xml::Element;
+use serde_json::{Value as Json, json};
 
 use crate::bodies::Bodies;
 use crate::error::{Error, Result};
@@ -38,7 +42,7 @@ const REPAIR_SOURCE: u128 = 1 << 64;
 pub enum Target {
     /// Restore as the original bucket, with its owner, settings and ACLs.
     Original(LifecycleRules),
-    /// Restore as a private bucket that the caller owns, with the same versions.
+    /// Restore as a private bucket that the caller owns, with the same versions. The original becomes its origin.
     Copy,
 }
 
@@ -114,15 +118,15 @@ impl Repository {
         Ok(request_cluster(cluster, &Cluster::PutIdentities(None, self.read(blob).await?)).await?)
     }
 
-    /// Fills a missing or empty bucket from a backup, or resumes an interrupted restore. Any other bucket is only
-    /// repaired. `is_private` returns whether the cluster confirms that the bucket is not public.
+    /// Fills a missing or empty bucket from the backup of the bucket `name`, or resumes an interrupted restore. Any
+    /// other bucket is only repaired. `is_private` returns whether the cluster confirms that the bucket is not public.
     ///
     /// # Errors
     ///
     /// [`Error::Occupied`], [`Error::Public`], and errors of the cluster or the storage.
     pub async fn restore(
         &self,
-        saved: &SavedBucket,
+        (name, saved): (&str, &SavedBucket),
         bucket: &Peer,
         target: Target,
         is_private: impl AsyncFnOnce() -> bool,
@@ -168,8 +172,9 @@ impl Repository {
         let binding = FencingToken { source, round: expected.map_or(1, |found| found.round.saturating_add(1)) };
         acquire(bucket, Acquire { expected, binding, versioning: index.versioning, overwrites: false }, index, target)
             .await?;
-        if target != Target::Copy {
-            bucket.order(&Receive::Protect(index.settings.clone())).await?;
+        match target {
+            Target::Original(_) => bucket.order(&Receive::Protect(index.settings.clone())).await?,
+            Target::Copy => restrict(bucket, name, index).await?,
         }
         let reconciler = Reconciler { env: &self.env, source: &copy, target: bucket, binding, base: None };
         let mut failures = reconciler.send().await?;
@@ -336,6 +341,29 @@ async fn acquire(bucket: &Peer, acquire: Acquire, index: &Index, target: Target)
             bucket.order(&Receive::Claim(acquire)).await
         }
         acquired => acquired,
+    }
+}
+
+/// Makes the saved bucket `name` an origin of `copy`, with its saved denials and those that it has in the cluster now.
+/// Release 0.8 ignores them.
+async fn restrict(copy: &Peer, name: &str, index: &Index) -> replication_client::Result<()> {
+    let current = match (Peer { bucket: name.to_owned(), ..copy.clone() }).settings().await {
+        Err(error) if error.has_code("NoSuchBucket") || error.has_code("AccessDenied") => None,
+        found => Some(found?).filter(|_| name != copy.bucket),
+    };
+    let mut origins = Vec::<Json>::new();
+    for Settings { configurations, .. } in current.iter().chain([&index.settings]) {
+        if let Some(text) = configurations.get(&ORIGINS) {
+            origins.append(&mut serde_json::from_str(text).map_err(replication_client::Error::of_source)?);
+        }
+        origins.push(json!({ "name": name, "denials": configurations.get(&POLICY) }));
+    }
+    let configurations = [(ORIGINS, Json::from(origins).to_string())].into();
+    let settings = Settings { configurations, ..index.settings.clone() };
+    let offer = Offer { bucket: name.to_owned(), versioning: index.versioning, settings, omitted: Vec::new() };
+    match copy.order(&Receive::Restrict(offer)).await {
+        Err(error) if error.is_unknown_request() => Ok(()),
+        ordered => ordered,
     }
 }
 

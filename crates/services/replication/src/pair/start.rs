@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use replication_wire::protocol::{Receive, SnapshotPin, Versioning};
-use replication_wire::settings::{Offer, POLICY};
+use replication_wire::settings::{ORIGINS, Offer, POLICY};
 use replication_wire::{Change, Page, Record, SetDigest, Span};
 use store::bucket::Bucket;
 
@@ -58,11 +58,12 @@ pub(super) async fn compare(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<R
     Ok(if are_copies { Relation::Diverged } else { Relation::Unrelated })
 }
 
-/// Offers the local Deny statements to a partner whose snapshot `pin` is empty. Release 0.8 ignores them.
+/// Offers the local Deny statements and origins to a partner whose snapshot `pin` is empty. Release 0.8 ignores them.
 pub(super) async fn restrict(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<()> {
     let offer = buckets.sites.store.records().offer(buckets.here).await?;
     let all = Span { to: Some(pin.name()), ..Span::default() };
-    if !offer.settings.configurations.contains_key(&POLICY) || !buckets.changes(Side::There, all).await?.is_empty() {
+    let restricts = [POLICY, ORIGINS].iter().any(|kind| offer.settings.configurations.contains_key(kind));
+    if !restricts || !buckets.changes(Side::There, all).await?.is_empty() {
         return Ok(());
     }
     match buckets.there.order(&Receive::Restrict(offer)).await {

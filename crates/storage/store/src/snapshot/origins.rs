@@ -73,9 +73,18 @@ impl Origins {
         Ok(Self(origins))
     }
 
-    /// Like [`Origins::recorded`], with the current denials of each relative that has the name of an origin.
+    /// Like [`Origins::recorded`], with the current denials of each relative that has the name of an origin, and of
+    /// each deleted origin that is kept for its snapshots.
     fn current(view: &dyn View, id: BucketId, first: BucketId) -> meta::Result<Self> {
-        let Self(mut origins) = Self::recorded(view, id, first)?;
+        let mut origins = BTreeSet::new();
+        for mut origin in Self::recorded(view, id, first)?.0 {
+            if let Some(bucket) = origin.bucket
+                && let Some(policy) = query::bucket_configuration(view, bucket, POLICY_KIND)?
+            {
+                origin.denials = denials(&policy);
+            }
+            origins.insert(origin);
+        }
         for name in BTreeSet::from_iter(origins.iter().map(|origin| origin.name.clone())) {
             let is_relative = |it: &query::Bucket| it.id != id && it.record.origin.unwrap_or(it.id) == first;
             let Some(found) = query::bucket(view, &name)?.filter(is_relative) else { continue };
@@ -115,7 +124,35 @@ impl Snapshots<'_> {
     pub async fn origins(self, bucket: &Bucket) -> Result<Origins> {
         let (id, first) = (bucket.snapshot_of.unwrap_or(bucket.id), bucket.origin);
         let reading = self.metadata.read_since(bucket.found_at).await?;
-        self.metadata.query_small(reading, move |view| Origins::recorded(view, id, first)).await
+        // The record of a deleted fork cannot be changed, so it lacks the denials of origins that were deleted later.
+        let read = if bucket.is_deleted() { Origins::current } else { Origins::recorded };
+        self.metadata.query_small(reading, move |view| read(view, id, first)).await
+    }
+
+    /// Gives `bucket` the origins that a backup or another site has sent, in place of those that it got earlier.
+    /// A fork keeps its own origins, because its snapshots still have their objects.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `EntityTooLarge`.
+    pub async fn replace_received_origins(self, bucket: &Bucket, received: Origins) -> Result<()> {
+        let (id, first) = (bucket.id, bucket.origin);
+        let Origins(stored) = self.metadata.query(move |view| Origins::recorded(view, id, first)).await?;
+        let all = Origins::from_iter(stored.into_iter().filter(|origin| origin.bucket.is_some()).chain(received.0));
+        let text = (!all.0.is_empty()).then(|| all.text().into_bytes());
+        self.store.buckets().set_configuration(bucket, Origins::KIND, text).await
+    }
+
+    /// Adds the origins that a backup or another site has sent to those of `bucket`. Their policies lose their grants.
+    ///
+    /// # Errors
+    ///
+    /// `NoSuchBucket`, `EntityTooLarge`.
+    pub async fn add_received_origins(self, bucket: &Bucket, received: Origins) -> Result<()> {
+        let restricting = |it: Origin| Origin { denials: it.denials.and_then(|text| denials(text.as_bytes())), ..it };
+        let earlier = self.origins(bucket).await?.0.into_iter().filter(|origin| origin.bucket.is_none());
+        let all = Origins::from_iter(earlier.chain(received.0.into_iter().map(restricting)));
+        self.replace_received_origins(bucket, all).await
     }
 
     /// Returns the origins for a new fork `name` of `source`. The denials of `source` itself are omitted, because they

@@ -270,7 +270,7 @@ impl Backups<'_> {
             let bucket = Peer { service: service.clone(), bucket: options.into.as_ref().unwrap_or(name).clone() };
             let remote = Remote::new(service.clone(), "s3://".to_owned(), &bucket.bucket);
             let is_private = async || matches!(is_public(&remote).await, Ok(Some(false)));
-            match repository.restore(saved, &bucket, target, is_private).await {
+            match repository.restore((name, saved), &bucket, target, is_private).await {
                 Ok(report) => self.report_restore(&bucket, (number, saved), target, report).await?,
                 Err(error) => self.fail(&bucket.bucket, &error.to_string()),
             }

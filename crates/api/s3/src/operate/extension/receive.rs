@@ -6,6 +6,7 @@ use futures_util::{FutureExt, StreamExt, stream};
 use replication_wire::Record;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{Acquire, BATCH_COUNT_MAX, FencingToken, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
+use replication_wire::settings::ORIGINS;
 use store::bucket::Hlc;
 use store::replication::Payload;
 
@@ -69,10 +70,19 @@ pub(crate) async fn receive_replica(frontend: &Permitted<'_>, mut request: Reque
             store.records().preserve(bucket, pin).await?;
         }
         Receive::Restrict(offer) => {
-            check_replaces_all(frontend, &request)?;
+            // Any caller may add denials to a bucket that is read-only, as with an offer.
+            let pairing = store.records().pairing(bucket).await?;
+            if pairing.is_paired || pairing.description.binding.is_none() {
+                check_replaces_all(frontend, &request)?;
+            }
+            if fencing_kinds(frontend, &request, &offer).contains(&ORIGINS) {
+                let message = "The bucket that the objects come from denies this access key. Use the root user's key";
+                return Err(Error::with_message(ErrorCode::AccessDenied, message));
+            }
             if let Some(policy) = denials::of_partner(frontend, &request, &offer)? {
                 store.buckets().change_configuration(bucket, kind::<BucketPolicy>(), Some(policy.into_bytes())).await?;
             }
+            backup::add_origins(store, bucket, &offer.settings).await?;
         }
         Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
         // A client of an older release does not display the settings inherited from the source, so its promotion of a

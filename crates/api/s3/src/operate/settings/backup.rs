@@ -3,14 +3,15 @@
 use bucket_config::{BucketPolicy, Document, Lifecycle};
 use iam::PublicAccessBlock;
 use replication_wire::protocol::{LifecycleRules, Settings};
-use replication_wire::settings::SERVICES;
+use replication_wire::settings::{ORIGINS, SERVICES, Value};
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod};
 use store::object::RetentionMode;
 use store::{Store, lifecycle};
 
-use super::kinds::{HANDLING, Stage};
+use super::denials::Policy;
+use super::kinds::{HANDLING, Stage, parse_origins};
 use super::services;
-use crate::error::Result;
+use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 
 /// Converts a default retention from the form of [`Settings::retention`] to an Object Lock configuration.
@@ -34,8 +35,8 @@ pub(super) async fn set_lifecycle(frontend: &Permitted<'_>, bucket: &Bucket, doc
     Ok(frontend.store.buckets().inherit_lifecycle(bucket, Some(lifecycle)).await?)
 }
 
-/// Restores the access control settings. Runs before the first object is restored. No switch of the bucket's own public
-/// access block is turned off.
+/// Restores the access control settings. Runs before the first object is restored. The bucket keeps its Deny
+/// statements, its origins, and the switches of its public access block that are on.
 pub(crate) async fn protect(frontend: &Permitted<'_>, bucket: &Bucket, settings: &Settings) -> Result<()> {
     let store = frontend.store;
     let policy = settings.configurations.get(&BucketPolicy::KIND);
@@ -58,7 +59,26 @@ pub(crate) async fn protect(frontend: &Permitted<'_>, bucket: &Bucket, settings:
             *text = both.write();
         }
     }
+    if let Some(text) = settings.configurations.get_mut(&BucketPolicy::KIND)
+        && let Some(own) = bucket_access::read::<BucketPolicy>(store, bucket).await?
+    {
+        let [saved, own] = [text.clone(), own.write()].map(|text| Policy::of(Some(&Value::Document(text))));
+        if !saved.has_denials(&own) {
+            let message = "The bucket's Deny statements cannot be added to the saved policy, because that has another \
+                           version or dialect, or would be too large. Delete the bucket's policy and try again";
+            let joined = saved.with_denials(&own).and_then(|joined| joined.write(&bucket.name));
+            *text = joined.ok_or_else(|| Error::with_message(ErrorCode::InvalidBucketState, message))?;
+        }
+    }
+    add_origins(store, bucket, &settings).await?;
+    settings.configurations.remove(&ORIGINS);
     set(store, bucket, &settings, Stage::Protect).await
+}
+
+/// Adds the origins in `settings` to those of `bucket`.
+pub(crate) async fn add_origins(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
+    let Some(text) = settings.configurations.get(&ORIGINS) else { return Ok(()) };
+    Ok(store.snapshots().add_received_origins(bucket, parse_origins(text)?.0).await?)
 }
 
 /// Restores the bucket settings other than access control, and makes the bucket writable. Runs after the last object is

@@ -21,9 +21,10 @@ use replication_wire::settings::{
     NOTIFICATIONS, ORIGINS, Offer, QUOTA, RETENTION, SERVICES, Value, Values,
 };
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
+use store::snapshot::Origins;
 
 use super::denials::{has_denials, statements};
-use super::{backup, services, translation};
+use super::{backup, kinds, services, translation};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 
@@ -120,8 +121,7 @@ impl<'a> Heir<'a> {
         }
         if fencing.contains(&ORIGINS) {
             settable.retain(|kind| *kind != ORIGINS);
-        } else if !settable.contains(&ORIGINS)
-            && !self.is_own(ORIGINS)
+        } else if (!settable.contains(&ORIGINS) || self.is_own(ORIGINS))
             && let Some(Ok(offered)) = self.offered(ORIGINS).await
             && let Some(joined) = translation::joined_origins(self.current.get(&ORIGINS), &offered)
         {
@@ -439,6 +439,10 @@ impl<'a> Heir<'a> {
     }
 
     fn is_own(&self, kind: u8) -> bool {
+        // No write removes the origins that a fork has in this cluster.
+        if kind == ORIGINS && self.bucket.origin != self.bucket.id {
+            return false;
+        }
         let is_added = |value: &Value| kind == BucketPolicy::KIND && statements(Some(value)).is_added();
         let is_adopted = |value: &Value| self.state.adopted.contains(&value.stamp(kind)) || is_added(value);
         !self.is_initial(kind) && self.current.get(&kind).is_some_and(|value| !is_adopted(value))
@@ -554,6 +558,13 @@ impl<'a> Heir<'a> {
                 buckets.set_quota(bucket, Some(Quota { bytes: *bytes, objects: *objects })).await?;
             }
             (QUOTA, None) => buckets.set_quota(bucket, None).await?,
+            (ORIGINS, _) => {
+                let received = match value {
+                    Some(Value::Document(text)) => kinds::parse_origins(text)?.0,
+                    _ => Origins::default(),
+                };
+                self.frontend.store.snapshots().replace_received_origins(bucket, received).await?;
+            }
             (Lifecycle::KIND, None) => buckets.set_lifecycle(bucket, None).await?,
             // Only an unbound bucket activates lifecycle rules. A bucket that is bound to a source stores the document
             // but does not execute its rules.

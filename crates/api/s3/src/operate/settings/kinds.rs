@@ -100,10 +100,12 @@ const fn field(kind: u8, actions: &'static [Action]) -> Handling {
 }
 
 /// Parses the origins that a backup or a replication source has sent. They cannot be buckets of this cluster.
-pub(super) fn parse_origins(text: &str) -> Result<Lineage> {
+pub(super) fn parse_origins(text: &str) -> Result<(Origins, Lineage)> {
     let origins = Origins::parse(text.as_bytes()).filter(|_| text.len() <= Origins::SIZE_MAX);
     let origins = origins.filter(|origins| origins.all().iter().all(|origin| origin.bucket.is_none()));
-    Ok(Lineage::of(&origins.ok_or(ErrorCode::InvalidRequest)?)?)
+    let origins = origins.ok_or(ErrorCode::InvalidRequest)?;
+    let lineage = Lineage::of(&origins)?;
+    Ok((origins, lineage))
 }
 
 /// Validates a configuration for the bucket with this name.

@@ -43,7 +43,7 @@ pub(crate) fn fencing_kinds(frontend: &Context, request: &Request, offer: &Offer
     let is_fencing = |kind: &u8| {
         let mut offered = Settings { tags: settings.tags.clone(), abac: settings.abac, ..Settings::default() };
         match (*kind, values.get(kind)) {
-            (ORIGINS, Some(Value::Document(text))) => offered.lineage = parse_origins(text).unwrap_or_default(),
+            (ORIGINS, Some(Value::Document(text))) => offered.lineage = parse_origins(text).unwrap_or_default().1,
             (_, Some(value)) => {
                 let renamed = translation::renamed(*kind, value, offer, bucket);
                 let Some(Value::Document(text)) = translation::valid_denials(&renamed, &bucket.name) else {

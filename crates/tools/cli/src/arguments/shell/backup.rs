@@ -181,7 +181,7 @@ pub(crate) struct RestoreArguments {
     /// Restore the object versions of one backed-up bucket into this bucket, without settings and ACLs.
     ///
     /// Exactly one bucket must be named. The target is created if it is missing, and is filled only if it is empty. Its
-    /// own lifecycle rules are then disabled.
+    /// own lifecycle rules are then disabled. Users who are denied access to the original are denied it in the copy.
     #[arg(long, value_name = "BUCKET", value_parser = read_bucket)]
     pub(crate) into: Option<String>,
 
