@@ -1,5 +1,6 @@
 """`--replace-lost-key` deletes access keys only when the root secret is lost (decision 0007)."""
 
+import json
 import random
 import re
 import time
@@ -45,6 +46,18 @@ def test_a_site_that_has_lost_its_secret_receives_the_keys_again(make_server):
     there.server.restart()
     add_site(here.run, "tokyo", there.server.endpoint, "--identities")
     assert accepts(there.server, ann.access_key, ann.secret_key)
+
+
+def test_an_applied_plan_revives_no_revoked_key_after_the_loss(make_server, tmp_path):
+    server, file, key = make_server().start(), tmp_path / "web.json", {"access_key": "LEAKEDKEY0000000", "secret_key": "a-leaked-secret"}
+    file.write_text(json.dumps({"users": [{"name": "bob", "policies": ["AmazonS3FullAccess"], "keys": [key]}]}))
+    run(server, "admin", "apply", file)
+    Identity(server, ACCESS_KEY, SECRET_KEY).iam.delete_access_key(UserName="bob", AccessKeyId=key["access_key"])
+    server.stop()
+    server.environment["STONECROP_SECRET_KEY"] = "a-new-secret"
+    server.flags = lost_flag(server)
+    assert "change its secret" in run(server.start(), "admin", "apply", file, code=1, AWS_SECRET_ACCESS_KEY="a-new-secret")
+    assert not accepts(server, *key.values())
 
 
 def respawn(nodes, secret):

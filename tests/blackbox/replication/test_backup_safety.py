@@ -11,6 +11,7 @@ from support.identities import Identity, allow
 from support.old_store import MIB
 from support.snapshots import contents, write
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, body
+from support.stored_keys import accepts
 from support.two_sites import commands
 
 
@@ -146,3 +147,22 @@ def test_plans_keep_their_history_in_a_restored_store(make_server, tmp_path):
     keys = [key["AccessKeyId"] for user in ("ann", "bob") for key in iam.list_access_keys(UserName=user)["AccessKeyMetadata"]]
     assert keys == ["KEPTKEY000000000", "LISTEDKEY"]
     assert b"500" in admin(new.admin_port, "limit", "list").stdout
+
+
+def test_an_applied_plan_revives_no_revoked_key_in_a_restored_store(make_server, tmp_path):
+    file, lost, new = tmp_path / "web.json", make_server().start(), make_server().start()
+    keys = "KEPTKEY000000000", "LEAKEDKEY0000000"
+
+    def apply(server, secret):
+        entries = [{"access_key": key, "secret_key": secret} for key in keys]
+        file.write_text(json.dumps({"users": [{"name": "bob", "policies": ["AmazonS3FullAccess"], "keys": entries}]}))
+        return admin(server.admin_port, "apply", str(file)).returncode, [accepts(server, key, secret) for key in keys]
+
+    assert apply(lost, "a-listed-secret") == (0, [True, True])
+    Identity(lost, ACCESS_KEY, SECRET_KEY).iam.delete_access_key(UserName="bob", AccessKeyId="LEAKEDKEY0000000")
+    run = user_with_vault(lost, tmp_path)
+    save(run, "--all")
+    run("backup", "restore", "vault", "--endpoint", new.endpoint)
+    for _ in range(2):
+        assert apply(new, "a-listed-secret") == (1, [True, False])
+    assert apply(new, "another-secret") == (0, [True, True])

@@ -2,6 +2,7 @@
 //!
 //! The secrets of access keys can no longer be decrypted, so the keys are deleted. All other identity data is kept.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use env::Env;
@@ -12,6 +13,7 @@ use crate::access_key;
 use crate::directory::Directory;
 use crate::documents::Documents;
 use crate::error::{Error, Result};
+use crate::plan_claim::Claim;
 use crate::record::{AccountRecord, KeyRecord, Record, SEAL, UserRecord};
 use crate::seal::{SealRecord, Seals};
 use crate::transaction::Transaction;
@@ -107,6 +109,16 @@ fn replace(documents: &Documents, transaction: &mut Transaction<'_>, fingerprint
             access_key::add(transaction, &access_key::KeyHolder { account: id, user: None }, &record)?;
             replaced.account_keys.push((account.name, key, secret));
         }
+    }
+
+    // The digests in the claims match no secret under the new key, so a plan would restore revoked ones.
+    let mut claims = Vec::new();
+    transaction.scan(Claim::PREFIX, None, |_, claim: Claim| {
+        claims.extend((!claim.secrets.is_empty()).then_some(claim));
+        true
+    })?;
+    for claim in claims {
+        transaction.write(Claim::document_name(&claim.entry), &Claim { secrets: BTreeSet::new(), ..claim });
     }
     transfer::allow_overwriting(transaction, &seals, &changed)?;
     Ok(replaced)

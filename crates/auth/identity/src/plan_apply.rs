@@ -202,7 +202,7 @@ impl Pass<'_, '_> {
         let was_listed = |value: &str| {
             claim.secrets.contains(secret_of(value)) || started.iter().any(|own| secret_of(own) == secret_of(value))
         };
-        // The claims of release 0.8 have no secrets, so they may have listed any.
+        // A claim of release 0.8, or from under another seal, has no secrets. It may have listed any.
         let is_former = was_listed(&prepared.value) || !claim.plans.is_empty() && claim.secrets.is_empty();
         Ok(match found {
             Found::Value(value) => is_former && !was_listed(value) && secret_of(value) != secret_of(&prepared.value),

@@ -59,11 +59,12 @@ impl Claim {
     /// Stands for the ID of a restored bucket in a mark, which has the form `ID.DIGEST` for the settings of buckets.
     const RESTORED: &str = "restored";
 
-    /// Returns this claim for a store that is restored from a backup, in which the buckets have other IDs.
+    /// Returns this claim for a store that is restored from a backup. That store has other bucket IDs, and another
+    /// sealing key, under which no digest of a secret would match.
     #[must_use]
     pub fn restored(self) -> Self {
         if !self.entry.starts_with("bucket ") {
-            return self;
+            return Self { secrets: BTreeSet::new(), ..self };
         }
         Self { marks: self.marks.iter().map(String::as_str).filter_map(Self::restored_mark).collect(), ..self }
     }
