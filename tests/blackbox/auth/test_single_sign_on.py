@@ -139,7 +139,8 @@ def slapd(tmp_path_factory):
     (folder / "conf").write_text(SLAPD.format(folder=folder))
     entries = ["dn: o=test\nobjectClass: organization"]
     entries += [f"dn: cn={dn},o=test\nobjectClass: person\nsn: {name}\nuserPassword: sesame" for name, dn in PEOPLE.items()]
-    entries += ["dn: cn=lab,o=test\nobjectClass: groupOfNames\ndescription: ann\nmember: cn=ann,o=test\nmember: cn=Doe\\, J (*),o=test\n"]
+    entries += ["dn: cn=lab,o=test\nobjectClass: groupOfNames\ndescription: ann\nmember: cn=ann,o=test\nmember: cn=Doe\\, J (*),o=test"]
+    entries += ["dn: cn=Interns\\, 2nd year,o=test\nobjectClass: groupOfNames\nmember: cn=ann,o=test\n"]
     subprocess.run([program, "-T", "add", "-f", folder / "conf"], input="\n\n".join(entries).encode(), check=True)
     with running([program, "-d", "0", "-f", folder / "conf", "-h", "ldap://127.0.0.1:{} ldaps://127.0.0.1:{}".format(*ports)]):
         wait_until(lambda: not any(map(is_free, ports)), what="slapd")
@@ -182,17 +183,29 @@ def test_ldap_groups_do_not_depend_on_how_the_name_is_typed(make_server, slapd, 
     assert [len(by_password(server, name)) for name in ("ann", "Ann", "loner")] == [3, 3, 1]
 
 
-def test_the_name_of_an_ldap_group_grants_nothing_and_loses_no_denial(make_server, slapd):
-    server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", BY_SEARCH, assigned="lab:cn=lab,ou=other,o=test")
-    assert by_password(server, "ann") == ["AccessDenied"]
+@pytest.mark.parametrize("has_policy", [False, True])
+def test_the_name_of_an_ldap_group_grants_nothing_and_loses_no_denial(make_server, slapd, has_policy):
+    assigned = r"AmazonS3FullAccess:cn=Interns\2C 2nd year,o=test" if has_policy else "lab:cn=lab,ou=other,o=test"
+    server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", BY_SEARCH, assigned=assigned)
     iam, deny = client(server, "iam"), {"Effect": "Deny", "Action": "s3:*", "Resource": "*"}
 
     def login(*statements):
         iam.create_policy_version(PolicyArn=server.policy, PolicyDocument=json.dumps({"Statement": statements}), SetAsDefault=True)
         return by_password(server, "ann")
 
-    assert login(deny, json.loads(LAB)["Statement"]) == ["ValidationError"]
-    pytest.raises(ClientError, client(server, "s3", *login(deny)).list_buckets).match("explicit deny")
+    if has_policy:
+        assert login(deny, json.loads(LAB)["Statement"]) == ["ValidationError"]
+        pytest.raises(ClientError, client(server, "s3", *login(deny)).list_buckets).match("explicit deny")
+    else:
+        assert by_password(server, "ann") == login(deny) == ["AccessDenied"]
+
+
+@pytest.mark.parametrize("assigned", [r"closed:cn=Interns\, 2nd year,o=test", r"closed : cn = interns\2c 2nd year , o=test"])
+def test_an_assigned_denial_is_never_skipped(make_server, slapd, assigned):
+    server = with_directory(make_server, f"ldap://127.0.0.1:{slapd[0]}", BY_SEARCH, assigned=f"lab:cn=lab,o=test;{assigned}")
+    assert by_password(server, "ann") == ["ValidationError"]
+    client(server, "iam").create_policy(PolicyName="closed", PolicyDocument=LAB.replace("Allow", "Deny"))
+    pytest.raises(ClientError, client(server, "s3", *by_password(server, "ann")).list_buckets).match("explicit deny")
 
 
 def test_a_minio_policy_sees_the_ldap_user(make_server, slapd):

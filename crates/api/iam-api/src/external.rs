@@ -163,7 +163,7 @@ pub(crate) async fn by_password(call: &Call<'_>, document: &mut Writer) -> Resul
     }
     let password = call.parameters.text("LDAPPassword").unwrap_or_default();
     let user = directory.authenticate(call.parameters.required("LDAPUsername")?, &password).await?;
-    let lacking = "No --ldap-group-policy gives an existing policy to one of the user's LDAP groups.".to_owned();
+    let lacking = "No --ldap-group-policy gives a policy to one of the user's LDAP groups.".to_owned();
     let name = format!("ldap:{}", user.dn);
     let claims = [
         ("user", vec![user.dn.clone()]),

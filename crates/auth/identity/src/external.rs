@@ -19,7 +19,8 @@ const LEVEL: FeatureLevel = 4;
 const POLICIES_MAX: usize = 20;
 
 /// Builds the session subject for the external user `name`. Names in `wanted` that match no policy are skipped, because
-/// providers also list unrelated groups. A name in `restrictions` adds no permission, and loses no `Deny`.
+/// providers also list unrelated groups. The policies of an LDAP user must exist, because the operator has assigned
+/// them. A name in `restrictions` permits no login, adds no permission, and loses no `Deny`.
 pub(crate) fn subject(
     transaction: &Transaction<'_>,
     account: &str,
@@ -40,6 +41,14 @@ pub(crate) fn subject(
         let found = find(transaction, account, policy)?.filter(is_selectable);
         policies.extend(found.map(|found| (fold(policy), found.id)));
     }
+    if let Some(missing) = wanted.iter().find(|it| name.starts_with("ldap:") && !policies.contains_key(&fold(it))) {
+        return Err(Error::Validation(format!(
+            "--ldap-group-policy gives the policy {missing} to one of the user's groups, but no policy has that name."
+        )));
+    }
+    if policies.is_empty() {
+        return Err(Error::no_such("policy", &wanted.join(", ")));
+    }
     for policy in restrictions.iter().filter(|policy| name::check("policy", policy, 128).is_ok()) {
         let own = transaction.find::<PolicyRecord>(account, &fold(policy))?;
         let Some(own) = own.filter(|_| !policies.contains_key(&fold(policy))) else { continue };
@@ -55,11 +64,10 @@ pub(crate) fn subject(
         }
         policies.insert(fold(policy), own.id);
     }
-    match policies.len() {
-        0 => Err(Error::no_such("policy", &wanted.join(", "))),
-        1..=POLICIES_MAX => Ok(Subject::External { name, policies }),
-        _ => Err(Error::LimitExceeded { what: "PoliciesPerSession", limit: POLICIES_MAX }),
+    if POLICIES_MAX < policies.len() {
+        return Err(Error::LimitExceeded { what: "PoliciesPerSession", limit: POLICIES_MAX });
     }
+    Ok(Subject::External { name, policies })
 }
 
 /// The ARN and unique ID of a managed policy.

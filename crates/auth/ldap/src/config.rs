@@ -27,14 +27,14 @@ pub struct Config {
 #[derive(Clone, Debug)]
 pub struct GroupPolicy {
     pub(crate) policy: String,
-    dn: String,
+    dn: Vec<Vec<u8>>,
 }
 
 impl GroupPolicy {
     /// Parses `POLICY:DN`. Returns `None` if a part is missing.
     pub fn parse(text: &str) -> Option<Self> {
-        let (policy, dn) = text.trim().split_once(':').filter(|(policy, dn)| !policy.is_empty() && dn.contains('='))?;
-        Some(Self { policy: policy.to_owned(), dn: comparable(dn) })
+        let (policy, dn) = text.split_once(':').filter(|(policy, dn)| !policy.trim().is_empty() && dn.contains('='))?;
+        Some(Self { policy: policy.trim().to_owned(), dn: comparable(dn) })
     }
 
     pub(crate) fn is_for(&self, dn: &str) -> bool {
@@ -42,17 +42,40 @@ impl GroupPolicy {
     }
 }
 
-/// Returns a DN in lower case, and without the spaces before each of its components.
-fn comparable(dn: &str) -> String {
-    let (mut text, mut is_start, mut is_escaped) = (String::new(), true, false);
-    for character in dn.chars() {
-        if !(is_start && character == ' ') {
-            text.push(character.to_ascii_lowercase());
-            is_start = character == ',' && !is_escaped;
-            is_escaped = character == '\\' && !is_escaped;
+/// Splits a DN (RFC 4514) into its types, values and separators. They have no escapes, no ASCII capitals, and no
+/// unescaped white space at their ends.
+fn comparable(dn: &str) -> Vec<Vec<u8>> {
+    let (mut parts, mut part, mut rest) = (Vec::new(), Vec::new(), dn.as_bytes());
+    // The length of `part` without its trailing white space.
+    let mut length = 0;
+    let mut is_value = false;
+    while let Some((&first, after)) = rest.split_first() {
+        rest = after;
+        if matches!(first, b',' | b'+') || (first == b'=' && !is_value) {
+            part.truncate(std::mem::take(&mut length));
+            parts.extend([std::mem::take(&mut part), vec![first]]);
+            is_value = first == b'=';
+        } else if first.is_ascii_whitespace() {
+            part.extend((!part.is_empty()).then_some(first));
+        } else {
+            let byte = if first == b'\\' { unescape(&mut rest) } else { first };
+            part.push(byte.to_ascii_lowercase());
+            length = part.len();
         }
     }
-    text
+    part.truncate(length);
+    parts.push(part);
+    parts
+}
+
+/// Consumes what follows a backslash in a DN: two hexadecimal digits, or one character.
+fn unescape(rest: &mut &[u8]) -> u8 {
+    let digits = rest.get(..2).filter(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+    let Some(byte) = digits.and_then(|digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()) else {
+        return rest.split_off_first().copied().unwrap_or(b'\\');
+    };
+    *rest = &rest[2..];
+    byte
 }
 
 /// The credentials of an LDAP directory entry that may run searches.
@@ -103,8 +126,18 @@ mod tests {
     fn a_policy_belongs_to_one_distinguished_name() {
         let assigned = GroupPolicy::parse(r"lab: CN=Lab\, A:1, ou=storage").unwrap();
         assert_eq!(assigned.policy, "lab");
-        assert!(assigned.is_for(r"cn=lab\, a:1,OU=Storage"));
-        for other in [r"cn=lab\,a:1,ou=storage", r"cn=lab\, a:1,ou=mine,ou=storage", "cn=lab,ou=storage"] {
+        for same in [r"cn=lab\, a:1,OU=Storage", r"cn = \4Cab\2c a:1 ,ou= storage "] {
+            assert!(assigned.is_for(same), "{same}");
+        }
+        for other in [
+            r"cn=lab\,a:1,ou=storage",
+            r"cn=lab\, a:1,ou=mine,ou=storage",
+            r"cn=lab\, a:1\,ou=storage",
+            r"cn=lab\, a:1+ou=storage",
+            r"cn=lab\, a:1\20,ou=storage",
+            r"cn=\ lab\, a:1,ou=storage",
+            "cn=lab,ou=storage",
+        ] {
             assert!(!assigned.is_for(other), "{other}");
         }
         assert!(["lab", "lab:lab", ":cn=lab", "cn=lab,o=a"].iter().all(|text| GroupPolicy::parse(text).is_none()));

@@ -131,7 +131,7 @@ async fn holders(request: &PageRequest, arn: &str) -> Result<Html> {
             @for own in listed.texts(&format!("*/*/member/{}", holder.parameter)) { (holder.link(request, own)) }
         }
         @if listed.all("*/*/member").is_empty() { p { "No users, groups or roles." } }
-        (hint("The policy also applies to external logins whose OIDC claim, LDAP group or certificate names it."))
+        (hint("The policy also applies to external logins whose OIDC claim, certificate or LDAP group selects it."))
         (pager(request, Some(listed.at("*/Marker"))))
     })
 }
