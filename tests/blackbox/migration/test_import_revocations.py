@@ -9,9 +9,11 @@ import urllib3
 from botocore.exceptions import ClientError
 
 from support.gateway import Gateway, refusal
+from support.identities import Identity, allow
 from support.migration import environment, imported, run
 from support.minio_exports import archive, iam, policy, secret, statement
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, s3_client
+from support.stored_keys import accepts, rotate
 
 BUCKET = "shared"
 ALL, NOTHING = policy(statement("Allow", "s3:*")), policy(statement("Allow", "s3:GetBucketLocation"))
@@ -95,6 +97,29 @@ def test_a_change_in_the_target_stays_and_does_not_prevent_a_revocation(target, 
     policies = {"all": ALL, "more": ALL, "own": policy(statement("Allow", "s3:GetObject"))}
     take(iam(policies, users | {"closed": "all,more", "swapped": "own"}, {}, {}, disabled=["leaver"]), code=1)
     assert readers(target, users) == {"edited"}
+
+
+def test_a_secret_follows_its_source_after_a_renewal_of_the_sealing_key(make_server, old, old_bucket, tmp_path):
+    target, root_secret = make_server(environment={"STONECROP_SECRET_KEY": "the-first-secret"}).start(), "the-first-secret"
+    (tmp_path / "root").write_text(SECRET_KEY)
+    for number in range(2):
+        if number:
+            assert "sealing key was replaced" in rotate(target, (ACCESS_KEY, root_secret), tmp_path / "root")
+            root_secret = SECRET_KEY
+        accounts = {"service": {"parent": "ann", "secretKey": f"the-secret-{number}"}}
+        (tmp_path / "iam.zip").write_bytes(archive(iam({"all": ALL}, {"ann": "all"}, {}, accounts)))
+        run(target, "import", old.endpoint, "--bucket", old_bucket, "--iam", tmp_path / "iam.zip", AWS_SECRET_ACCESS_KEY=root_secret)
+    assert [accepts(target, "service", f"the-secret-{number}") for number in range(2)] == [False, True]
+
+
+def test_an_imported_policy_grants_nothing_to_a_later_user(make_server, target):
+    source = Identity(make_server().start(), ACCESS_KEY, SECRET_KEY)
+    source.s3.create_bucket(Bucket="payroll")
+    grant = allow("s3:GetObject", "arn:aws:s3:::payroll/*", Principal={"AWS": source.iam.create_user(UserName="gone")["User"]["Arn"]})
+    source.s3.put_bucket_policy(Bucket="payroll", Policy=json.dumps(policy(grant)))
+    source.iam.delete_user(UserName="gone")
+    imported(target, source.server)
+    pytest.raises(ClientError, Identity(target, ACCESS_KEY, SECRET_KEY).iam.create_user, UserName="gone").match("the bucket payroll")
 
 
 @pytest.mark.parametrize("info", [{"deploymentID": "second"}, {}])

@@ -221,6 +221,26 @@ def test_a_local_policy_follows_the_denials_of_the_source(here, there):
     assert denied() == ["own"]
 
 
+@pytest.mark.parametrize("target", ["replica", "replica with a policy", "partner"])
+def test_a_received_policy_exempts_no_later_user(here, there, target):
+    add_site(here.run, "tokyo", there.server.endpoint)
+    root = here.root.sts.get_caller_identity()["Arn"]
+    gone, planned = (root.replace(":root", f":user/{name}") for name in ("gone", "planned"))
+    here.bucket({"secret": b"1"}, "payroll", is_versioned=True)
+    if target == "replica with a policy":
+        here.run("replicate", "payroll", "tokyo")
+        here.wait("payroll")
+        grant = allow("s3:GetObject", "arn:aws:s3:::payroll/*", Principal={"AWS": planned})
+        there.s3.put_bucket_policy(Bucket="payroll", Policy=policy(grant))
+    denial = deny("s3:GetObject", "arn:aws:s3:::payroll/secret", NotPrincipal={"AWS": [root, gone]})
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(denial))
+    if target != "replica with a policy":
+        here.run("replicate", "payroll", "tokyo", *["--two-way"] * (target == "partner"))
+    here.wait("payroll")
+    assert gone in there.s3.get_bucket_policy(Bucket="payroll")["Policy"]
+    assert [code(there.root.iam.create_user, UserName=name) for name in ("gone", "planned")] == ["InvalidInput", None]
+
+
 def test_a_new_partner_gets_the_denials_of_the_bucket_unless_it_has_a_policy(here, there):
     user = there.root.user("site", allow("*"))
     add_site(here.run, "limited", there.server.endpoint, keys=(user.access_key, user.secret_key))

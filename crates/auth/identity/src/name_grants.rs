@@ -10,8 +10,8 @@
 //!    that has no holder.
 //! 5. A site withholds such an identity of its source, unless the source has sent the policy too.
 //! 6. A backup restores the identities together with their policies, so it is exempt.
-//! 7. A policy from a backup or a site lacks the records of its store. Each favoured ARN that has no holder when the
-//!    policy arrives is *reserved*: while that policy favours it, only a backup or a site can bring its holder.
+//! 7. A policy from a backup, a site or an import lacks the records of its store. Each favoured ARN that has no holder
+//!    when it arrives is *reserved*: while that policy favours it, only a backup or a site can bring its holder.
 //!
 //! A policy that is saved while the identity is deleted counts as saved afterwards.
 
@@ -195,7 +195,7 @@ fn new_reservations(transaction: &Transaction<'_>, arns: &BTreeSet<String>, plac
 
 impl Directory {
     /// Reserves the names of the missing users and roles that `policy` favours. Call it before a bucket gets that
-    /// policy from a backup or a site. `origin` is the ID of the bucket, or of the first origin of a fork.
+    /// policy from another store. `origin` is the ID of the bucket, or of the first origin of a fork.
     ///
     /// # Errors
     ///

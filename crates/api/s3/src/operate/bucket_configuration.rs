@@ -10,6 +10,7 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderMap, StatusCode};
 use iam::{ObjectOwnership, PublicAccessBlock};
 use md5::{Digest, Md5};
+use s3_wire::replica::IMPORTING;
 use s3_wire::xml::Writer;
 use store::bucket::Bucket;
 
@@ -107,6 +108,10 @@ pub(super) async fn put_bucket_policy(frontend: &Permitted<'_>, mut request: Req
     let blocked = request.settings().public_access.is_some_and(|block| block.block_public_policy);
     if blocked && document.policy().is_public() {
         return Err(ErrorCode::AccessDenied.into());
+    }
+    // Another account must not block names.
+    if request.headers.contains_key(IMPORTING) && request.caller.is_of_cluster_account() {
+        frontend.directory.reserve_names(document.policy(), request.found().origin.0).await?;
     }
     replace_policy(frontend, request, Some(document.write())).await
 }

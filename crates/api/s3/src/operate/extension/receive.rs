@@ -14,7 +14,7 @@ use crate::authorize::catalog;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::operate::extension::export::encode_response;
-use crate::operate::settings::inherited::{Heir, Trust};
+use crate::operate::settings::inherited::{Heir, Trust, reserve_names};
 use crate::operate::settings::rights::{check_replaces_all, fencing_kinds, settable_kinds};
 use crate::operate::settings::{backup, denials, kind};
 use crate::protocol::Response;
@@ -80,6 +80,7 @@ pub(crate) async fn receive_replica(frontend: &Permitted<'_>, mut request: Reque
                 return Err(Error::with_message(ErrorCode::AccessDenied, message));
             }
             if let Some(policy) = denials::of_partner(frontend, &request, &offer)? {
+                reserve_names(frontend, bucket, &policy).await?;
                 store.buckets().change_configuration(bucket, kind::<BucketPolicy>(), Some(policy.into_bytes())).await?;
             }
             backup::add_origins(store, bucket, &offer.settings).await?;

@@ -416,6 +416,11 @@ impl<'a> Heir<'a> {
     /// Updates the source's Deny statements in the bucket's own policy.
     async fn follow_denials(&mut self, may_remove: bool) -> Result<()> {
         let Some(text) = self.policy_with_denials(may_remove) else { return Ok(()) };
+        // The bucket's own statements may anticipate their principals.
+        let source = self.renamed(BucketPolicy::KIND);
+        if let Some(Value::Document(added)) = source.and_then(|it| translation::valid_denials(&it, &self.bucket.name)) {
+            reserve_names(self.frontend, &self.bucket, &added).await?;
+        }
         // The compare-and-swap keeps a policy that a client has set meanwhile.
         let (buckets, kind) = (self.frontend.store.buckets(), super::kind::<BucketPolicy>());
         buckets.change_configuration(&self.bucket, kind, Some(text.clone().into_bytes())).await?;
@@ -545,10 +550,8 @@ impl<'a> Heir<'a> {
         if let Some(binding) = binding {
             self.require_binding(binding).await?;
         }
-        if let (BucketPolicy::KIND, Some(Value::Document(text))) = (kind, value)
-            && let Ok(policy) = BucketPolicy::parse(text.as_bytes(), &bucket.name)
-        {
-            self.frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?;
+        if let (BucketPolicy::KIND, Some(Value::Document(text))) = (kind, value) {
+            reserve_names(self.frontend, bucket, text).await?;
         }
         let number = ConfigurationKind::new(kind).expect("kinds are not zero");
         match (kind, value) {
@@ -606,6 +609,12 @@ impl<'a> Heir<'a> {
     async fn forget(&mut self) -> Result<()> {
         Ok(self.frontend.store.buckets().set_configuration(&self.bucket, KIND, None).await?)
     }
+}
+
+/// Reserves the names of the missing users and roles that a `policy` from another store favours.
+pub(crate) async fn reserve_names(frontend: &Permitted<'_>, bucket: &Bucket, policy: &str) -> Result<()> {
+    let Ok(policy) = BucketPolicy::parse(policy.as_bytes(), &bucket.name) else { return Ok(()) };
+    Ok(frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?)
 }
 
 /// Returns the numbers of all [`KINDS`] of bucket settings that a replica inherits.
