@@ -351,7 +351,7 @@ pub(crate) enum AccountAction {
     /// Create an access key for the root user of an account, and print it. The secret key is shown only once.
     ///
     /// Use it if the account's keys are lost, or after restoring a backup that was made with --without-secrets. The
-    /// command needs the root credentials of the cluster. A root user has at most two keys.
+    /// command needs the root credentials of the cluster. The account's other keys stay valid.
     CreateKey {
         /// Account name.
         name: String,
