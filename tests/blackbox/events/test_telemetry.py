@@ -100,6 +100,7 @@ def test_a_full_queue_refuses_requests_and_loses_no_event(make_server, receiver)
     wait_until(lambda: b"the audit queue is full" in admin(own.admin_port, "info").stdout)
     ready = HTTP.request("GET", f"{own.endpoint}/-/health/ready")
     assert ready.status == 503 and b"the audit queue is full" in ready.data
+    assert own.health("live") == 200
     own.stop()
     receiver.answer = lambda body: 200
     own.start()
