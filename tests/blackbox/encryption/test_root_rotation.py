@@ -24,7 +24,8 @@ def test_a_configured_secret_is_replaced_and_never_stored(make_server, tmp_path)
     assert "already had this secret" in rotate(server, (ACCESS_KEY, new), file)
     server.stop()
     assert not (server.disks[0] / ROOT).exists() and new not in server.log()
-    assert "a different root secret key" in refusal(server)
+    said = refusal(server)
+    assert "a different root secret key" in said and said.index("was interrupted") < said.index("--replace-lost-key")
     server.environment["STONECROP_SECRET_KEY"] = new
     assert accepts(server.start(), ACCESS_KEY, new)
 
@@ -48,7 +49,8 @@ def test_a_rotation_ends_all_sessions_and_refuses_a_former_secret(make_server, t
 
     (tmp_path / "former").write_text(SECRET_KEY)
     assert "has replaced this root secret" in rotate(server, keys, tmp_path / "former", code=1)
-    assert "sealing key was not replaced" in rotate(server, keys, file)
+    repeated = rotate(server, keys, file)
+    assert "sealing key was not replaced" in repeated and "discarded disk" not in repeated
     assert of_user.s3.list_buckets()["Buckets"] == [] and not accepts(server, ACCESS_KEY, SECRET_KEY)
     assert "have ended" in rotate(server, keys, file, "--end-sessions")
     pytest.raises(ClientError, of_user.s3.list_buckets).match("InvalidToken")

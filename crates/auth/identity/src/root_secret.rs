@@ -20,7 +20,9 @@ const RENEWAL_LEVEL: FeatureLevel = 9;
 /// The state of the renewal of the sealing key that follows a rotation of the root secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Renewal {
-    /// No rotation awaits a renewal.
+    /// The root secret has never been rotated, or a release before 0.9 has rotated it last.
+    NotRequested,
+    /// The sealing key has been renewed since the last rotation.
     Done,
     /// The renewal waits for the end of an upgrade.
     Deferred,
@@ -30,8 +32,9 @@ pub enum Renewal {
 
 impl Renewal {
     fn of(transaction: &Transaction<'_>, seal: Option<&SealRecord>) -> Self {
-        match seal.filter(|seal| seal.is_renewal_due) {
-            None => Self::Done,
+        match seal.filter(|seal| seal.records_rotation()) {
+            None => Self::NotRequested,
+            Some(seal) if !seal.is_renewal_due => Self::Done,
             Some(_) if transaction.require_level(RENEWAL_LEVEL).is_err() => Self::Deferred,
             Some(_) => Self::Due,
         }

@@ -55,6 +55,11 @@ impl SealRecord {
         Ok(Self { former: self.former.clone(), ..Seals::of(all).wrap(root, entropy) })
     }
 
+    /// Returns whether this seal has been rewrapped, and by a release that renews the sealing key afterwards.
+    pub(crate) fn records_rotation(&self) -> bool {
+        !self.former.is_empty()
+    }
+
     /// Returns whether a rotation has replaced the root secret `secret`.
     pub(crate) fn has_replaced(&self, seals: &Seals, secret: &SecretKey) -> bool {
         self.former.contains(&seals.root_digest(secret))

@@ -249,8 +249,9 @@ fn explain_loss(seal: Option<&str>) -> String {
     let advice = format!("If the secret key is lost, set {VARIABLES} to new values");
     let Some(seal) = seal else { return advice };
     format!(
-        "{advice}, and start once with `--replace-lost-key {seal}`; this deletes the access keys of all users, and \
-         keeps the objects"
+        "If `admin rotate-root-secret FILE` was interrupted, FILE has the current secret key: start once with it in \
+         STONECROP_SECRET_KEY, and with the former one in STONECROP_PREVIOUS_SECRET_KEY. {advice}, and start once with \
+         `--replace-lost-key {seal}`; this deletes the access keys of all users, and keeps the objects"
     )
 }
 

@@ -116,15 +116,16 @@ impl Participant {
         let context =
             "the root secret was rotated, but not the sealing key: repeat the command, signed with the new secret";
         let renewal = self.directory.renewal().await.context(context)?;
+        let is_new = nodes.iter().any(|node| node.changed);
         let sealing_key_replaced = match renewal {
             // The job of some node has been faster, unless the secret is not new.
-            Renewal::Done => nodes.iter().any(|node| node.changed),
-            Renewal::Deferred => false,
+            Renewal::Done => is_new,
+            Renewal::NotRequested | Renewal::Deferred => false,
             Renewal::Due => self.renew().await.context(context)?,
         };
         // Until the renewal, a new token salt locks out a holder of the former secret and of a disk.
-        let sessions_ended =
-            sealing_key_replaced || (renewal != Renewal::Done && self.directory.end_sessions().await.is_ok());
+        let is_exposed = is_new || matches!(renewal, Renewal::Deferred | Renewal::Due);
+        let sessions_ended = sealing_key_replaced || (is_exposed && self.directory.end_sessions().await.is_ok());
         Ok(Rotation { nodes, sealing_key_replaced, sessions_ended })
     }
 

@@ -24,8 +24,8 @@ const LISTINGS_MAX: usize = 8;
 
 const REPLACED: &str = "The sealing key was replaced. A discarded disk still reveals the access keys and site \
     credentials that were stored until now.";
-const NOT_REPLACED: &str = "The sealing key was not replaced. That needs a new secret on all nodes, and a finished \
-    upgrade to release 0.9 or later.";
+const NOT_REPLACED: &str = "The sealing key was not replaced by this run. That needs a new secret on all nodes, and a \
+    finished upgrade to release 0.9 or later.";
 
 /// The treatment of the root user's stored access keys, which do not depend on the root secret.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,6 +51,7 @@ pub(super) async fn rotate(
         response.with_context(|| format!("keep {file:?} until it is certain that no node uses its secret"))?;
     let Rotation { nodes, sealing_key_replaced, sessions_ended } = text::read(&terminal::plain_response(&response))?;
     let sessions_ended = sessions_ended || end_sessions;
+    let is_new = nodes.iter().any(|node| node.changed);
     let warning = if sealing_key_replaced { REPLACED } else { NOT_REPLACED };
     session.endpoint = session.endpoint.with_keys(s3_client::Keys { secret_key: new.secret_key, ..current });
     let keys = review_keys(Iam(&session), others).await;
@@ -73,6 +74,8 @@ pub(super) async fn rotate(
         terminal::print(&nodes.iter().map(|node| describe(node, file)).collect::<String>());
         terminal::print(if sessions_ended {
             "The sessions and catalog tokens of all users have ended.\n"
+        } else if !is_new {
+            "This run has ended no sessions. To end them, add --end-sessions.\n"
         } else {
             "Other users' sessions stay valid, and a discarded disk may still issue sessions of the root user. To \
              revoke both, repeat the command with --end-sessions, signed with the new secret.\n"
@@ -86,7 +89,7 @@ pub(super) async fn rotate(
         "the secret was rotated, but the root user may have other access keys: repeat the command with this file, \
          signed with the new secret",
     )?;
-    if !arguments.json && !nodes.iter().any(|node| node.changed) {
+    if !arguments.json && !is_new {
         terminal::print("All nodes already had this secret. Specify a new file to generate a new secret.\n");
     }
     Ok(ExitCode::SUCCESS)
