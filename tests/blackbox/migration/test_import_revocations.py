@@ -99,7 +99,7 @@ def test_a_change_in_the_target_stays_and_does_not_prevent_a_revocation(target, 
     assert readers(target, users) == {"edited"}
 
 
-def test_a_secret_follows_its_source_after_a_renewal_of_the_sealing_key(make_server, old, old_bucket, tmp_path):
+def test_a_secret_follows_its_source_after_a_renewal_of_the_sealing_key(make_server, minio, tmp_path):
     target, root_secret = make_server(environment={"STONECROP_SECRET_KEY": "the-first-secret"}).start(), "the-first-secret"
     (tmp_path / "root").write_text(SECRET_KEY)
     for number in range(2):
@@ -107,8 +107,8 @@ def test_a_secret_follows_its_source_after_a_renewal_of_the_sealing_key(make_ser
             assert "sealing key was replaced" in rotate(target, (ACCESS_KEY, root_secret), tmp_path / "root")
             root_secret = SECRET_KEY
         accounts = {"service": {"parent": "ann", "secretKey": f"the-secret-{number}"}}
-        (tmp_path / "iam.zip").write_bytes(archive(iam({"all": ALL}, {"ann": "all"}, {}, accounts)))
-        run(target, "import", old.endpoint, "--bucket", old_bucket, "--iam", tmp_path / "iam.zip", AWS_SECRET_ACCESS_KEY=root_secret)
+        minio.files = iam({"all": ALL}, {"ann": "all"}, {}, accounts)
+        run(target, "import", minio.endpoint, AWS_SECRET_ACCESS_KEY=root_secret)
     assert [accepts(target, "service", f"the-secret-{number}") for number in range(2)] == [False, True]
 
 

@@ -82,3 +82,15 @@ def test_an_empty_coordinator_gets_the_denials_of_its_partner(here, there):
     here.run(*pairing, "--last-writer-wins")
     here.wait("payroll")
     assert is_denied(here) and visit(here, "payroll/open") == 403
+
+
+def test_an_empty_coordinator_gets_the_origins_of_its_partner(here, there):
+    there.bucket({"open": b"1", "secret": b"2"}, "origin")
+    there.run("fork", "origin", "remote")
+    there.s3.put_bucket_policy(Bucket="origin", Policy=DENIAL.replace("payroll", "origin"))
+    pairing = "replicate", here.bucket(name="payroll"), "tokyo", "--two-way", "--to", "remote"
+    here.run(*pairing, code=1, said="without versioning")
+    assert code(here.s3.get_object, Bucket="payroll", Key="secret") == "NoSuchKey"
+    here.run(*pairing, "--last-writer-wins")
+    here.wait("payroll")
+    assert is_denied(here) and here.s3.get_object(Bucket="payroll", Key="open")["Body"].read() == b"1"

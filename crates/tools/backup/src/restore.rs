@@ -349,7 +349,7 @@ async fn acquire(bucket: &Peer, acquire: Acquire, index: &Index, target: Target)
 async fn restrict(copy: &Peer, name: &str, index: &Index) -> replication_client::Result<()> {
     let current = match (Peer { bucket: name.to_owned(), ..copy.clone() }).settings().await {
         Err(error) if error.has_code("NoSuchBucket") || error.has_code("AccessDenied") => None,
-        found => Some(found?).filter(|_| name != copy.bucket),
+        found => (name != copy.bucket).then_some(found?),
     };
     let mut origins = Vec::<Json>::new();
     for Settings { configurations, .. } in current.iter().chain([&index.settings]) {

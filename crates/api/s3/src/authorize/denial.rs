@@ -101,8 +101,8 @@ pub(crate) fn check_effects(authorizer: &Authorizer, request: &Request, effects:
             actions.iter().map(|action| permit(request, *action, Some(key), &context)).collect::<Result<Vec<_>>>()
         };
         permits.extend(match kind {
-            EffectKind::Put(NewObject { tags, storage_class, encryption, .. }) => {
-                let (tags, storage_class, encryption) = (tags.clone(), storage_class.clone(), encryption.clone());
+            EffectKind::Put(object) => {
+                let NewObject { tags, storage_class, encryption, .. } = NewObject::clone(object);
                 ResultingObject { encryption, storage_class, tags, ..ResultingObject::default() }
                     .any_put(access, check)?
             }

@@ -4,16 +4,18 @@ use bucket_config::{BucketPolicy, Document, Replication, ReplicationRule};
 use http::StatusCode;
 use iam::{Account, Action};
 use replication::{Existing, Overwrites};
+use replication_wire::settings::ORIGINS;
 use s3_wire::extension::Request as _;
 use s3_wire::extension::replication::{
     ChangeSite, GetReplication, Link, ListConflicts, ListSites, PauseReplication, PreviewOverwrite, ResumeReplication,
     StartReplication, StopReplication,
 };
 use store::bucket::Versioning;
+use store::snapshot::Origins;
 
 use crate::authorize::denial;
 use crate::error::{Error, ErrorCode, Result};
-use crate::operate::settings::{denials, kind};
+use crate::operate::settings::{backup, denials, kind};
 use crate::operate::{Permitted, bucket_configuration};
 use crate::protocol::{Response, response};
 use crate::request::Request;
@@ -120,19 +122,26 @@ async fn pair(frontend: &Permitted<'_>, request: Request, start: StartReplicatio
     let overwrites = if start.last_writer_wins { Overwrites::LastWriterWins } else { Overwrites::KeptAsVersions };
     let target = start.link.to.as_deref().unwrap_or(request.bucket());
     let (bucket, partner) = (request.found(), (start.link.site.as_str(), target));
-    // An empty bucket gets the partner's Deny statements before a round can fill it.
-    let offer = Box::pin(frontend.sites.offer_of_partner(bucket, partner)).await?;
-    let denials = offer.map(|offer| denials::of_partner(frontend, &request, &offer)).transpose()?.flatten();
-    let is_restricted = denials.is_some();
-    if let Some(text) = denials {
-        let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name)?;
-        frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?;
-        frontend.store.buckets().change_configuration(bucket, kind::<BucketPolicy>(), Some(text.into_bytes())).await?;
+    // An empty bucket gets the partner's Deny statements and origins before a round can fill it.
+    let (buckets, mut replaced) = (frontend.store.buckets(), Vec::new());
+    if let Some(offer) = Box::pin(frontend.sites.offer_of_partner(bucket, partner)).await? {
+        if let Some(text) = denials::of_partner(frontend, &request, &offer)? {
+            let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name)?;
+            frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?;
+            buckets.change_configuration(bucket, kind::<BucketPolicy>(), Some(text.into_bytes())).await?;
+            replaced.push((kind::<BucketPolicy>(), None));
+        }
+        if offer.settings.configurations.contains_key(&ORIGINS) {
+            replaced.push((Origins::KIND, buckets.configuration(bucket, Origins::KIND).await?.map(Vec::from)));
+            backup::add_origins(frontend.store, bucket, &offer.settings).await?;
+        }
     }
     let started = frontend.sites.start_pair(bucket, partner, overwrites, start.recovery).await;
     // After any other error, the pair may exist.
-    if is_restricted && matches!(started, Err(replication::Error::Invalid(_) | replication::Error::Unpaired { .. })) {
-        bucket_configuration::set::<BucketPolicy>(frontend, request.access(), None).await?;
+    if matches!(started, Err(replication::Error::Invalid(_) | replication::Error::Unpaired { .. })) {
+        for (kind, previous) in replaced {
+            buckets.set_configuration(bucket, kind, previous).await?;
+        }
     }
     started?;
     Ok(response::empty(StatusCode::NO_CONTENT))

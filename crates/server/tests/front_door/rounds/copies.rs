@@ -5,7 +5,8 @@ use std::time::Duration;
 use replication::Overwrites;
 use s3_wire::extension::replication::Recovery;
 
-use super::{Clusters, check_needs_recovery};
+use super::Clusters;
+use super::pairs::check_needs_recovery;
 
 #[tokio::test]
 async fn the_copies_of_a_client_are_recognized_by_common_data() {

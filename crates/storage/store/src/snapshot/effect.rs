@@ -46,7 +46,7 @@ pub struct EffectPage {
 #[derive(Clone, Debug)]
 pub enum EffectKind {
     /// PutObject.
-    Put(NewObject),
+    Put(Box<NewObject>),
     /// The change is equivalent to DeleteObject without a version id.
     Delete,
     /// The change is equivalent to DeleteObject with this version id, as clients see it.
@@ -145,10 +145,8 @@ impl Snapshots<'_> {
                     Some(VersionRecord::Object(object)) => {
                         let before = before.and_then(VersionRecord::object);
                         let sets = set_attributes(before.as_ref(), &object);
-                        EffectKind::Put(NewObject {
-                            sets,
-                            ..new_object(view, sides[1], &key, object, before.as_ref())?
-                        })
+                        let object = new_object(view, sides[1], &key, object, before.as_ref())?;
+                        EffectKind::Put(Box::new(NewObject { sets, ..object }))
                     }
                     None if is_versioned => EffectKind::DeleteVersion(query::public_id(view, sides[0], &key, name)?),
                     Some(VersionRecord::Marker(_)) | None => EffectKind::Delete,
@@ -198,7 +196,7 @@ impl Effect {
                 let mut of_version = changed_tags(version.and_then(VersionRecord::object).as_ref(), &object);
                 let mut object = new_object(view, source, key, object, before.as_ref())?;
                 object.changed_tags.append(&mut of_version);
-                EffectKind::Put(object)
+                EffectKind::Put(Box::new(object))
             }
             None => EffectKind::Delete,
         };

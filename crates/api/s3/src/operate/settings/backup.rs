@@ -1,14 +1,13 @@
 //! Restoring bucket settings from a backup, and the order in which they are applied.
 
-use bucket_config::{BucketPolicy, Document, Lifecycle};
+use bucket_config::{BucketPolicy, Document, Lifecycle, PolicyStatements};
 use iam::PublicAccessBlock;
 use replication_wire::protocol::{LifecycleRules, Settings};
-use replication_wire::settings::{ORIGINS, SERVICES, Value};
+use replication_wire::settings::{ORIGINS, SERVICES};
 use store::bucket::{Bucket, BucketLock, ConfigurationKind, DefaultRetention, Quota, RetentionPeriod};
 use store::object::RetentionMode;
 use store::{Store, lifecycle};
 
-use super::denials::Policy;
 use super::kinds::{HANDLING, Stage, parse_origins};
 use super::services;
 use crate::error::{Error, ErrorCode, Result};
@@ -62,7 +61,7 @@ pub(crate) async fn protect(frontend: &Permitted<'_>, bucket: &Bucket, settings:
     if let Some(text) = settings.configurations.get_mut(&BucketPolicy::KIND)
         && let Some(own) = bucket_access::read::<BucketPolicy>(store, bucket).await?
     {
-        let [saved, own] = [text.clone(), own.write()].map(|text| Policy::of(Some(&Value::Document(text))));
+        let [saved, own] = [text.as_str(), &own.write()].map(|text| PolicyStatements::of(Some(text)));
         if !saved.has_denials(&own) {
             let message = "The bucket's Deny statements cannot be added to the saved policy, because that has another \
                            version or dialect, or would be too large. Delete the bucket's policy and try again";
