@@ -1,6 +1,6 @@
 //! Tests the parts of a repository that need no cluster: keys, file names and durable writes.
 //!
-//! Runs, restores, verification and pruning are tested in `crates/server/tests/front_door/backups.rs`.
+//! Runs, restores, verification and pruning are tested in `crates/server/tests/front_door/backups`.
 
 use std::sync::Arc;
 
