@@ -353,6 +353,7 @@ def test_one_command_turns_a_node_into_a_cluster(cli, make_server):
         "admin apply plan.toml --prune",
         "admin rotate-root-secret secret --delete-other-keys",
         "admin rotate-root-secret secret",
+        "admin rotate-master-key key",
         "table maintain s3://lake on",
         "table maintain s3://lake run",
         "retention set s3://lake governance 1d --enable-lock",

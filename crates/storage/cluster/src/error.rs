@@ -358,8 +358,8 @@ pub enum Error {
     },
     /// A directory to add is that of an absent disk under another path, and objects may need that disk.
     #[error(
-        "{named:?} leads to {recorded:?}, and unreadable objects may need the disk that was there: reconnect that disk. \
-         If it will never return, add {recorded:?} with --accept-loss"
+        "{named:?} leads to {recorded:?}, and unreadable objects may need the disk that was there: reconnect that \
+         disk. If it will never return, add {recorded:?} with --accept-loss"
     )]
     AliasOfNeeded {
         /// The path in the command.

@@ -15,7 +15,7 @@
 //! | 6 | 0.6 | paired buckets, which two sites write to |
 //! | 7 | 0.7 | classes; disk kinds; transitions; compression; tiers; bundles; listeners; XXH3; tables |
 //! | 8 | 0.8 | handoff and owner indexes; replay limit; guards; key rotations; session links; node roles |
-//! | 9 | unreleased | quotas of parts; lasting undo snapshots; pair recovery; running imports; SSE-C copies; sealing keys |
+//! | 9 | unreleased | part quotas; lasting undo; pair recovery; running imports; SSE-C copies; sealing keys |
 //!
 //! The column "release" names the first release that reaches the level. Levels 2 to 5 had no release of their own.
 //!

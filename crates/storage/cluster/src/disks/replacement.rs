@@ -35,8 +35,8 @@ pub(crate) struct ReplacementCheck<'a> {
 }
 
 impl ReplacementCheck<'_> {
-    /// Returns the `steps` for `sites` without the replacements that must wait. The replaced disks stay
-    /// missing. An empty directory stays unused, whereas a formatted one joins, because it may have needed shards itself.
+    /// Returns the `steps` for `sites` without the replacements that must wait. The replaced disks stay missing.
+    /// An empty directory stays unused, whereas a formatted one joins, because it may have needed shards itself.
     pub(crate) async fn hold_back(&self, disks: &mut DiskSet, sites: &[Site], steps: Vec<Step>) -> Vec<Step> {
         if !steps.iter().any(|step| replaced(step).is_some()) {
             return steps;

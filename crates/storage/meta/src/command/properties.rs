@@ -191,7 +191,7 @@ fn properties(command: &Command) -> Properties<'_> {
         // The record of an expired backup replaces a snapshot, which is deleted on full disks too.
         C::SetBucketConfiguration(it) if it.value.is_some() && it.kind != EXPIRED_BACKUP =>
             (FIRST,         Once,  Adds,   Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
-        // Full disks must not prevent a sweep, the report that a metadata table is failing, or the deletion of an origin.
+        // Full disks must not prevent a sweep, the report of a failing metadata table, or an origin's deletion.
         C::ChangeBucketConfiguration(it) if matches!(it.change.kind, MAINTENANCE | METADATA_TABLES | FORK_ORIGINS) =>
             (FIRST,         Once,  NoAdds, Exempt,  Guarded, NoCause, Quiet,   Plain,    Unaffected),
         C::ChangeBucketConfiguration(it) if it.change.value.is_some() =>

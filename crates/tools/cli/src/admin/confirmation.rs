@@ -58,6 +58,9 @@ async fn question(session: &Session, command: &AdminCommand) -> Option<String> {
         AdminCommand::RotateRootSecret { .. } => {
             "Replace the root secret, and end the sessions and catalog tokens of all users".to_owned()
         }
+        AdminCommand::RotateMasterKey { file } => {
+            format!("Replace the master key, after which only {} opens all data", file.display())
+        }
         AdminCommand::Upgrade(UpgradeAction::Finish) => {
             "Finish the upgrade, after which no node can return to the previous release".to_owned()
         }
