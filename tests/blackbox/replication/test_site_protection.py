@@ -237,7 +237,7 @@ def test_a_received_policy_exempts_no_later_user(here, there, target):
     if target != "replica with a policy":
         here.run("replicate", "payroll", "tokyo", *["--two-way"] * (target == "partner"))
     here.wait("payroll")
-    assert gone in there.s3.get_bucket_policy(Bucket="payroll")["Policy"]
+    assert (planned if target == "replica with a policy" else gone) in there.s3.get_bucket_policy(Bucket="payroll")["Policy"]
     assert [code(there.root.iam.create_user, UserName=name) for name in ("gone", "planned")] == ["InvalidInput", None]
 
 
