@@ -5,6 +5,7 @@ do; no node that finds another to differ; and the same hash of all effects on ev
 """
 
 import json
+import re
 import shutil
 import subprocess
 import time
@@ -156,11 +157,7 @@ def taken_back(upgrade):
     upgrade.exchange_all(upgrade.older)
 
 
-def storage_nodes(upgrade):
-    """all nodes are upgraded; storage nodes are refused until the upgrade is finished; three join, and one is lost for good"""
-    cluster = upgrade.cluster
-    for node in cluster.nodes:
-        upgrade.exchange(node, upgrade.newer)
+def check_refuses_storage_node(cluster):
     try:
         cluster.run("add", DISKS, "storage")
     except RuntimeError as error:
@@ -168,6 +165,15 @@ def storage_nodes(upgrade):
         cluster.run("discard", NODES + 1)
     else:
         raise AssertionError("a storage node has joined before the end of the upgrade")
+
+
+def storage_nodes(upgrade):
+    """all nodes are upgraded; storage nodes are refused below feature level 8; three join, and one is lost for good"""
+    cluster = upgrade.cluster
+    for node in cluster.nodes:
+        upgrade.exchange(node, upgrade.newer)
+    if int(re.search(r"is at feature level (\d+)", cluster.admin("upgrade", "status"))[1]) < 8:
+        check_refuses_storage_node(cluster)
     print(cluster.admin("upgrade", "finish"), end="")
     for _ in range(3):
         cluster.run("add", DISKS, "storage")
