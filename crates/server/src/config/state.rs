@@ -26,7 +26,7 @@ fn absolute(path: impl Into<PathBuf>) -> Option<PathBuf> {
 impl Config {
     /// Returns the record of this command's store, unless the user has no state directory.
     pub(crate) fn store_record(&self, files: &dyn Files) -> Option<StoreRecord> {
-        store_record(files, &self.named_directories, &self.volume.drives)
+        Some(store_record(files, &self.named_directories, &self.volume.drives)?.serving(self.addresses.s3.port()))
     }
 }
 

@@ -41,6 +41,8 @@ pub struct StoreRecord {
     name: String,
     /// The directories of the list, as absolute paths. Links stay, because their targets may be absent.
     named: Vec<PathBuf>,
+    /// The port on which this start serves clients.
+    port: Option<u16>,
     is_consulted: bool,
     is_written: Arc<AtomicBool>,
 }
@@ -51,6 +53,8 @@ pub(crate) struct Content {
     pub(crate) cluster_id: u128,
     /// Whether the node has an address for other nodes.
     pub(crate) is_member: bool,
+    /// The port on which the node served clients.
+    port: Option<u16>,
     disks: Vec<RecordedDisk>,
 }
 
@@ -79,7 +83,22 @@ impl StoreRecord {
         named.sort();
         let list = Vec::from_iter(named.iter().map(|path| bytes_of(path))).join(&0);
         let name = blake3::hash(&list).to_hex()[..NAME_SIZE].to_owned();
-        Self { folder: state_directory.join(FOLDER), name, named, is_consulted: true, is_written: Arc::default() }
+        let folder = state_directory.join(FOLDER);
+        Self { folder, name, named, port: None, is_consulted: true, is_written: Arc::default() }
+    }
+
+    /// Returns the record for a start that serves clients on `port`.
+    #[must_use]
+    pub fn serving(self, port: u16) -> Self {
+        Self { port: Some(port), ..self }
+    }
+
+    /// Returns whether `content` is that of a single node that was deleted, and whose clients do not reach this start.
+    /// The caller has checked that its file systems are mounted. Blocks.
+    pub(crate) fn supersedes(&self, files: &dyn Files, content: &Content) -> bool {
+        let has_other_port = self.port.zip(content.port).is_some_and(|(own, former)| own != former);
+        let is_deleted = |directory: &PathBuf| files.exists(directory).is_ok_and(|exists| !exists);
+        has_other_port && !content.is_member && content.directories().iter().all(is_deleted)
     }
 
     /// Returns a record that this start only writes. The caller knows by other means that the disks are present.
@@ -136,7 +155,7 @@ impl StoreRecord {
     /// Records that the cluster `cluster_id` has admitted this node, which has no disks yet.
     pub(crate) async fn note_admission(&self, env: &Env, cluster_id: u128) {
         // The keeper repeats the write, and reports a failure.
-        drop(self.write(env, Content { cluster_id, is_member: true, disks: Vec::new() }).await);
+        drop(self.write(env, Content { cluster_id, is_member: true, port: self.port, disks: Vec::new() }).await);
     }
 
     /// Replaces the record. Durable on return.
@@ -224,7 +243,7 @@ impl RecordKeeper {
         // An open disk may be on another mount now.
         let mut disks = before.filter(|before| before.cluster_id == cluster_id).unwrap_or_default().disks;
         disks.retain(|disk| topology.local_disks().all(|open| open.identity().disk_id != disk.id));
-        let content = Content { cluster_id, is_member: !address.is_empty(), disks };
+        let content = Content { cluster_id, is_member: !address.is_empty(), port: record.port, disks };
         let mut keeper = Self { env: env.clone(), record, node, content, is_current: false };
         if let Err(error) = keeper.follow(topology).await {
             tracing::warn!(
@@ -295,7 +314,7 @@ mod tests {
     fn a_record_is_read_as_written_and_damage_is_noticed() {
         let disk =
             RecordedDisk { id: 300, path: b"/mnt/a/b".to_vec(), mount_point: b"/mnt/a".to_vec(), mount_depth: 1 };
-        let content = Content { cluster_id: 1 << 100, is_member: true, disks: vec![disk] };
+        let content = Content { cluster_id: 1 << 100, is_member: true, port: Some(9000), disks: vec![disk] };
         let bytes = content.encode();
         assert_eq!(Content::decode(&bytes), Some(content));
         for position in 0..bytes.len() {

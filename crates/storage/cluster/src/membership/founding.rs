@@ -8,6 +8,7 @@
 //! 3. Empty directories that had a store ([`StoreRecord`](crate::StoreRecord)) never get a new one. They may join a
 //!    running cluster, unless a file system that had a disk is not mounted.
 //! 4. The record of a single node does not hinder a start with `--join`, which gives that store up on purpose.
+//!    Nor does it hinder a start on another port, if its directories were deleted from mounted file systems.
 //!
 //! Invariant: a store is created only on empty directories, with a new cluster ID.
 
@@ -56,7 +57,7 @@ async fn recall(env: &Env, config: &ClusterConfig, sites: &[Site]) -> Result<Vec
     let (read_env, present) = (env.clone(), cluster_of(sites).map(|(cluster_id, _)| cluster_id));
     env.blocking(move || {
         let others = if present.is_none() { record.overlapping(&read_env) } else { Vec::new() };
-        let records = Vec::from_iter(record.own(&read_env).into_iter().chain(others));
+        let mut records = Vec::from_iter(record.own(&read_env).into_iter().chain(others));
         for Remembered { file, content } in &records {
             if let Some(content) = content.as_ref().filter(|content| Some(content.cluster_id) != present)
                 && let Some(mount_point) = content.unmounted(read_env.files.as_ref())
@@ -66,6 +67,7 @@ async fn recall(env: &Env, config: &ClusterConfig, sites: &[Site]) -> Result<Vec
                 );
             }
         }
+        records.retain(|it| it.content.as_ref().is_none_or(|it| !record.supersedes(read_env.files.as_ref(), it)));
         Ok(records)
     })
     .await

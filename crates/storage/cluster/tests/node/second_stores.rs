@@ -62,6 +62,22 @@ fn move_away(directory: &Path) -> PathBuf {
 }
 
 #[tokio::test]
+async fn a_deleted_store_gives_way_only_to_one_on_another_port() {
+    let world = World::new(1);
+    let serving = |port| {
+        let config = recorded(&world, &[1]);
+        ClusterConfig { record: config.record.clone().map(|record| record.serving(port)), ..config }
+    };
+    world.try_open(&serving(9000)).await.unwrap().close().await.unwrap();
+    world.files.vanish(&path(1));
+    assert!(matches!(refusal(world.later().try_open(&serving(9000)).await), SecondStore::Remembered { .. }));
+    world.files.create_directories(&path(1)).unwrap();
+    assert!(matches!(refusal(world.later().try_open(&serving(9100)).await), SecondStore::Remembered { .. }));
+    world.files.vanish(&path(1));
+    assert!(world.later().try_open(&serving(9100)).await.unwrap().is_new());
+}
+
+#[tokio::test]
 async fn empty_directories_that_had_a_store_get_a_new_one_only_on_purpose() {
     let world = World::new(1);
     world.try_open(&recorded(&world, &[1, 2])).await.unwrap().close().await.unwrap();
