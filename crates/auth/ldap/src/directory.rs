@@ -38,7 +38,7 @@ pub struct User {
     pub dn: String,
     /// The names of the policies that the operator has given to the user's groups.
     pub policies: Vec<String>,
-    /// The common names of the user's other groups. Whoever creates a group chooses them.
+    /// The common names of the user's other groups. They are untrusted, because a group's creator chooses its name.
     pub other_groups: Vec<String>,
     /// The DNs of the user's groups.
     pub group_dns: Vec<String>,

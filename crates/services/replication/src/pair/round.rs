@@ -31,7 +31,7 @@ const STEP_MASK: u64 = 0xffff;
 pub(super) enum Validity {
     /// Both sides contain the merge base.
     Valid,
-    /// The progress is invalid, but the pair can [start] anew: it has had no base, or the remote bucket is gone.
+    /// The progress is invalid and can be discarded: the pair has had no merge base, or the remote bucket is deleted.
     Dispensable,
     /// The progress is invalid, and an empty base could bring back deleted versions.
     Lost,

@@ -96,7 +96,7 @@ async fn have_likeness(buckets: &Buckets<'_>, mut span: Span) -> Result<bool> {
     }
 }
 
-/// What a version has in common with its copies.
+/// An attribute that a version shares with its copies.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Likeness {
     /// The key and the ETag, which an upload of the same data has too.

@@ -9,7 +9,7 @@ pub(crate) const MASTER_KEY: &str = "encryption-key.toml";
 /// The suffix of a file that is being written.
 pub(crate) const INCOMPLETE: &str = ".new";
 
-/// What an entry of a storage directory holds.
+/// The kind of data in an entry of a storage directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Content {
     /// The identity of the disk.
