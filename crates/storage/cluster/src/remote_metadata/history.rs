@@ -9,12 +9,12 @@ use env::{Bug, Env, OpenMode};
 use futures_util::future::join_all;
 use jobs::JobHandle;
 use meta::record::IntentEpoch;
-use meta::{Consensus, query};
+use meta::{Consensus, View, query};
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::client::RemoteMetadata;
-use super::state::Ending;
+use super::state::{ClusterState, Ending};
 use crate::disks::marker::mark;
 use crate::disks::monitor::with_timeout;
 use crate::disks::small_file;
@@ -62,6 +62,12 @@ pub(super) fn counter_name(node: NodeId) -> String {
 }
 
 impl History {
+    /// Returns the pair that `view` has for the node with `state`.
+    pub(crate) fn in_view(state: &ClusterState, view: &dyn View) -> Result<Self> {
+        let (counter, Counter) = documents::read_versioned(view, &counter_name(state.node()))?;
+        Ok(Self { counter, ..state.history() })
+    }
+
     /// Returns the highest pair of `node` on the disks at `paths`. A disk that cannot be read leaves service. Blocks.
     ///
     /// # Errors
@@ -139,7 +145,7 @@ impl HistoryKeeper {
     ///
     /// # Errors
     ///
-    /// The metadata's errors; [`Error::Io`] if no such disk can be written; as [`super::ClusterState::check`].
+    /// The metadata's errors; [`Error::Io`] if no such disk can be written; as [`ClusterState::check`].
     pub(crate) async fn update(&mut self, disks: &Publisher) -> Result<()> {
         let (epoch, _) = query::intent_epochs(self.remote.newest().view.as_ref())?;
         if self.raised_in != Some(epoch) {

@@ -4,12 +4,13 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use cluster::{Cluster, Doubts, Entry, Error, NodeCommand, Role, StoppedNode};
+use cluster::{Cluster, DiskCommand, Doubt, DoubtId, Doubts, Entry, Error, NodeCommand, Role, StoppedNode};
 use env::Env;
 use meta::level::{HIGHEST, ROLES};
 use meta::query::{self, GroupSelection, LayoutState, LookUpLayouts};
 use meta::record::WriteId;
 
+use crate::disks::in_flight;
 use crate::machines::{MEMBER, Machines, wait_for_voters, wait_until};
 use crate::world::{create_bucket, has_bucket};
 
@@ -190,6 +191,51 @@ async fn a_returning_disk_that_has_seen_later_metadata_raises_a_doubt() {
     fs::rename(&aside, &late).unwrap();
     wait_until("the storage node to stop using the metadata", async || storage.consensus().read().await.is_err()).await;
     assert!(is_held().await);
+    storage.close().await.unwrap();
+    first.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
+async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_added_again() {
+    let machines = machines(&[Role::All, Role::Storage]);
+    let first = machines.found(HIGHEST).await;
+    let storage = machines.join(&first, 1, HIGHEST).await.unwrap();
+    let disk = first.add_disk(2, &machines.disk(2), None).await.unwrap();
+    first.command_disk(&disk, DiskCommand::Drain).await.unwrap();
+    // This doubt postpones the erasure.
+    Doubts::raise(&first, DoubtId(1), Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
+    wait_until("the removal", async || {
+        first.settle(&in_flight(&first.topology())).await.unwrap();
+        first.remove_disk(&disk).await.is_ok()
+    })
+    .await;
+    storage.close().await.unwrap();
+    first.close().await.unwrap();
+    let restored = [0, 1].map(|number| (machines.disk(number), machines.disk(number).with_extension("image")));
+    restored.iter().for_each(|(disk, image)| copy_directory(disk, image));
+
+    let first = machines.start(0, HIGHEST, MEMBER).await.unwrap();
+    let mut storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
+    assert_eq!(first.add_disk(2, &machines.disk(2), None).await.unwrap(), disk);
+    // Each start raises the counter of the storage node.
+    for _ in 0..3 {
+        storage = machines.restart(storage, 1, HIGHEST).await;
+    }
+    storage.close().await.unwrap();
+    first.close().await.unwrap();
+    for (disk, image) in &restored {
+        fs::remove_dir_all(disk).unwrap();
+        fs::rename(image, disk).unwrap();
+    }
+
+    let first = machines.start(0, HIGHEST, MEMBER).await.unwrap();
+    Doubts::confirm(&first, &[DoubtId(1)].into()).await.unwrap();
+    let storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
+    let has_shards = || machines.disk(2).join("extents/roots").exists();
+    let is_held = async || Doubts::current(&first).await.unwrap().holds_collection();
+    wait_until("a doubt", async || is_held().await || !machines.disk(2).join("node").exists()).await;
+    assert!(is_held().await && has_shards());
     storage.close().await.unwrap();
     first.close().await.unwrap();
 }

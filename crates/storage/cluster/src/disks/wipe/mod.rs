@@ -22,6 +22,7 @@ use crate::error::Result;
 use crate::membership::fleet::Fleet;
 use crate::metadata_access::MetadataAccess;
 use crate::pools::Pools;
+use crate::remote_metadata::History;
 
 pub(crate) use files::{LockedDisk, delete_leftovers};
 use outcomes::NEVER;
@@ -101,9 +102,7 @@ impl Monitor {
         let disk = Arc::new(locked.ok_or(Obstacle::Timeout)??);
         let view = self.consensus.read().await.map_err(crate::Error::from)?.view;
         self.check_removed(id, view.as_ref())?;
-        if let Some(witnesses) = self.consensus.witnesses()
-            && self.probes.run(path, witnesses.has_run_apart(id, path)).await.ok_or(Obstacle::Timeout)?
-        {
+        if self.was_used_later(id, path, view.as_ref()).await? {
             return Err(Obstacle::UsedApart);
         }
         let own = disk.clone();
@@ -126,6 +125,24 @@ impl Monitor {
             return Err(Obstacle::Moved);
         }
         if Doubts::read(view)?.holds_collection() { Err(Obstacle::Doubt) } else { Ok(()) }
+    }
+
+    /// Returns whether the disk has seen a later state than `view`, which must then have been restored.
+    async fn was_used_later(&self, id: DiskId, path: &Path, view: &dyn View) -> std::result::Result<bool, Obstacle> {
+        let remote = match self.consensus.as_ref() {
+            MetadataAccess::Local(local) => {
+                return self.probes.run(path, local.witnesses.has_run_apart(id, path)).await.ok_or(Obstacle::Timeout);
+            }
+            MetadataAccess::Remote(remote) => remote,
+        };
+        let (env, node, paths) = (self.env.clone(), self.disks.node(), [path.to_path_buf()]);
+        let found = self.probes.run(path, move || History::read(&env, node, &paths)).await;
+        let is_later = History::in_view(&remote.state, view)? < found.ok_or(Obstacle::Timeout)??;
+        if is_later {
+            // This evidence expires as the counter rises, so it needs a doubt.
+            remote.end_outdated().await;
+        }
+        Ok(is_later)
     }
 
     /// Returns the directory of an open disk that stays, and has a complete mirror if this node has metadata.
