@@ -1,12 +1,14 @@
 //! Tests the removal and the erasure of disks and nodes.
 
+use std::cell::Cell;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{
     Cluster, ClusterConfig, Discarded, DiskCommand, Doubt, DoubtId, Doubts, Error, NodeCommand, Role, Topology,
 };
-use env::{DeferringSpawn, Env, Files, OpenMode};
+use env::{Clock, DeferringSpawn, Env, Files, OpenMode, UnixMillis};
 use meta::level::HIGHEST;
 use placement::{DiskId, Slot};
 use tokio::sync::mpsc;
@@ -37,8 +39,7 @@ async fn two_data_nodes_and_a_metadata_node() -> (Machines, [Cluster; 3]) {
     (machines, [first, second, third])
 }
 
-/// Drains and removes `disk`. With `Some(doubt)`, the metadata is in doubt from before the removal.
-async fn remove(world: &World, node: &Cluster, disk: DiskId, doubt: Option<DoubtId>) {
+async fn drain(world: &World, node: &Cluster, disk: DiskId) {
     node.command_disk(&disk.to_string(), DiskCommand::Drain).await.unwrap();
     wait_until("the drain", async || {
         world.let_rounds_pass().await;
@@ -46,6 +47,11 @@ async fn remove(world: &World, node: &Cluster, disk: DiskId, doubt: Option<Doubt
         slots(&node.topology(), |slot| slot.read_sources().any(|holder| holder == disk)) == 0
     })
     .await;
+}
+
+/// Drains and removes `disk`. With `Some(doubt)`, the metadata is in doubt from before the removal.
+async fn remove(world: &World, node: &Cluster, disk: DiskId, doubt: Option<DoubtId>) {
+    drain(world, node, disk).await;
     if let Some(doubt) = doubt {
         Doubts::raise(node, doubt, Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
     }
@@ -303,5 +309,48 @@ async fn a_disk_that_is_undrained_during_the_check_is_not_removed() {
     // The removal fails with either error: the controller may or may not have given the undrained disk slots again.
     assert!(matches!(removed, Err(Error::NotDrained { .. } | Error::DiskInUse { .. })), "{removed:?}");
     world.wait_for(&node, |topology| 0 < held(topology)).await;
+    node.close().await.unwrap();
+}
+
+tokio::task_local! {
+    /// The time that the command of a test has spent polling.
+    static POLLED: Cell<Duration>;
+}
+
+/// A clock on which each poll of a command takes a minute, while the disk monitor waits for its tick.
+struct HurriedClock(Arc<dyn Clock>);
+
+impl Clock for HurriedClock {
+    fn now(&self) -> UnixMillis {
+        self.0.now()
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.0.monotonic() + POLLED.try_with(Cell::get).unwrap_or_default()
+    }
+
+    fn sleep(&self, span: Duration) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        let is_poll = span == Duration::from_millis(100)
+            && POLLED.try_with(|polled| polled.update(|time| time + Duration::from_mins(1))).is_ok();
+        if is_poll { Box::pin(tokio::task::yield_now()) } else { self.0.sleep(span) }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removal_fails_until_the_node_has_released_the_disk() {
+    let world = World::new(58);
+    let clock = Arc::new(HurriedClock(world.clock.clone()));
+    let node = Cluster::open(&Env { clock, ..world.env() }, config(7)).await.unwrap();
+    let disk = disk_at(&node.topology(), 7);
+    drain(&world, &node, disk).await;
+    let remove = async || POLLED.scope(Cell::default(), node.remove_disk(&disk.to_string())).await;
+    let removed = remove().await;
+    assert!(matches!(removed, Err(Error::NotReleased { .. })), "{removed:?}");
+    wait_until("the release", async || {
+        world.let_rounds_pass().await;
+        remove().await.is_ok()
+    })
+    .await;
+    assert!(!node.topology().disks().contains_key(&disk));
     node.close().await.unwrap();
 }
