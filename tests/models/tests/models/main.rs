@@ -8,6 +8,7 @@
 //! [`speculation`] covers a write that is authorized on the state of a lagging node.
 //! [`minio_volume`] covers the conversion, rollback and freeing of a MinIO volume, with seeded random histories.
 //! [`storage_nodes`] covers nodes without object metadata, during take-overs and with restored images.
+//! [`erasure`] covers the erasure of a removed disk, which can be added again, with crashes and a restored image.
 //!
 //! Each step names the function that it models. Each model has mutations that disable one rule. The checker must find a
 //! violation for each, which shows that the model can detect errors.
@@ -16,6 +17,7 @@
 
 mod ca_rotation;
 mod commit;
+mod erasure;
 mod master_key;
 mod minio_volume;
 mod multipart;
