@@ -211,7 +211,8 @@ async fn read_counted<D: Document>(store: &Store, bucket: &Bucket, size: &mut us
 /// Reads the origins of a bucket, and adds their estimated memory to `size`.
 async fn read_lineage(store: &Store, bucket: &Bucket, size: &mut usize) -> Result<Lineage> {
     let origins = store.snapshots().origins(bucket).await?;
-    *size += parsed_size::<BucketPolicy>(origins.text().as_bytes());
+    let texts = origins.all().iter().flat_map(|origin| origin.denials.iter().chain([&origin.name]));
+    *size += texts.map(|text| parsed_size::<BucketPolicy>(text.as_bytes())).sum::<usize>();
     Lineage::of(&origins).map_err(|error| {
         tracing::error!(bucket = bucket.name, %error, "cannot read the denials of a bucket's origin");
         Error::S3(ErrorCode::InternalError.into())

@@ -6,7 +6,7 @@
 use http::HeaderMap;
 use iam::condition::{ConditionKey, Context, Value, Values};
 use iam::{AccessRequest, Action, Grant, Permit, Resource, authorize, may_exclude_objects};
-use store::snapshot::{Attribute, Effect, EffectKind, NewObject};
+use store::snapshot::{Attribute, Effect, EffectKind};
 
 use super::relative::UNLIKE_KEYS;
 use super::resulting::{ResultingObject, is_attribute};
@@ -101,11 +101,13 @@ pub(crate) fn check_effects(authorizer: &Authorizer, request: &Request, effects:
             actions.iter().map(|action| permit(request, *action, Some(key), &context)).collect::<Result<Vec<_>>>()
         };
         permits.extend(match kind {
-            EffectKind::Put(object) => {
-                let NewObject { tags, storage_class, encryption, .. } = NewObject::clone(object);
-                ResultingObject { encryption, storage_class, tags, ..ResultingObject::default() }
-                    .any_put(access, check)?
+            EffectKind::Put(object) => ResultingObject {
+                encryption: object.encryption.clone(),
+                storage_class: object.storage_class.clone(),
+                tags: object.tags.clone(),
+                ..ResultingObject::default()
             }
+            .any_put(access, check)?,
             EffectKind::Delete | EffectKind::DeleteVersion(_) => check(&HeaderMap::new())?,
         });
     }
