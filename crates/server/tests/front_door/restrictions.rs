@@ -198,16 +198,30 @@ async fn the_denials_of_a_deleted_origin_survive_a_recovery_and_the_reuse_of_its
 async fn a_deleted_fork_gets_the_last_denials_of_an_origin_that_is_deleted_later() {
     let door = with_salaries().await;
     let ann = ann(&door).await;
-    for call in [door.post("/bucket?stonecrop-fork&to=gone"), door.put("/gone--at-last"), door.put("/bucket--at-last")]
-    {
-        succeed(call).await;
-    }
+    succeed(door.post("/bucket?stonecrop-fork&to=gone")).await;
+    succeed(door.put("/gone--at-last")).await;
     let gone = format!("deleted_gone_{}--at-last", door.store.buckets().find("gone").await.unwrap().id.0);
     succeed(door.post("/gone?stonecrop-remove")).await;
     deny_ann(&door, "bucket").await;
     succeed(door.post("/bucket?stonecrop-remove")).await;
     succeed(door.post(&format!("/{gone}?stonecrop-fork&to=gone"))).await;
     assert_eq!(reads(&door, &ann, "gone").await, [403, 200]);
+}
+
+#[tokio::test]
+async fn a_denial_that_races_the_deletion_of_an_origin_reaches_its_forks() {
+    let door = with_salaries().await;
+    let ann = ann(&door).await;
+    succeed(door.post("/bucket?stonecrop-fork&to=fork")).await;
+    let origin = door.store.buckets().find("bucket").await.unwrap();
+    let removal = async |origin| {
+        deny_ann(&door, "bucket").await;
+        door.store.buckets().remove(&origin).await
+    };
+    let removed = door.store.snapshots().with_cleanup(&origin, removal).await;
+    assert!(matches!(removed, Err(store::Error::ConcurrentChange)), "{removed:?}");
+    succeed(door.post("/bucket?stonecrop-remove")).await;
+    assert_eq!(reads(&door, &ann, "fork").await, [403, 200]);
 }
 
 #[tokio::test]

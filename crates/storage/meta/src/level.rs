@@ -156,6 +156,9 @@ pub const KEY_SAMPLES: FeatureLevel = 8;
 /// The feature level from which a node can have a role other than `all`.
 pub const ROLES: FeatureLevel = 8;
 
+/// The feature level from which the deletion of a bucket can have a guard, and a deleted fork accepts its origins.
+pub const SAVED_DENIALS: FeatureLevel = 9;
+
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 

@@ -118,7 +118,7 @@ impl Bucket {
         self.cause.as_deref()
     }
 
-    /// Attaches the handle's guard, if it has one, to a command that sets a configuration.
+    /// Attaches the handle's guard, if it has one, to a command that sets a configuration or deletes the bucket.
     pub(crate) fn guarded(&self, command: Command) -> Command {
         match self.guard.as_deref() {
             Some(guard) => command.guarded_by(guard.clone()),
@@ -199,7 +199,7 @@ impl Buckets<'_> {
         refuse_merge_base(self.metadata, bucket).await?;
         let command = match bucket.snapshot_of {
             Some(_) => Command::DropSnapshot(DropSnapshot { snapshot: bucket.id, reason: DropReason::Requested }),
-            None => Command::DeleteBucket(DeleteBucket { bucket: bucket.id }),
+            None => bucket.guarded(Command::DeleteBucket(DeleteBucket { bucket: bucket.id })),
         };
         self.metadata.propose(command).await?;
         Ok(())
@@ -211,7 +211,7 @@ impl Buckets<'_> {
     ///
     /// `NoSuchBucket`, `HasSnapshots`, `SnapshotLocked`, `Locked` if it has object lock, `UpgradeUnfinished`.
     pub async fn remove(self, bucket: &Bucket) -> Result<()> {
-        self.metadata.propose(Command::RemoveBucket(DeleteBucket { bucket: bucket.id })).await?;
+        self.metadata.propose(bucket.guarded(Command::RemoveBucket(DeleteBucket { bucket: bucket.id }))).await?;
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Golden samples of the handoff index, the replay limit and guards.
 
 use golden::Samples;
-use meta::command::{DeleteObject, Precondition, ReadSet, ResultCounts, Transfer};
+use meta::command::{DeleteBucket, DeleteObject, Precondition, ReadSet, ResultCounts, Transfer};
 use meta::record::{HandoffRecord, Record, StateRecord, StripeException, UnknownFields};
 use meta::{BucketId, Command, TreeId};
 use placement::{DiskId, Epoch};
@@ -54,6 +54,20 @@ fn counted_commands_are_written_as_ever_and_keep_their_properties() {
         assert_eq!((counted.level(), counted.adds(), counted.is_replayable()), (8, plain.adds(), true), "{name}");
         assert_eq!(counted.segments_mut(), plain.segments_mut(), "{name}");
         samples.add_postcard(8, &name, &counted);
+    }
+    samples.check();
+}
+
+#[test]
+fn guarded_deletions_of_buckets_are_written_as_ever() {
+    let mut samples = Samples::new("guarded-bucket-deletions");
+    let deletion = || DeleteBucket { bucket: BucketId(300) };
+    for (name, plain) in [("delete", Command::DeleteBucket(deletion())), ("remove", Command::RemoveBucket(deletion()))]
+    {
+        let guarded = plain.guarded_by(ReadSet::default().into_guard());
+        assert_eq!(postcard::from_bytes::<Command>(&postcard::to_vec(&guarded).unwrap()).unwrap(), guarded);
+        assert_eq!((guarded.level(), guarded.is_replayable()), (9, false), "{name}");
+        samples.add_postcard(9, name, &guarded);
     }
     samples.check();
 }

@@ -200,7 +200,7 @@ pub(super) async fn head_bucket(frontend: &Permitted<'_>, request: Request) -> R
 
 /// DeleteBucket.
 pub(super) async fn delete_bucket(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
-    let deletion = frontend.store.buckets().delete(request.found());
+    let deletion = |bucket| async move { frontend.store.buckets().delete(&bucket).await };
     Box::pin(frontend.store.snapshots().with_cleanup(request.found(), deletion)).await?;
     log_if_pinned(&request, request.found(), "deleted");
     Ok(response::empty(StatusCode::NO_CONTENT))

@@ -9,13 +9,13 @@ use crate::command::{
     SetBucketConfiguration, SetBucketVersioning,
 };
 use crate::error::{Error, Result};
-use crate::keys;
 use crate::outcome::{Refusal, Reply};
 use crate::record::{
-    BucketLock, BucketNameRecord, BucketRecord, ConfigurationKind, ConfigurationRecord, DrainingRecord, Hlc,
-    PartRecord, UnknownFields, Versioning,
+    BucketLock, BucketNameRecord, BucketRecord, ConfigurationKind, ConfigurationRecord, DrainingRecord, FORK_ORIGINS,
+    Hlc, PartRecord, UnknownFields, Versioning,
 };
 use crate::view::{BucketId, TreeId, decode};
+use crate::{keys, level};
 
 /// Maximum length of a bucket name, in bytes. S3's limit is lower, but some clients have old buckets with longer names.
 const NAME_SIZE_MAX: usize = 255;
@@ -139,7 +139,7 @@ fn remove_documents(draft: &mut Draft<'_>, bucket: BucketId) -> Result<()> {
 }
 
 pub(super) fn set_configuration(draft: &mut Draft<'_>, command: &SetBucketConfiguration) -> Decision<Reply> {
-    let record = draft.require_bucket(command.bucket)?;
+    let record = require_configurable(draft, command)?;
     let key = keys::configuration(command.bucket, command.kind);
     match &command.value {
         Some(value) => {
@@ -155,11 +155,24 @@ pub(super) fn set_configuration(draft: &mut Draft<'_>, command: &SetBucketConfig
 }
 
 pub(super) fn change_configuration(draft: &mut Draft<'_>, command: &ChangeBucketConfiguration) -> Decision<Reply> {
-    let record = draft.require_bucket(command.change.bucket)?;
+    let record = require_configurable(draft, &command.change)?;
     if record.configured != command.configured {
         return Err(Refusal::VersionChanged { version: record.configured.bits() }.into());
     }
     set_configuration(draft, &command.change)
+}
+
+/// Returns the bucket that `change` addresses. A deleted fork can be recovered, so it still accepts its origins.
+fn require_configurable(draft: &Draft<'_>, change: &SetBucketConfiguration) -> Decision<BucketRecord> {
+    if change.kind == FORK_ORIGINS
+        && level::SAVED_DENIALS <= draft.view().level()
+        && let Some(record) = draft.read::<BucketRecord>(TreeId::Catalog, &keys::bucket(change.bucket))?
+        && record.is_deleted()
+        && record.snapshot_of.is_none()
+    {
+        return Ok(record);
+    }
+    draft.require_bucket(change.bucket)
 }
 
 pub(super) fn check_size(value: &[u8]) -> std::result::Result<(), Refusal> {

@@ -7,9 +7,9 @@
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::{
-    AppendObject, Caused, ChangeObjects, Command, CompleteUpload, CopyKey, CopyObject, DeleteAnnotation, DeleteObject,
-    DeleteVersion, Imported, PutAnnotated, PutAnnotation, PutObject, PutReplica, QueueCommand, ReceiveVersion,
-    RenameObject, SetBucketConfiguration, SetLifecycle, SwapVersion,
+    AppendObject, Caused, ChangeObjects, Command, CompleteUpload, CopyKey, CopyObject, DeleteAnnotation, DeleteBucket,
+    DeleteObject, DeleteVersion, Imported, PutAnnotated, PutAnnotation, PutObject, PutReplica, QueueCommand,
+    ReceiveVersion, RenameObject, SetBucketConfiguration, SetLifecycle, SwapVersion,
 };
 
 /// The numbers of results that have ever been remembered for replays.
@@ -29,8 +29,8 @@ pub struct Counted {
     pub(crate) command: Command,
 }
 
-/// Declares the encoding of the commands whose results are remembered, and of the settings that a guard can wrap. New
-/// ones are appended.
+/// Declares the encoding of the commands whose results are remembered, and of the changes of buckets that a guard can
+/// wrap. New ones are appended.
 macro_rules! remembered_commands {
     ($($variant:ident($content:ty),)*) => {
         /// The encoded form of the command inside a `Counted`. Encoding it as a [`Command`] would let input nest
@@ -79,6 +79,8 @@ remembered_commands! {
     SetBucketConfiguration(SetBucketConfiguration),
     SetLifecycle(Box<SetLifecycle>),
     Queue(QueueCommand),
+    DeleteBucket(DeleteBucket),
+    RemoveBucket(DeleteBucket),
 }
 
 impl Serialize for Counted {
@@ -94,13 +96,18 @@ impl Command {
         match self {
             Self::Counted(_) => true,
             Self::Guarded(guarded) => guarded.counted.command.has_remembered_result(),
-            command => encoded(command).is_some() && command.is_replayable() && !command.is_setting(),
+            command => encoded(command).is_some() && command.is_replayable() && !command.changes_bucket(),
         }
     }
 
     /// Returns whether the command can have a guard although its result is not remembered.
-    pub(super) fn is_setting(&self) -> bool {
+    pub(super) fn changes_bucket(&self) -> bool {
         matches!(self, Self::SetBucketConfiguration(_) | Self::SetLifecycle(_) | Self::Queue(_))
+            || self.deletes_bucket()
+    }
+
+    pub(super) fn deletes_bucket(&self) -> bool {
+        matches!(self, Self::DeleteBucket(_) | Self::RemoveBucket(_))
     }
 
     /// Attaches `counts` to a command whose result is remembered, and replaces any that it has. Returns any other

@@ -122,10 +122,10 @@ impl Command {
     ///
     /// # Panics
     ///
-    /// Panics unless the command [accepts a guard](Command::accepts_guard) or sets a configuration of a bucket.
+    /// Panics unless the command [accepts a guard](Command::accepts_guard) or configures or deletes a bucket.
     #[must_use]
     pub fn guarded_by(self, guard: Guard) -> Self {
-        assert!(self.accepts_guard() || self.is_setting(), "only some commands are guarded, and only once");
+        assert!(self.accepts_guard() || self.changes_bucket(), "only some commands are guarded, and only once");
         Self::Guarded(Box::new(Guarded { guard, counted: Counted { counts: ResultCounts::default(), command: self } }))
     }
 }

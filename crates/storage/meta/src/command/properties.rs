@@ -6,7 +6,7 @@
 use super::{Command, DeleteObject, QueueCommand, Received, RenameObject, ReplicaWrite, Transfer};
 use crate::level::{
     BOUNDED_QUEUES, BUNDLES, CLASSES, EVENTS, FIRST, FeatureLevel, GUARDS, HANDOFF_INDEX, IMPORTED_IDS, LISTENERS,
-    OWN_MANIFESTS, PAIRS, REPLAY_LIMIT, REPLICAS, SHARED_PARTS, SHARED_TRANSITIONS, SITES, TABLES,
+    OWN_MANIFESTS, PAIRS, REPLAY_LIMIT, REPLICAS, SAVED_DENIALS, SHARED_PARTS, SHARED_TRANSITIONS, SITES, TABLES,
 };
 use crate::record::{EXPIRED_BACKUP, EventKind, FORK_ORIGINS, Queue, WriteId};
 use crate::view::BucketId;
@@ -164,7 +164,8 @@ fn properties(command: &Command) -> Properties<'_> {
         }
         C::Guarded(it) => {
             let wrapped = properties(&it.counted.command);
-            return Properties { level: wrapped.level.max(GUARDS), cause: NoCause, ..wrapped };
+            let first = if it.counted.command.deletes_bucket() { SAVED_DENIALS } else { GUARDS };
+            return Properties { level: wrapped.level.max(first), cause: NoCause, ..wrapped };
         }
 
         // Multipart uploads.

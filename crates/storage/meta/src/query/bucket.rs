@@ -42,7 +42,7 @@ pub fn bucket(view: &dyn View, name: &str) -> Result<Option<Bucket>> {
         None => snapshot(view, name)?,
         found => found,
     };
-    found.map(|id| require(view, id)).transpose()
+    found.map(|id| listed_bucket(view, id)).transpose()
 }
 
 fn id_of(view: &dyn View, name: &str) -> Result<Option<BucketId>> {
@@ -66,7 +66,7 @@ pub fn snapshots(view: &dyn View, bucket: BucketId, prefix: &str) -> Result<Vec<
     let tree_prefix = keys::snapshot(bucket, prefix);
     scan(view, TreeId::Catalog, &tree_prefix, None, usize::MAX, |key, value| {
         let found: SnapshotRecord = decode(TreeId::Catalog, key, value)?;
-        require(view, found.id)
+        listed_bucket(view, found.id)
     })
 }
 
@@ -143,7 +143,7 @@ fn list_names(
             break;
         }
         let found: BucketNameRecord = decode(TreeId::Catalog, &key, &value)?;
-        page.buckets.push(require(view, found.id)?);
+        page.buckets.push(listed_bucket(view, found.id)?);
     }
     if let Some((bucket, prefix)) = prefix.rsplit_once(SNAPSHOT_SEPARATOR)
         && let Some(bucket) = id_of(view, bucket)?
@@ -229,8 +229,12 @@ pub fn draining_buckets(view: &dyn View, limit: usize) -> Result<Vec<BucketId>> 
     })
 }
 
-/// Returns a bucket that the catalog lists by name. A missing record is an inconsistency.
-pub(super) fn require(view: &dyn View, id: BucketId) -> Result<Bucket> {
+/// Returns a bucket that the catalog lists, also if it is deleted.
+///
+/// # Errors
+///
+/// [`crate::Error`] when the state cannot be read, or has no such bucket.
+pub fn listed_bucket(view: &dyn View, id: BucketId) -> Result<Bucket> {
     let record = read(view, TreeId::Catalog, &keys::bucket(id))?
         .ok_or(Error::Inconsistent("a bucket name refers to a missing bucket"))?;
     Ok(Bucket { id, record })

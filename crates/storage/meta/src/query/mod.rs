@@ -41,7 +41,7 @@ pub(crate) use annotation::annotations;
 pub use annotation::{Annotations, annotation, list_annotations};
 pub use bucket::{
     Bucket, BucketPage, bucket, bucket_by_id, bucket_configuration, configuration_guard, draining_buckets, forks,
-    list_buckets, list_buckets_and_deleted, list_buckets_for, nearest_relatives, snapshots,
+    list_buckets, list_buckets_and_deleted, list_buckets_for, listed_bucket, nearest_relatives, snapshots,
 };
 pub use bundle::{
     MemberPlace, PackedPlace, UnbundledBody, bundle, bundle_layout, bundles, bundling, member_place, packed_body,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::bucket::{Bucket, require};
+use super::bucket::{Bucket, listed_bucket};
 use super::{decode_version, scan};
 use crate::command::SNAPSHOT_CLUSTER_MAX;
 use crate::error::Result;
@@ -29,7 +29,7 @@ pub struct Snapshot {
 /// [`crate::Error`] when the state cannot be read.
 pub fn snapshot_by_name(view: &dyn View, bucket: BucketId, name: &str) -> Result<Option<Snapshot>> {
     let record: Option<SnapshotRecord> = read(view, TreeId::Catalog, &keys::snapshot(bucket, name))?;
-    record.map(|record| Ok(Snapshot { bucket: require(view, record.id)?, record })).transpose()
+    record.map(|record| Ok(Snapshot { bucket: listed_bucket(view, record.id)?, record })).transpose()
 }
 
 /// Returns the number of snapshots of all buckets.
@@ -68,7 +68,7 @@ pub fn snapshot_share(view: &dyn View, owner: &str) -> Result<(u64, u64)> {
 pub fn snapshots_by_age(view: &dyn View, bucket: BucketId) -> Result<Vec<Snapshot>> {
     let mut found = scan(view, TreeId::Catalog, &keys::snapshots_of(bucket), None, usize::MAX, |key, value| {
         let record: SnapshotRecord = decode(TreeId::Catalog, key, value)?;
-        Ok(Snapshot { bucket: require(view, record.id)?, record })
+        Ok(Snapshot { bucket: listed_bucket(view, record.id)?, record })
     })?;
     found.sort_by_key(|snapshot| snapshot.record.id);
     Ok(found)

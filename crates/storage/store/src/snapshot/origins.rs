@@ -4,9 +4,10 @@
 //! the origin is deleted, and in each copy of the fork, where they apply in its place.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use meta::record::FORK_ORIGINS;
-use meta::{View, query};
+use meta::{View, level, query};
 use replication_wire::settings::POLICY;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -124,7 +125,7 @@ impl Snapshots<'_> {
     pub async fn origins(self, bucket: &Bucket) -> Result<Origins> {
         let (id, first) = (bucket.snapshot_of.unwrap_or(bucket.id), bucket.origin);
         let reading = self.metadata.read_since(bucket.found_at).await?;
-        // The record of a deleted fork cannot be changed, so it lacks the denials of origins that were deleted later.
+        // Below level 9, the record of a deleted fork gets no denials of origins that are deleted later.
         let read = if bucket.is_deleted() { Origins::current } else { Origins::recorded };
         self.metadata.query_small(reading, move |view| read(view, id, first)).await
     }
@@ -170,11 +171,19 @@ impl Snapshots<'_> {
 
     /// Saves the denials of `bucket`, which is about to be deleted, in its forks. A fork also saves those of its own
     /// origins, because it can be recovered after their deletion.
-    pub(super) async fn save_denials(self, bucket: &Bucket) -> Result<()> {
+    ///
+    /// Returns a handle through which the deletion fails if the bucket's policy has changed since.
+    pub(super) async fn save_denials(self, bucket: &Bucket) -> Result<Bucket> {
         let (id, first) = (bucket.id, bucket.origin);
+        let read = move |view: &dyn View| {
+            let guard =
+                (level::SAVED_DENIALS <= view.level()).then(|| query::configuration_guard(view, id, POLICY_KIND));
+            Ok((outdated(view, id, first)?, guard.transpose()?))
+        };
         for _ in 0..TRY_COUNT_MAX {
+            let (forks, guard) = self.metadata.query(read).await?;
             let mut is_saved = true;
-            for (fork, origins) in self.metadata.query(move |view| outdated(view, id, first)).await? {
+            for (fork, origins) in forks {
                 let text = Some(origins.text().into_bytes());
                 match self.store.buckets().change_configuration(&fork, Origins::KIND, text).await {
                     Err(Error::ConcurrentChange | Error::NoSuchBucket) => is_saved = false,
@@ -182,7 +191,7 @@ impl Snapshots<'_> {
                 }
             }
             if is_saved {
-                return Ok(());
+                return Ok(Bucket { guard: guard.map(Arc::new), ..bucket.clone() });
             }
         }
         Err(Error::ConcurrentChange)
@@ -193,13 +202,16 @@ impl Snapshots<'_> {
 fn outdated(view: &dyn View, deleted: BucketId, first: BucketId) -> meta::Result<Vec<(Bucket, Origins)>> {
     let mut found = Vec::new();
     for id in query::forks(view, first)? {
-        let Some(record) = query::bucket_by_id(view, id)? else { continue };
+        let fork = query::listed_bucket(view, id)?;
+        if fork.record.is_deleted() && view.level() < level::SAVED_DENIALS {
+            continue;
+        }
         let current = Origins::current(view, id, first)?;
         let is_affected = |it: &Origin| it.bucket == Some(deleted) || id == deleted && it.denials.is_some();
         if current.0.iter().any(is_affected)
             && query::bucket_configuration(view, id, Origins::KIND)?.is_none_or(|stored| stored != current.text())
         {
-            found.push((Bucket::of(query::Bucket { id, record }, 0), current));
+            found.push((Bucket::of(fork, 0), current));
         }
     }
     Ok(found)

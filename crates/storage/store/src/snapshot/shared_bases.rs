@@ -26,12 +26,16 @@ impl Snapshots<'_> {
     ///
     /// # Errors
     ///
-    /// Those of `deletion`; `TooManySnapshots` if a shared base cannot be kept.
-    pub async fn with_cleanup(self, bucket: &Bucket, deletion: impl Future<Output = Result<()>>) -> Result<()> {
+    /// Those of `deletion`; `TooManySnapshots` if a shared base cannot be kept; `ConcurrentChange` if the bucket's
+    /// policy changes meanwhile.
+    pub async fn with_cleanup<F>(self, bucket: &Bucket, deletion: impl FnOnce(Bucket) -> F) -> Result<()>
+    where
+        F: Future<Output = Result<()>>,
+    {
         if bucket.snapshot_of.is_some() {
-            return deletion.await;
+            return deletion(bucket.clone()).await;
         }
-        self.save_denials(bucket).await?;
+        let guarded = self.save_denials(bucket).await?;
         let (id, origin) = (bucket.id, bucket.origin);
         let mut shared = BTreeSet::new();
         if id != origin {
@@ -45,7 +49,7 @@ impl Snapshots<'_> {
                 Err(error) => return Err(error),
             }
         }
-        let deleted = deletion.await;
+        let deleted = deletion(guarded).await;
         if deleted.is_ok() {
             self.forget(bucket, &shared).await;
         } else if needs_companion && let Some(companion) = self.lookup(id, COMPANION).await? {

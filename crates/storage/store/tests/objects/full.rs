@@ -78,7 +78,7 @@ async fn an_origin_is_deleted_and_leaves_its_denials_while_the_metadata_is_full(
         assert!(count < 200, "the metadata never fills");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    snapshots.with_cleanup(&origin, buckets.delete(&origin)).await.unwrap();
+    snapshots.with_cleanup(&origin, async |origin| buckets.delete(&origin).await).await.unwrap();
     let origins = snapshots.origins(&buckets.find("fork").await.unwrap()).await.unwrap();
     assert!(origins.all().first().is_some_and(|origin| origin.denials.is_some()), "{origins:?}");
 }

@@ -64,7 +64,7 @@ pub(crate) async fn create(
 pub(crate) async fn remove_bucket(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
     RemoveBucket::parse(&request.query)?;
     denial::check_removal(frontend, &request)?;
-    let removal = frontend.store.buckets().remove(request.found());
+    let removal = |bucket| async move { frontend.store.buckets().remove(&bucket).await };
     Box::pin(frontend.store.snapshots().with_cleanup(request.found(), removal)).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
