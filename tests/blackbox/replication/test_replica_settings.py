@@ -6,7 +6,7 @@ import pytest
 
 from support.backups import flip, packs
 from support.errors import code
-from support.identities import allow, deny, policy
+from support.identities import Identity, allow, deny, policy
 from support.replicas import BLOCK, LOCK, RULES, encrypt, promote, publish, rule_status, sites as sites, visit
 from support.snapshots import contents, write
 from support.stonecrop import admin, body
@@ -232,3 +232,16 @@ def test_any_key_brings_a_changed_denial_and_removes_none(sites):
         here.wait(bucket)
     assert [code(there.s3.get_object, Bucket=bucket, Key=key) for key in ["first", "second"]] == ["AccessDenied"] * 2
     assert there.s3.get_object(Bucket=bucket, Key="third")["Body"].read() == b"3"
+
+
+def test_the_replica_of_a_tenant_reserves_no_name_of_another_account(sites):
+    here, there = sites
+    made = json.loads(admin(there.server.admin_port, "account", "create", "lodger", "--json").stdout)
+    tenant, bucket = Identity(there.server, made["access_key"], made["secret_key"]), here.bucket({"key": b"1"})
+    accounts = [who.sts.get_caller_identity()["Account"] for who in (there.root, tenant)]
+    exempt = {"AWS": [f"arn:aws:iam::{account}:user/newcomer" for account in accounts]}
+    here.s3.put_bucket_policy(Bucket=bucket, Policy=policy(deny("s3:GetObject", f"arn:aws:s3:::{bucket}/closed/*", NotPrincipal=exempt)))
+    add_site(here.run, "lodging", there.server.endpoint, keys=(tenant.access_key, tenant.secret_key))
+    here.run("replicate", bucket, "lodging")
+    here.wait(bucket)
+    assert [code(who.iam.create_user, UserName="newcomer") for who in (there.root, tenant)] == [None, "InvalidInput"]

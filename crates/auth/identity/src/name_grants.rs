@@ -12,13 +12,14 @@
 //! 6. A backup restores the identities together with their policies, so it is exempt.
 //! 7. A policy from a backup, a site or an import lacks the records of its store. Each favoured ARN that has no holder
 //!    when it arrives is *reserved*: while that policy favours it, only a backup or a site can bring its holder.
+//!    Only the policies of the cluster's own account reserve the names of other accounts.
 //!
 //! A policy that is saved while the identity is deleted counts as saved afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use iam::Policy;
+use iam::{Account, Policy};
 use meta::command::{DocumentState, SetDocument, SetDocuments};
 use meta::level::FeatureLevel;
 use meta::record::ConfigurationKind;
@@ -184,6 +185,15 @@ fn reservations(transaction: &Transaction<'_>, arn: &str) -> Result<BTreeSet<Str
     Ok(places)
 }
 
+/// Returns the ARNs that a `policy` of the account with the ID `owner` may reserve. A tenant could otherwise block any
+/// name. Its grant to another account has no effect without that account's permission.
+fn reservable(policy: &Policy, owner: &str) -> BTreeSet<String> {
+    let is_tenant = owner != Account::root().account_id();
+    let mut arns = favoured(policy);
+    arns.retain(|arn| !is_tenant || arn.split(':').nth(4) == Some(owner));
+    arns
+}
+
 /// Returns the names of the documents that reserve the unheld ones of `arns` for a place.
 fn new_reservations(transaction: &Transaction<'_>, arns: &BTreeSet<String>, place: &str) -> Result<Vec<String>> {
     let mut names = Vec::new();
@@ -195,13 +205,14 @@ fn new_reservations(transaction: &Transaction<'_>, arns: &BTreeSet<String>, plac
 
 impl Directory {
     /// Reserves the names of the missing users and roles that `policy` favours. Call it before a bucket gets that
-    /// policy from another store. `origin` is the ID of the bucket, or of the first origin of a fork.
+    /// policy from another store. `origin` is the ID of the bucket, or of the first origin of a fork. `owner` is the
+    /// canonical ID of the bucket's account.
     ///
     /// # Errors
     ///
     /// [`Error::Damaged`], [`Error::Meta`].
-    pub async fn reserve_names(&self, policy: &Policy, origin: u64) -> Result<()> {
-        let arns = favoured(policy);
+    pub async fn reserve_names(&self, policy: &Policy, origin: u64, owner: &str) -> Result<()> {
+        let arns = reservable(policy, Account::nameless(owner).account_id());
         let read = move |transaction: &Transaction<'_>| new_reservations(transaction, &arns, &origin.to_string());
         let value = Some(record::encode(&serde_json::Map::new()));
         let set = |name| SetDocument { name, expected: DocumentState::Any, value: value.clone() };
@@ -221,7 +232,8 @@ pub(crate) fn reserve_trusted(transaction: &mut Transaction<'_>) -> Result<()> {
     for name in transaction.changed_names().filter(|name| name.starts_with(ROLES)) {
         let Some(role) = transaction.read::<RoleRecord>(name)? else { continue };
         let Ok(policy) = Policy::of_role(&role.trust) else { continue };
-        names.extend(new_reservations(transaction, &favoured(&policy), &role.id)?);
+        let owner = name.split('/').nth(2).unwrap_or_default();
+        names.extend(new_reservations(transaction, &reservable(&policy, owner), &role.id)?);
     }
     for name in names {
         transaction.write(name, &serde_json::Map::new());

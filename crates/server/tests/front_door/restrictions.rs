@@ -569,3 +569,20 @@ async fn a_received_trust_policy_reserves_its_missing_names_for_its_source() {
         assert!(matches!(create_user(&target, "alex").await, Err(Error::EntityAlreadyExists { .. })));
     }
 }
+
+#[tokio::test]
+async fn the_received_trust_policy_of_a_tenant_reserves_only_its_own_names() {
+    let (source, target) = (Door::open().await, Door::open().await);
+    source.identities.accounts().delete("other".to_owned()).await.unwrap();
+    let tenant = source.identities.accounts().create("tenant".to_owned(), None, None).await.unwrap().entry.account;
+    let tenant = tenant.account_id().to_owned();
+    let assume = json!({ "Effect": "Allow", "Action": "sts:AssumeRole" });
+    let arns = [arn("user/alex"), format!("arn:aws:iam::{tenant}:user/alex")];
+    let trust = document(&arns.map(|arn| for_principal(&arn, assume.clone())));
+    let role = NewRole { name: "admin".to_owned(), path: "/".to_owned(), trust, ..NewRole::default() };
+    source.identities.roles().create(tenant.clone(), role).await.unwrap();
+    target.identities.receive(None, source.identities.export().await.unwrap()).await.unwrap();
+    create_user(&target, "alex").await.unwrap();
+    let own = target.identities.users().create(tenant, "alex".to_owned(), "/".to_owned(), BTreeMap::new(), None).await;
+    assert!(own.unwrap_err().to_string().contains("the role admin"));
+}

@@ -76,11 +76,6 @@ impl Caller {
         self.known.as_deref().is_some_and(Known::is_cluster_root)
     }
 
-    /// Returns whether the caller belongs to the cluster's own account.
-    pub(crate) fn is_of_cluster_account(&self) -> bool {
-        self.known.as_deref().is_some_and(Known::is_of_cluster_account)
-    }
-
     /// Returns `AccessDenied` if the request is a presigned URL.
     pub(crate) fn refuse_presigned(&self, message: &'static str) -> Result<()> {
         let is_presigned = matches!(self.proof, Proof::Query(_) | Proof::Version2("REST-QUERY-STRING"));

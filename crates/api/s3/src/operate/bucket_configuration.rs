@@ -109,9 +109,8 @@ pub(super) async fn put_bucket_policy(frontend: &Permitted<'_>, mut request: Req
     if blocked && document.policy().is_public() {
         return Err(ErrorCode::AccessDenied.into());
     }
-    // Another account must not block names.
-    if request.headers.contains_key(IMPORTING) && request.caller.is_of_cluster_account() {
-        frontend.directory.reserve_names(document.policy(), request.found().origin.0).await?;
+    if request.headers.contains_key(IMPORTING) {
+        frontend.directory.reserve_names(document.policy(), request.found().origin.0, &request.found().owner).await?;
     }
     replace_policy(frontend, request, Some(document.write())).await
 }

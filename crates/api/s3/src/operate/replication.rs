@@ -127,7 +127,7 @@ async fn pair(frontend: &Permitted<'_>, request: Request, start: StartReplicatio
     if let Some(offer) = Box::pin(frontend.sites.offer_of_partner(bucket, partner)).await? {
         if let Some(text) = denials::of_partner(frontend, &request, &offer)? {
             let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name)?;
-            frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?;
+            frontend.directory.reserve_names(policy.policy(), bucket.origin.0, &bucket.owner).await?;
             buckets.change_configuration(bucket, kind::<BucketPolicy>(), Some(text.into_bytes())).await?;
             replaced.push((kind::<BucketPolicy>(), None));
         }

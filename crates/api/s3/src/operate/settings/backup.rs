@@ -41,7 +41,7 @@ pub(crate) async fn protect(frontend: &Permitted<'_>, bucket: &Bucket, settings:
     let policy = settings.configurations.get(&BucketPolicy::KIND);
     if let Some(policy) = policy.and_then(|text| BucketPolicy::parse(text.as_bytes(), &bucket.name).ok()) {
         store.require_level(policy.level())?;
-        frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?;
+        frontend.directory.reserve_names(policy.policy(), bucket.origin.0, &bucket.owner).await?;
     }
     let mut settings = settings.clone();
     if let Some(text) = settings.configurations.get_mut(&PublicAccessBlock::KIND)

@@ -614,7 +614,7 @@ impl<'a> Heir<'a> {
 /// Reserves the names of the missing users and roles that a `policy` from another store favours.
 pub(crate) async fn reserve_names(frontend: &Permitted<'_>, bucket: &Bucket, policy: &str) -> Result<()> {
     let Ok(policy) = BucketPolicy::parse(policy.as_bytes(), &bucket.name) else { return Ok(()) };
-    Ok(frontend.directory.reserve_names(policy.policy(), bucket.origin.0).await?)
+    Ok(frontend.directory.reserve_names(policy.policy(), bucket.origin.0, &bucket.owner).await?)
 }
 
 /// Returns the numbers of all [`KINDS`] of bucket settings that a replica inherits.
