@@ -195,7 +195,10 @@ def test_the_name_of_an_ldap_group_grants_nothing_and_loses_no_denial(make_serve
 
     if has_policy:
         assert login(deny, json.loads(LAB)["Statement"]) == ["ValidationError"]
-        pytest.raises(ClientError, client(server, "s3", *login(deny)).list_buckets).match("explicit deny")
+        running_session = client(server, "s3", *login(deny))
+        pytest.raises(ClientError, running_session.list_buckets).match("explicit deny")
+        assert len(login(deny | {"Effect": "Allow"})) == 3
+        pytest.raises(ClientError, running_session.list_buckets).match("InvalidToken")
     else:
         assert by_password(server, "ann") == login(deny) == ["AccessDenied"]
 

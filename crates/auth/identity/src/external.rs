@@ -1,7 +1,7 @@
 //! Users of an OIDC provider or an LDAP directory. They have no stored document, and their sessions refer to managed
 //! policies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use meta::level::FeatureLevel;
 
@@ -49,6 +49,7 @@ pub(crate) fn subject(
     if policies.is_empty() {
         return Err(Error::no_such("policy", &wanted.join(", ")));
     }
+    let mut unassigned = BTreeSet::new();
     for policy in restrictions.iter().filter(|policy| name::check("policy", policy, 128).is_ok()) {
         let own = transaction.find::<PolicyRecord>(account, &fold(policy))?;
         let Some(own) = own.filter(|_| !policies.contains_key(&fold(policy))) else { continue };
@@ -56,18 +57,24 @@ pub(crate) fn subject(
         if !has_denial(document) {
             continue;
         }
-        if has_effect(document, |effect| effect != "Deny") {
+        if may_grant(document) {
             return Err(Error::Validation(format!(
                 "The policy {policy} has a Deny statement and is named like one of the user's groups, but no \
                  --ldap-group-policy names that group."
             )));
         }
         policies.insert(fold(policy), own.id);
+        unassigned.insert(fold(policy));
     }
     if POLICIES_MAX < policies.len() {
         return Err(Error::LimitExceeded { what: "PoliciesPerSession", limit: POLICIES_MAX });
     }
-    Ok(Subject::External { name, policies })
+    Ok(Subject::External { name, policies, unassigned })
+}
+
+/// Returns whether a policy document has a statement other than a `Deny`, or is unreadable.
+pub(crate) fn may_grant(document: &[u8]) -> bool {
+    has_effect(document, |effect| effect != "Deny")
 }
 
 /// The ARN and unique ID of a managed policy.

@@ -198,7 +198,7 @@ fn golden_sessions() {
         User: [Subject::User { name: name.clone(), id: id.clone() }],
         Role: [Subject::Role { name: name.clone(), id: id.clone(), session_name: text("session") }],
         Policy: [Subject::Policy { name: name.clone(), id: id.clone() }],
-        External: [Subject::External { name: text("oidc:ann"), policies: [(name, id)].into() }],
+        External: [Subject::External { name: text("oidc:ann"), policies: [(name, id)].into(), unassigned: [].into() }],
         RestrictedRoot: [Subject::RestrictedRoot],
     });
     let mut add = |level, name: &str, record: SessionRecord| {

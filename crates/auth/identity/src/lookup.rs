@@ -194,12 +194,17 @@ impl<'a> Lookup<'a> {
                 let arn = arn::of(&record.account, "policy", &policy.path, &policy.name);
                 federated(&policy.name, vec![self.managed(account, &arn)?])
             }
-            Subject::External { name, policies } => {
+            Subject::External { name, policies, unassigned } => {
                 // Deleting any of the policies ends the session, because that policy may have contained a `Deny`.
                 let mut granted = Vec::new();
                 for (policy, id) in policies {
                     let found = external::find(&self.transaction, &record.account, &policy)?;
-                    granted.push(self.managed(account, &found.filter(|found| found.id == id).ok_or(BadToken)?.arn)?);
+                    let arn = found.filter(|found| found.id == id).ok_or(BadToken)?.arn;
+                    let text = policy::effective_document(&self.transaction, &record.account, &arn)?.ok_or(BadToken)?;
+                    if unassigned.contains(&policy) && external::may_grant(text.document.as_bytes()) {
+                        return Err(BadToken);
+                    }
+                    granted.push(self.stored(&text)?);
                 }
                 federated(&name, granted)
             }

@@ -1,7 +1,7 @@
 //! Temporary credentials. The encrypted session token carries all session state, so every node accepts a new session
 //! immediately and nothing is stored.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use env::UnixMillis;
@@ -132,6 +132,9 @@ pub(crate) enum Subject {
     External {
         name: String,
         policies: BTreeMap<String, String>,
+        /// The names in `policies` that the operator has not assigned. They may only deny.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        unassigned: BTreeSet<String>,
     },
     /// The root user with session policies. Earlier releases would admit a `Root` token to the admin API despite its
     /// policies, and cannot read this subject.
