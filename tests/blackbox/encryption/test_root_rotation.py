@@ -4,12 +4,14 @@ import hashlib
 import hmac
 import json
 import random
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from botocore.exceptions import ClientError
 
 from support.admin_api import ask
+from support.full_metadata import voters
 from support.identities import Identity, allow
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, wait_until
 from support.stored_keys import ROOT, accepts, refusal, rotate, start_nodes, stored_keys
@@ -70,6 +72,24 @@ def test_a_rotation_at_startup_replaces_the_sealing_key_once_all_nodes_have_the_
         assert all(accepts(each, user.access_key, user.secret_key) for each in nodes for user in users)
     wait_until(lambda: any("the sealing key was replaced" in node.log() for node in nodes))
     pytest.raises(ClientError, session.s3.list_buckets).match("InvalidToken")
+
+
+def test_a_node_that_is_paused_during_a_rotation_gets_the_secret(make_server):
+    *others, paused = start_nodes(make_server, 3, environment={})
+    ann = Identity(paused, ACCESS_KEY, SECRET_KEY).user("ann", allow("s3:*"))
+    wait_until(lambda: voters(paused) == [1, 2, 3], what="three voters")
+    paused.process.send_signal(signal.SIGSTOP)
+    try:
+        for node in others:
+            node.environment |= {"STONECROP_SECRET_KEY": "the-new-secret", "STONECROP_PREVIOUS_SECRET_KEY": SECRET_KEY}
+            node.restart()
+        wait_until(lambda: any("the sealing key was replaced" in node.log() for node in others))
+        bob = Identity(others[0], ACCESS_KEY, "the-new-secret").user("bob", allow("s3:*"))
+    finally:
+        paused.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: accepts(paused, bob.access_key, bob.secret_key))
+    assert accepts(paused, ann.access_key, ann.secret_key) and accepts(paused, ACCESS_KEY, "the-new-secret")
+    assert not accepts(paused, ACCESS_KEY, SECRET_KEY)
 
 
 def test_a_bad_file_or_a_missing_proof_changes_nothing(make_server, tmp_path):

@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::{KeyPair, Keyring, Origin};
 
-/// Interval between two checks for a renewal of the sealing key that a rotation has left undone.
-const RENEWAL_PERIOD: Duration = Duration::from_secs(30);
+/// Interval between two checks for a renewal of the sealing key that is undone, or that a node has missed.
+const RENEWAL_PERIOD: Duration = Duration::from_secs(10);
 
 /// The query whether a node has the current root secret. No secret contains a space.
 const CHECK: &[u8] = b"check the seal";
@@ -65,8 +65,10 @@ pub fn rotator(group: &Group, keyring: Keyring, directory: Arc<Directory>, origi
     let schedule = Schedule::every(RENEWAL_PERIOD).starting_now();
     group.periodic("sealing-key-renewal", schedule, participant.clone(), |participant, _| {
         Box::pin(async move {
-            if participant.directory.renewal().await? == Renewal::Due {
-                participant.renew().await?;
+            match participant.directory.renewal().await? {
+                Renewal::Due => _ = participant.renew().await?,
+                Renewal::Done => participant.update_late_nodes().await?,
+                Renewal::NotRequested | Renewal::Deferred => {}
             }
             anyhow::Ok(())
         })
@@ -131,13 +133,29 @@ impl Participant {
 
     /// Renews the sealing key. Returns `false` if it must wait for a running node that may have a former secret.
     ///
-    /// A node that does not respond is not awaited: it may be the lost one, and needs the current secret to start.
+    /// A node that does not respond is not awaited, because it may be the lost one.
     async fn renew(&self) -> identity::Result<bool> {
-        let responses = self.keyring.cluster.queries(Topic::RootSecret).query_others(CHECK).await;
-        if responses.into_values().flatten().any(|response| response == b"false") || !self.has_current_secret().await? {
+        if self.is_any_node_late().await || !self.has_current_secret().await? {
             return Ok(false);
         }
         self.directory.renew_sealing_key().await.map(|()| true)
+    }
+
+    /// Sends the root secret again if a node has missed the rotation and the renewal.
+    ///
+    /// No node can request the secret, because a query does not prove that its sender is a metadata node.
+    async fn update_late_nodes(&self) -> identity::Result<()> {
+        if self.is_any_node_late().await && self.has_current_secret().await? {
+            let secret = self.directory.root().credential.secret_key.clone();
+            self.keyring.cluster.queries(Topic::RootSecret).query_others(secret.expose().as_bytes()).await;
+        }
+        Ok(())
+    }
+
+    /// Returns whether another node responds that it may have a former secret.
+    async fn is_any_node_late(&self) -> bool {
+        let responses = self.keyring.cluster.queries(Topic::RootSecret).query_others(CHECK).await;
+        responses.into_values().flatten().any(|response| response == b"false")
     }
 
     async fn has_current_secret(&self) -> identity::Result<bool> {
