@@ -260,7 +260,7 @@ def test_a_view_is_restored_and_delete_files_are_counted(own, tab, lake, s3):
 
 def test_maintenance_is_previewed_run_and_scheduled(tab, lake):
     table = lake.create_table("shop.orders").append(1)
-    orphan = table.write(f"data/<img id=planted>{ORPHAN}", b"12345")
+    orphan = table.write(f"data/<img id=planted>/{ORPHAN}", b"12345")
     tab.go("tables", bucket=lake.bucket)
     tab.follow("Maintenance")
     assert "required" in tab.attempt("Save", {"Minimum age": ""})

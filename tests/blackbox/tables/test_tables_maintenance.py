@@ -41,7 +41,7 @@ def new_lake(server, bucket):
 
 def overwrite(table):
     """Commits a snapshot with one new data file. Its timestamp is a minute old."""
-    change = table.stage_files([table.write(f"data/{uuid.uuid4()}.parquet", b"x")], replace=True)
+    change = table.stage_files([table.write(f"data/00000-0-{uuid.uuid4()}.parquet", b"x")], replace=True)
     change["updates"][0]["snapshot"]["timestamp-ms"] -= 60_000
     return table.commit(change)
 
@@ -111,16 +111,21 @@ def test_other_objects_in_a_chosen_location_remain(lake, s3, bucket):
     assert stored_keys(s3, bucket) - referenced_keys(s3, bucket) == others
 
 
-def test_a_parquet_file_of_another_program_remains(lake, s3, bucket):
+def test_the_files_of_other_programs_remain(lake, s3, bucket):
     import pyarrow.parquet
 
     table, plain = lake.create_table("db.t"), io.BytesIO()
     pyarrow.parquet.write_table(pyarrow.table({"amount": [1]}), plain)
-    contents = [plain.getvalue(), b"not a Parquet file", b"\xff\xff\xff\xffPAR1"]
-    others = {key_of(table.write(f"data/{uuid.uuid4()}.parquet", content)) for content in contents}
-    orphan = key_of(table.write(f"data/{uuid.uuid4()}.parquet", parquet([1])))
+    contents = [plain.getvalue(), b"not a Parquet file", b"\xff\xff\xff\xffPAR1", b""]
+    files = [("ID.parquet", content) for content in contents] + [("12345-ID.parquet", plain.getvalue())]
+    schema = {"type": "record", "name": "row", "fields": [{"name": "text", "type": "string"}]}
+    avro = manifests.encode(schema, [{"text": "a"}], {"comment": 'no "field-id"'})
+    files += [("ID.avro", avro), ("sales-2026-m12.avro", avro), ("ID.orc", b"ORC"), ("ID.stats", b"rows: 1")]
+    written = [("ID.parquet", parquet([1])), ("ID.avro", manifests.manifest_list([])), ("00000-0-ID.orc", b"ORC"), ("ID.stats", b"PFA1")]
+    write = lambda name, content: key_of(table.write("data/" + name.replace("ID", str(uuid.uuid4())), content))
+    others, orphans = ({write(*file) for file in each} for each in (files, written))
     [planned] = lake.call("GET", "maintenance/plan", orphanAgeSeconds=0)["tables"]
-    assert [file["key"] for file in planned["files"]] == [orphan]
+    assert {file["key"] for file in planned["files"]} == orphans
     assert maintain(lake)["failures"] == []
     assert stored_keys(s3, bucket) - referenced_keys(s3, bucket) == others
 
@@ -142,6 +147,24 @@ def test_a_table_to_which_another_catalog_commits_keeps_all_files(lake, s3, buck
     assert f"it has written {foreign}" in failure["error"] and before <= stored_keys(s3, bucket)
     s3.delete_object(Bucket=bucket, Key=foreign)
     assert maintain(lake)["failures"] == [] and table.folder + f"data/{ORPHAN}" not in stored_keys(s3, bucket)
+
+
+@pytest.mark.parametrize("later_commits", [0, 4])
+def test_a_table_without_the_mark_of_the_catalog_tells_its_history_from_another_catalog(lake, s3, bucket, later_commits):
+    table = untidy(lake, **{"history.expire.max-snapshot-age-ms": "86400000"})
+    foreign, forked = f"{table.folder}metadata/00003-{uuid.uuid4()}.metadata.json", json.dumps(table.metadata)
+    for _ in range(later_commits):
+        overwrite(table)
+    # Release 0.8 writes no user metadata.
+    for key in sorted(list_keys(s3, bucket, "")):
+        stored = s3.get_object(Bucket=bucket, Key=key)
+        s3.put_object(Bucket=bucket, Key=key, Body=stored["Body"].read(), ContentType=stored["ContentType"])
+    s3.put_object(Bucket=bucket, Key=foreign, Body=forked, ContentType="application/json")
+    before = stored_keys(s3, bucket)
+    [failure] = maintain(lake)["failures"]
+    assert f"it has written {foreign}" in failure["error"] and before == stored_keys(s3, bucket)
+    s3.delete_object(Bucket=bucket, Key=foreign)
+    assert maintain(lake)["failures"] == [] and stored_keys(s3, bucket) == referenced_keys(s3, bucket)
 
 
 @pytest.mark.parametrize("is_foreign", [False, True])

@@ -27,8 +27,8 @@ mod tests;
 mod view;
 
 pub use avro::{
-    ColumnBounds, DataFile, FileSize, ManifestFile, ManifestLayout, SnapshotStamp, file_sizes, live_files,
-    manifest_paths,
+    ColumnBounds, DataFile, FileSize, ManifestFile, ManifestLayout, SnapshotStamp, avro_has_field_ids, file_sizes,
+    live_files, manifest_paths,
 };
 pub use commit::{Commit, Identifier};
 pub use compression::decompress_metadata;

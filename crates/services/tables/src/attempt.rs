@@ -25,7 +25,7 @@ use crate::record::{self, Namespace, Warehouse};
 use crate::uuids::UuidCache;
 use crate::vacated::Moves;
 
-pub(crate) const CONTENT_TYPE: &str = "content-type";
+const CONTENT_TYPE: &str = "content-type";
 
 /// The user metadata that marks the records and files of the catalog, and the feature level from which all have it.
 pub(crate) const WRITER: &str = "stonecrop-writer";
@@ -157,9 +157,9 @@ impl<'a> Attempt<'a> {
         self.collect(key, self.open(key).await?.ok_or_else(|| self.missing(key))?, size_max).await
     }
 
-    /// Reads the last `size` bytes of a file that is not empty.
-    pub(crate) async fn read_end(&self, key: &str, size: u64, size_max: usize) -> Result<Bytes> {
-        let reader = self.open_range(key, Some(ByteRange::Last(size))).await?;
+    /// Reads a part of a file.
+    pub(crate) async fn read_range(&self, key: &str, range: ByteRange, size_max: usize) -> Result<Bytes> {
+        let reader = self.open_range(key, Some(range)).await?;
         self.collect(key, reader.ok_or_else(|| self.missing(key))?, size_max).await
     }
 

@@ -16,8 +16,8 @@ use crate::record::{ClientCommit, Entry};
 
 const SIZE_MAX: usize = 64 << 20;
 pub(crate) const EXTENSION: &str = ".metadata.json";
-pub(crate) const JSON_TYPE: &str = "application/json";
-pub(crate) const GZIP_TYPE: &str = "application/gzip";
+const JSON_TYPE: &str = "application/json";
+const GZIP_TYPE: &str = "application/gzip";
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// The maximum number of old files that one command deletes. The other keys remain for the largest transaction.

@@ -70,6 +70,7 @@ pub(crate) enum Role {
     ParentList,
     List,
     Manifest,
+    Metadata,
 }
 
 /// Reads each file at most once in each role.

@@ -78,6 +78,13 @@ pub fn file_sizes(manifest: &[u8], memory_max: usize) -> Result<Vec<FileSize>> {
     Ok(files)
 }
 
+/// Returns whether `start` begins with an Avro header whose schema has field IDs. Iceberg requires them of its writers.
+pub fn avro_has_field_ids(start: &[u8]) -> bool {
+    const FIELD_ID: &[u8] = br#""field-id""#;
+    let header = start.strip_prefix(MAGIC).and_then(|rest| read_header(&mut Decoder::new(rest)).ok());
+    header.is_some_and(|(schema, _)| schema.windows(FIELD_ID.len()).any(|part| part == FIELD_ID))
+}
+
 fn read_paths(file: &[u8], wanted: &[(&[i64], Role)], memory_max: usize) -> Result<Vec<String>> {
     let mut paths = Vec::new();
     read_rows(file, wanted, memory_max, &mut |row| {

@@ -1,31 +1,30 @@
 //! Recognizes what a sweep must keep although the table does not reference it.
 //!
 //! A sweep deletes a file only if an Iceberg writer has produced it, and only if no other catalog commits to the table.
-//! The name identifies most files. Other programs also name Parquet files by a UUID, but give the columns no field IDs.
+//! Other programs also name files by a UUID. Unless a name has the numbers of a task, the content must show the writer.
 //!
 //! The files of another catalog look like the table's own, so its metadata files are the only evidence. A metadata file
 //! anywhere in the location is foreign if all of this holds:
 //!
-//! * It is neither the table's current file nor in its metadata log.
-//! * This catalog has not written it. From feature level 9 on, the catalog marks its files. A file needs only the
-//!   catalog's content type if it is older than all marked ones, or states such a time, as a restored file does.
+//! * It is neither the table's current file nor one of its ancestors, to which a chain of metadata logs leads.
+//! * It lacks the mark that this catalog gives its files from feature level 9 on.
 //! * It was stored after the table's claim, or states a time after the start of the metadata log. Otherwise it belongs
 //!   to the table's history before its registration.
 //!
 //! The property `stonecrop.sweep.enabled=all` skips all checks.
 
-use std::collections::BTreeSet;
-
 use iceberg::{Kind, Metadata};
 use meta::warehouse::claim_key;
 use parquet_file::{TAIL_SIZE, footer_size, has_field_ids};
-use store::list::ListedObject;
+use store::ByteRange;
 
-use crate::attempt::{Attempt, CONTENT_TYPE, WRITER};
+use crate::attempt::{Attempt, WRITER};
+use crate::catalog::contended;
 use crate::error::{Error, Result};
 use crate::location::SWEEP_PROPERTY;
-use crate::metadata_file::{GZIP_TYPE, JSON_TYPE};
+use crate::memory::Reserved;
 use crate::record::Entry;
+use crate::references::{Role, Visited};
 use crate::{metadata_file, staged};
 
 const METADATA_EXTENSIONS: [&str; 2] = [metadata_file::EXTENSION, ".metadata.json.gz"];
@@ -37,11 +36,15 @@ const UUID: &[u8] = b"00000000-0000-0000-0000-000000000000";
 /// The maximum size of a Parquet footer that is read.
 const FOOTER_SIZE_MAX: usize = 16 << 20;
 
+/// The maximum size of an Avro header that is read.
+const HEADER_SIZE_MAX: usize = 1 << 20;
+
+const PUFFIN_MAGIC: &[u8] = b"PFA1";
+
 /// Returns whether the last part of `key` is a name that Iceberg writers generate.
 pub(super) fn has_generated_name(key: &str) -> bool {
     let name = key.rsplit('/').next().unwrap_or(key);
-    let fits = |(byte, form): (&u8, &u8)| if *form == b'-' { *byte == b'-' } else { byte.is_ascii_hexdigit() };
-    let has_uuid = name.as_bytes().windows(UUID.len()).any(|part| part.iter().zip(UUID).all(fits));
+    let has_uuid = name.as_bytes().windows(UUID.len()).any(is_uuid);
     if let Some(stem) = METADATA_EXTENSIONS.iter().find_map(|extension| name.strip_suffix(extension)) {
         return has_uuid || stem.trim_end_matches(".gz").strip_prefix('v').is_some_and(is_number);
     }
@@ -53,29 +56,54 @@ pub(super) fn has_generated_name(key: &str) -> bool {
     !is_plain && (is_manifest || has_uuid && OTHER_EXTENSIONS.iter().any(|extension| name.ends_with(extension)))
 }
 
+fn is_uuid(text: &[u8]) -> bool {
+    let fits = |(byte, form): (&u8, &u8)| if *form == b'-' { *byte == b'-' } else { byte.is_ascii_hexdigit() };
+    text.len() == UUID.len() && text.iter().zip(UUID).all(fits)
+}
+
 fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// Returns whether a file with a generated name may be a Parquet file of another program. That includes a file that
-/// cannot be read now.
-pub(super) async fn may_be_plain_parquet(attempt: &Attempt<'_>, file: &ListedObject) -> bool {
-    let name = file.key.rsplit('/').next().unwrap_or(&file.key);
-    // Only the Iceberg libraries start a name with the number of a task, so most files need no read.
-    let has_task_number = name.split_once('-').is_some_and(|(task, _)| task.len() == 5 && is_number(task));
-    if has_task_number || !name.ends_with(".parquet") || file.size < TAIL_SIZE {
-        return false;
+/// Returns whether `name` starts like a data file of the Iceberg libraries: `PARTITION-TASK-UUID`.
+fn has_task_numbers(name: &str) -> bool {
+    let [partition, task, rest] = name.splitn(3, '-').collect::<Vec<_>>()[..] else { return false };
+    let has_uuid = rest.as_bytes().get(..UUID.len()).is_some_and(is_uuid);
+    partition.len() == 5 && is_number(partition) && is_number(task) && has_uuid
+}
+
+/// Returns whether a file with a generated name evidently comes from an Iceberg writer. One that cannot be read now
+/// does not.
+pub(super) async fn has_iceberg_writer(attempt: &Attempt<'_>, key: &str) -> bool {
+    // Most files need no read. A metadata file has passed `refuse_other_catalog`.
+    if has_task_numbers(key.rsplit('/').next().unwrap_or(key)) || is_metadata(key) {
+        return true;
     }
-    let Ok(tail) = attempt.read_end(&file.key, TAIL_SIZE, FOOTER_SIZE_MAX).await else { return true };
-    let Some(size) = footer_size(&tail) else { return true };
-    let footer = attempt.read_end(&file.key, u64::from(size) + TAIL_SIZE, FOOTER_SIZE_MAX).await;
-    let Ok(footer) = footer else { return true };
-    !attempt.memory.run(footer.len(), move || has_field_ids(&footer)).await
+    let read_start = |size: usize| attempt.read_range(key, ByteRange::Between(0, size as u64 - 1), size);
+    let read_end = |size| attempt.read_range(key, ByteRange::Last(size), FOOTER_SIZE_MAX);
+    match key.rsplit('.').next() {
+        Some("parquet") => {
+            let Some(size) = read_end(TAIL_SIZE).await.ok().and_then(|tail| footer_size(&tail)) else { return false };
+            let Ok(footer) = read_end(u64::from(size) + TAIL_SIZE).await else { return false };
+            attempt.memory.run(footer.len(), move || has_field_ids(&footer)).await
+        }
+        Some("avro") => {
+            let Ok(start) = read_start(HEADER_SIZE_MAX).await else { return false };
+            attempt.memory.run(start.len(), move || iceberg::avro_has_field_ids(&start)).await
+        }
+        Some("puffin" | "stats") => read_start(PUFFIN_MAGIC.len()).await.is_ok_and(|start| start == PUFFIN_MAGIC),
+        // The field IDs of an ORC file are in a compressed footer, for which there is no reader.
+        _ => false,
+    }
 }
 
 /// Fails if the table's location has a metadata file of another catalog.
 pub(super) async fn refuse_other_catalog(attempt: &Attempt<'_>, entry: &Entry, metadata: &Metadata) -> Result<()> {
     let Some(key) = foreign_metadata(attempt, entry, metadata).await? else { return Ok(()) };
+    // During an upgrade, the file may be that of a concurrent commit to this catalog.
+    if !attempt.is_current().await? {
+        return Err(contended());
+    }
     Err(Error::Invalid(format!(
         "Another catalog may commit to this table, because it has written {key}. No file was deleted. If that \
          catalog's changes are not needed, delete its metadata files. Otherwise set the property {SWEEP_PROPERTY}=false"
@@ -87,33 +115,62 @@ async fn foreign_metadata(attempt: &Attempt<'_>, entry: &Entry, metadata: &Metad
     let Some((oldest_millis, _)) = metadata.history_millis() else { return Ok(None) };
     let folder = attempt.names.folder(&entry.location)?;
     let current = attempt.names.required_key_in(&folder, &entry.metadata)?;
-    let log = metadata.metadata_log().into_iter().filter_map(|path| attempt.names.key(path).ok().flatten());
-    let known: BTreeSet<_> = log.chain([current]).collect();
     let Some(claim) = attempt.open(&claim_key(&folder)).await?.map(|claim| claim.object) else { return Ok(None) };
-    let claimed = claim.modified.0;
-    let marked =
-        if claim.user_metadata.contains_key(WRITER) { claimed } else { first_marked(attempt, current).await? };
-    let marked = marked.max(claimed);
+    let mut ancestors = Ancestors { folder: folder.clone(), ..Ancestors::default() };
+    ancestors.add(attempt, metadata)?;
     let mut next = Some(String::new());
     while let Some(after) = next {
         let (files, rest) = staged::list(attempt, &folder, after).await?;
-        for file in files.into_iter().filter(|file| is_metadata(&file.key) && !known.contains(file.key.as_str())) {
-            let Some(object) = attempt.open(&file.key).await?.map(|reader| reader.object) else { continue };
-            let (key, stored) = (&file.key, file.modified.0);
-            let is_foreign = if object.user_metadata.contains_key(WRITER) {
-                false
-            } else if object.headers.get(CONTENT_TYPE).is_some_and(|it| it == JSON_TYPE || it == GZIP_TYPE) {
-                marked < stored && i64::try_from(marked).unwrap_or(i64::MAX) < updated_millis(attempt, key).await?
-            } else {
-                claimed < stored || oldest_millis < updated_millis(attempt, key).await?
-            };
-            if is_foreign {
-                return Ok(Some(file.key));
+        for file in files.into_iter().filter(|file| is_metadata(&file.key) && file.key != current) {
+            let key = file.key;
+            if ancestors.found.contains(Role::Metadata, &key)
+                || attempt.open(&key).await?.is_none_or(|reader| reader.object.user_metadata.contains_key(WRITER))
+                || ancestors.search(attempt, &key).await?
+            {
+                continue;
+            }
+            let is_newer = |file: Reserved<Metadata>| file.value.history_millis().is_none_or(|it| oldest_millis < it.1);
+            if claim.modified.0 < file.modified.0 || is_newer(read_metadata(attempt, &key).await?) {
+                return Ok(Some(key));
             }
         }
         next = rest;
     }
     Ok(None)
+}
+
+/// The earlier metadata files of a table. The oldest file of each metadata log has the log of the preceding ones.
+#[derive(Default)]
+struct Ancestors {
+    folder: String,
+    found: Visited,
+    /// The keys that the last log has added, oldest first.
+    unread: Vec<String>,
+}
+
+impl Ancestors {
+    fn add(&mut self, attempt: &Attempt<'_>, metadata: &Metadata) -> Result<()> {
+        for key in metadata.metadata_log().into_iter().filter_map(|path| attempt.names.key(path).ok().flatten()) {
+            // The log of a registered table is unchecked, and may name any path.
+            if key.starts_with(&self.folder) && self.found.insert(attempt.memory, Role::Metadata, key)? {
+                self.unread.push(key.to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether `wanted` is an ancestor. Reads older logs until it is found.
+    async fn search(&mut self, attempt: &Attempt<'_>, wanted: &str) -> Result<bool> {
+        while !self.unread.is_empty() && !self.found.contains(Role::Metadata, wanted) {
+            for key in std::mem::take(&mut self.unread) {
+                if attempt.open(&key).await?.is_some() {
+                    self.add(attempt, &read_metadata(attempt, &key).await?.value)?;
+                    break;
+                }
+            }
+        }
+        Ok(self.found.contains(Role::Metadata, wanted))
+    }
 }
 
 /// Returns whether `key` may be a metadata file. Other programs also use the extension, for example for sidecar files.
@@ -122,30 +179,10 @@ fn is_metadata(key: &str) -> bool {
         && (has_generated_name(key) || key.contains("/metadata/"))
 }
 
-/// Returns when the oldest marked metadata file beside the file `current` was stored, or the maximum if there is none.
-async fn first_marked(attempt: &Attempt<'_>, current: &str) -> Result<u64> {
-    let (mut first, mut next) = (u64::MAX, Some(String::new()));
-    while let Some(after) = next {
-        let (files, rest) = staged::list(attempt, current.trim_end_matches(|letter| letter != '/'), after).await?;
-        for file in files {
-            if file.modified.0 < first
-                && is_metadata(&file.key)
-                && attempt.open(&file.key).await?.is_some_and(|it| it.object.user_metadata.contains_key(WRITER))
-            {
-                first = file.modified.0;
-            }
-        }
-        next = rest;
-    }
-    Ok(first)
-}
-
-/// Returns the time of the commit that a metadata file states.
-async fn updated_millis(attempt: &Attempt<'_>, key: &str) -> Result<i64> {
+async fn read_metadata(attempt: &Attempt<'_>, key: &str) -> Result<Reserved<Metadata>> {
     let (json, _) = metadata_file::read(attempt, key).await?;
     let metadata = attempt.memory.parse(json, |json| Ok(Metadata::parse(Kind::Table, json)?)).await;
-    let history = metadata.map_err(|error| error.in_file(key))?.value.history_millis();
-    Ok(history.map_or(i64::MAX, |(_, updated)| updated))
+    metadata.map_err(|error| error.in_file(key))
 }
 
 #[cfg(test)]

@@ -174,7 +174,7 @@ impl Marks {
         while 0 < self.unmarked_count && self.scope.after.as_ref().is_some_and(|after| *after < self.last) {
             for file in self.scope.next_page(attempt, PAGE_SIZE).await? {
                 let is_orphan = self.is_unmarked(&file.key)
-                    && (self.scope.takes_all || !Box::pin(foreign::may_be_plain_parquet(attempt, &file)).await);
+                    && (self.scope.takes_all || Box::pin(foreign::has_iceberg_writer(attempt, &file.key)).await);
                 orphans.extend(is_orphan.then_some(file));
                 if limit <= orphans.len() {
                     self.scope.after = orphans.last().map(|file| file.key.clone());
