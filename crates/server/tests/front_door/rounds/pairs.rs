@@ -54,14 +54,20 @@ async fn last_writer_wins_must_be_requested_and_preserves_the_loser() {
     assert!(matches!((loser.text(), winner.text()), ("1", "2") | ("2", "1")), "{loser:?} {winner:?}");
 }
 
-#[tokio::test]
-async fn an_interrupted_pair_loses_no_write_and_revives_no_deleted_object() {
+/// Returns a verified pair whose buckets have the objects `keys`.
+async fn paired(keys: &[&str]) -> Clusters {
     let clusters = Clusters::open().await;
-    for key in ["a", "b", "c"] {
+    for key in keys {
         clusters.here.store(key, "old").await;
     }
     clusters.pair(Overwrites::LastWriterWins).await.unwrap();
     assert_eq!(clusters.round().await, TargetState::Proven);
+    clusters
+}
+
+#[tokio::test]
+async fn an_interrupted_pair_loses_no_write_and_revives_no_deleted_object() {
+    let clusters = paired(&["a", "b", "c"]).await;
     clusters.here.remove("a").await;
     clusters.there.remove("b").await;
     // A write takes precedence over a concurrent deletion.
@@ -75,12 +81,7 @@ async fn an_interrupted_pair_loses_no_write_and_revives_no_deleted_object() {
 
 #[tokio::test]
 async fn repeating_the_pairing_revives_no_deleted_object() {
-    let clusters = Clusters::open().await;
-    for key in ["a", "b", "c"] {
-        clusters.here.store(key, "old").await;
-    }
-    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
-    assert_eq!(clusters.round().await, TargetState::Proven);
+    let clusters = paired(&["a", "b", "c"]).await;
     clusters.here.remove("a").await;
     clusters.there.remove("b").await;
     clusters.pair(Overwrites::LastWriterWins).await.unwrap();
@@ -95,12 +96,7 @@ async fn repeating_the_pairing_revives_no_deleted_object() {
 
 /// Returns a pair that has been verified. Since then, each side has deleted one object and written another.
 async fn diverged() -> Clusters {
-    let clusters = Clusters::open().await;
-    for key in ["a", "b"] {
-        clusters.here.store(key, "old").await;
-    }
-    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
-    assert_eq!(clusters.round().await, TargetState::Proven);
+    let clusters = paired(&["a", "b"]).await;
     for (side, deleted, written) in [(&clusters.here, "a", "here"), (&clusters.there, "b", "there")] {
         side.remove(deleted).await;
         side.store(written, "new").await;
@@ -348,10 +344,7 @@ async fn the_status_of_a_pair_names_a_partner_whose_snapshots_may_expire() {
 
 #[tokio::test]
 async fn a_deposed_leader_whose_pass_was_replaced_revives_no_deleted_object() {
-    let clusters = Clusters::open().await;
-    clusters.here.store("deleted", "old").await;
-    clusters.pair(Overwrites::LastWriterWins).await.unwrap();
-    assert_eq!(clusters.round().await, TargetState::Proven);
+    let clusters = paired(&["deleted"]).await;
     clusters.there.store("new", "1").await;
 
     // The second leader finds a pass without a snapshot, and replaces it.
