@@ -66,10 +66,10 @@ pub trait Source: Sync {
         async { Ok(false) }
     }
 
-    /// Returns whether object ACLs are copied to the replica. Without the source bucket's settings they could grant
-    /// public access.
-    fn has_acls(&self) -> bool {
-        false
+    /// Returns the ACL that the replica gets for a version with the ACL `stored`. Without the source bucket's settings,
+    /// that one could grant public access.
+    fn acl(&self, _stored: String) -> Option<String> {
+        None
     }
 }
 
@@ -230,7 +230,7 @@ impl<S: Source> Reconciler<'_, S> {
         match (change.before, change.after) {
             (Some(had), Some(wanted)) if had.is_same(&wanted) => None,
             (had, Some(mut wanted)) => {
-                wanted.local.acl.take_if(|_| !self.source.has_acls());
+                wanted.local.acl = wanted.local.acl.take().and_then(|stored| self.source.acl(stored));
                 let pieces = wanted.pieces_beyond(had.as_ref());
                 Some(Write::Put(Box::new(wanted), pieces))
             }

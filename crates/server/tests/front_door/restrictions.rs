@@ -157,6 +157,14 @@ pub async fn key_of_user(door: &Door, statements: &[Value]) -> NewAccessKey {
     door.identities.users().create_access_key(holder, None).await.unwrap()
 }
 
+/// Lets another account write to `bucket`: the private object `theirs`, and `given`, which the owner may read.
+pub async fn store_for_other_account(door: &Door) {
+    let grant = format!("id=\"{}\"", door.other_account().canonical_id());
+    succeed(door.put("/bucket?acl").header("x-amz-grant-write", &grant)).await;
+    succeed(door.put("/bucket/theirs").body("private").by_other()).await;
+    succeed(door.put("/bucket/given").header("x-amz-acl", "bucket-owner-read").body("shared").by_other()).await;
+}
+
 /// Makes `bucket` a fork of `origin`, which has the secret object and the open one.
 pub async fn fork_bucket_from_origin(door: &Door) {
     for call in [

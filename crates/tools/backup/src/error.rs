@@ -60,6 +60,9 @@ pub enum Error {
          it (`stonecrop public s3://BUCKET none`), or specify a new bucket with --into"
     )]
     Public,
+    /// A copy under another name would lack restrictions of the saved bucket. The message states the remedy.
+    #[error("nothing was restored, because the copy would lack the restrictions of the saved bucket: {0}")]
+    Unrestricted(&'static str),
     /// The target bucket of a restore holds other objects. The backup can be restored under another name.
     #[error(
         "the bucket exists and contains other objects, which a restore never replaces: specify another bucket with \

@@ -13,6 +13,7 @@
 mod bodies;
 mod bucket_writer;
 mod continuity;
+mod copy;
 mod error;
 mod file_name;
 mod key;

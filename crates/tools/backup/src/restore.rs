@@ -14,19 +14,16 @@ use replication_client::{
     Bytestream, Failures, Peer, ReadabilityStatus, Reconciler, Repaired, Source, request_cluster,
 };
 use replication_wire::protocol::{
-    Acquire, BATCH_COUNT_MAX, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Settings,
-    Versioning,
+    Acquire, BATCH_COUNT_MAX, Cluster, Description, Excerpt, FencingToken, LifecycleRules, Receive, Versioning,
 };
 use replication_wire::readability::Depth;
-use replication_wire::settings::{
-    ACL, ENCRYPTION, KINDS, LIFECYCLE, ORIGINS, Offer, POLICY, SERVICES, TABLE_MAINTENANCE,
-};
+use replication_wire::settings::{ACL, ENCRYPTION, KINDS, LIFECYCLE, Offer, POLICY, SERVICES, TABLE_MAINTENANCE};
 use replication_wire::{Change, Encryption, Name, Page, Piece, Record, Span, SseC};
 use s3_client::Service;
 use s3_wire::xml::Element;
-use serde_json::{Value as Json, json};
 
 use crate::bodies::Bodies;
+use crate::copy;
 use crate::error::{Error, Result};
 use crate::point::{Entry, Index, Point, SavedBucket};
 use crate::repository::{READS_AT_ONCE, Repository};
@@ -169,13 +166,12 @@ impl Repository {
         if keeps_own_grants(bucket, index, target).await? && !is_private().await {
             return Err(Error::Public);
         }
+        let restrictions =
+            if target == Target::Copy { Some(copy::prepare(bucket, name, index, expected).await?) } else { None };
         let binding = FencingToken { source, round: expected.map_or(1, |found| found.round.saturating_add(1)) };
         acquire(bucket, Acquire { expected, binding, versioning: index.versioning, overwrites: false }, index, target)
             .await?;
-        match target {
-            Target::Original(_) => bucket.order(&Receive::Protect(index.settings.clone())).await?,
-            Target::Copy => restrict(bucket, name, index).await?,
-        }
+        bucket.order(&restrictions.map_or_else(|| Receive::Protect(index.settings.clone()), Receive::Restrict)).await?;
         let reconciler = Reconciler { env: &self.env, source: &copy, target: bucket, binding, base: None };
         let mut failures = reconciler.send().await?;
         let changed_encryption = copy.changed_encryption().await;
@@ -344,29 +340,6 @@ async fn acquire(bucket: &Peer, acquire: Acquire, index: &Index, target: Target)
     }
 }
 
-/// Makes the saved bucket `name` an origin of `copy`, with its saved denials and those that it has in the cluster now.
-/// Release 0.8 ignores them.
-async fn restrict(copy: &Peer, name: &str, index: &Index) -> replication_client::Result<()> {
-    let current = match (Peer { bucket: name.to_owned(), ..copy.clone() }).settings().await {
-        Err(error) if error.has_code("NoSuchBucket") || error.has_code("AccessDenied") => None,
-        found => (name != copy.bucket).then_some(found?),
-    };
-    let mut origins = Vec::<Json>::new();
-    for Settings { configurations, .. } in current.iter().chain([&index.settings]) {
-        if let Some(text) = configurations.get(&ORIGINS) {
-            origins.append(&mut serde_json::from_str(text).map_err(replication_client::Error::of_source)?);
-        }
-        origins.push(json!({ "name": name, "denials": configurations.get(&POLICY) }));
-    }
-    let configurations = [(ORIGINS, Json::from(origins).to_string())].into();
-    let settings = Settings { configurations, ..index.settings.clone() };
-    let offer = Offer { bucket: name.to_owned(), versioning: index.versioning, settings, omitted: Vec::new() };
-    match copy.order(&Receive::Restrict(offer)).await {
-        Err(error) if error.is_unknown_request() => Ok(()),
-        ordered => ordered,
-    }
-}
-
 /// Returns the names of the backup's settings that the bucket does not have.
 async fn missing_settings(
     bucket: &Peer,
@@ -482,7 +455,7 @@ impl Source for Saved<'_> {
         self.lost.lock().is_empty()
     }
 
-    fn has_acls(&self) -> bool {
-        self.target != Target::Copy
+    fn acl(&self, stored: String) -> Option<String> {
+        if self.target == Target::Copy { copy::acl(&stored, &self.index.settings) } else { Some(stored) }
     }
 }
