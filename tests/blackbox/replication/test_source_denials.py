@@ -2,13 +2,15 @@
 
 import hashlib
 import json
+from pathlib import Path
 
 import pytest
 
 from support.errors import code
 from support.identities import allow, deny, policy
-from support.replicas import promote, visit
+from support.replicas import OLDER, promote, visit, with_vault
 from support.sites import Side
+from support.stonecrop import Server, admin
 from support.two_sites import add_site
 
 pytestmark = [pytest.mark.first_answer, pytest.mark.one_process]
@@ -71,6 +73,30 @@ def test_a_plan_revokes_its_policy_at_a_replica_and_keeps_the_denials(here, ther
     for access, status in ("public", 200), ("private", 403):
         restart(access)
         assert visit(there, "payroll/open") == status and is_denied(there)
+
+
+@pytest.mark.parametrize("is_shared", [False, True], ids=["inherited", "shared"])
+def test_an_applied_plan_keeps_the_denials_that_have_no_mark(here: Side, there: Side, tmp_path: Path, is_shared: bool) -> None:
+    replicate(here)
+    if is_shared:
+        there.s3.put_bucket_policy(Bucket="payroll", Policy=policy(*json.loads(DENIAL)["Statement"], GRANT))
+    file = tmp_path / "plan.json"
+    file.write_text(json.dumps({"buckets": [{"name": "payroll", "access": "download"}]}))
+    admin(there.server.admin_port, "apply", str(file)).check_returncode()
+    assert [visit(there, f"payroll/{key}") for key in ("open", "secret")] == [200, 403]
+
+
+@pytest.mark.older_binary
+@pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
+def test_an_older_server_gets_no_copy_without_its_denials(here: Side, tmp_path: Path) -> None:
+    replicate(here)
+    with_vault(here).run("backup", "run", "vault", "payroll")
+    older = Server(tmp_path / "older", binary=OLDER).start()
+    try:
+        here.run("backup", "restore", "vault", "payroll", "--into", "copy", "--endpoint", older.endpoint, code=1)
+        assert code(older.client().head_object, Bucket="copy", Key="secret") == "404"
+    finally:
+        older.stop()
 
 
 def test_an_empty_coordinator_gets_the_denials_of_its_partner(here, there):

@@ -229,10 +229,12 @@ def test_the_forced_removal_of_a_bucket_sends_no_deletion(here, there, link, fla
     bucket = here.bucket({"key": b"1"})
     here.run("replicate", bucket, "tokyo", *flags)
     here.wait(bucket)
-    user = here.root.user(f"cleaner-{bucket}", allow("s3:*"))
-    keys = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}
-    here.run("rb", "--force", f"s3://{bucket}", code=1, said="would empty its replicas too", **keys)
-    assert contents(here.s3, bucket) == {"key": b"1"}
+    for name, actions in ("admin", "s3:*"), ("cleaner", ["s3:List*", "s3:Delete*"]):
+        user = here.root.user(f"{name}-{bucket}", allow(actions))
+        keys = {"AWS_ACCESS_KEY_ID": user.access_key, "AWS_SECRET_ACCESS_KEY": user.secret_key}
+        here.run("rb", "--force", f"s3://{bucket}", code=1, said="would empty its replicas too", **keys)
+        assert contents(here.s3, bucket) == {"key": b"1"}
+        here.run("rb", "--force", f"s3://{here.bucket({'key': b'1'})}", **keys)
     here.run("rb", "--force", f"s3://{bucket}")
     assert code(here.s3.head_bucket, Bucket=bucket) == "404"
     # The next round ends the replication.

@@ -22,6 +22,8 @@ pub struct Error {
 pub enum Reason {
     /// `BucketNotEmpty`: the bucket has snapshots.
     HasSnapshots,
+    /// `BucketNotEmpty`: the deletion of the objects would reach a replica or a partner.
+    IsReplicated,
     /// `InvalidRequest`: the replication message is damaged, or of a newer release.
     UnknownMessage,
     /// `InvalidRequest`: the listener accepts only HTTPS.
@@ -46,7 +48,7 @@ impl Reason {
             Self::HasSnapshots => Some("The bucket you tried to delete has snapshots"),
             Self::UnknownMessage => Some("a message is damaged, or of a newer release"),
             Self::HttpsRequired => Some("accepts only HTTPS"),
-            Self::Undone => None,
+            Self::IsReplicated | Self::Undone => None,
         };
         let is_in_message = || text("Message").zip(released).is_some_and(|(message, part)| message.contains(part));
         text(Self::ELEMENT).map_or_else(is_in_message, |name| name == self.name())

@@ -4,11 +4,17 @@
 
 mod inventories;
 mod lineage;
+mod renaming;
 mod settings;
+mod source_denials;
+mod withheld;
 
 pub use inventories::read_inventories;
 pub use lineage::Lineage;
+pub use renaming::renamed_policy;
 pub use settings::{BucketAccess, Settings, SettingsCache, kind, read};
+pub use source_denials::{closed_policy, source_denials};
+pub use withheld::is_withheld;
 
 /// Why a bucket cannot be read or changed.
 #[derive(Debug, thiserror::Error)]

@@ -217,14 +217,17 @@ impl Buckets<'_> {
         Ok(document.map(|document| String::from_utf8_lossy(&document).into_owned()))
     }
 
-    /// Sets or removes a configuration. A policy keeps the statements that a replication source has added.
+    /// Sets or removes a configuration. A policy keeps the Deny statements of a replication source.
     pub(crate) async fn change(&self, bucket: &Bucket, of: ConfigurationKind, text: Option<&str>) -> Result<Attempt> {
         let mut text = text.map(str::to_owned);
         if of == kind::<BucketPolicy>() {
             let added = PolicyStatements::of(self.stored(bucket, of).await?.as_deref()).added();
-            let planned = PolicyStatements::of(text.as_deref());
-            if !planned.has_denials(&added) {
-                text = planned.with_denials(&added).and_then(|joined| joined.write(&bucket.name));
+            for kept in [added, bucket_access::source_denials(self.store, bucket).await?] {
+                let planned = PolicyStatements::of(text.as_deref());
+                if planned.has_denials(&kept) {
+                    continue;
+                }
+                text = planned.with_denials(&kept).and_then(|joined| joined.write(&bucket.name));
                 if text.is_none() {
                     let reason = "the Deny statements of the bucket's replication source do not fit into this policy";
                     return Ok(Attempt::Refused(reason.to_owned()));

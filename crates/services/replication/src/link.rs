@@ -6,7 +6,7 @@ use bucket_config::{Document, Replication, ReplicationRule};
 use replication_client::Failures;
 use replication_wire::SetDigest;
 use replication_wire::protocol::{FencingToken, SnapshotPin};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
 
 use crate::error::{Error, Result};
@@ -30,7 +30,8 @@ pub enum Existing {
     /// Replication takes over the target bucket and overwrites its objects. This permission applies only once.
     Overwrite,
     /// Replication must create the target bucket, or already be its source. Even an empty bucket is refused, because
-    /// the site's key may have rights on it that the requesting user lacks.
+    /// the site's key may have rights on it that the requesting user lacks. This is the policy of all users except
+    /// the operator.
     RefuseEvenEmpty,
 }
 
@@ -57,6 +58,10 @@ pub(crate) struct Link {
     /// The error of the last replication round.
     pub(crate) error: Option<String>,
     pub(crate) failures: Failures,
+    /// Whether a user other than the operator has set the rules. The private objects of other accounts are then not
+    /// sent.
+    #[serde(skip_serializing_if = "std::ops::Not::not", deserialize_with = "false_if_absent")]
+    pub(crate) is_limited: bool,
 }
 
 /// The last state that was replicated completely, as a pinned snapshot on each side.
@@ -88,6 +93,9 @@ impl Link {
 
     fn configure(&mut self, replication: Option<&Replication>, existing: Existing) {
         let configuration = replication.map(Document::write);
+        // Repeating the operator's rules does not limit them.
+        self.is_limited =
+            existing == Existing::RefuseEvenEmpty && (self.is_limited || self.configuration != configuration);
         if self.configuration != configuration {
             (self.configuration, self.base, self.existing) = (configuration, None, existing);
         } else if self.existing == Existing::RefuseEvenEmpty {
@@ -111,6 +119,16 @@ impl Sites {
             all.rules.extend(rules);
         }
         Ok((!all.rules.is_empty()).then_some(all))
+    }
+
+    /// Returns whether deletions in `bucket` can reach a replica or a partner.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Store`].
+    pub async fn is_replicated(&self, bucket: &Bucket) -> Result<bool> {
+        let is_paired = self.store.records().pairing(bucket).await?.is_paired || self.pair_of(bucket).await?.is_some();
+        Ok(is_paired || self.rules(bucket).await?.is_some())
     }
 
     /// Replaces all rules of a bucket. A target that no rule refers to any more keeps its data.
@@ -268,6 +286,7 @@ impl Sites {
             base: None,
             error: None,
             failures: Failures::default(),
+            is_limited: false,
         };
         Ok(Stored::new(format!("{}{}/{site}/{target}", Link::PREFIX, bucket.id.0), link))
     }
@@ -276,4 +295,9 @@ impl Sites {
 pub(crate) fn check_target_name(target: &str) -> Result<()> {
     let is_valid = s3_wire::is_valid_bucket_name(target) && !target.contains(SNAPSHOT_SEPARATOR);
     if is_valid { Ok(()) } else { Err(Error::Invalid("the name of the target bucket is invalid")) }
+}
+
+/// Decodes the last field of a link, before which the documents of release 0.8 end.
+fn false_if_absent<'de, D: Deserializer<'de>>(input: D) -> std::result::Result<bool, D::Error> {
+    Ok(bool::deserialize(input).unwrap_or_default())
 }

@@ -3,7 +3,7 @@
 //! The owner may have withdrawn such an ACL since the snapshot. A key-by-key restore, which sets no ACL, then replaces
 //! the atomic one.
 
-use iam::acl::{Acl, Grantee, Permission};
+use iam::acl::{Acl, Grantee};
 use store::snapshot::{Attribute, Effect};
 
 use super::{Authorizer, BucketAccess};
@@ -42,12 +42,4 @@ impl ReturningAcls {
         self.counts_public && acl.is_public()
             || self.counts_accounts && acl.grants.iter().any(|grant| is_other(&grant.grantee))
     }
-}
-
-/// Returns whether the object with the stored `acl` belongs to another account that withholds it from `bucket_owner`.
-pub(crate) fn is_withheld(acl: Option<&str>, bucket_owner: &str) -> bool {
-    let Some(text) = acl else { return false };
-    let Ok(acl) = bucket_config::acl::of_object(text) else { return true };
-    let reads = |permission| matches!(permission, Permission::Read | Permission::FullControl);
-    super::snapshot::acl(acl, bucket_owner).is_some_and(|acl| !acl.grants.iter().any(|grant| reads(grant.permission)))
 }

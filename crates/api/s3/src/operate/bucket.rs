@@ -7,6 +7,7 @@ use http::header::LOCATION;
 use http::{HeaderName, StatusCode};
 use iam::acl::Acl;
 use iam::{Action, ObjectOwnership};
+use s3_wire::Reason;
 use s3_wire::xml::{Element, Writer};
 use store::bucket::{Bucket, ConfigurationKind, NewBucket, SNAPSHOT_SEPARATOR, deleted};
 
@@ -201,7 +202,12 @@ pub(super) async fn head_bucket(frontend: &Permitted<'_>, request: Request) -> R
 /// DeleteBucket.
 pub(super) async fn delete_bucket(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
     let deletion = |bucket| async move { frontend.store.buckets().delete(&bucket).await };
-    Box::pin(frontend.store.snapshots().with_cleanup(request.found(), deletion)).await?;
+    let deleted = Box::pin(frontend.store.snapshots().with_cleanup(request.found(), deletion)).await;
+    // A client that empties the bucket next may lack the permission to read the replication rules.
+    if matches!(deleted, Err(store::Error::BucketNotEmpty)) && frontend.sites.is_replicated(request.found()).await? {
+        return Err(Error::new(ErrorCode::BucketNotEmpty).detail(Reason::ELEMENT, Reason::IsReplicated.name()));
+    }
+    deleted?;
     log_if_pinned(&request, request.found(), "deleted");
     Ok(response::empty(StatusCode::NO_CONTENT))
 }

@@ -1,21 +1,19 @@
 //! Management of sites and bucket replication, through the S3 API and through the requests of `stonecrop replicate`.
 
-use bucket_config::{BucketPolicy, Document, Replication, ReplicationRule};
+use bucket_config::{Replication, ReplicationRule};
 use http::StatusCode;
 use iam::{Account, Action};
 use replication::{Existing, Overwrites};
-use replication_wire::settings::ORIGINS;
 use s3_wire::extension::Request as _;
 use s3_wire::extension::replication::{
     ChangeSite, GetReplication, Link, ListConflicts, ListSites, PauseReplication, PreviewOverwrite, ResumeReplication,
     StartReplication, StopReplication,
 };
 use store::bucket::Versioning;
-use store::snapshot::Origins;
 
 use crate::authorize::denial;
 use crate::error::{Error, ErrorCode, Result};
-use crate::operate::settings::{backup, denials, kind};
+use crate::operate::settings::denials;
 use crate::operate::{Permitted, bucket_configuration};
 use crate::protocol::{Response, response};
 use crate::request::Request;
@@ -113,34 +111,25 @@ pub(super) async fn change_replication(frontend: &Permitted<'_>, request: Reques
 
 /// Starts two-way replication. Only the operator may do so, because any writer to the site's bucket then also writes to
 /// this bucket, regardless of its policies.
-async fn pair(frontend: &Permitted<'_>, request: Request, start: StartReplication) -> Result<Response> {
+async fn pair(frontend: &Permitted<'_>, mut request: Request, start: StartReplication) -> Result<Response> {
     request.caller.require_operator()?;
     if !start.is_two_way || start.link.keeps_deleted || start.overwrites {
         let message = "last-writer-wins and recover-from require two-way, which excludes keep-deleted and overwrite";
         return Err(Error::with_message(ErrorCode::InvalidRequest, message));
     }
     let overwrites = if start.last_writer_wins { Overwrites::LastWriterWins } else { Overwrites::KeptAsVersions };
-    let target = start.link.to.as_deref().unwrap_or(request.bucket());
-    let (bucket, partner) = (request.found(), (start.link.site.as_str(), target));
+    let bucket = &request.found().clone();
+    let partner = (start.link.site.as_str(), start.link.to.as_deref().unwrap_or(&bucket.name));
     // An empty bucket gets the partner's Deny statements and origins before a round can fill it.
-    let (buckets, mut replaced) = (frontend.store.buckets(), Vec::new());
-    if let Some(offer) = Box::pin(frontend.sites.offer_of_partner(bucket, partner)).await? {
-        if let Some(text) = denials::of_partner(frontend, &request, &offer)? {
-            let policy = BucketPolicy::parse(text.as_bytes(), &bucket.name)?;
-            frontend.directory.reserve_names(policy.policy(), bucket.origin.0, &bucket.owner).await?;
-            buckets.change_configuration(bucket, kind::<BucketPolicy>(), Some(text.into_bytes())).await?;
-            replaced.push((kind::<BucketPolicy>(), None));
-        }
-        if offer.settings.configurations.contains_key(&ORIGINS) {
-            replaced.push((Origins::KIND, buckets.configuration(bucket, Origins::KIND).await?.map(Vec::from)));
-            backup::add_origins(frontend.store, bucket, &offer.settings).await?;
-        }
-    }
+    let replaced = match Box::pin(frontend.sites.offer_of_partner(bucket, partner)).await? {
+        Some(offer) => denials::restrict(frontend, &mut request, &offer).await?,
+        None => Vec::new(),
+    };
     let started = frontend.sites.start_pair(bucket, partner, overwrites, start.recovery).await;
     // After any other error, the pair may exist.
     if matches!(started, Err(replication::Error::Invalid(_) | replication::Error::Unpaired { .. })) {
         for (kind, previous) in replaced {
-            buckets.set_configuration(bucket, kind, previous).await?;
+            frontend.store.buckets().set_configuration(bucket, kind, previous).await?;
         }
     }
     started?;

@@ -3,6 +3,7 @@
 mod copies;
 mod forks;
 mod pairs;
+mod restrictions;
 mod sse_c;
 
 use std::future::{pending, ready};

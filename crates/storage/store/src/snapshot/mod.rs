@@ -43,7 +43,7 @@ pub(crate) use self::held::HeldCache;
 pub use self::journal::Attempt;
 pub use self::key_usage::KeyUsage;
 pub use self::keys::{Conflicts, KeyOutcome, Plan};
-pub use self::origins::{Origin, Origins, denials};
+pub use self::origins::{Origin, Origins, denials, only_denials};
 pub use self::readable::MissingKeys;
 pub use self::run::UnfinishedRun;
 pub use self::schedule::{Schedule, is_time_name, time_name};

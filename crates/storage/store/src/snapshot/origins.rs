@@ -220,7 +220,12 @@ fn outdated(view: &dyn View, deleted: BucketId, first: BucketId) -> meta::Result
 /// Returns a policy with the `Deny` statements of a stored bucket policy, if it has any. A policy in MinIO's dialect
 /// concerns only anonymous callers, to whom a fork grants nothing.
 pub fn denials(policy: &[u8]) -> Option<String> {
-    let mut policy = serde_json::from_slice::<Json>(policy).ok().filter(|policy| policy["Dialect"] != "MinIO")?;
+    let policy = serde_json::from_slice::<Json>(policy).ok().filter(|policy| policy["Dialect"] != "MinIO")?;
+    Some(only_denials(policy)?.to_string())
+}
+
+/// Returns `policy` with only its `Deny` statements, if it has any.
+pub fn only_denials(mut policy: Json) -> Option<Json> {
     let is_denial = |statement: &Json| statement["Effect"] == "Deny";
     let has_any = match policy.get_mut("Statement")? {
         Json::Array(all) => {
@@ -229,5 +234,5 @@ pub fn denials(policy: &[u8]) -> Option<String> {
         }
         one => is_denial(one),
     };
-    has_any.then(|| policy.to_string())
+    has_any.then_some(policy)
 }

@@ -171,6 +171,13 @@ async fn empty_bucket(shell: &Shell, bucket: &Remote, mode: Mode) -> Result<bool
 async fn remove_if_replicated(bucket: &Remote) -> Result<bool> {
     match bucket.service.call(&bucket.bucket, &GetReplication {}).await {
         Ok(status) if status.paired || !status.targets.is_empty() => {}
+        // The refusal of DeleteBucket tells it too, and needs no further permission.
+        Err(error) if error.has_code(&["AccessDenied"]) => match bucket.service.delete_bucket(&bucket.bucket).await {
+            Ok(()) => return Ok(true),
+            Err(error) if error.has_reason(Reason::IsReplicated) => {}
+            Err(error) if error.has_code(&["BucketNotEmpty"]) => return Ok(false),
+            Err(error) => return Err(bucket.error()(error)),
+        },
         Err(error) if !super::import::is_lasting(&error) && !matches!(error, s3_client::Error::NotStonecrop) => {
             return Err(bucket.error()(error));
         }

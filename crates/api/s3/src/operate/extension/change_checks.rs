@@ -3,6 +3,7 @@
 //! Each request checks its own page. A client checks all pages first with `dry-run`, and passes `checked` from each
 //! response to the next request.
 
+use bucket_access::is_withheld;
 use std::time::Duration;
 
 use bucket_config::BucketEncryption;
@@ -14,7 +15,7 @@ use store::bucket::Bucket;
 use store::snapshot::{Effect, EffectPage, Growth, MissingKeys, Plan};
 
 use crate::authorize::denial::{check_effects, may_deny_attributes, may_deny_effects};
-use crate::authorize::returning_acls::{ReturningAcls, is_withheld};
+use crate::authorize::returning_acls::ReturningAcls;
 use crate::authorize::returning_tags::ReturningTags;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;

@@ -1,5 +1,6 @@
 //! The source side of replication and backup: bucket exports and cluster-wide requests (`docs/formats/canonical.md`).
 
+use bucket_access::is_withheld;
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use iam::Action;
@@ -16,7 +17,6 @@ use store::bucket::{Bucket, NewBucket, SNAPSHOT_SEPARATOR};
 
 use super::plan_records::PlanRecords;
 use crate::authorize::kms;
-use crate::authorize::returning_acls::is_withheld;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::operate::settings::inherited::Heir;

@@ -1,12 +1,11 @@
 //! The receiving side of replication and of restores from a backup (`docs/formats/canonical.md`).
 
-use bucket_config::{BucketEncryption, BucketPolicy, acl, tags};
+use bucket_config::{BucketEncryption, acl, tags};
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream};
 use replication_wire::Record;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{Acquire, BATCH_COUNT_MAX, FencingToken, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
-use replication_wire::settings::ORIGINS;
 use store::bucket::Hlc;
 use store::replication::Payload;
 
@@ -14,9 +13,9 @@ use crate::authorize::catalog;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::operate::extension::export::encode_response;
-use crate::operate::settings::inherited::{Heir, Trust, reserve_names};
+use crate::operate::settings::inherited::{Heir, Trust};
 use crate::operate::settings::rights::{check_replaces_all, fencing_kinds, settable_kinds};
-use crate::operate::settings::{backup, denials, kind};
+use crate::operate::settings::{backup, denials};
 use crate::protocol::Response;
 use crate::protocol::header::metadata;
 use crate::request::{BucketAccess, Request};
@@ -75,15 +74,7 @@ pub(crate) async fn receive_replica(frontend: &Permitted<'_>, mut request: Reque
             if pairing.is_paired || pairing.description.binding.is_none() {
                 check_replaces_all(frontend, &request)?;
             }
-            if fencing_kinds(frontend, &request, &offer).contains(&ORIGINS) {
-                let message = "The bucket that the objects come from denies this access key. Use the root user's key";
-                return Err(Error::with_message(ErrorCode::AccessDenied, message));
-            }
-            if let Some(policy) = denials::of_partner(frontend, &request, &offer)? {
-                reserve_names(frontend, bucket, &policy).await?;
-                store.buckets().change_configuration(bucket, kind::<BucketPolicy>(), Some(policy.into_bytes())).await?;
-            }
-            backup::add_origins(store, bucket, &offer.settings).await?;
+            denials::restrict(frontend, &mut request, &offer).await?;
         }
         Receive::Keep(binding, tags) => store.records().keep(bucket, binding, &tags).await?,
         // A client of an older release does not display the settings inherited from the source, so its promotion of a

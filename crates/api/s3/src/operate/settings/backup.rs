@@ -75,7 +75,7 @@ pub(crate) async fn protect(frontend: &Permitted<'_>, bucket: &Bucket, settings:
 }
 
 /// Adds the origins in `settings` to those of `bucket`.
-pub(crate) async fn add_origins(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
+pub(super) async fn add_origins(store: &Store, bucket: &Bucket, settings: &Settings) -> Result<()> {
     let Some(text) = settings.configurations.get(&ORIGINS) else { return Ok(()) };
     Ok(store.snapshots().add_received_origins(bucket, parse_origins(text)?.0).await?)
 }

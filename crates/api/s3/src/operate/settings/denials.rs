@@ -1,9 +1,12 @@
 //! Compares the Deny statements of a replica with those of its source, and gives them to a new partner.
 
 use bucket_config::{BucketPolicy, Document, PolicyStatements};
-use replication_wire::settings::{Offer, Value};
+use replication_wire::settings::{ORIGINS, Offer, Value};
+use store::bucket::ConfigurationKind;
+use store::snapshot::Origins;
 
-use super::{rights, translation};
+use super::inherited::reserve_names;
+use super::{backup, kind, rights, translation};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::request::Request;
@@ -18,8 +21,32 @@ pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> boo
     statements(policy).has_denials(&statements(source))
 }
 
+/// Gives the requested bucket the origins of `offer`, and its Deny statements unless the bucket has a policy. Returns
+/// the previous value of each configuration that it has changed.
+pub(crate) async fn restrict(
+    frontend: &Permitted<'_>,
+    request: &mut Request,
+    offer: &Offer,
+) -> Result<Vec<(ConfigurationKind, Option<Vec<u8>>)>> {
+    if rights::fencing_kinds(frontend, request, offer).contains(&ORIGINS) {
+        let message = "The bucket that the objects come from denies this access key. Use the root user's key";
+        return Err(Error::with_message(ErrorCode::AccessDenied, message));
+    }
+    let (buckets, bucket, mut replaced) = (frontend.store.buckets(), request.found(), Vec::new());
+    if let Some(policy) = of_partner(frontend, request, offer)? {
+        reserve_names(frontend, bucket, &policy).await?;
+        buckets.change_configuration(bucket, kind::<BucketPolicy>(), Some(policy.into_bytes())).await?;
+        replaced.push((kind::<BucketPolicy>(), None));
+    }
+    if offer.settings.configurations.contains_key(&ORIGINS) {
+        replaced.push((Origins::KIND, buckets.configuration(bucket, Origins::KIND).await?.map(Vec::from)));
+        backup::add_origins(frontend.store, bucket, &offer.settings).await?;
+    }
+    Ok(replaced)
+}
+
 /// Returns the Deny statements of `offer` as the policy of the requested bucket, unless that has a policy.
-pub(crate) fn of_partner(frontend: &Permitted<'_>, request: &Request, offer: &Offer) -> Result<Option<String>> {
+fn of_partner(frontend: &Permitted<'_>, request: &Request, offer: &Offer) -> Result<Option<String>> {
     let bucket = request.found();
     let offered = offer.settings.values().remove(&BucketPolicy::KIND).filter(|_| request.settings().policy.is_none());
     let renamed = offered.map(|value| translation::renamed(BucketPolicy::KIND, &value, offer, bucket));

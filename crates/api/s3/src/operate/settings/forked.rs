@@ -5,7 +5,7 @@ use iam::{ObjectOwnership, PublicAccessBlock};
 use store::bucket::NewBucket;
 use store::snapshot::{Origins, denials};
 
-use super::{kind, translation};
+use super::kind;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::bucket::stored;
 use crate::request::BucketAccess;
@@ -48,7 +48,7 @@ pub(crate) fn inherit(source: &BucketAccess, origins: &Origins, fork: &mut NewBu
 
     // The result has no escapes in the bucket's name, because the policy is serialized again.
     let Some(denials) = settings.policy.as_ref().and_then(|it| denials(it.write().as_bytes())) else { return Ok(()) };
-    let denials = translation::renamed_policy(&denials, origin, &fork.name);
+    let denials = bucket_access::renamed_policy(&denials, origin, &fork.name);
     add::<BucketPolicy>(fork, "Deny statements", denials)
 }
 

@@ -4,12 +4,14 @@
 //! takeover binds an existing bucket to a new source and overwrites it. Three rules apply:
 //!
 //! 1. A value that was set at the replica is kept. Only a takeover replaces it, and never a public access block. The
-//!    block that a new bucket starts with was not set there. A policy also gets the source's Deny statements.
+//!    block that a new bucket starts with was not set there. A policy also gets the source's Deny statements. While
+//!    they do not fit, it is set aside, and the bucket is closed.
 //! 2. No setting that grants access or deletes data applies before the promotion (`translation`).
 //! 3. A request of the operator applies all offered values. Any other request applies only the values that its caller
 //!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source. Any caller
 //!    may add Deny statements that do not deny its own replication.
 
+use bucket_access::{closed_policy, source_denials};
 use bucket_config::{BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle, PolicyStatements};
 use encryption::Protection;
 use iam::PublicAccessBlock;
@@ -30,6 +32,8 @@ use crate::operate::Permitted;
 
 /// The kind of bucket configuration that stores the [`Inheritance`]: the settings that a replica got from its source.
 const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("the kind is not zero");
+
+const CLOSED: &str = "all requests are denied, until the bucket has a policy into which the source's statements fit";
 
 /// Whether a request may apply the bucket settings that a replica's source has sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -79,7 +83,11 @@ impl<'a> Heir<'a> {
         let empty = Inheritance { source: binding.map_or(0, |it| it.source), ..Inheritance::default() };
         let state = stored.and_then(|stored| message::decode(&stored).ok()).filter(is_valid).unwrap_or(empty);
         let current = records.offer(&bucket).await?.settings.values();
-        Ok(Self { frontend, bucket, binding, current, saved: state.clone(), state })
+        let mut heir = Self { frontend, bucket, binding, current, saved: state.clone(), state };
+        if !heir.is_closed() {
+            heir.state.set_aside.remove(&BucketPolicy::KIND);
+        }
+        Ok(heir)
     }
 
     /// Stores the settings (`offer`) of the source with this binding, and applies the `settable` kinds as far as a
@@ -108,6 +116,7 @@ impl<'a> Heir<'a> {
             // if the source has no policy or ACL at all.
             for kind in [BucketPolicy::KIND, Acl::KIND].into_iter().filter(|kind| settable.contains(kind)) {
                 self.state.adopted.extend(self.current.get(&kind).map(|value| value.stamp(kind)));
+                self.state.set_aside.remove(&kind);
             }
         } else if trust == Trust::Limited {
             // Apply only kinds of settings that the bucket already has, because no operator has requested others.
@@ -142,7 +151,26 @@ impl<'a> Heir<'a> {
             }
         }
         self.restrict(&settable).await?;
+        if !fences && !has_denials(self.current.get(&BucketPolicy::KIND), self.renamed(BucketPolicy::KIND).as_ref()) {
+            self.close(binding).await?;
+        }
         self.save().await
+    }
+
+    /// Replaces the policy by one that denies all requests. The bucket's own policy is set aside.
+    async fn close(&mut self, binding: FencingToken) -> Result<()> {
+        if self.is_closed() {
+            return Ok(());
+        }
+        let own = self.current.get(&BucketPolicy::KIND).filter(|_| self.is_own(BucketPolicy::KIND)).cloned();
+        tracing::warn!(
+            bucket = self.bucket.name,
+            ?own,
+            "the replica is closed: the source's Deny statements do not fit"
+        );
+        self.state.set_aside.extend(own.map(|own| (BucketPolicy::KIND, own)));
+        self.save().await?;
+        self.write(BucketPolicy::KIND, Some(&Value::Document(closed_policy(&self.bucket.name))), Some(binding)).await
     }
 
     /// Returns what to store if a client sets the `policy` of `bucket`, or deletes it. A replica keeps the Deny
@@ -152,25 +180,22 @@ impl<'a> Heir<'a> {
         bucket: &Bucket,
         policy: Option<String>,
     ) -> Result<Option<String>> {
-        if frontend.store.buckets().configuration(bucket, KIND).await?.is_none() {
+        let in_force = source_denials(frontend.store, bucket).await?;
+        let new = PolicyStatements::of(policy.as_deref());
+        if new.has_denials(&in_force) {
             return Ok(policy);
         }
-        let heir = Self::load(frontend, bucket).await?;
-        let [source, current, new] = [
-            heir.renamed(BucketPolicy::KIND),
-            heir.current.get(&BucketPolicy::KIND).cloned(),
-            policy.clone().map(Value::Document),
-        ]
-        .map(|value| statements(value.as_ref()));
-        let in_force = source.shared_with(&current);
-        // Such a deletion lets the next round through if a statement has come to deny the source's key.
-        let is_lifted = policy.is_none() && !heir.is_own(BucketPolicy::KIND);
-        if heir.binding.is_none() || is_lifted || new.has_denials(&in_force) {
-            return Ok(policy);
+        let joined = new.with_denials(&in_force).and_then(|joined| joined.write(&bucket.name));
+        if policy.is_none() {
+            // Such a deletion lets the next round through if a statement has come to deny the source's key.
+            let heir = Self::load(frontend, bucket).await?;
+            let is_lifted = if heir.is_closed() { joined.is_none() } else { !heir.is_own(BucketPolicy::KIND) };
+            if is_lifted {
+                return Ok(None);
+            }
         }
         let message = "The policy of a replica must have the Deny statements of its source. They cannot be added to \
                        this policy, because it has another version or dialect, or would be too large";
-        let joined = new.with_denials(&in_force).and_then(|joined| joined.write(&bucket.name));
         joined.map(Some).ok_or_else(|| Error::with_message(ErrorCode::InvalidBucketState, message))
     }
 
@@ -182,10 +207,13 @@ impl<'a> Heir<'a> {
         stored: String,
     ) -> Result<Option<String>> {
         let own = PolicyStatements::own_text(&stored);
-        if own.as_ref() == Some(&stored) || bucket.snapshot_of.is_some() {
+        if own.as_ref() == Some(&stored) && stored != closed_policy(&bucket.name) || bucket.snapshot_of.is_some() {
             return Ok(Some(stored));
         }
         let heir = Self::load(frontend, bucket).await?;
+        if let Some(Value::Document(aside)) = heir.state.set_aside.get(&BucketPolicy::KIND) {
+            return Ok(PolicyStatements::own_text(aside));
+        }
         let is_local = own.is_none() || heir.is_own(BucketPolicy::KIND);
         Ok(if heir.binding.is_some() && is_local { own } else { Some(stored) })
     }
@@ -305,7 +333,9 @@ impl<'a> Heir<'a> {
         let mut differences = Vec::new();
         for (kind, name) in KINDS {
             let Outcome { value, note } = self.outcome(kind).await;
-            if let Some(note) = note {
+            if kind == BucketPolicy::KIND && self.is_closed() {
+                differences.push(differing(name, &format!("{CLOSED}; {DENIALS_MISSING}")));
+            } else if let Some(note) = note {
                 let lacks_denials =
                     kind == BucketPolicy::KIND && !has_denials(value.as_ref(), self.renamed(kind).as_ref());
                 let note = if lacks_denials { format!("{note}; {DENIALS_MISSING}") } else { note };
@@ -432,7 +462,9 @@ impl<'a> Heir<'a> {
     fn policy_with_denials(&self, may_remove: bool) -> Option<String> {
         let source = statements(self.renamed(BucketPolicy::KIND).as_ref());
         let current = statements(self.current.get(&BucketPolicy::KIND));
-        let kept = if may_remove { current.clone().without_withdrawn(&source) } else { current.clone() };
+        let own =
+            if self.is_closed() { statements(self.state.set_aside.get(&BucketPolicy::KIND)) } else { current.clone() };
+        let kept = if may_remove { own.without_withdrawn(&source) } else { own };
         kept.with_denials(&source).filter(|joined| *joined != current)?.write(&self.bucket.name)
     }
 
@@ -443,9 +475,16 @@ impl<'a> Heir<'a> {
         Ok(matches!(protection, Some(Protection::Kms(_) | Protection::Dual(_))))
     }
 
+    fn is_closed(&self) -> bool {
+        self.current.get(&BucketPolicy::KIND) == Some(&Value::Document(closed_policy(&self.bucket.name)))
+    }
+
     fn is_own(&self, kind: u8) -> bool {
         // No write removes the origins that a fork has in this cluster.
         if kind == ORIGINS && self.bucket.origin != self.bucket.id {
+            return false;
+        }
+        if kind == BucketPolicy::KIND && self.is_closed() && !self.state.set_aside.contains_key(&kind) {
             return false;
         }
         let is_added = |value: &Value| kind == BucketPolicy::KIND && statements(Some(value)).is_added();
@@ -612,7 +651,7 @@ impl<'a> Heir<'a> {
 }
 
 /// Reserves the names of the missing users and roles that a `policy` from another store favours.
-pub(crate) async fn reserve_names(frontend: &Permitted<'_>, bucket: &Bucket, policy: &str) -> Result<()> {
+pub(super) async fn reserve_names(frontend: &Permitted<'_>, bucket: &Bucket, policy: &str) -> Result<()> {
     let Ok(policy) = BucketPolicy::parse(policy.as_bytes(), &bucket.name) else { return Ok(()) };
     Ok(frontend.directory.reserve_names(policy.policy(), bucket.origin.0, &bucket.owner).await?)
 }

@@ -8,6 +8,5 @@ mod kinds;
 pub(super) mod rights;
 pub(super) mod services;
 mod translation;
-mod wildcards;
 
 pub(super) use bucket_access::kind;

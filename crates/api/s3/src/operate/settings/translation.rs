@@ -1,5 +1,6 @@
 //! Validates a bucket setting of a replication source for its replica, and restricts it until the replica's promotion.
 
+use bucket_access::renamed_policy;
 use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, Lifecycle, LoggingStatus, Payer, Tags};
 use iam::ObjectOwnership;
 use iam::acl::Acl;
@@ -7,10 +8,10 @@ use replication_wire::settings::{
     INVENTORIES, METADATA_TABLES, Offer, QUOTA, RETENTION, SERVICES, TABLE_MAINTENANCE, Value, Values,
 };
 use serde_json::Value as Json;
-use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
-use store::snapshot::{Origins, Schedule};
+use store::bucket::Bucket;
+use store::snapshot::{Origins, Schedule, only_denials};
 
-use super::{kinds, services, wildcards};
+use super::{kinds, services};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 
@@ -26,15 +27,6 @@ const RETENTION_YEARS_MAX: u32 = 100;
 pub(super) fn renamed(kind: u8, value: &Value, offer: &Offer, bucket: &Bucket) -> Value {
     let (Value::Document(text), BucketPolicy::KIND) = (value, kind) else { return value.clone() };
     Value::Document(renamed_policy(text, &offer.bucket, &bucket.name))
-}
-
-/// Rewrites the policy of the bucket `source`, so that it has the same meaning for the bucket `target`.
-pub(super) fn renamed_policy(text: &str, source: &str, target: &str) -> String {
-    let arn = |name: &str, end: &str| format!("arn:aws:s3:::{name}{end}");
-    let ends = ["\"", "/", "\\/", SNAPSHOT_SEPARATOR];
-    let rename = |text: String, end| text.replace(&arn(source, end), &arn(target, end));
-    let expanded = if source == target { None } else { wildcards::expand(text, source) };
-    ends.into_iter().fold(expanded.unwrap_or_else(|| text.to_owned()), rename)
 }
 
 /// Refuses a setting of the source that the replica `bucket` cannot have, or that would mean something else in this
@@ -163,19 +155,8 @@ pub(super) fn joined_origins(current: Option<&Value>, offered: &Value) -> Option
 
 /// Returns the policy with only its Deny statements, or `None` if it has none.
 pub(super) fn denials(text: &str) -> Result<Option<String>> {
-    let mut policy: Json = serde_json::from_str(text).map_err(|_| ErrorCode::MalformedPolicy)?;
-    let slot = policy.get_mut("Statement").ok_or(ErrorCode::MalformedPolicy)?;
-    let mut statements = wildcards::take_list(slot);
-    let count = statements.len();
-    statements.retain(|statement| statement["Effect"] == "Deny");
-    Ok(match statements.len() {
-        0 => None,
-        kept if kept == count => Some(text.to_owned()),
-        _ => {
-            *slot = statements.into();
-            Some(policy.to_string())
-        }
-    })
+    let policy: Json = serde_json::from_str(text).map_err(|_| ErrorCode::MalformedPolicy)?;
+    Ok(only_denials(policy.clone()).map(|kept| if kept == policy { text.to_owned() } else { kept.to_string() }))
 }
 
 fn require(holds: bool, otherwise: &'static str) -> Result<()> {

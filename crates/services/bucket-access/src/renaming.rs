@@ -1,13 +1,23 @@
-//! Removes wildcards from the bucket names in a policy's resources, so that the bucket can be renamed.
+//! Rewrites a policy for a bucket of another name. Wildcards in the bucket names of its resources are removed first.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
+use store::bucket::SNAPSHOT_SEPARATOR;
 
 const ARN_PREFIX: &str = "arn:aws:s3:::";
 
+/// Rewrites the policy of the bucket `source`, so that it has the same meaning for the bucket `target`.
+pub fn renamed_policy(text: &str, source: &str, target: &str) -> String {
+    let arn = |name: &str, end: &str| format!("arn:aws:s3:::{name}{end}");
+    let ends = ["\"", "/", "\\/", SNAPSHOT_SEPARATOR];
+    let rename = |text: String, end| text.replace(&arn(source, end), &arn(target, end));
+    let expanded = if source == target { None } else { expand(text, source) };
+    ends.into_iter().fold(expanded.unwrap_or_else(|| text.to_owned()), rename)
+}
+
 /// Returns an equivalent policy of `bucket` whose resources all begin with its name, or `None` if they already do.
-pub(super) fn expand(text: &str, bucket: &str) -> Option<String> {
+fn expand(text: &str, bucket: &str) -> Option<String> {
     let (mut policy, mut is_changed) = (serde_json::from_str::<Json>(text).ok()?, false);
     let mut statements = take_list(policy.get_mut("Statement")?);
     let fields = statements.iter_mut().filter_map(Json::as_object_mut).flatten();
@@ -27,7 +37,7 @@ pub(super) fn expand(text: &str, bucket: &str) -> Option<String> {
 }
 
 /// Takes a policy field that is either one value or a list, and returns it as a list.
-pub(super) fn take_list(slot: &mut Json) -> Vec<Json> {
+fn take_list(slot: &mut Json) -> Vec<Json> {
     match slot.take() {
         Json::Array(all) => all,
         one => vec![one],
