@@ -300,9 +300,10 @@ def test_an_older_site_is_compared_and_never_proven(make_server, tmp_path):
         assert here.status(bucket)["state"] == "compared"
         assert "older release" in there.run("replicate", "promote", bucket, "--yes")
         here.run("backup", "run", "vault", bucket)
-        for flags in ([], ["--into", "copy"]):
-            assert not here.run.json("backup", "restore", "vault", bucket, *flags, "--endpoint", older.endpoint)[-1]["proven"]
-        assert contents(there.s3, "copy") == {"key": b"1"}
+        restore = "backup", "restore", "vault", bucket, "--endpoint", older.endpoint
+        assert not here.run.json(*restore)[-1]["proven"]
+        assert contents(there.s3, bucket) == {"key": b"1"}
+        here.run(*restore, "--into", "copy", code=1, said="upgrade the server")
     finally:
         older.kill()
 
