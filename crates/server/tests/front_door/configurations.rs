@@ -1,9 +1,12 @@
 //! Configurations of a bucket: set, read, removed, and refused when they are malformed.
 
-use futures_util::future::join_all;
+use axum::body::{Body, Bytes};
+use futures_util::future::{join, join_all};
+use futures_util::stream;
 use http::StatusCode;
 use s3_client::hex_md5;
 use s3_wire::REPLACES;
+use tokio::sync::oneshot;
 
 use crate::door::Door;
 
@@ -199,6 +202,36 @@ async fn an_import_begins_only_while_the_objects_are_as_the_last_one_has_left_th
         assert_eq!([step("force").await, step("begin").await], [200; 2]);
     }
     assert_eq!(step("other").await, 400);
+}
+
+#[tokio::test]
+async fn an_import_notices_a_put_that_was_authorized_before_it() {
+    // The steps before the PUT, the status of the import's start, and that of the PUT.
+    for (earlier, begun, stored) in [(&["record", "end"][..], 412, 200), (&[][..], 200, 503)] {
+        let door = Door::open().await;
+        let step =
+            async |step: &str| door.post(&format!("/bucket?stonecrop-import&step={step}")).send().await.error().0;
+        for name in earlier {
+            assert_eq!(step(name).await, 200);
+        }
+        let ((ask, asked), (release, released)) = (oneshot::channel(), oneshot::channel());
+        let body = stream::once(async move {
+            ask.send(()).unwrap();
+            released.await.map(|()| Bytes::from_static(b"own"))
+        });
+        let put = door.respond(door.put("/bucket/key").body("own").sign().map(|_| Body::from_stream(body)));
+        let import = async {
+            asked.await.unwrap();
+            let statuses = [step("record").await, step("begin").await];
+            release.send(()).unwrap();
+            statuses
+        };
+        let (response, statuses) = join(put, import).await;
+        assert_eq!((statuses, response.error().0), ([200, begun], stored));
+        let deletion = door.delete("/bucket/key").header("x-stonecrop-importing", "checked").send().await;
+        assert_eq!([deletion.error().0, step("end").await, step("begin").await], [412, 200, 412]);
+        assert_eq!(door.keys().await, ["key"]);
+    }
 }
 
 #[tokio::test]

@@ -198,9 +198,9 @@ impl Catalog {
         Err(if request.updates_entries() { Error::CommitFailed(contended().to_string()) } else { contended() })
     }
 
-    /// Keeps an unfinished import into `bucket` from undoing a change of its catalog (decision 0022).
+    /// Keeps an import into `bucket` from undoing a change of its catalog (decision 0022).
     async fn interrupt_import(&self, bucket: &Bucket) -> Result<()> {
-        if self.store.buckets().import_state(bucket).await? == Some(ImportState::Running) {
+        if self.store.buckets().import_state(bucket).await?.is_some_and(|state| state != ImportState::Outdated) {
             // A store that is too full for the mark must still drop tables.
             drop(self.store.buckets().outdate_import_mark(bucket).await);
         }

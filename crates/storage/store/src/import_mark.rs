@@ -1,12 +1,12 @@
 //! The import mark: the totals that a bucket had when an import last ended (decision 0022).
 //!
 //! Other totals show that something else has changed the bucket since, as clients do after their switch. Another
-//! import would undo these changes. The totals show nothing while an import runs, or after an interrupted one. Each
-//! change by a client then outdates the mark.
+//! import would undo these changes. The totals show nothing while an import runs, or after an interrupted one. A
+//! client's change therefore also outdates the mark, before it takes effect.
 
 use std::ops::Bound;
 
-use meta::{TreeId, View, level};
+use meta::{TreeId, View, level, query};
 
 use crate::bucket::{Bucket, Buckets, ConfigurationKind};
 use crate::error::Result;
@@ -75,6 +75,27 @@ impl Buckets<'_> {
         })
     }
 
+    /// Returns a handle through which a change of the import mark fails with `ConcurrentChange` after any other.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn pin_import_mark(self, bucket: &Bucket) -> Result<Bucket> {
+        Ok(self.configuration_for_update(bucket, KIND).await?.1)
+    }
+
+    /// Returns whether a bucket that had no import mark has one now. Only a bucket with an import record needs a read
+    /// round. An import writes that record before it compares the settings and lists the objects.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn has_first_import_mark(self, bucket: &Bucket) -> Result<bool> {
+        let id = bucket.id;
+        let read = move |view: &dyn View| query::bucket_configuration(view, id, KIND);
+        Ok(self.sees_import_record(bucket).await? && self.metadata.query(read).await?.is_some())
+    }
+
     /// Replaces the import mark with that of a running import, or removes it below the feature level of that mark.
     ///
     /// # Errors
@@ -89,7 +110,7 @@ impl Buckets<'_> {
         Ok(())
     }
 
-    /// Makes the import mark differ from all totals. Call it before a change by a client that the totals would miss.
+    /// Makes the import mark differ from all totals. Call it before a change by a client.
     ///
     /// # Errors
     ///

@@ -17,6 +17,9 @@ const SETTING_COUNT_MAX: usize = 32;
 /// The entry of a record which shows that an earlier import has left only a mark, as those of release 0.8 do.
 const UNRECORDED: &str = "unrecorded";
 
+/// The prefix of the names of the buckets' records.
+const BUCKETS: &str = "imports/bucket/";
+
 /// The record of a bucket name in one account.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Record {
@@ -59,6 +62,24 @@ impl Buckets<'_> {
         Ok(self.import_record(owner, name).await?.is_some())
     }
 
+    /// Returns whether a bucket was the target of an import that has left no records.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` when the metadata cannot be read.
+    pub async fn has_unrecorded_import(self) -> Result<bool> {
+        let records = self.import_documents(BUCKETS.to_owned()).await?;
+        let mut records = records.iter().filter_map(|value| serde_json::from_slice::<Record>(value).ok());
+        Ok(records.any(|record| record.settings.contains_key(UNRECORDED)))
+    }
+
+    /// Returns whether this node's state has the record of an import into `bucket`. It needs no read round.
+    pub(crate) async fn sees_import_record(self, bucket: &Bucket) -> Result<bool> {
+        let (name, reading) = (bucket_document(&bucket.owner, &bucket.name), self.cluster.consensus().newest());
+        let found = self.metadata.query_small(reading, move |view| query::document(view, &name)).await?;
+        Ok(found.and_then(|it| serde_json::from_slice::<Record>(&it.value).ok()).is_some_and(|it| it.id == bucket.id))
+    }
+
     /// Stores the `record` of the imported identity `name` of the given `kind`. Durable on return.
     ///
     /// # Errors
@@ -83,7 +104,10 @@ impl Buckets<'_> {
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub async fn identity_imports(self, kind: &str) -> Result<Vec<Vec<u8>>> {
-        let prefix = identity_document(kind, "");
+        self.import_documents(identity_document(kind, "")).await
+    }
+
+    async fn import_documents(self, prefix: String) -> Result<Vec<Vec<u8>>> {
         let found = self.metadata.query(move |view: &dyn View| query::documents(view, &prefix, None, usize::MAX));
         Ok(found.await?.into_iter().map(|(_, document)| document.value.to_vec()).collect())
     }
@@ -127,7 +151,7 @@ impl Buckets<'_> {
 }
 
 fn bucket_document(owner: &str, name: &str) -> String {
-    format!("imports/bucket/{owner}/{name}")
+    format!("{BUCKETS}{owner}/{name}")
 }
 
 /// Names that differ only in case are one name.

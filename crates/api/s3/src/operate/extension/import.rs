@@ -5,32 +5,36 @@ use s3_wire::extension::Request as _;
 use s3_wire::extension::snapshots::{FindImport, ImportStep, MarkImport};
 use s3_wire::replica::{IMPORTING, REPLICATION_REQUEST};
 use s3_wire::snapshots::{FoundImport, ImportMark};
-use store::ImportState;
+use store::bucket::Bucket;
+use store::{ImportState, Store};
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::protocol::{Operation, Response, response};
 use crate::request::Request;
 
-/// The maximum size of a setting's name, of its digest, and of a bucket's name, in bytes.
+/// The maximum size of a setting's name, and of a bucket's name, in bytes.
 const TEXT_SIZE_MAX: usize = 64;
+/// The maximum size of a setting's digest, in bytes. That of a policy has a part for each statement.
+const DIGEST_SIZE_MAX: usize = 4096;
 
 /// Returns whether [`admit_change`] has an effect on `request`. It needs no read.
 pub(crate) fn watches(request: &Request) -> bool {
     use Operation as O;
     let Some(state) = request.access.as_ref().and_then(|access| access.settings.import) else { return false };
-    let changes_totals = match request.operation {
-        O::PutObject | O::CopyObject | O::CompleteMultipartUpload | O::DeleteObject | O::DeleteObjects => true,
-        O::RestoreBucket | O::MergeBucket if !request.query.has("dry-run") => true,
-        O::PutObjectTagging | O::DeleteObjectTagging | O::PutObjectRetention | O::PutObjectLegalHold => false,
-        O::RenameObject => false,
+    match request.operation {
+        O::PutObject | O::CopyObject | O::CompleteMultipartUpload | O::DeleteObject | O::DeleteObjects => {}
+        O::PutObjectTagging | O::DeleteObjectTagging | O::PutObjectRetention | O::PutObjectLegalHold => {}
+        O::RenameObject => {}
+        O::RestoreBucket | O::MergeBucket if !request.query.has("dry-run") => {}
         _ => return false,
-    };
+    }
     match (request.headers.get(IMPORTING), state) {
         (Some(kind), state) => state == ImportState::Outdated && kind == "checked",
         // A replica is a copy of the source's version, whichever program sends it.
         (None, ImportState::Running) => !request.headers.contains_key(REPLICATION_REQUEST),
-        (None, ImportState::Ended) => !changes_totals,
+        // The totals would miss a change that commits after the start of the next import.
+        (None, ImportState::Ended) => true,
         (None, ImportState::Outdated) => false,
     }
 }
@@ -55,6 +59,29 @@ pub(crate) fn admit_change<'a>(frontend: &'a Permitted<'_>, request: &Request) -
     })
 }
 
+/// A client's write to a bucket that had no import mark at its authorization, so that [`admit_change`] has missed it.
+pub(crate) struct UnmarkedWrite(bool);
+
+impl UnmarkedWrite {
+    pub(crate) fn of(request: &Request) -> Self {
+        let is_copy = request.headers.contains_key(IMPORTING) || request.headers.contains_key(REPLICATION_REQUEST);
+        Self(!is_copy && request.settings().import.is_none())
+    }
+
+    /// Stops an import that has begun since, and fails, because that import may already have replaced the object. Call
+    /// it after the commit.
+    pub(crate) fn confirm<'a>(self, store: &'a Store, bucket: &'a Bucket) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            if !self.0 || !store.buckets().has_first_import_mark(bucket).await? {
+                return Ok(());
+            }
+            store.buckets().outdate_import_mark(bucket).await?;
+            let message = "Please try again: an import into the bucket began during the request.";
+            Err(Error::with_message(ErrorCode::ServiceUnavailable, message))
+        })
+    }
+}
+
 fn changed() -> Error {
     Error::with_message(ErrorCode::PreconditionFailed, "A client has changed the objects of the imported bucket.")
 }
@@ -70,10 +97,13 @@ pub(crate) async fn find_import(frontend: &Permitted<'_>, request: Request) -> R
 /// `POST ?stonecrop-import`.
 pub(crate) async fn mark_import(frontend: &Permitted<'_>, request: Request) -> Result<Response> {
     let MarkImport { step, setting, digest } = MarkImport::parse(&request.query)?;
-    if setting.iter().chain(&digest).any(|text| TEXT_SIZE_MAX < text.len()) {
+    if setting.as_ref().is_some_and(|it| TEXT_SIZE_MAX < it.len())
+        || digest.as_ref().is_some_and(|it| DIGEST_SIZE_MAX < it.len())
+    {
         return Err(Error::with_message(ErrorCode::InvalidArgument, "The setting or its digest is too long."));
     }
     let (buckets, bucket) = (frontend.store.buckets(), request.found());
+    let pinned = buckets.pin_import_mark(bucket).await?;
     let is_checked = matches!(step, ImportStep::Check | ImportStep::Begin);
     let has_changed = if is_checked { buckets.has_changed_since_import(bucket).await? } else { None };
     if has_changed == Some(true) {
@@ -82,7 +112,11 @@ pub(crate) async fn mark_import(frontend: &Permitted<'_>, request: Request) -> R
     let mut mark = ImportMark { checked: has_changed.is_some(), ..ImportMark::default() };
     match step {
         ImportStep::Check => {}
-        ImportStep::Begin | ImportStep::Force => buckets.unmark_imported(bucket).await?,
+        ImportStep::Begin => match buckets.unmark_imported(&pinned).await {
+            Err(store::Error::ConcurrentChange) => return Err(changed()),
+            begun => begun?,
+        },
+        ImportStep::Force => buckets.unmark_imported(bucket).await?,
         ImportStep::End => buckets.mark_imported(bucket).await?,
         ImportStep::Record => mark.settings = buckets.record_import(bucket, setting.zip(digest)).await?,
     }
