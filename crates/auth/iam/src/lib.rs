@@ -30,6 +30,7 @@ mod ownership;
 mod permit;
 mod policy;
 mod principal;
+pub mod revision;
 mod trail;
 
 pub use account::Account;

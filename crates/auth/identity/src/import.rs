@@ -160,27 +160,13 @@ fn grants_of(transaction: &Transaction<'_>, policies: &BTreeSet<String>) -> Resu
     Ok(Grants { attached, ..Grants::default() })
 }
 
-/// Returns a form of a policy in which formatting and order do not count. MinIO exports its sets in arbitrary order.
+/// Returns a form of a policy in which formatting and order do not count.
 pub(crate) fn canonical(text: &PolicyText) -> (Dialect, Value) {
-    fn normalize(json: &mut Value) {
-        match json {
-            Value::Object(fields) => {
-                fields.sort_keys();
-                fields.values_mut().for_each(normalize);
-            }
-            Value::Array(values) => {
-                values.iter_mut().for_each(normalize);
-                values.sort_by_cached_key(Value::to_string);
-                if let [only] = &mut values[..] {
-                    *json = only.take();
-                }
-            }
-            _ => {}
-        }
-    }
-    let mut json = serde_json::from_str(&text.document).unwrap_or_else(|_| text.document.as_str().into());
-    normalize(&mut json);
-    (text.dialect, json)
+    (text.dialect, iam::revision::canonical(&parse(text)))
+}
+
+pub(crate) fn parse(text: &PolicyText) -> Value {
+    serde_json::from_str(&text.document).unwrap_or_else(|_| text.document.as_str().into())
 }
 
 fn compare(

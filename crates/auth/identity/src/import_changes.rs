@@ -4,8 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use iam::Account;
+use iam::{Account, revision};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use crate::access_key::{self, Holder, KeyHolder};
@@ -14,7 +15,7 @@ use crate::directory::Directory;
 use crate::error::Result;
 use crate::grants::{self, HolderKind};
 use crate::holder::{self, Status};
-use crate::import::{ForeignIdentity, canonical, policy_arn};
+use crate::import::{ForeignIdentity, canonical, parse, policy_arn};
 use crate::name::fold;
 use crate::record::{GroupRecord, KeyOwner, KeyRecord, PolicyRecord, UserRecord, VersionRecord};
 use crate::seal::Seals;
@@ -26,13 +27,16 @@ use crate::{group, policy};
 #[serde(default)]
 pub struct Copied {
     /// The creation time in this store, which tells the identity from a later one of the same name.
-    created: u64,
-    enabled: bool,
+    pub created: u64,
+    /// Whether a user, group or key was enabled.
+    pub enabled: bool,
     policies: BTreeSet<String>,
     /// The groups of a user.
     pub groups: BTreeSet<String>,
     /// The digest of the document of a policy, or of a key's own policy.
     document: Option<String>,
+    /// The digests of the statements of that document.
+    statements: BTreeSet<String>,
     expires: Option<u64>,
     /// The digest of a key's encrypted secret in this store.
     sealed: Option<String>,
@@ -51,15 +55,49 @@ impl Copied {
     fn new(identity: &ForeignIdentity, created: u64) -> Self {
         let empty = Self { created, ..Self::default() };
         match identity.clone() {
-            ForeignIdentity::Policy(text) => Self { document: Some(digest_of(&text)), ..empty },
+            ForeignIdentity::Policy(text) => empty.with_policy(Some(&text)),
             ForeignIdentity::Group(policies, status) => Self { policies, enabled: status.is_enabled(), ..empty },
             ForeignIdentity::User { policies, groups, status, .. } => {
                 Self { policies, groups, enabled: status.is_enabled(), ..empty }
             }
             ForeignIdentity::Key { active, expires, policy, .. } => {
-                Self { enabled: active, expires, document: policy.as_ref().map(digest_of), ..empty }
+                Self { enabled: active, expires, ..empty }.with_policy(policy.as_ref())
             }
         }
+    }
+
+    fn with_policy(self, text: Option<&PolicyText>) -> Self {
+        let statements = text.iter().flat_map(|text| revision::statement_texts(&parse(text)));
+        Self { document: text.map(digest_of), statements: statements.map(|text| digest(&text)).collect(), ..self }
+    }
+
+    /// Returns the base for an identity without a record. The changes from it only restrict: they disable the identity,
+    /// or give a key its first expiry or policy.
+    #[must_use]
+    pub fn unrestricted(self) -> Self {
+        Self { enabled: true, document: None, expires: None, sealed: None, ..self }
+    }
+
+    /// Returns the policy `own` after the source's change to `next`. An edited policy receives only the revocations.
+    fn merge(&self, own: Option<&PolicyText>, next: Option<&PolicyText>) -> Result<Option<PolicyText>> {
+        if next.map(digest_of) == self.document {
+            return Ok(own.cloned());
+        }
+        if own.map(digest_of) == self.document {
+            return Ok(next.cloned());
+        }
+        let Some((own, next)) = own.zip(next) else { return Ok(own.cloned()) };
+        let mut policy = parse(own);
+        let narrowed = revision::narrowed(&policy, &parse(next), |text| self.statements.contains(&digest(text)));
+        let Some(mut statements) = narrowed.filter(|_| policy.is_object()) else { return Ok(Some(own.clone())) };
+        if statements.is_empty() {
+            // A policy needs a statement. No bucket can have this name.
+            statements.push(json!({"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::-/-"]}));
+        }
+        policy["Statement"] = statements.into();
+        let merged = PolicyText { document: policy.to_string(), dialect: own.dialect };
+        merged.compile()?;
+        Ok(Some(merged))
     }
 
     /// Returns the part of the change from `base` that grants nothing. A user who would keep a revoked right is
@@ -111,8 +149,7 @@ impl Directory {
             };
             let kind = match &identity {
                 ForeignIdentity::Policy(text) => {
-                    let version = VersionRecord { created: now, text: text.clone() };
-                    return change_policy(transaction, &name, &base, version).map(|()| next);
+                    return change_policy(transaction, (&name, text), &base, now).map(|()| next);
                 }
                 ForeignIdentity::Key { .. } => {
                     let sealed = change_key(transaction, &seals, (&name, &identity), &base, &sealed)?;
@@ -143,6 +180,28 @@ impl Directory {
             Ok(true)
         };
         self.documents.change(change).await
+    }
+
+    /// Returns the ID of each access key of the cluster's own account, with a base that has only its creation time.
+    ///
+    /// # Errors
+    ///
+    /// [`crate::Error::Meta`], [`crate::Error::Damaged`].
+    pub async fn key_origins(&self) -> Result<Vec<(String, Copied)>> {
+        let list = |transaction: &Transaction<'_>| {
+            let mut ids = Vec::new();
+            transaction.scan(&KeyOwner::document_name(""), None, |id, _: KeyOwner| {
+                ids.push(id.to_owned());
+                true
+            })?;
+            let mut keys = Vec::new();
+            for id in ids {
+                let found = find_key(transaction, &id)?;
+                keys.extend(found.map(|(_, key)| (key.id, Copied { created: key.created, ..Copied::default() })));
+            }
+            Ok(keys)
+        };
+        self.documents.view(list).await
     }
 
     /// Deactivates the imported access key `id`, which the source has deleted. Returns whether the key was active.
@@ -176,14 +235,17 @@ fn find_copied(transaction: &Transaction<'_>, name: &str, identity: &ForeignIden
     Ok(found.filter(|(own, _)| own == name).map(|(_, created)| Copied::new(identity, created)))
 }
 
-fn change_policy(transaction: &mut Transaction<'_>, name: &str, base: &Copied, next: VersionRecord) -> Result<()> {
+fn change_policy(
+    transaction: &mut Transaction<'_>,
+    (name, next): (&str, &PolicyText),
+    base: &Copied,
+    now: u64,
+) -> Result<()> {
     let root = Account::root();
     let Some(own) = transaction.find::<PolicyRecord>(root.account_id(), &fold(name))? else { return Ok(()) };
-    let present = own.versions.get(&own.default).map(|version| digest_of(&version.text));
-    if present != base.document || present == Some(digest_of(&next.text)) {
-        return Ok(());
-    }
-    policy::set_document(transaction, root.account_id(), name, own.id, next)
+    let present = own.versions.get(&own.default).map(|version| &version.text);
+    let Some(text) = base.merge(present, Some(next))?.filter(|text| present != Some(text)) else { return Ok(()) };
+    policy::set_document(transaction, root.account_id(), name, own.id, VersionRecord { created: now, text })
 }
 
 fn change_holder(
@@ -237,12 +299,12 @@ fn change_key(
         if *active != base.enabled {
             key.active = *active;
         }
-        if key.expires == base.expires {
+        // Of two shortened lifetimes, the shorter one applies.
+        let [own_end, base_end, next_end] = [key.expires, base.expires, *expires].map(|end| end.unwrap_or(u64::MAX));
+        if own_end == base_end || next_end < own_end && own_end < base_end {
             key.expires = *expires;
         }
-        if key.policy.as_ref().map(digest_of) == base.document && policy.as_ref().map(digest_of) != base.document {
-            key.policy.clone_from(policy);
-        }
+        key.policy = base.merge(key.policy.as_ref(), policy.as_ref())?;
         let has_secret = access_key::open(seals, &key).is_some_and(|secret| *secret == secret_key.expose());
         if !has_secret && base.sealed == Some(digest(&key.sealed)) {
             sealed.clone_into(&mut key.sealed);

@@ -1,5 +1,7 @@
 //! Import of identities from another object store.
 
+use std::collections::BTreeSet;
+
 use admin_wire::imports::{Identity, IdentityImport, Imported, Presence, Revoked, SourceIdentities};
 use admin_wire::request;
 use axum::Json;
@@ -12,6 +14,9 @@ use serde::{Deserialize, Serialize};
 use super::{AdminState, ApiResult, Sent};
 use crate::permission::Caller;
 use crate::refused::Refused;
+
+/// The longest time between the creations of two successive keys that counts as one import, in milliseconds.
+const RUN_GAP_MILLIS_MAX: u64 = 500;
 
 /// The import record of an identity that follows its source (`docs/formats/cluster-documents.md`).
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -86,6 +91,19 @@ pub(crate) async fn import_identity(
             found = presence(state.directory.compare_foreign(name.clone(), identity).await?);
             Some(copied)
         }
+        (Presence::Different, None)
+            if record.is_none() && source.is_some() && kind != "policy" && follows_unrecorded(&state).await? =>
+        {
+            let copied = state.directory.copied(name.clone(), identity.clone()).await?;
+            let Some(base) = copied.map(Copied::unrestricted) else { return Ok(Json(Imported { found, changed })) };
+            authorize(&state, &caller, synonyms, changes(&state, &name, &identity, &base).await?).await?;
+            let copied = state.directory.import_changes(name.clone(), identity.clone(), base, Dependencies::Lacking);
+            let is_enabled = copied.await.map_err(refusal)?.enabled;
+            found = presence(state.directory.compare_foreign(name.clone(), identity.clone()).await?);
+            changed = found == Presence::Same || !is_enabled;
+            // An identity that still differs may be unrelated, and must not follow the source's grants.
+            state.directory.copied(name.clone(), identity).await?.filter(|_| found == Presence::Same)
+        }
         (Presence::Different, _) => return Ok(Json(Imported { found, changed })),
         (Presence::Same, _) if is_foreign => return Ok(Json(Imported { found, changed })),
         _ => state.directory.copied(name.clone(), identity).await?,
@@ -112,13 +130,13 @@ pub(crate) async fn revoke_imported(
 ) -> ApiResult<Revoked> {
     let mut revoked = Revoked::default();
     for (kind, present, names) in [("user", users, &mut revoked.users), ("key", keys, &mut revoked.keys)] {
-        for record in state.store.buckets().identity_imports(kind).await? {
-            let origin = serde_json::from_slice::<Origin>(&record).ok();
-            let Some(Origin { name, copied, .. }) =
-                origin.filter(|it| it.source == source && !present.contains(&it.name))
-            else {
-                continue;
-            };
+        let records = state.store.buckets().identity_imports(kind).await?;
+        let origins = records.iter().filter_map(|record| serde_json::from_slice::<Origin>(record).ok());
+        let mut copies = Vec::from_iter(origins.filter(|it| it.source == source).map(|it| (it.name, it.copied)));
+        if kind == "key" && follows_unrecorded(&state).await? {
+            copies.extend(unrecorded_keys(&state, &present).await?);
+        }
+        for (name, copied) in copies.into_iter().filter(|(name, _)| !present.contains(name)) {
             let was_enabled = if kind == "user" {
                 let intent = Intent::User(&[Action::UpdateUser], Some(name.clone()));
                 authorize(&state, &caller, &[Action::AdminDisableUser], vec![intent]).await?;
@@ -133,6 +151,24 @@ pub(crate) async fn revoke_imported(
         }
     }
     Ok(Json(revoked))
+}
+
+async fn follows_unrecorded(state: &AdminState) -> Result<bool, Refused> {
+    Ok(state.store.buckets().has_unrecorded_import().await?)
+}
+
+/// Returns the access keys that an import has created without a record, as in release 0.8. Only their creation times
+/// show that: they form an unbroken series with that of a key which is `present` in the source.
+async fn unrecorded_keys(state: &AdminState, present: &BTreeSet<String>) -> Result<Vec<(String, Copied)>, Refused> {
+    let mut keys = Vec::new();
+    for (id, copied) in state.directory.key_origins().await? {
+        if state.store.buckets().identity_import("key", &id).await?.is_none() {
+            keys.push((id, copied));
+        }
+    }
+    keys.sort_by_key(|(_, copied)| copied.created);
+    let runs = keys.chunk_by(|(_, one), (_, next)| next.created - one.created <= RUN_GAP_MILLIS_MAX);
+    Ok(runs.filter(|run| run.iter().any(|(id, _)| present.contains(id))).flatten().cloned().collect())
 }
 
 async fn authorize(
