@@ -3,15 +3,20 @@
 import json
 import re
 import subprocess
+import time
+from urllib.parse import urlencode
 
 import pytest
 import urllib3
+from botocore.auth import SigV4Auth
 from botocore.exceptions import ClientError
 
+from support.errors import code as code_of
 from support.gateway import Gateway, refusal
 from support.identities import Identity, allow
 from support.migration import environment, imported, run
 from support.minio_exports import archive, iam, policy, secret, statement
+from support.signed import sign
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, binary, s3_client
 from support.stored_keys import accepts, rotate
 
@@ -61,6 +66,11 @@ def readers(server, keys):
     return set(filter(may_read, keys))
 
 
+def mc_admin(server, home, *words):
+    variables = environment(server, home) | {"MC_HOST_new": server.endpoint.replace("://", f"://{ACCESS_KEY}:{SECRET_KEY}@")}
+    subprocess.run(["mc", "admin", *words], executable=binary().resolve(), env=variables, check=True, capture_output=True)
+
+
 def test_each_kind_of_revocation_reaches_the_target(target, take):
     users = dict.fromkeys(["stayer", "deleted", "disabled", "detached", "denied"], "all") | {"member": "", "grouped": "", "narrowed": "own"}
     accounts = {name: {"parent": "stayer"} for name in ("removed", "off", "rotated", "limited", "expired")}
@@ -91,12 +101,43 @@ def test_a_change_in_the_target_stays_and_does_not_prevent_a_revocation(target, 
     users = {"closed": "all", "leaver": "own", "swapped": "all", "edited": "own"}
     take(iam({"all": ALL, "own": NOTHING}, users, {}, {}))
     (tmp_path / "own.json").write_text(json.dumps(ALL))
-    variables = environment(target, tmp_path) | {"MC_HOST_new": target.endpoint.replace("://", f"://{ACCESS_KEY}:{SECRET_KEY}@")}
-    for words in (["user", "disable", "new", "closed"], ["policy", "create", "new", "own", tmp_path / "own.json"]):
-        subprocess.run(["mc", "admin", *words], executable=binary().resolve(), env=variables, check=True, capture_output=True)
+    mc_admin(target, tmp_path, "user", "disable", "new", "closed")
+    mc_admin(target, tmp_path, "policy", "create", "new", "own", tmp_path / "own.json")
     policies = {"all": ALL, "more": ALL, "own": policy(statement("Allow", "s3:GetObject"))}
     take(iam(policies, users | {"closed": "all,more", "swapped": "own"}, {}, {}, disabled=["leaver"]), code=1)
     assert readers(target, users) == {"edited"}
+
+
+def test_an_edited_policy_loses_what_the_source_has_revoked(target, take, tmp_path):
+    lists, writes, reads = (statement("Allow", f"s3:{action}") for action in ("ListBucket", "PutObject", "GetObject"))
+
+    def export(removed, denied, emptied):
+        policies = {"all": ALL, "removed": policy(*removed), "denied": policy(*denied), "emptied": policy(*emptied)}
+        return iam(policies, {name: name for name in policies}, {}, {"job": {"parent": "all", "sessionPolicy": policy(*removed)}})
+
+    take(export([lists], [lists], [lists, reads]))
+    (tmp_path / "wider.json").write_text(json.dumps(policy(lists, writes)))
+    (tmp_path / "narrower.json").write_text(json.dumps(policy(lists)))
+    for name, file in (("removed", "wider"), ("denied", "wider"), ("emptied", "narrower")):
+        mc_admin(target, tmp_path, "policy", "create", "new", name, tmp_path / f"{file}.json")
+    run(target, "admin", "key", "update", "all", "job", "--policy", tmp_path / "wider.json")
+    keys = {"removed", "denied", "emptied", "job"}
+    assert readers(target, keys) == keys
+    for _ in range(2):
+        take(export([reads], [lists, statement("Deny", "s3:ListBucket")], [reads]), code=1)
+        assert not readers(target, keys)
+    for key in keys - {"emptied"}:
+        s3_client(target.endpoint, key, secret(key)).put_object(Bucket=BUCKET, Key=key)
+
+
+def test_a_refused_change_of_a_policy_disables_those_who_have_it(target, take):
+    def export(own):
+        accounts = {"job": {"parent": "ann", "sessionPolicy": own}, "other": {"parent": "ann"}}
+        return iam({"all": ALL, "own": own}, {"ann": "all", "bob": "own"}, {}, accounts)
+
+    take(export(ALL))
+    assert {"key job", "policy own"} <= set(take(export(NOTHING | {"Version": "1999"}), code=1))
+    assert readers(target, ["ann", "bob", "job", "other"]) == {"ann", "other"}
 
 
 def test_a_secret_follows_its_source_after_a_renewal_of_the_sealing_key(make_server, minio, tmp_path):
@@ -173,6 +214,45 @@ def test_a_bucket_that_the_source_has_closed_does_not_stay_public(old, target, o
     assert status() == status("--bucket-metadata", tmp_path / "old.zip", code=1) == 403
 
 
+def test_an_edited_bucket_policy_loses_what_the_source_has_revoked(old, target, old_bucket):
+    public, own = (statement("Allow", action, old_bucket, Principal="*") for action in ("s3:ListBucket", "s3:GetBucketLocation"))
+    old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(policy(public)))
+    imported(target, old, "--bucket", old_bucket)
+    edited = json.loads(target.client().get_bucket_policy(Bucket=old_bucket)["Policy"])
+    edited["Statement"].append(own)
+    target.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(edited))
+    for expected in ([200, 200], [403, 200], [403, 200]):
+        imported(target, old, "--bucket", old_bucket, code=1)
+        assert [urllib3.request("GET", f"{target.endpoint}/{old_bucket}{query}").status for query in ("", "?location")] == expected
+        old.client().delete_bucket_policy(Bucket=old_bucket)
+
+
+def test_a_bucket_whose_new_policy_is_refused_stays_closed_until_it_is_accepted(old, target, old_bucket):
+    public, denial = (statement(effect, "s3:ListBucket", old_bucket, Principal="*") for effect in ("Allow", "Deny"))
+    denial["Condition"] = {"StringEquals": {"s3:prefix": ["secret"]}}
+    with Gateway(target) as gateway:
+        for statements, code, status in (([public], 0, 200), ([public, denial], 1, 403), ([public, denial], 0, 200)):
+            gateway.rule = (lambda it: refusal(400, "MalformedPolicy") if it.command == "PUT" else None) if code else lambda _: None
+            old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(policy(*statements)))
+            imported(target, old, "--bucket", old_bucket, "--endpoint", gateway.endpoint, code=code)
+            assert urllib3.request("GET", f"{target.endpoint}/{old_bucket}").status == status
+
+
+def test_an_origin_that_the_source_has_removed_is_removed_or_reported(target, minio, take):
+    def allow_origins(s3, *names):
+        rules = [{"AllowedMethods": ["GET"], "AllowedOrigins": [f"http://{name}" for name in names]}]
+        s3.put_bucket_cors(Bucket=BUCKET, CORSConfiguration={"CORSRules": rules})
+
+    files = iam({}, {}, {}, {})
+    for names in ("ab", "a"):
+        allow_origins(minio.s3, *names)
+        take(files)
+    assert target.client().get_bucket_cors(Bucket=BUCKET)["CORSRules"][0]["AllowedOrigins"] == ["http://a"]
+    allow_origins(target.client(), *"ac")
+    minio.s3.delete_bucket_cors(Bucket=BUCKET)
+    assert set(take(files, code=1)) == {f"s3://{BUCKET}?cors"}
+
+
 def import_without_records(target, minio, steps="record"):
     """Release 0.8 leaves only the mark. Its conversions and its interrupted imports leave nothing."""
     with Gateway(target) as gateway:
@@ -194,6 +274,31 @@ def test_nothing_returns_after_an_import_that_has_left_no_records(target, minio,
     take(files, "--no-objects", "--allow-changed-target")
     # The records are complete now.
     take(iam({}, {"former": None, "joiner": None}, {}, {}))
+
+
+def test_revocations_apply_to_the_identities_of_an_import_without_records(target, minio, take):
+    def create(kind, name, **more):
+        form = urlencode({"Action": f"Create{kind}", "Version": "2010-05-08", "UserName": name, **more})
+        sent = sign(
+            "POST", f"{target.endpoint}/", form, {"content-type": "application/x-www-form-urlencoded"}, service="iam", signer=SigV4Auth
+        )
+        assert urllib3.request("POST", sent.url, body=form, headers=dict(sent.headers)).status == 200
+
+    minio.files = iam({}, {}, {}, {})
+    import_without_records(target, minio)
+    keys = ["leaver", "disabled", "stayer", "local"]
+    for name in keys:
+        create("User", name)
+    # Release 0.8 has created the first three in one run.
+    for name in keys:
+        time.sleep(name == "local")
+        create("AccessKey", name, AccessKeyId=name, SecretAccessKey=secret(name))
+    files = iam({}, {"stayer": None, "disabled": None}, {}, {}, disabled=["disabled"])
+    assert set(take(files, code=1)) == {"key local"}
+    assert [key for key in keys if not code_of(Identity(target, key, secret(key)).client("sts").get_caller_identity)] == ["stayer", "local"]
+    # The operator's decision stays.
+    run(target, "admin", "key", "enable", "leaver", "leaver")
+    assert set(take(files, code=1)) == {"key local", "key leaver"}
 
 
 def test_a_user_of_an_import_without_records_follows_a_replaced_policy(target, minio, take):

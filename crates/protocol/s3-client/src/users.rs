@@ -17,14 +17,15 @@ impl Service {
         list_members(self, "ListUsers", "", |user| Some(text(user, "UserName"))).await
     }
 
-    /// Returns the active access keys of a user.
+    /// Returns the active access keys of a user, or of the caller.
     ///
     /// # Errors
     ///
     /// Same as [`Service::buckets`].
-    pub async fn active_keys(&self, user: &str) -> Result<Vec<String>> {
+    pub async fn active_keys(&self, user: Option<&str>) -> Result<Vec<String>> {
         let if_active = |key: &Element| (text(key, "Status") == "Active").then(|| text(key, "AccessKeyId"));
-        list_members(self, "ListAccessKeys", &format!("&UserName={}", encode(user)), if_active).await
+        let parameters = user.map(|user| format!("&UserName={}", encode(user))).unwrap_or_default();
+        list_members(self, "ListAccessKeys", &parameters, if_active).await
     }
 }
 

@@ -11,7 +11,6 @@ use admin_wire::buckets::{BucketQuota, NewQuota};
 use admin_wire::imports::{Identity, IdentityImport, Imported, Presence, Revoked, SourceIdentities};
 use admin_wire::{Refusal, Request, request};
 use env::UserFiles;
-use http::StatusCode;
 use s3_client::{Service, printable};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -25,8 +24,13 @@ use crate::commands::minio_export::{self, Archive, Identities, Remark};
 use crate::{Error, Result};
 
 const NO_ADMIN: &str = "--admin-endpoint must specify the admin address of the target store";
+/// The statuses with which the admin API refuses one request, for a reason that a retry would not change.
+const REFUSALS: [u16; 7] = [400, 404, 405, 409, 413, 422, 501];
 /// The effect of a denial in a policy's compact JSON.
 const DENY: &str = r#""Effect":"Deny""#;
+/// A valid policy, whose comparison tells whether the target has a policy of some name.
+const PROBE: &str =
+    r#"{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["s3:*"],"Resource":["arn:aws:s3:::*"]}]}"#;
 const OTHER_POLICY: &str =
     "the target's policy has other statements or Amazon's dialect: `mc admin policy create` replaces it";
 
@@ -132,12 +136,14 @@ impl Import {
         }
     }
 
-    /// Disables the users and keys that the source has deleted since their import. Returns the ID of the source if the
-    /// target follows its changes, which release 0.8 does not.
-    async fn revoke_deleted(&self, Identities { entries, remarks }: &Identities) -> Result<Option<String>> {
+    /// Disables the imported users and keys that the source has deleted since, and the `refused` keys. Returns the ID
+    /// of the source if the target follows its changes, which release 0.8 does not.
+    async fn revoke(&self, all: &Identities, refused: &BTreeSet<String>) -> Result<Option<String>> {
+        let Identities { entries, remarks } = all;
         let Some(admin) = self.admin.as_ref().filter(|_| self.acts()) else { return Ok(None) };
         let Some(source) = self.running_source().await? else { return Ok(None) };
         let subjects = entries.iter().map(|(name, identity)| describe(name, identity).0);
+        let subjects = subjects.filter(|subject| !refused.contains(subject));
         let subjects = Vec::from_iter(subjects.chain(remarks.iter().map(|remark| remark.subject.clone())));
         let names = |kind| subjects.iter().filter_map(|it| it.strip_prefix(kind)).map(str::to_owned).collect();
         let request = request::revoke_imported(&SourceIdentities {
@@ -156,7 +162,8 @@ impl Import {
         let revoked = serde_json::from_slice(&response);
         let Revoked { users, keys } = revoked.map_err(|_| Error::Refused { place, message: NO_ADMIN.to_owned() })?;
         for (kind, name) in users.iter().map(|name| ("user", name)).chain(keys.iter().map(|name| ("key", name))) {
-            self.report.notice(&format!("disabled {kind} {}, which the source has deleted", printable(name)));
+            let reason = if refused.is_empty() { "the source has deleted it" } else { "its changes are refused" };
+            self.report.notice(&format!("disabled {kind} {}, because {reason}", printable(name)));
         }
         Ok(Some(source))
     }
@@ -165,9 +172,10 @@ impl Import {
     /// that the source has made since an earlier import.
     pub(super) async fn import_identities(&self, exports: &Exports, is_in_use: bool) -> Result<()> {
         let Some(all @ Identities { entries, remarks }) = &exports.identities else { return Ok(()) };
-        let source = self.revoke_deleted(all).await?;
+        let source = self.revoke(all, &BTreeSet::new()).await?;
+        let mut refused_keys = BTreeSet::new();
         let mut present = BTreeSet::new();
-        // The policies with a `Deny` that the target refuses, and the groups that have one of them.
+        // The refused policies whose users would keep revoked rights, and the groups that have one of them.
         let mut denials = BTreeSet::new();
         remarks.iter().try_for_each(|Remark { subject, text }| self.report.row(Kind::Differs, subject, text))?;
         for (name, identity) in entries {
@@ -188,19 +196,27 @@ impl Import {
             }
             let comparison = IdentityImport { dry_run: true, ..sent.clone() };
             if self.may_revive() && !sent.dry_run {
-                let compared = call_admin(self, admin, request::import_identity(&comparison)).await?;
+                let compared = call_admin(admin, request::import_identity(&comparison)).await?;
                 sent.dry_run = !compared.is_ok_and(|it| it.found != Presence::Missing);
             }
-            let mut found = call_admin(self, admin, request::import_identity(&sent)).await?;
+            let mut found = call_admin(admin, request::import_identity(&sent)).await?;
             if found.is_err() && self.options.allows_changed_target && !self.report.is_conversion() {
                 sent.restore = true;
-                found = call_admin(self, admin, request::import_identity(&sent)).await?;
+                found = call_admin(admin, request::import_identity(&sent)).await?;
             }
             let is_lost_denial = match identity {
-                Identity::Policy { document, .. } if found.is_err() && source.is_some() && document.contains(DENY) => {
-                    // A policy that was deleted in the target passes this comparison.
+                Identity::Policy { document, .. } if found.is_err() && source.is_some() => {
+                    // A policy that was deleted in the target passes these comparisons.
                     let comparison = IdentityImport { restore: true, ..comparison };
-                    call_admin(self, admin, request::import_identity(&comparison)).await?.is_err()
+                    let identity = Identity::Policy { document: PROBE.to_owned(), minio: true };
+                    let probe = request::import_identity(&IdentityImport { identity, ..comparison.clone() });
+                    call_admin(admin, probe).await?.is_ok_and(|it| it.found != Presence::Missing)
+                        || document.contains(DENY)
+                            && call_admin(admin, request::import_identity(&comparison)).await?.is_err()
+                }
+                Identity::Key { .. } if found.is_err() && source.is_some() => {
+                    refused_keys.insert(subject.clone());
+                    false
                 }
                 Identity::Group { disabled, .. } => denial.is_some() && !disabled,
                 _ => false,
@@ -209,7 +225,7 @@ impl Import {
             if found.as_ref().is_ok_and(|found| found.changed) {
                 self.report.notice(&printable(&match (denial, identity) {
                     (Some(denial), Identity::User { .. }) => {
-                        format!("disabled {subject}, because a Deny of {denial} is not imported")
+                        format!("disabled {subject}, because {denial} is not imported")
                     }
                     _ => format!("applied the source's changes to {subject}"),
                 }));
@@ -243,10 +259,13 @@ impl Import {
                 Err(reason) => self.report.row(Kind::Missing, &subject, &reason)?,
             }
         }
+        if !refused_keys.is_empty() {
+            self.revoke(all, &refused_keys).await?;
+        }
         Ok(())
     }
 
-    /// Reports the target's active access keys that the MinIO export lacks, and that [`Self::revoke_deleted`] has no
+    /// Reports the target's active access keys that the MinIO export lacks, and that [`Self::revoke`] has no
     /// record of. The source may have deleted them since an import by release 0.8.
     ///
     /// An imported user has a key of its own name. The keys of other users count only if the export has the user.
@@ -264,16 +283,25 @@ impl Import {
             }
             users => users.map_err(self.target.error())?,
         };
-        for user in users {
-            let keys = service.active_keys(&user).await.map_err(self.target.error())?;
-            if !keys.contains(&user) && !exported.contains(&format!("user {user}")) {
-                continue;
-            }
+        // The root user, who is not listed, has the service accounts of MinIO's root user.
+        let caller = self.follows_unrecorded.load(Relaxed).then_some(None);
+        for user in users.iter().map(|user| Some(user.as_str())).chain(caller) {
+            let mut keys = service.active_keys(user).await.map_err(self.target.error())?;
+            let owner = match user {
+                Some(user) if keys.iter().any(|key| key == user) || exported.contains(&format!("user {user}")) => {
+                    format!("the user {user}")
+                }
+                Some(_) => continue,
+                None => {
+                    keys.retain(|key| Some(key) != service.endpoint().access_key().as_ref());
+                    "the user who runs the import".to_owned()
+                }
+            };
             for subject in keys.iter().map(|key| format!("key {key}")).filter(|key| !exported.contains(key)) {
                 self.report.row(
                     Kind::Extra,
                     &subject,
-                    &format!("belongs to the user {user} and stays active in the target"),
+                    &format!("belongs to {owner} and stays active in the target"),
                 )?;
             }
         }
@@ -285,7 +313,7 @@ impl Import {
         let bytes = exports.buckets.as_ref().map_or(Ok(None), |archive| archive.quota(bucket));
         let bytes @ Some(_) = bytes.map_err(unusable("the bucket export"))? else { return Ok(()) };
         let Some(admin) = &self.admin else { return self.report.row(Kind::Missing, &subject, NO_ADMIN) };
-        let mut found = call_admin(self, admin, request::bucket_quota(bucket)).await?;
+        let mut found = call_admin(admin, request::bucket_quota(bucket)).await?;
         if let Ok(BucketQuota { quota, .. }) = &found
             && self.acts()
             && (quota.bytes.is_none() || self.options.is_exact)
@@ -293,9 +321,8 @@ impl Import {
             if quota.bytes != bytes && !self.may_change(pair, "quota", &quota_values(quota.bytes)) {
                 return self.report.row(Kind::Differs, &subject, CHANGED_SETTING);
             }
-            found =
-                call_admin(self, admin, request::set_bucket_quota(bucket, &NewQuota { bytes, objects: quota.objects }))
-                    .await?;
+            found = call_admin(admin, request::set_bucket_quota(bucket, &NewQuota { bytes, objects: quota.objects }))
+                .await?;
         }
         match found.map(|found| found.quota.bytes) {
             Ok(found) if found == bytes => self.record_setting(pair, "quota", &quota_values(bytes)).await,
@@ -324,17 +351,15 @@ fn describe(name: &str, identity: &Identity) -> (String, Vec<String>) {
     (format!("{kind} {name}"), needs)
 }
 
-/// Sends a request to the admin API. The inner error is the reason for a refusal of only this request.
+/// Sends a request to the admin API. The inner error is the reason for a lasting refusal of only this request.
 async fn call_admin<T: DeserializeOwned>(
-    import: &Import,
     admin: &Service,
     request: Request<T>,
 ) -> Result<std::result::Result<T, String>> {
     let place = admin.endpoint().to_string();
     let understood = match admin.administer(request.method, &request.path, request.body).await {
         Ok(response) => serde_json::from_slice(&response).map(Ok),
-        Err(source) if !import.is_difference(&source) => return Err(Error::Service { place, source }),
-        Err(s3_client::Error::Refused { status, body, .. }) if status != StatusCode::FORBIDDEN => {
+        Err(s3_client::Error::Refused { status, body, .. }) if REFUSALS.contains(&status.as_u16()) => {
             serde_json::from_str(&body).map(|Refusal { message, .. }| Err(message))
         }
         Err(source) => return Err(Error::Service { place, source }),

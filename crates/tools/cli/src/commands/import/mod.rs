@@ -8,6 +8,7 @@
 //!
 //! The `source` is an S3 service or a MinIO volume. An import starts in `command`, or for a server in `conversion`.
 
+mod bucket_policy;
 mod command;
 mod conversion;
 mod default_key;

@@ -15,7 +15,7 @@ use super::report::Kind;
 use super::rules::Rules;
 use super::switch::{CHANGED_SETTING, Knowledge};
 use super::{Import, default_key, is_lasting};
-use crate::commands::minio_export::{self, complete_denials, with_minio_dialect};
+use crate::commands::minio_export::{complete_denials, with_minio_dialect};
 use crate::commands::public::closing::with_ignored_acls;
 use crate::{Error, Result};
 
@@ -212,13 +212,24 @@ impl Import {
             document => document,
         };
         let wanted = setting.content(document.as_deref());
-        if wanted.is_empty() && !(pair.exists && setting.name == "policy") {
+        let is_policy = setting.name == "policy";
+        // Each value of these settings grants access, so the target must not keep one that the source has removed.
+        let grants = is_policy || matches!(setting.name, "cors" | "website");
+        if wanted.is_empty() && !(pair.exists && (is_policy || pair.has_followed(setting.name))) {
             return Ok(None);
         }
         let read = || async move { target.service.known_document(bucket, setting.name).await.map_err(target.error()) };
         let mut present = if pair.exists { read().await? } else { None };
         let mut found = setting.content(present.as_deref());
         let document = document.map(without_elements_of_minio);
+        // An export file or a drive may be older than the last import, and must not open the bucket again.
+        let may_be_old = self.source.remote(bucket).is_none() || exports.of_bucket(bucket).is_some();
+        let is_copied = grants && !may_be_old && !found.is_empty() && self.is_copied(pair, setting.name, &found);
+        if is_policy && self.acts() && !may_be_old && !is_copied && !found.is_empty() {
+            self.narrow_policy(pair, present.as_deref(), document.as_deref()).await?;
+            present = read().await?;
+            found = setting.content(present.as_deref());
+        }
         let rules = document.as_ref().and_then(|document| Rules::of(setting.name, document));
         let absent = |present: Option<&[u8]>| match (&rules, present) {
             (Some(rules), Some(present)) => setting.absent_rules(rules, present),
@@ -236,12 +247,8 @@ impl Import {
             Some(block) if is_initial => Some(with_ignored_acls(Element::parse(&block, setting.root).ok().as_ref())),
             document => document,
         };
-        // A bucket that the source has closed since must not stay public.
-        // An export file or a drive may be older than the last import, and must not open it again.
-        let may_be_old = self.source.remote(bucket).is_none() || exports.of_bucket(bucket).is_some();
-        let is_policy = setting.name == "policy";
-        let is_copied = is_policy && !may_be_old && !found.is_empty() && self.is_copied_policy(pair, &found);
-        let may_reopen = is_policy && may_be_old && found.is_empty() && self.protects_absent_policy(pair);
+        let may_reopen = is_policy && may_be_old && found.is_empty() && pair.has_followed(setting.name);
+        let may_reopen = may_reopen && !self.options.allows_changed_target;
         let may_replace = (self.options.is_exact || self.report.is_conversion() || is_copied) && !is_implied;
         // Replication rules are not imported: they refer to the source's replication targets, which are not sites of
         // this store.
@@ -251,12 +258,19 @@ impl Import {
         if is_written && (may_reopen || !self.may_change(pair, setting.name, &found)) {
             return Ok(Some((Kind::Differs, CHANGED_SETTING.to_owned())));
         }
+        let mut refusal = None;
         if is_written {
             if let Some(rules) = &rules {
                 let held = held.unwrap_or_else(|| vec![false; rules.texts().count()]);
                 reported = self.set_rules(pair, setting, rules, held).await?;
             } else {
-                target.service.set_bucket_document(bucket, setting.name, document).await.map_err(target.error())?;
+                match target.service.set_bucket_document(bucket, setting.name, document.clone()).await {
+                    Err(error) if is_policy && is_copied && is_lasting(&error) => {
+                        self.close_policy(pair, present.as_deref()).await?;
+                        refusal = Some(target.error()(error));
+                    }
+                    set => set.map_err(target.error())?,
+                }
             }
             present = read().await?;
             let before = std::mem::replace(&mut found, setting.content(present.as_deref()));
@@ -266,9 +280,15 @@ impl Import {
         }
         if is_written || found == wanted {
             self.record_setting(pair, setting.name, &found).await?;
-            if is_policy && !(may_be_old && found.is_empty()) {
-                self.record_copied_policy(pair, &found).await?;
+            if grants && !(may_be_old && found.is_empty()) {
+                self.record_copy(pair, setting.name, &found).await?;
+                if is_policy {
+                    self.record_statements(pair, present.as_deref()).await?;
+                }
             }
+        }
+        if let Some(error) = refusal {
+            return Err(error);
         }
         for rule in absent(present.as_deref()) {
             if !found.is_empty() && !reported.contains(&rule) {
@@ -285,10 +305,11 @@ impl Import {
             Some(_) if found.is_empty() => Some((Kind::Missing, "the setting".to_owned())),
             Some(_) if is_implied => Some((Kind::Differs, "set IgnorePublicAcls: MinIO ignores ACLs".to_owned())),
             Some(value) => Some((Kind::Differs, format!("only the migration source has {value}"))),
-            // Extra values in the target count as a difference only for policies. Other configurations may gain default
-            // values, such as rule IDs.
-            None if is_policy && found != wanted => {
-                Some((Kind::Differs, "the target's policy has additional statements".to_owned()))
+            // Other configurations may gain default values, such as rule IDs.
+            None if grants && found != wanted => {
+                let extra =
+                    if is_policy { "policy has additional statements" } else { "setting has additional values" };
+                Some((Kind::Differs, format!("the target's {extra}")))
             }
             None => None,
         })
@@ -339,10 +360,7 @@ impl Setting {
             (Ok(root), _) => collect_values("", &root, &mut values),
             (_, Ok(policy)) => {
                 values.extend(policy["Dialect"].as_str().map(|dialect| format!("the policy dialect {dialect}")));
-                match minio_export::sorted(policy["Statement"].clone()) {
-                    Value::Array(statements) => values.extend(statements.iter().map(Value::to_string)),
-                    statement => values.push(statement.to_string()),
-                }
+                values.extend(iam::revision::statement_texts(&policy));
             }
             _ => values.push("a document that cannot be parsed".to_owned()),
         }

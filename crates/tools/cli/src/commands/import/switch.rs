@@ -24,9 +24,6 @@ pub(super) const CHANGED_SETTING: &str =
 /// The entry of an import record which shows that a setting without a digest was absent at the first import.
 const BASELINE: &str = "baseline";
 
-/// The entry of an import record with the digest of the source and of the bucket policy that was copied from it.
-const COPIED_POLICY: &str = "copied-policy";
-
 /// The entry of an import record which shows that an earlier import has left no records, as in release 0.8. A
 /// [`BASELINE`] overrides it.
 const UNRECORDED: &str = "unrecorded";
@@ -206,7 +203,10 @@ impl Import {
 
     /// Records that the import leaves the setting `name` with the values `found`.
     pub(super) async fn record_setting(&self, pair: &Pair, name: &str, found: &[String]) -> Result<()> {
-        let digest = digest(found);
+        self.record_entry(pair, name, digest(found)).await
+    }
+
+    pub(super) async fn record_entry(&self, pair: &Pair, name: &str, digest: String) -> Result<()> {
         let is_known = pair.digests.lock().get(name) == Some(&digest);
         if self.acts() && !is_known {
             self.record(&pair.target, Some((name.to_owned(), digest.clone()))).await?;
@@ -215,19 +215,14 @@ impl Import {
         Ok(())
     }
 
-    /// Returns whether the target's policy, which has the values `found`, is a copy of an earlier one of this source.
-    pub(super) fn is_copied_policy(&self, pair: &Pair, found: &[String]) -> bool {
-        pair.digests.lock().get(COPIED_POLICY) == Some(&digest(&self.with_source(pair, found)))
+    /// Returns whether the setting `name`, which has the values `found`, is a copy of an earlier one of this source.
+    pub(super) fn is_copied(&self, pair: &Pair, name: &str, found: &[String]) -> bool {
+        pair.digests.lock().get(&copy_entry(name)) == Some(&digest(&self.with_source(pair, found)))
     }
 
-    /// Returns whether the absence of the target's policy is protected, because an import has followed the source's.
-    pub(super) fn protects_absent_policy(&self, pair: &Pair) -> bool {
-        pair.has_entry(COPIED_POLICY) && !self.options.allows_changed_target
-    }
-
-    /// Records that the target's policy, which has the values `found`, is that of the source.
-    pub(super) async fn record_copied_policy(&self, pair: &Pair, found: &[String]) -> Result<()> {
-        self.record_setting(pair, COPIED_POLICY, &self.with_source(pair, found)).await
+    /// Records that the setting `name`, which has the values `found`, follows that of the source.
+    pub(super) async fn record_copy(&self, pair: &Pair, name: &str, found: &[String]) -> Result<()> {
+        self.record_setting(pair, &copy_entry(name), &self.with_source(pair, found)).await
     }
 
     fn with_source(&self, pair: &Pair, found: &[String]) -> Vec<String> {
@@ -272,6 +267,11 @@ impl Pair {
         self.digests.lock().get(OWN_OBJECTS).is_some_and(|known| *known != digest(&[]))
     }
 
+    /// Returns whether an import has followed the source's setting `name`.
+    pub(super) fn has_followed(&self, name: &str) -> bool {
+        self.has_entry(&copy_entry(name))
+    }
+
     fn has_entry(&self, name: &str) -> bool {
         self.digests.lock().contains_key(name)
     }
@@ -307,6 +307,11 @@ fn is_unsupported(error: &s3_client::Error) -> bool {
     is_lasting(error) || matches!(error, s3_client::Error::NotStonecrop)
 }
 
-fn digest(values: &[String]) -> String {
+/// Returns the entry of an import record with the digest of the source and of the setting that was copied from it.
+fn copy_entry(name: &str) -> String {
+    format!("copied-{name}")
+}
+
+pub(super) fn digest(values: &[String]) -> String {
     Checksum::of(ChecksumKind::Crc64Nvme, values.join("\n").as_bytes()).encode()
 }

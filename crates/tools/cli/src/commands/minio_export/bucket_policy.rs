@@ -74,19 +74,3 @@ fn list(value: &Value) -> &[Value] {
         value => std::slice::from_ref(value),
     }
 }
-
-/// Returns a policy element with all its arrays and objects sorted.
-pub(crate) fn sorted(value: Value) -> Value {
-    match value {
-        Value::Array(elements) => {
-            let mut elements: Vec<_> = elements.into_iter().map(sorted).collect();
-            elements.sort_by_cached_key(Value::to_string);
-            elements.into()
-        }
-        Value::Object(mut fields) => {
-            fields.sort_keys();
-            fields.into_iter().map(|(name, field)| (name, sorted(field))).collect()
-        }
-        value => value,
-    }
-}

@@ -12,6 +12,6 @@ mod error;
 mod identities;
 
 pub(crate) use archive::Archive;
-pub(crate) use bucket_policy::{complete_denials, sorted, with_minio_dialect};
+pub(crate) use bucket_policy::{complete_denials, with_minio_dialect};
 pub(crate) use error::{Error, Result};
 pub(crate) use identities::{Identities, Remark};

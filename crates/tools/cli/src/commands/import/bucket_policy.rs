@@ -1,0 +1,62 @@
+//! Takes away the access that the source's bucket policy has revoked, where the target's policy cannot be replaced.
+
+use iam::revision::{narrowed, statement_texts};
+use serde_json::Value;
+
+use super::Import;
+use super::objects::Pair;
+use super::switch::digest;
+use crate::Result;
+
+/// The entry of an import record with the digest of the source, and that of each statement of its policy.
+const STATEMENTS: &str = "statements";
+
+impl Import {
+    /// Applies the revocations of the source's policy `next` to the target's edited policy `own`.
+    pub(super) async fn narrow_policy(&self, pair: &Pair, own: Option<&[u8]>, next: Option<&[u8]>) -> Result<()> {
+        let known = pair.digests.lock().get(STATEMENTS).cloned().unwrap_or_default();
+        let known = Vec::from_iter(known.split(' '));
+        if known[0] != self.source_digest(pair) {
+            return Ok(());
+        }
+        let own = parse(own);
+        let statements = narrowed(&own, &parse(next), |text| known.contains(&digest(&[text.to_owned()]).as_str()));
+        self.set_statements(pair, own, statements).await?;
+        self.record_statements(pair, next).await
+    }
+
+    /// Removes all grants from the target's policy `own`, which is a copy of one that the source has replaced.
+    pub(super) async fn close_policy(&self, pair: &Pair, own: Option<&[u8]>) -> Result<()> {
+        let own = parse(own);
+        let statements = narrowed(&own, &Value::Null, |_| true);
+        self.set_statements(pair, own, statements).await
+    }
+
+    /// Records the statements of the source's `policy`, as the base of [`Self::narrow_policy`].
+    pub(super) async fn record_statements(&self, pair: &Pair, policy: Option<&[u8]>) -> Result<()> {
+        let mut digests = vec![self.source_digest(pair)];
+        digests.extend(statement_texts(&parse(policy)).into_iter().map(|text| digest(&[text])));
+        digests[1..].sort();
+        self.record_entry(pair, STATEMENTS, digests.join(" ")).await
+    }
+
+    async fn set_statements(&self, pair: &Pair, mut policy: Value, statements: Option<Vec<Value>>) -> Result<()> {
+        let Some(statements) = statements.filter(|_| policy.is_object()) else { return Ok(()) };
+        let document = (!statements.is_empty()).then(|| {
+            policy["Statement"] = statements.into();
+            policy.to_string().into()
+        });
+        let target = &pair.target;
+        target.service.set_bucket_document(&target.bucket, "policy", document).await.map_err(target.error())?;
+        self.report.notice(&format!("applied the source's revocations to {}?policy", target.shown()));
+        Ok(())
+    }
+
+    fn source_digest(&self, pair: &Pair) -> String {
+        digest(&[self.source.shown(&pair.target.bucket)])
+    }
+}
+
+fn parse(policy: Option<&[u8]>) -> Value {
+    policy.and_then(|policy| serde_json::from_slice(policy).ok()).unwrap_or_default()
+}
