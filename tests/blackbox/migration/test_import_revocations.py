@@ -3,7 +3,6 @@
 import json
 import re
 import subprocess
-import time
 from urllib.parse import urlencode
 
 import pytest
@@ -286,19 +285,14 @@ def test_revocations_apply_to_the_identities_of_an_import_without_records(target
 
     minio.files = iam({}, {}, {}, {})
     import_without_records(target, minio)
-    keys = ["leaver", "disabled", "stayer", "local"]
+    keys = ["leaver", "disabled", "stayer"]
     for name in keys:
         create("User", name)
-    # Release 0.8 has created the first three in one run.
-    for name in keys:
-        time.sleep(name == "local")
         create("AccessKey", name, AccessKeyId=name, SecretAccessKey=secret(name))
     files = iam({}, {"stayer": None, "disabled": None}, {}, {}, disabled=["disabled"])
-    assert set(take(files, code=1)) == {"key local"}
-    assert [key for key in keys if not code_of(Identity(target, key, secret(key)).client("sts").get_caller_identity)] == ["stayer", "local"]
-    # The operator's decision stays.
-    run(target, "admin", "key", "enable", "leaver", "leaver")
-    assert set(take(files, code=1)) == {"key local", "key leaver"}
+    # Nothing tells the deleted user from a local one.
+    assert set(take(files, code=1)) == {"key leaver"}
+    assert [key for key in keys if code_of(Identity(target, key, secret(key)).client("sts").get_caller_identity)] == ["disabled"]
 
 
 def test_a_user_of_an_import_without_records_follows_a_replaced_policy(target, minio, take):

@@ -27,7 +27,7 @@ use crate::{group, policy};
 #[serde(default)]
 pub struct Copied {
     /// The creation time in this store, which tells the identity from a later one of the same name.
-    pub created: u64,
+    created: u64,
     /// Whether a user, group or key was enabled.
     pub enabled: bool,
     policies: BTreeSet<String>,
@@ -180,28 +180,6 @@ impl Directory {
             Ok(true)
         };
         self.documents.change(change).await
-    }
-
-    /// Returns the ID of each access key of the cluster's own account, with a base that has only its creation time.
-    ///
-    /// # Errors
-    ///
-    /// [`crate::Error::Meta`], [`crate::Error::Damaged`].
-    pub async fn key_origins(&self) -> Result<Vec<(String, Copied)>> {
-        let list = |transaction: &Transaction<'_>| {
-            let mut ids = Vec::new();
-            transaction.scan(&KeyOwner::document_name(""), None, |id, _: KeyOwner| {
-                ids.push(id.to_owned());
-                true
-            })?;
-            let mut keys = Vec::new();
-            for id in ids {
-                let found = find_key(transaction, &id)?;
-                keys.extend(found.map(|(_, key)| (key.id, Copied { created: key.created, ..Copied::default() })));
-            }
-            Ok(keys)
-        };
-        self.documents.view(list).await
     }
 
     /// Deactivates the imported access key `id`, which the source has deleted. Returns whether the key was active.

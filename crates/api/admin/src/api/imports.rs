@@ -1,7 +1,5 @@
 //! Import of identities from another object store.
 
-use std::collections::BTreeSet;
-
 use admin_wire::imports::{Identity, IdentityImport, Imported, Presence, Revoked, SourceIdentities};
 use admin_wire::request;
 use axum::Json;
@@ -14,9 +12,6 @@ use serde::{Deserialize, Serialize};
 use super::{AdminState, ApiResult, Sent};
 use crate::permission::Caller;
 use crate::refused::Refused;
-
-/// The longest time between the creations of two successive keys that counts as one import, in milliseconds.
-const RUN_GAP_MILLIS_MAX: u64 = 500;
 
 /// The import record of an identity that follows its source (`docs/formats/cluster-documents.md`).
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -92,7 +87,10 @@ pub(crate) async fn import_identity(
             Some(copied)
         }
         (Presence::Different, None)
-            if record.is_none() && source.is_some() && kind != "policy" && follows_unrecorded(&state).await? =>
+            if record.is_none()
+                && source.is_some()
+                && kind != "policy"
+                && state.store.buckets().has_unrecorded_import().await? =>
         {
             let copied = state.directory.copied(name.clone(), identity.clone()).await?;
             let Some(base) = copied.map(Copied::unrestricted) else { return Ok(Json(Imported { found, changed })) };
@@ -132,11 +130,7 @@ pub(crate) async fn revoke_imported(
     for (kind, present, names) in [("user", users, &mut revoked.users), ("key", keys, &mut revoked.keys)] {
         let records = state.store.buckets().identity_imports(kind).await?;
         let origins = records.iter().filter_map(|record| serde_json::from_slice::<Origin>(record).ok());
-        let mut copies = Vec::from_iter(origins.filter(|it| it.source == source).map(|it| (it.name, it.copied)));
-        if kind == "key" && follows_unrecorded(&state).await? {
-            copies.extend(unrecorded_keys(&state, &present).await?);
-        }
-        for (name, copied) in copies.into_iter().filter(|(name, _)| !present.contains(name)) {
+        for Origin { name, copied, .. } in origins.filter(|it| it.source == source && !present.contains(&it.name)) {
             let was_enabled = if kind == "user" {
                 let intent = Intent::User(&[Action::UpdateUser], Some(name.clone()));
                 authorize(&state, &caller, &[Action::AdminDisableUser], vec![intent]).await?;
@@ -151,24 +145,6 @@ pub(crate) async fn revoke_imported(
         }
     }
     Ok(Json(revoked))
-}
-
-async fn follows_unrecorded(state: &AdminState) -> Result<bool, Refused> {
-    Ok(state.store.buckets().has_unrecorded_import().await?)
-}
-
-/// Returns the access keys that an import has created without a record, as in release 0.8. Only their creation times
-/// show that: they form an unbroken series with that of a key which is `present` in the source.
-async fn unrecorded_keys(state: &AdminState, present: &BTreeSet<String>) -> Result<Vec<(String, Copied)>, Refused> {
-    let mut keys = Vec::new();
-    for (id, copied) in state.directory.key_origins().await? {
-        if state.store.buckets().identity_import("key", &id).await?.is_none() {
-            keys.push((id, copied));
-        }
-    }
-    keys.sort_by_key(|(_, copied)| copied.created);
-    let runs = keys.chunk_by(|(_, one), (_, next)| next.created - one.created <= RUN_GAP_MILLIS_MAX);
-    Ok(runs.filter(|run| run.iter().any(|(id, _)| present.contains(id))).flatten().cloned().collect())
 }
 
 async fn authorize(
