@@ -14,7 +14,7 @@ type Row = [String; 2];
 
 /// Arguments that many commands accept. The generated reference page lists them once.
 struct Shared {
-    /// The sentence that replaces the shared arguments in a command's section of the reference page.
+    /// The paragraph that replaces the shared arguments in a command's section of the reference page.
     reference: &'static str,
     rows: Vec<Row>,
 }
@@ -42,15 +42,13 @@ fn page_of_commands_is_current() {
     program.build();
     let below = |name: &str| arguments(program.find_subcommand(name).unwrap());
     let service = Shared {
-        reference: "The command accepts the [service flags](#service-flags).",
+        reference: "The command accepts the [service flags](#service-flags).\n\n",
         rows: below("ls").filter(|argument| argument.get_help_heading() == Some("Service")).map(row).collect(),
     };
-    let admin = Shared {
-        reference: "The command accepts the [admin flags](#admin-flags).",
-        rows: below("admin").map(row).collect(),
-    };
+    // The introduction says that all admin commands accept these.
+    let admin = Shared { reference: "", rows: below("admin").map(row).collect() };
     let settings = Shared {
-        reference: "[Settings](settings.md) lists the storage directories and all other flags.",
+        reference: "[Settings](settings.md) lists the storage directories and all other flags.\n\n",
         rows: arguments(&settings()).map(row).collect(),
     };
     let flags = |shared: &Shared| table(["flag", "description"], shared.rows.clone());
@@ -89,12 +87,19 @@ fn settings() -> Command {
 fn add_sections(page: &mut String, command: &mut Command, path: &str, shared: &[Shared], printed: &mut Vec<Printed>) {
     let level = if path.split(' ').count() <= 2 { "##" } else { "###" };
     let about = markdown(&sentences(command.get_long_about().or(command.get_about()))).replace(". ", ".\n");
-    let usage = command.render_usage().to_string();
-    let usage: Vec<&str> = usage.trim_start_matches("Usage:").lines().map(str::trim).collect();
-    *page += &format!("{level} {path}\n\n{about}\n\n```text\n{}\n```\n\n", usage.join("\n"));
+    *page += &format!("{level} {path}\n\n{about}\n\n");
+    // The usage and the examples of a group are those of its subcommands, which follow.
+    let is_group = command.is_subcommand_required_set();
+    if !is_group {
+        let usage = command.render_usage().to_string();
+        let usage: Vec<&str> = usage.trim_start_matches("Usage:").lines().map(str::trim).collect();
+        *page += &format!("```text\n{}\n```\n\n", usage.join("\n"));
+    }
     *page += &argument_table(command, path, shared, printed);
-    *page += &subcommand_table(command, path);
-    *page += &examples(command);
+    *page += &subcommands(command, path);
+    if !is_group {
+        *page += &examples(command);
+    }
     for below in command.get_subcommands_mut().filter(|below| is_listed(below)) {
         let path = format!("{path} {}", below.get_name());
         add_sections(page, below, &path, shared, printed);
@@ -111,7 +116,7 @@ fn argument_table(command: &Command, path: &str, shared: &[Shared], printed: &mu
     for group in shared {
         if group.rows.iter().all(|row| rows.contains(row)) {
             rows.retain(|row| !group.rows.contains(row));
-            references += &format!("{}\n\n", group.reference);
+            references += group.reference;
         }
     }
     while let Some(reference) = take_repeated_flags(&mut rows, printed) {
@@ -136,20 +141,19 @@ fn take_repeated_flags(rows: &mut Vec<Row>, printed: &[Printed]) -> Option<Strin
     ))
 }
 
-fn subcommand_table(command: &Command, path: &str) -> String {
-    let row = |below: &Command| {
-        let name = below.get_name();
-        [format!("[`{name}`](#{}-{name})", path.replace(' ', "-")), markdown(&sentences(below.get_about()))]
-    };
-    let rows: Vec<Row> = command.get_subcommands().filter(|below| is_listed(below)).map(row).collect();
-    if rows.is_empty() { String::new() } else { table(["command", "description"], rows) }
+/// Renders the subcommands of `command` as links. Only the two long lists have descriptions.
+fn subcommands(command: &Command, path: &str) -> String {
+    let link = |below: &Command| format!("[`{0}`](#{1}-{0})", below.get_name(), path.replace(' ', "-"));
+    let all: Vec<&Command> = command.get_subcommands().filter(|below| is_listed(below)).collect();
+    if matches!(path, "stonecrop" | "stonecrop admin") {
+        let row = |below: &Command| [link(below), markdown(&sentences(below.get_about()))];
+        return table(["command", "description"], all.into_iter().map(row));
+    }
+    let links: Vec<String> = all.into_iter().map(link).collect();
+    if links.is_empty() { String::new() } else { format!("Subcommands:\n{}.\n\n", links.join(",\n")) }
 }
 
-/// Renders the examples of `command`. A command that only groups subcommands gets none, because theirs follow.
 fn examples(command: &Command) -> String {
-    if command.is_subcommand_required_set() {
-        return String::new();
-    }
     let text = command.get_after_help().unwrap().to_string();
     let lines: Vec<&str> = text.lines().map(str::trim).filter(|line| line.starts_with("stonecrop ")).collect();
     format!("Examples:\n\n```sh\n{}\n```\n\n", lines.join("\n"))
