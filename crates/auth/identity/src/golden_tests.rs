@@ -232,6 +232,8 @@ fn golden_sessions() {
     let of_key = Parent { key: Some(text("KEY")), binding: Some(text("binding")), ..Parent::default() };
     let parent = Some(Parent { provider: Some(text("arn:provider")), roles: vec![role], ..of_key.clone() });
     add(8, "parent", SessionRecord { parent, ..record(&Subject::Root, None) });
+    let (policies, unassigned) = ([(text("name"), text("ID"))].into(), [text("name")].into());
+    add(9, "unassigned", record(&Subject::External { name: text("ldap:ann"), policies, unassigned }, None));
     samples.check();
 
     // The fields of level 7 hold the key, and the binding of the root key only.
