@@ -16,6 +16,7 @@ from support.errors import code
 from support.identities import Identity, allow, policy
 from support.kept_contents import content
 from support.kept_description import ENDING, describe, differences
+from support.kept_history import HISTORIES
 from support.kept_sites import ARCHIVE_NAME, EVENTS, LINKS, PAIRS, TARGETS, KeptSites, Site
 from support.kept_store import RELEASES, KeptStore, addresses_held
 from support.machine_clock import machine_clock
@@ -25,7 +26,7 @@ from support.warehouse import Warehouse
 
 SITE_ARCHIVES = sorted(RELEASES.glob(f"*/{ARCHIVE_NAME}.tar.xz"))
 SERVICE_ARCHIVES = sorted(RELEASES.glob(f"*/{kept_services.ARCHIVE_NAME}.tar.xz"))
-ARCHIVES = sorted(set(RELEASES.glob("*/*.tar.xz")) - set(SITE_ARCHIVES) - set(SERVICE_ARCHIVES))
+ARCHIVES = sorted(set(RELEASES.glob("*/*.tar.xz")) - set(SITE_ARCHIVES) - set(SERVICE_ARCHIVES) - set(HISTORIES.iterdir()))
 # `scripts/test` opens one archive of each release and of each shape. The nightly tier opens all, and also re-encodes them.
 DEFAULT_ARCHIVES = [RELEASES / f"{name}.tar.xz" for name in ("0.1/three", "level-4/six-killed", "level-5/one-killed")]
 

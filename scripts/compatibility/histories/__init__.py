@@ -1,0 +1,1 @@
+"""The recorders of scripts/compatibility/keep-histories."""
