@@ -99,6 +99,24 @@ def test_an_older_server_gets_no_copy_without_its_denials(here: Side, tmp_path: 
         older.stop()
 
 
+@pytest.mark.parametrize("flags", [(), ("--two-way", "--last-writer-wins")], ids=["replica", "partner"])
+def test_a_limited_key_carries_the_tags_of_a_denial_or_exposes_nothing(here: Side, there: Side, flags: tuple[str, ...]) -> None:
+    refusal = "the same tags" if flags else "explicit deny"
+    for name, actions, state, saying in ("wide", "s3:*", "proven", ""), ("narrow", "s3:Get*", "failing", refusal):
+        key = there.root.user(name, allow([actions, "s3:List*", "s3:CreateBucket", "stonecrop:*"]))
+        add_site(here.run, name, there.server.endpoint, keys=(key.access_key, key.secret_key))
+        here.bucket({"secret": b"2"}, name)
+        here.s3.put_bucket_tagging(Bucket=name, Tagging={"TagSet": [{"Key": "class", "Value": "secret"}]})
+        here.s3.put_bucket_abac(Bucket=name, AbacStatus={"Status": "Enabled"})
+        condition = {"StringEquals": {"aws:ResourceTag/class": "secret"}}
+        denial = deny("s3:GetObject", f"arn:aws:s3:::{name}/secret", Principal="*", Condition=condition)
+        here.s3.put_bucket_policy(Bucket=name, Policy=policy(denial))
+        here.run("replicate", name, name, *flags)
+        here.wait(name, state, saying)
+        expected = "NoSuchKey" if flags and state == "failing" else "AccessDenied"
+        assert code(there.s3.get_object, Bucket=name, Key="secret") == expected
+
+
 def test_an_empty_coordinator_gets_the_denials_of_its_partner(here, there):
     there.bucket({"open": b"1", "secret": b"2"}, "remote")
     there.s3.put_bucket_policy(Bucket="remote", Policy=policy(GRANT, *json.loads(DENIAL)["Statement"]).replace("payroll", "remote"))

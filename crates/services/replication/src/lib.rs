@@ -11,6 +11,7 @@
 //! * `divergence` records the keys whose current versions differ.
 //! * `takeover` reports which settings `--overwrite` keeps and how much data it removes.
 //! * `losses` protects the target's copies of versions that the source cannot read.
+//! * `owners` keeps the private objects of other accounts private.
 //! * `identities` sends users and policies.
 //! * `status` queries both sides for the replication status. `summary` lists all replications without doing so.
 //! * `pause` suspends the rounds of a link or a pair.
@@ -33,6 +34,7 @@ mod identities;
 mod limit;
 mod link;
 mod losses;
+mod owners;
 mod pair;
 mod pause;
 mod plain;

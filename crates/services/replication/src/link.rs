@@ -6,7 +6,7 @@ use bucket_config::{Document, Replication, ReplicationRule};
 use replication_client::Failures;
 use replication_wire::SetDigest;
 use replication_wire::protocol::{FencingToken, SnapshotPin};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId, SNAPSHOT_SEPARATOR};
 
 use crate::error::{Error, Result};
@@ -58,10 +58,6 @@ pub(crate) struct Link {
     /// The error of the last replication round.
     pub(crate) error: Option<String>,
     pub(crate) failures: Failures,
-    /// Whether a user other than the operator has set the rules. The private objects of other accounts are then not
-    /// sent.
-    #[serde(skip_serializing_if = "std::ops::Not::not", deserialize_with = "false_if_absent")]
-    pub(crate) is_limited: bool,
 }
 
 /// The last state that was replicated completely, as a pinned snapshot on each side.
@@ -93,9 +89,6 @@ impl Link {
 
     fn configure(&mut self, replication: Option<&Replication>, existing: Existing) {
         let configuration = replication.map(Document::write);
-        // Repeating the operator's rules does not limit them.
-        self.is_limited =
-            existing == Existing::RefuseEvenEmpty && (self.is_limited || self.configuration != configuration);
         if self.configuration != configuration {
             (self.configuration, self.base, self.existing) = (configuration, None, existing);
         } else if self.existing == Existing::RefuseEvenEmpty {
@@ -286,7 +279,6 @@ impl Sites {
             base: None,
             error: None,
             failures: Failures::default(),
-            is_limited: false,
         };
         Ok(Stored::new(format!("{}{}/{site}/{target}", Link::PREFIX, bucket.id.0), link))
     }
@@ -295,9 +287,4 @@ impl Sites {
 pub(crate) fn check_target_name(target: &str) -> Result<()> {
     let is_valid = s3_wire::is_valid_bucket_name(target) && !target.contains(SNAPSHOT_SEPARATOR);
     if is_valid { Ok(()) } else { Err(Error::Invalid("the name of the target bucket is invalid")) }
-}
-
-/// Decodes the last field of a link, before which the documents of release 0.8 end.
-fn false_if_absent<'de, D: Deserializer<'de>>(input: D) -> std::result::Result<bool, D::Error> {
-    Ok(bool::deserialize(input).unwrap_or_default())
 }

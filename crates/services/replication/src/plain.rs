@@ -22,7 +22,7 @@ use tokio::sync::Semaphore;
 
 use crate::error::{Error, Result};
 use crate::losses::KEPT;
-use crate::source::{Selection, check_reader};
+use crate::source::Selection;
 
 pub(crate) const BINDING_KEY: &str = ".stonecrop-replica";
 /// The metadata header that marks an object at a plain S3 target as replicated from a source. Its value is the source's
@@ -198,8 +198,11 @@ impl<'a> PlainCopy<'a> {
                 Err(Error::Invalid("another client has written this key at the target: delete the object there"))
             }
             _ => {
-                if let Some(reader) = &self.source.reader {
-                    check_reader(reader, wanted.acl.as_deref())?;
+                if wanted.acl.as_deref().and_then(|stored| self.source.owners.acl(stored)).is_some() {
+                    return Err(Error::Invalid(
+                        "the object is private to another account, which a plain target cannot record: disable the \
+                         ACLs of the bucket",
+                    ));
                 }
                 if let Some(had) = &had {
                     self.check_dispensable(had.size).await?;

@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use bucket_access::SettingsCache;
 use http::HeaderMap;
 use replication_client::{Failures, Peer, ReadabilityStatus, Reconciler};
 use replication_wire::protocol::{Acquire, FencingToken, Receive, SnapshotPin};
@@ -17,6 +16,7 @@ use crate::divergence::{self, Divergence};
 use crate::error::{Error, Result};
 use crate::link::{Base, Existing, Link};
 use crate::losses::{Losses, Origin};
+use crate::owners::Owners;
 use crate::plain::{self, PlainCopy};
 use crate::site::{Connection, Sites};
 use crate::source::{self, Rules, Selection};
@@ -387,12 +387,6 @@ impl Round<'_> {
         let sse_c = if has_omitted { SseC::Omitted } else { self.sse_c().await? };
         let compares_all = sse_c == SseC::Copied && link.base.is_none();
         let preserved_at = if compares_all { last_preserved(&self.target.peer).await? } else { None };
-        // The settings are read after the snapshot, because they may have admitted another account meanwhile.
-        let is_limited = link.is_limited && {
-            let current = store.buckets().find(&bucket.name).await?;
-            let access = Box::pin(SettingsCache::new(0).access(store, current)).await;
-            access.map_or(true, |access| access.bucket.id != bucket.id || access.has_other_owners())
-        };
         Ok(Selection {
             store,
             bucket,
@@ -403,7 +397,7 @@ impl Round<'_> {
             losses: Losses::of(Origin::Here(store, bucket)),
             sse_c,
             preserved_at,
-            reader: is_limited.then(|| bucket.owner.clone()),
+            owners: Owners::here(store, bucket).await?,
         })
     }
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bucket_access::is_withheld;
 use bucket_config::ReplicationRule;
 use env::{Env, UnixMillis};
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -15,9 +14,7 @@ use store::bucket::Bucket;
 use crate::limit::Limiter;
 use crate::link::Link;
 use crate::losses::{KEPT, Losses};
-
-const WITHHELD: &str = "the object is private to another account. Start the replication as the root user, or disable \
-                        the ACLs of the bucket";
+use crate::owners::Owners;
 
 /// The enabled replication rules for one target.
 pub(crate) struct Rules(Vec<ReplicationRule>);
@@ -35,8 +32,7 @@ pub(crate) struct Selection<'a> {
     pub(crate) sse_c: SseC,
     /// The time of the target's last takeover, if its snapshot does not expire and SSE-C versions are copied.
     pub(crate) preserved_at: Option<UnixMillis>,
-    /// The bucket's owner, if only those objects of other accounts are sent that it may read.
-    pub(crate) reader: Option<String>,
+    pub(crate) owners: Owners,
 }
 
 impl Rules {
@@ -105,15 +101,7 @@ impl Source for Selection<'_> {
     }
 
     fn read(&self, excerpt: Excerpt) -> Bytestream {
-        let name = excerpt.name.clone();
-        let chunks = self.limiter.clone().slow(read(self.store, &self.snapshot, excerpt));
-        let Some(reader) = self.reader.clone() else { return chunks };
-        let (store, snapshot) = (self.store.clone(), self.snapshot.clone());
-        let checked = async move {
-            let acl = store.records().find(&snapshot, &name).await?.and_then(|record| record.local.acl);
-            check_reader(&reader, acl.as_deref()).map(|()| chunks)
-        };
-        stream::once(checked).map_err(Error::of_source).try_flatten().boxed()
+        self.limiter.clone().slow(read(self.store, &self.snapshot, excerpt))
     }
 
     fn reads_ranges(&self) -> bool {
@@ -135,11 +123,10 @@ impl Source for Selection<'_> {
     async fn belongs_to_tables(&self, key: &str) -> Result<bool> {
         self.store.warehouses().belongs_to_tables(&self.snapshot, key).await.map_err(Error::of_source)
     }
-}
 
-/// Fails if the object with the stored `acl` belongs to another account that withholds it from the account `reader`.
-pub(crate) fn check_reader(reader: &str, acl: Option<&str>) -> crate::Result<()> {
-    if is_withheld(acl, reader) { Err(crate::Error::Invalid(WITHHELD)) } else { Ok(()) }
+    fn acl(&self, stored: String) -> Option<String> {
+        self.owners.acl(&stored)
+    }
 }
 
 /// Returns whether all versions of a local bucket are readable. The cost is bounded, so every round can call this.

@@ -1,30 +1,98 @@
 //! Tests that a replica gives nobody more access than its source does.
 
 use bucket_config::ReplicationRule;
-use replication::Existing;
+use identity::TemporaryCredential;
+use replication::{Existing, Overwrites};
 use s3_wire::sites::TargetState;
+use serde_json::json;
 
 use super::{Clusters, rule};
+use crate::door::Door;
 use crate::restrictions::{ann, document, for_principal, reads, statement, store_for_other_account, succeed};
 
-#[tokio::test]
-async fn only_the_root_user_replicates_the_private_objects_of_another_account() {
-    for (is_plain, arrived) in [(false, TargetState::Proven), (true, TargetState::Compared)] {
-        let clusters = Clusters::open_with(|options| options.plain = is_plain).await;
-        let has = async |key| clusters.there.get(&format!("/bucket/{key}")).send().await.status.is_success();
-        succeed(clusters.there.delete("/bucket")).await;
-        clusters.link(rule(), Existing::RefuseEvenEmpty).await.unwrap();
-        assert_eq!(clusters.round().await, arrived);
-        store_for_other_account(&clusters.here).await;
-        assert_eq!(clusters.round().await, TargetState::Failing);
-        assert_eq!([has("theirs").await, has("given").await], [false, true]);
+const ABAC: &str = "<AbacStatus><Status>Enabled</Status></AbacStatus>";
 
-        // A user who repeats the rule of the root user does not limit it.
-        for existing in [Existing::Refuse, Existing::RefuseEvenEmpty] {
-            clusters.link(rule(), existing).await.unwrap();
+/// Returns the statuses of reading the two objects of the other account.
+async fn reads_foreign(door: &Door, session: &TemporaryCredential) -> [u16; 2] {
+    let read = async |key| door.get(&format!("/bucket/{key}")).by_session(session).send().await.status.as_u16();
+    [read("theirs").await, read("given").await]
+}
+
+#[tokio::test]
+async fn a_replica_withholds_the_private_objects_of_another_account_and_a_plain_target_gets_none() {
+    for (is_plain, state, status) in [(false, TargetState::Proven, 403), (true, TargetState::Failing, 404)] {
+        let clusters = Clusters::open_with(|options| options.plain = is_plain).await;
+        let ann = ann(&clusters.there).await;
+        clusters.link(rule(), Existing::Refuse).await.unwrap();
+        clusters.run_round().await;
+        store_for_other_account(&clusters.here).await;
+        assert_eq!(clusters.round().await, state);
+        assert_eq!(reads_foreign(&clusters.there, &ann).await, [status, 200]);
+        if !is_plain {
+            clusters.network.peer("bucket").promote_with_settings().await.unwrap();
+            assert_eq!(reads_foreign(&clusters.there, &ann).await, [403, 200]);
         }
-        assert_eq!(clusters.round().await, arrived);
-        assert!(has("theirs").await);
+    }
+}
+
+#[tokio::test]
+async fn a_partner_withholds_the_private_objects_of_another_account() {
+    for is_sent in [true, false] {
+        let clusters = Clusters::open().await;
+        let (from, to) = if is_sent { (&clusters.here, &clusters.there) } else { (&clusters.there, &clusters.here) };
+        let ann = ann(to).await;
+        store_for_other_account(from).await;
+        clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+        assert_eq!(clusters.round().await, TargetState::Proven);
+        assert_eq!(reads_foreign(to, &ann).await, [403, 200]);
+    }
+}
+
+fn tags(name: &str, value: &str) -> String {
+    format!("<Tagging><TagSet><Tag><Key>{name}</Key><Value>{value}</Value></Tag></TagSet></Tagging>")
+}
+
+/// Returns two clusters whose local bucket denies the secret object because of a bucket tag.
+async fn with_denial_by_tag() -> Clusters {
+    let clusters = Clusters::open().await;
+    let mut denial = for_principal("*", statement("Deny", "s3:GetObject", "bucket/salaries/*"));
+    denial["Condition"] = json!({ "StringEquals": { "aws:ResourceTag/class": "secret" } });
+    for key in ["salaries/a", "menu"] {
+        clusters.here.store(key, "1").await;
+    }
+    for (query, body) in [("tagging", tags("class", "secret")), ("abac", ABAC.into()), ("policy", document(&[denial]))]
+    {
+        succeed(clusters.here.put(&format!("/bucket?{query}")).body(body)).await;
+    }
+    clusters
+}
+
+#[tokio::test]
+async fn a_replica_has_the_tags_that_policies_use_or_is_closed() {
+    let clusters = with_denial_by_tag().await;
+    let (there, ann) = (&clusters.there, ann(&clusters.there).await);
+    succeed(there.put("/bucket?tagging").body(tags("site", "tokyo"))).await;
+    clusters.link(rule(), Existing::Refuse).await.unwrap();
+    for _ in 0..2 {
+        assert_eq!((clusters.round().await, reads(there, &ann, "bucket").await), (TargetState::Incomplete, [403, 403]));
+    }
+    clusters.link(rule(), Existing::Overwrite).await.unwrap();
+    assert_eq!((clusters.round().await, reads(there, &ann, "bucket").await), (TargetState::Proven, [403, 200]));
+    succeed(clusters.here.put("/bucket?abac").body(ABAC.replace("Enabled", "Disabled"))).await;
+    assert_eq!((clusters.round().await, reads(there, &ann, "bucket").await), (TargetState::Proven, [200, 200]));
+}
+
+#[tokio::test]
+async fn an_empty_partner_gets_the_tags_that_policies_use_or_no_objects() {
+    for (name, state, expected) in
+        [("site", TargetState::Proven, [403, 200]), ("class", TargetState::Failing, [404, 404])]
+    {
+        let clusters = with_denial_by_tag().await;
+        let (there, ann) = (&clusters.there, ann(&clusters.there).await);
+        succeed(there.put("/bucket?tagging").body(tags(name, "tokyo"))).await;
+        clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+        assert_eq!((clusters.round().await, reads(there, &ann, "bucket").await), (state, expected));
+        assert!(there.get("/bucket?tagging").send().await.text().contains("tokyo"));
     }
 }
 
@@ -59,6 +127,9 @@ async fn a_replica_is_closed_while_a_denial_does_not_fit_into_its_policy() {
             assert_eq!(there.get("/bucket?policy").send().await.text(), own);
         }
     }
+    let refusal = clusters.network.peer("bucket").promote_with_settings().await.unwrap_err();
+    assert!(refusal.has_code("InvalidBucketState"), "{refusal}");
+    assert_eq!(there.get("/bucket?policy").send().await.text(), own);
     assert_eq!(there.put("/bucket?policy").body(own).send().await.error(), (409, "InvalidBucketState"));
     succeed(there.delete("/bucket?policy")).await;
     assert_eq!(reads(there, &ann, "bucket").await, [403, 200]);

@@ -20,6 +20,7 @@ use store::{BodyError, StreamBody};
 use super::{BySide, Pair, Side};
 use crate::error::{Error, Result};
 use crate::losses::{Losses, Origin};
+use crate::owners::{admit_here, admit_there};
 use crate::site::{Connection, Sites};
 use crate::source;
 
@@ -229,6 +230,12 @@ impl<'a> Buckets<'a> {
     ) -> Result<Failed> {
         if writes.is_empty() {
             return Ok(Failed::new());
+        }
+        if writes.iter().filter_map(Write::record).any(|record| record.local.acl.is_some()) {
+            match source {
+                Side::Here => admit_there(&self.there).await?,
+                Side::There => admit_here(&self.sites.store, self.here).await?,
+            }
         }
         if source == Side::There {
             let batches = write_batches(writes).into_iter();

@@ -23,6 +23,7 @@ use super::retention::Defaults;
 use super::{BySide, Pair, Side, Undelivered, conflicts};
 use crate::error::{Error, Result};
 use crate::losses::{KEPT, Losses};
+use crate::owners::Owners;
 use crate::stored::Stored;
 
 /// Maximum number of times a version is merged again because the target's version changed concurrently.
@@ -317,7 +318,7 @@ impl<'a> Pass<'a> {
             // A delete marker cannot get its receipt by a no-op write, because rewriting it would emit an event.
             let stays = had.as_ref().is_none_or(|had| had.is_readable() && had.object.is_some());
             if stays && is_same(&news.base, &news.source) {
-                writes.push(swap(news.name.clone(), had.as_ref(), had.clone()));
+                writes.push(swap(news.name.clone(), had.as_ref(), had.clone(), None));
                 sent.insert(news.name.clone(), news);
             } else {
                 rest.push((news, "the two sides differ, and neither change has been replicated".to_owned()));
@@ -345,7 +346,7 @@ impl<'a> Pass<'a> {
         let names = Vec::from_iter(marked.keys().cloned());
         let found = self.buckets.look_up(self.source.other(), None, &names).await?;
         let missing = names.into_iter().zip(found).filter(|(_, found)| !found.has_receipt);
-        let writes = Vec::from_iter(missing.map(|(name, _)| swap(name, None, None)));
+        let writes = Vec::from_iter(missing.map(|(name, _)| swap(name, None, None, None)));
         let count = writes.len();
         let failed = self.buckets.send(self.source, self.snapshot, self.binding, writes).await?;
         self.written += count.saturating_sub(failed.len()) as u64;
@@ -447,7 +448,7 @@ impl<'a> Pass<'a> {
             if let Lookup { record: Some(null), has_receipt: false } = found
                 && let Some(lowered) = order::lowered(&null, &versions)
             {
-                moves.insert(name.clone(), swap(name, Some(&null), Some(lowered)));
+                moves.insert(name.clone(), swap(name, Some(&null), Some(lowered), None));
             }
         }
         // Do not move a null version that the source has changed: the move's receipt would mark that change delivered.
@@ -465,12 +466,19 @@ impl<'a> Pass<'a> {
     /// Preserves versions that lose conflicts, then writes the planned changes. Returns the versions that failed.
     async fn write(&mut self, steps: Vec<Step>) -> Result<Vec<News>> {
         let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
-        for Step { news, had, merged: Merged { record, losers } } in steps {
+        let owners = match self.source {
+            _ if steps.iter().all(|step| step.new_acl().is_none()) => Owners::default(),
+            Side::Here => Owners::here(&self.buckets.sites.store, self.buckets.here).await?,
+            Side::There => Owners::there(&self.buckets.there).await?,
+        };
+        for step in steps {
+            let acl = step.new_acl().and_then(|stored| owners.acl(stored));
+            let Step { news, had, merged: Merged { record, losers } } = step;
             lost[self.source].extend(losers.contains(&Loser::Source).then(|| news.source.clone()).flatten());
             lost[self.source.other()].extend(losers.contains(&Loser::Target).then(|| had.clone()).flatten());
             // A conflict that changes nothing is written too. Its receipt keeps a repeated pass from counting it again.
             if !is_same(&record, &had) || !losers.is_empty() {
-                writes.push(swap(news.name.clone(), had.as_ref(), record));
+                writes.push(swap(news.name.clone(), had.as_ref(), record, acl));
                 sent.insert(news.name.clone(), (news, had.as_ref().map(Record::stamp)));
             }
         }
@@ -518,6 +526,11 @@ impl Step {
         let had = self.had.as_ref();
         self.merged.record.as_ref().is_some_and(|record| had.is_none_or(|had| !had.has_same_body(record)))
     }
+
+    /// Returns the source's ACL of a version that the target does not have.
+    fn new_acl(&self) -> Option<&str> {
+        self.news.source.as_ref().filter(|_| self.is_new())?.local.acl.as_deref()
+    }
 }
 
 fn rises(steps: &mut [Step]) -> Vec<Rise<'_>> {
@@ -531,9 +544,12 @@ fn is_same(one: &Option<Record>, other: &Option<Record>) -> bool {
     }
 }
 
-fn swap(name: Name, had: Option<&Record>, mut record: Option<Record>) -> Write {
-    // ACLs are not replicated: without the source bucket's settings they could grant public access.
-    record.iter_mut().for_each(|record| record.local.acl = None);
+/// Returns the write that replaces `had` by `record`, with `acl` in place of its own. Without the source bucket's
+/// settings, that one could grant public access. A version that the target has keeps its ACL.
+fn swap(name: Name, had: Option<&Record>, mut record: Option<Record>, acl: Option<String>) -> Write {
+    if let Some(record) = &mut record {
+        record.local.acl = acl;
+    }
     let pieces = record.as_ref().map(|record| record.pieces_beyond(had)).unwrap_or_default();
     Write::Swap(Box::new(Swap { name, expected: had.map(Record::stamp), record, pieces }))
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use bucket_config::{Abac, Document};
 use replication_wire::protocol::{Receive, SnapshotPin, Versioning};
 use replication_wire::settings::{ORIGINS, Offer, POLICY};
 use replication_wire::{Change, Page, Record, SetDigest, Span};
@@ -58,11 +59,12 @@ pub(super) async fn compare(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<R
     Ok(if are_copies { Relation::Diverged } else { Relation::Unrelated })
 }
 
-/// Offers the local Deny statements and origins to a partner whose snapshot `pin` is empty. Release 0.8 ignores them.
+/// Offers the local Deny statements, origins and ABAC tags to a partner whose snapshot `pin` is empty. Release 0.8
+/// ignores them.
 pub(super) async fn restrict(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<()> {
     let offer = buckets.sites.store.records().offer(buckets.here).await?;
     let all = Span { to: Some(pin.name()), ..Span::default() };
-    let restricts = [POLICY, ORIGINS].iter().any(|kind| offer.settings.configurations.contains_key(kind));
+    let restricts = [POLICY, ORIGINS, Abac::KIND].iter().any(|kind| offer.settings.configurations.contains_key(kind));
     if !restricts || !buckets.changes(Side::There, all).await?.is_empty() {
         return Ok(());
     }

@@ -174,7 +174,8 @@ impl<'a> Receiver<'a> {
         let is_ahead = self.frontend.env.clock.now().0 + AHEAD_MILLIS_MAX < place.millis().0
             && !self.frontend.store.records().confines_future_ids();
         if (is_ahead || record.local.acl.is_some()) && !self.is_operator {
-            let message = "Only the root user may send an ACL, or a version ID more than an hour in the future.";
+            let message = "Only the root user may send an ACL, such as that of another account's private object, or a \
+                           version ID more than an hour in the future.";
             return Err(Error::with_message(ErrorCode::AccessDenied, message));
         }
         check_record(record)

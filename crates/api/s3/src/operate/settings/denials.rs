@@ -1,12 +1,12 @@
 //! Compares the Deny statements of a replica with those of its source, and gives them to a new partner.
 
-use bucket_config::{BucketPolicy, Document, PolicyStatements};
+use bucket_config::{Abac, BucketPolicy, Document, PolicyStatements, Tags};
 use replication_wire::settings::{ORIGINS, Offer, Value};
 use store::bucket::ConfigurationKind;
 use store::snapshot::Origins;
 
 use super::inherited::reserve_names;
-use super::{backup, kind, rights, translation};
+use super::{backup, deciding_tags, kind, rights, translation};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 use crate::request::Request;
@@ -21,8 +21,8 @@ pub(super) fn has_denials(policy: Option<&Value>, source: Option<&Value>) -> boo
     statements(policy).has_denials(&statements(source))
 }
 
-/// Gives the requested bucket the origins of `offer`, and its Deny statements unless the bucket has a policy. Returns
-/// the previous value of each configuration that it has changed.
+/// Gives the requested bucket the origins and the ABAC tags of `offer`, and its Deny statements unless the bucket has a
+/// policy. Returns the previous value of each configuration that it has changed.
 pub(crate) async fn restrict(
     frontend: &Permitted<'_>,
     request: &mut Request,
@@ -33,6 +33,7 @@ pub(crate) async fn restrict(
         return Err(Error::with_message(ErrorCode::AccessDenied, message));
     }
     let (buckets, bucket, mut replaced) = (frontend.store.buckets(), request.found(), Vec::new());
+    let tags = tags_of_partner(frontend, request, offer)?;
     if let Some(policy) = of_partner(frontend, request, offer)? {
         reserve_names(frontend, bucket, &policy).await?;
         buckets.change_configuration(bucket, kind::<BucketPolicy>(), Some(policy.into_bytes())).await?;
@@ -42,7 +43,36 @@ pub(crate) async fn restrict(
         replaced.push((Origins::KIND, buckets.configuration(bucket, Origins::KIND).await?.map(Vec::from)));
         backup::add_origins(frontend.store, bucket, &offer.settings).await?;
     }
+    if let Some(tags) = tags {
+        for (kind, text) in [(kind::<Tags>(), tags), (kind::<Abac>(), Abac::Enabled.write())] {
+            replaced.push((kind, buckets.configuration(bucket, kind).await?.map(Vec::from)));
+            buckets.set_configuration(bucket, kind, Some(text.into_bytes())).await?;
+        }
+    }
     Ok(replaced)
+}
+
+/// Returns the tags of the requested bucket with the ABAC tags of `offer`, unless its policies already use those.
+fn tags_of_partner(frontend: &Permitted<'_>, request: &Request, offer: &Offer) -> Result<Option<String>> {
+    let (offered, settings) = (deciding_tags::of(&offer.settings.values()), request.settings());
+    if offered.iter().all(|(name, value)| settings.deciding_tags().and_then(|own| own.get(name)) == Some(value)) {
+        return Ok(None);
+    }
+    let settable = rights::settable_kinds(frontend, request);
+    let may_set = deciding_tags::KINDS.iter().all(|kind| settable.contains(kind));
+    if !may_set && !deciding_tags::are_denied_by(offer) {
+        return Ok(None);
+    }
+    let Tags(mut tags) = settings.tags.clone().unwrap_or_default();
+    let agree = offered.iter().all(|(name, value)| tags.get(name).is_none_or(|own| own == value));
+    tags.extend(offered);
+    let text = Tags(tags).write();
+    if !may_set || !agree || Tags::parse(text.as_bytes(), &request.found().name).is_err() {
+        let message = "Policies use the tags of the partner, which cannot be added to this bucket. Give both buckets \
+                       the same tags, and enable ABAC";
+        return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
+    }
+    Ok(Some(text))
 }
 
 /// Returns the Deny statements of `offer` as the policy of the requested bucket, unless that has a policy.

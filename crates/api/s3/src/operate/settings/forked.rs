@@ -5,13 +5,12 @@ use iam::{ObjectOwnership, PublicAccessBlock};
 use store::bucket::NewBucket;
 use store::snapshot::{Origins, denials};
 
+use super::deciding_tags::OWN_TAGS;
 use super::kind;
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::bucket::stored;
 use crate::request::BucketAccess;
 
-/// The start of the bucket tags that describe one bucket, such as the mark of a sandbox.
-const OWN_TAGS: &str = "stonecrop:";
 const TOO_LARGE: &str = "The document is too large";
 
 /// Adds the restrictions that `source` has now, and `origins`, to the configurations of `fork`.

@@ -5,8 +5,8 @@
 //!
 //! 1. A value that was set at the replica is kept. Only a takeover replaces it, and never a public access block. The
 //!    block that a new bucket starts with was not set there. A policy also gets the source's Deny statements. While
-//!    they do not fit, it is set aside, and the bucket is closed.
-//! 2. No setting that grants access or deletes data applies before the promotion (`translation`).
+//!    they do not fit, or the bucket lacks the source's ABAC tags, it is set aside, and the bucket is closed.
+//! 2. No other setting that grants access or deletes data applies before the promotion (`translation`).
 //! 3. A request of the operator applies all offered values. Any other request applies only the values that its caller
 //!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source. Any caller
 //!    may add Deny statements that do not deny its own replication.
@@ -26,14 +26,15 @@ use store::bucket::{Bucket, BucketLock, ConfigurationKind, Quota};
 use store::snapshot::Origins;
 
 use super::denials::{has_denials, statements};
-use super::{backup, kinds, services, translation};
+use super::{backup, deciding_tags, kinds, services, translation};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 
 /// The kind of bucket configuration that stores the [`Inheritance`]: the settings that a replica got from its source.
 const KIND: ConfigurationKind = ConfigurationKind::new(INHERITANCE).expect("the kind is not zero");
 
-const CLOSED: &str = "all requests are denied, until the bucket has a policy into which the source's statements fit";
+const CLOSED: &str = "all requests are denied, until the bucket has the source's ABAC tags and a policy into which \
+                      the source's statements fit";
 
 /// Whether a request may apply the bucket settings that a replica's source has sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,6 +106,9 @@ impl<'a> Heir<'a> {
         let store = self.frontend.store;
         store.records().follow_versioning(&self.bucket, offer.versioning).await?;
         self.bucket.lock = store.buckets().find(&self.bucket.name).await?.lock;
+        let has_abac = deciding_tags::are_enabled(&offer.settings.values());
+        // The operator's key also replicates identities, whose policies may use the tags.
+        let needs_tags = trust == Trust::Operator || deciding_tags::are_denied_by(&offer);
         (self.state.offer, self.state.outlasts_binding) = (Some(offer), false);
         // Disable the bucket's own lifecycle rules that were set aside. The source has been the primary since then, so
         // they might delete what it keeps.
@@ -120,7 +124,7 @@ impl<'a> Heir<'a> {
             }
         } else if trust == Trust::Limited {
             // Apply only kinds of settings that the bucket already has, because no operator has requested others.
-            settable.retain(|kind| self.current.contains_key(kind));
+            settable.retain(|kind| self.current.contains_key(kind) || has_abac && deciding_tags::KINDS.contains(kind));
         }
         if fences && settable.contains(&BucketPolicy::KIND) {
             settable.retain(|kind| *kind != BucketPolicy::KIND);
@@ -138,7 +142,13 @@ impl<'a> Heir<'a> {
             self.apply(vec![(ORIGINS, Some(joined))]).await?;
         }
         self.take_over(&settable).await;
-        if !fences {
+        let tag_kinds = Vec::from_iter(settable.extract_if(.., |kind| deciding_tags::KINDS.contains(kind)));
+        self.restrict(&tag_kinds).await?;
+        let are_missing = |offer| deciding_tags::are_missing(&self.current, offer);
+        let lacks_tags = needs_tags && !fences && self.state.offer.as_ref().is_some_and(are_missing);
+        if lacks_tags {
+            settable.retain(|kind| *kind != BucketPolicy::KIND);
+        } else if !fences {
             let may_remove = settable.contains(&BucketPolicy::KIND);
             // The restricted policy only denies, so any caller may apply one that drops no Deny statement.
             let policy = self.outcome(BucketPolicy::KIND).await.value;
@@ -151,7 +161,8 @@ impl<'a> Heir<'a> {
             }
         }
         self.restrict(&settable).await?;
-        if !fences && !has_denials(self.current.get(&BucketPolicy::KIND), self.renamed(BucketPolicy::KIND).as_ref()) {
+        let fit = has_denials(self.current.get(&BucketPolicy::KIND), self.renamed(BucketPolicy::KIND).as_ref());
+        if lacks_tags || !fences && !fit {
             self.close(binding).await?;
         }
         self.save().await
@@ -163,11 +174,7 @@ impl<'a> Heir<'a> {
             return Ok(());
         }
         let own = self.current.get(&BucketPolicy::KIND).filter(|_| self.is_own(BucketPolicy::KIND)).cloned();
-        tracing::warn!(
-            bucket = self.bucket.name,
-            ?own,
-            "the replica is closed: the source's Deny statements do not fit"
-        );
+        tracing::warn!(bucket = self.bucket.name, ?own, "the replica is closed: {CLOSED}");
         self.state.set_aside.extend(own.map(|own| (BucketPolicy::KIND, own)));
         self.save().await?;
         self.write(BucketPolicy::KIND, Some(&Value::Document(closed_policy(&self.bucket.name))), Some(binding)).await
@@ -267,6 +274,11 @@ impl<'a> Heir<'a> {
     /// Promotes the replica to an ordinary bucket. Returns the settings that changed and those that still differ from
     /// the source.
     pub(crate) async fn promote(mut self, trust: Trust) -> Result<Comparison> {
+        if self.binding.is_some() && self.is_closed() {
+            let message = "The replica is closed, because the restrictions of its source cannot be applied. Pause the \
+                           replication if it runs, and replace or delete the bucket's policy";
+            return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
+        }
         let mut comparison = self.compare().await;
         if self.state.offer.is_some() || !self.state.set_aside.is_empty() {
             self.state.outlasts_binding = true;
@@ -428,8 +440,9 @@ impl<'a> Heir<'a> {
     /// Applies the settings of these kinds in the restricted form that a replica has before its promotion.
     async fn restrict(&mut self, kinds: &[u8]) -> Result<()> {
         let mut changes = Changes::new();
+        let offered = self.state.offer.as_ref().map(|offer| offer.settings.values()).unwrap_or_default();
         for (kind, _) in KINDS {
-            if !kinds.contains(&kind) || self.is_own(kind) || translation::is_deferred(kind, &self.current) {
+            if !kinds.contains(&kind) || self.is_own(kind) || translation::is_deferred(kind, &self.current, &offered) {
                 continue;
             }
             let value = self.outcome(kind).await.value;

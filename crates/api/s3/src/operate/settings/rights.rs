@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use bucket_config::{BucketPolicy, Document};
+use bucket_config::{Abac, BucketPolicy, Document, Tags};
 use iam::{Action, PublicAccessBlock};
 use replication_wire::settings::{ORIGINS, Offer, Value};
 
 use super::inherited::all_kinds;
 use super::kinds::{HANDLING, parse_origins};
-use super::translation;
+use super::{deciding_tags, translation};
 use crate::error::Result;
 use crate::operate::Context;
 use crate::request::{BucketAccess, Request, Settings};
@@ -40,8 +40,10 @@ pub(crate) fn replaceable_kinds(frontend: &Context, request: &Request) -> Vec<u8
 pub(crate) fn fencing_kinds(frontend: &Context, request: &Request, offer: &Offer) -> Vec<u8> {
     let BucketAccess { bucket, settings, .. } = request.access();
     let values = offer.settings.values();
+    let mut tags = settings.deciding_tags().cloned().unwrap_or_default();
+    tags.extend(deciding_tags::of(&values));
     let is_fencing = |kind: &u8| {
-        let mut offered = Settings { tags: settings.tags.clone(), abac: settings.abac, ..Settings::default() };
+        let mut offered = Settings { tags: Some(Tags(tags.clone())), abac: Some(Abac::Enabled), ..Settings::default() };
         match (*kind, values.get(kind)) {
             (ORIGINS, Some(Value::Document(text))) => offered.lineage = parse_origins(text).unwrap_or_default().1,
             (_, Some(value)) => {

@@ -1,7 +1,7 @@
 //! Validates a bucket setting of a replication source for its replica, and restricts it until the replica's promotion.
 
 use bucket_access::renamed_policy;
-use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, Lifecycle, LoggingStatus, Payer, Tags};
+use bucket_config::{BucketEncryption, BucketPolicy, Document, Lifecycle, LoggingStatus, Payer, Tags};
 use iam::ObjectOwnership;
 use iam::acl::Acl;
 use replication_wire::settings::{
@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use store::bucket::Bucket;
 use store::snapshot::{Origins, Schedule, only_denials};
 
-use super::{kinds, services};
+use super::{deciding_tags, kinds, services};
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
 
@@ -84,10 +84,10 @@ async fn check_key(frontend: &Permitted<'_>, bucket: &Bucket, text: &str) -> Res
 }
 
 /// Returns whether a setting is deferred until the replica's promotion, because it could grant access, delete
-/// snapshots, obstruct the source, or repeat its work.
-pub(super) fn is_deferred(kind: u8, current: &Values) -> bool {
-    let deferred = [ObjectOwnership::KIND, Abac::KIND, Payer::KIND, LoggingStatus::KIND, QUOTA];
-    let tags_decide = kind == Tags::KIND && current.contains_key(&Abac::KIND);
+/// snapshots, obstruct the source, or repeat its work. Tags are deferred if policies use them only at the replica.
+pub(super) fn is_deferred(kind: u8, current: &Values, offered: &Values) -> bool {
+    let deferred = [ObjectOwnership::KIND, Payer::KIND, LoggingStatus::KIND, QUOTA];
+    let tags_decide = kind == Tags::KIND && deciding_tags::are_enabled(current) && !deciding_tags::are_enabled(offered);
     deferred.contains(&kind) || SERVICES.contains(&kind) || kind == Schedule::KIND.0.get() || tags_decide
 }
 
