@@ -76,6 +76,7 @@ fn policies(criterion: &mut Criterion) {
             block: PublicAccessBlock::default(),
             origins: &[],
             origin_policies: &[],
+            origin_tags: &[],
             is_deleted: false,
         };
         let decide = || evaluate(black_box(&request), &IdentityPolicies::default(), Some(black_box(&resource)));

@@ -9,6 +9,10 @@ use crate::protocol::{Settings, Versioning};
 
 /// The number that identifies the bucket policy among the kinds of bucket settings.
 pub const POLICY: u8 = 1;
+/// The kind of the bucket tags.
+pub const TAGS: u8 = 5;
+/// The kind of the ABAC status.
+pub const ABAC: u8 = 27;
 /// The number that identifies the ACL among the kinds of bucket settings.
 pub const ACL: u8 = 4;
 /// The number that identifies the default encryption among the kinds of bucket settings.
@@ -37,8 +41,8 @@ pub const QUOTA: u8 = 255;
 pub const KINDS: [(u8, &str); 22] = [
     (2, "public access block"),
     (3, "object ownership"),
-    (5, "tags"),
-    (27, "ABAC"),
+    (TAGS, "tags"),
+    (ABAC, "ABAC"),
     (7, "request payment"),
     (ORIGINS, "restrictions of origins"),
     (POLICY, "policy"),

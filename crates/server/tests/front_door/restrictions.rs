@@ -359,6 +359,34 @@ async fn a_fork_keeps_the_block_and_the_tags_that_restrict_its_origin() {
 }
 
 #[tokio::test]
+async fn a_later_tag_of_the_origin_withholds_its_forks_also_after_its_deletion() {
+    let mut denial = statement("Deny", "s3:GetObject", "*/salaries/*");
+    denial["Condition"] = json!({ "StringEquals": { "aws:ResourceTag/class": "secret" } });
+    for is_in_bucket_policy in [false, true] {
+        let door = with_salaries().await;
+        let own = [statement("Allow", "s3:*", "*"), denial.clone()];
+        let ann = user(&door, "ann", if is_in_bucket_policy { &own[..1] } else { &own }).await;
+        succeed(door.post("/bucket?stonecrop-fork&to=fork")).await;
+        if is_in_bucket_policy {
+            let mut denial = for_principal(&arn("user/ann"), denial.clone());
+            denial["Resource"] = json!("arn:aws:s3:::bucket/salaries/*");
+            succeed(door.put("/bucket?policy").body(document(&[denial]))).await;
+        }
+        succeed(door.put("/bucket?tagging").body(tagging("class", "secret"))).await;
+        assert_eq!(reads(&door, &ann, "fork").await, [200, 200], "tags decide only with ABAC");
+        succeed(door.put("/bucket?abac").body("<AbacStatus><Status>Enabled</Status></AbacStatus>")).await;
+        assert_eq!(reads(&door, &ann, "fork").await, [403, 200]);
+        succeed(door.put("/fork/salaries/new").body("own").by_session(&ann)).await;
+
+        succeed(door.post("/bucket?stonecrop-remove")).await;
+        succeed(door.post("/fork?stonecrop-fork&to=second")).await;
+        for fork in ["fork", "second"] {
+            assert_eq!(reads(&door, &ann, fork).await, [403, 200], "{fork}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_deleted_and_a_recovered_bucket_keep_their_denials_but_lock_out_no_root_user() {
     let door = with_salaries().await;
     let ann = user(&door, "ann", &[statement("Allow", "*", "*")]).await;

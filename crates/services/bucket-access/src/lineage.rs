@@ -1,6 +1,8 @@
 //! [`Lineage`]: the origins of a fork, parsed for the authorization of requests.
 
-use bucket_config::{BucketPolicy, Document};
+use std::collections::BTreeMap;
+
+use bucket_config::{BucketPolicy, Document, Tags};
 use iam::OriginPolicy;
 use store::bucket::BucketId;
 use store::snapshot::{Origin, Origins};
@@ -14,22 +16,28 @@ pub struct Lineage {
     pub local_names: Vec<String>,
     /// Their saved denials, each with the bucket whose current policy replaces them.
     pub(crate) saved: Vec<(Option<BucketId>, OriginPolicy)>,
+    /// Their saved ABAC tags, each with the bucket whose current tags replace them.
+    pub(crate) saved_tags: Vec<(Option<BucketId>, BTreeMap<String, String>)>,
 }
 
 impl Lineage {
-    /// Parses the denials of `origins`.
+    /// Parses the denials and the tags of `origins`.
     ///
     /// # Errors
     ///
-    /// `MalformedPolicy`.
+    /// `MalformedPolicy`, and the errors for malformed tags.
     pub fn of(origins: &Origins) -> s3_wire::Result<Self> {
         let mut lineage = Self::default();
-        for Origin { name, bucket, denials } in origins.all() {
+        for Origin { name, bucket, denials, tags } in origins.all() {
             lineage.names.push(name.clone());
             lineage.local_names.extend(bucket.map(|_| name.clone()));
             if let Some(text) = denials {
                 let policy = BucketPolicy::parse(text.as_bytes(), name)?.shared();
                 lineage.saved.push((*bucket, OriginPolicy { bucket: name.clone(), policy }));
+            }
+            if let Some(text) = tags {
+                let Tags(tags) = if text.is_empty() { Tags::default() } else { Tags::parse(text.as_bytes(), name)? };
+                lineage.saved_tags.push((*bucket, tags));
             }
         }
         lineage.names.dedup();

@@ -34,6 +34,8 @@ pub struct BucketAccess {
     pub origins: Vec<Bucket>,
     /// The current policies of those buckets, and the saved denials of the other origins.
     pub origin_policies: Vec<OriginPolicy>,
+    /// The current or saved tags of the origins that have ABAC enabled.
+    pub origin_tags: Vec<BTreeMap<String, String>>,
     /// Whether the objects of other accounts stay theirs although ACLs are disabled, because an origin has ACLs.
     pub keeps_owners: bool,
 }
@@ -42,7 +44,16 @@ impl BucketAccess {
     /// Combines a bucket that is no implicit snapshot with its settings, as if none of its origins existed.
     pub fn new(bucket: Bucket, settings: Arc<Settings>) -> Self {
         let origin_policies = settings.lineage.saved.iter().map(|(_, policy)| policy.clone()).collect();
-        Self { bucket, settings, is_implicit: false, origins: Vec::new(), origin_policies, keeps_owners: false }
+        let origin_tags = settings.lineage.saved_tags.iter().map(|(_, tags)| tags.clone()).collect();
+        Self {
+            bucket,
+            settings,
+            is_implicit: false,
+            origins: Vec::new(),
+            origin_policies,
+            origin_tags,
+            keeps_owners: false,
+        }
     }
 
     /// Returns whether an object can belong to another account than the bucket. A bucket that was created empty and
@@ -69,6 +80,7 @@ impl BucketAccess {
             block: settings.public_access.unwrap_or_default(),
             origins: &settings.lineage.names,
             origin_policies: &self.origin_policies,
+            origin_tags: &self.origin_tags,
             is_deleted: bucket.is_deleted(),
         }
     }
@@ -211,7 +223,7 @@ async fn read_counted<D: Document>(store: &Store, bucket: &Bucket, size: &mut us
 /// Reads the origins of a bucket, and adds their estimated memory to `size`.
 async fn read_lineage(store: &Store, bucket: &Bucket, size: &mut usize) -> Result<Lineage> {
     let origins = store.snapshots().origins(bucket).await?;
-    let texts = origins.all().iter().flat_map(|origin| origin.denials.iter().chain([&origin.name]));
+    let texts = origins.all().iter().flat_map(|origin| origin.denials.iter().chain(&origin.tags).chain([&origin.name]));
     *size += texts.map(|text| parsed_size::<BucketPolicy>(text.as_bytes())).sum::<usize>();
     Lineage::of(&origins).map_err(|error| {
         tracing::error!(bucket = bucket.name, %error, "cannot read the denials of a bucket's origin");
@@ -289,6 +301,7 @@ impl SettingsCache {
             return Ok(access);
         }
         access.origin_policies.clear();
+        access.origin_tags.clear();
         for name in &lineage.names {
             let origin = match Box::pin(store.buckets().find_since(name, bucket.found_at)).await {
                 Ok(it) if it.origin == bucket.origin && it.id != bucket.snapshot_of.unwrap_or(bucket.id) => it,
@@ -299,11 +312,15 @@ impl SettingsCache {
             // A policy in MinIO's dialect concerns only anonymous callers, whom only the fork's own grants admit.
             let policy = origin.settings.policy.as_ref().map(BucketPolicy::shared).filter(|policy| !policy.is_minio());
             access.origin_policies.extend(policy.map(|policy| OriginPolicy { bucket: name.clone(), policy }));
+            if origin.settings.abac == Some(Abac::Enabled) {
+                access.origin_tags.push(origin.settings.deciding_tags().cloned().unwrap_or_default());
+            }
             access.keeps_owners |= origin.has_other_owners() && !access.settings.ownership().has_acls();
             access.origins.push(origin.bucket);
         }
-        let saved = lineage.saved.iter().filter(|(id, _)| access.origins.iter().all(|origin| Some(origin.id) != *id));
-        access.origin_policies.extend(saved.map(|(_, policy)| policy.clone()));
+        let is_gone = |id: &Option<BucketId>| access.origins.iter().all(|origin| Some(origin.id) != *id);
+        access.origin_policies.extend(lineage.saved.iter().filter(|it| is_gone(&it.0)).map(|it| it.1.clone()));
+        access.origin_tags.extend(lineage.saved_tags.iter().filter(|it| is_gone(&it.0)).map(|it| it.1.clone()));
         Ok(access)
     }
 

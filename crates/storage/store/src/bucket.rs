@@ -360,7 +360,7 @@ impl Buckets<'_> {
     ) -> Result<(Option<Bytes>, Bucket)> {
         let (id, reading) = (bucket.id, self.metadata.read_since(bucket.found_at).await?);
         let read = move |view: &dyn meta::View| {
-            let guard = (level::GUARDS <= view.level()).then(|| query::configuration_guard(view, id, kind));
+            let guard = (level::GUARDS <= view.level()).then(|| query::configuration_guard(view, id, &[kind]));
             Ok((query::bucket_configuration(view, id, kind)?, guard.transpose()?))
         };
         let (stored, guard) = self.metadata.query_on(reading, read).await?;

@@ -4,17 +4,15 @@ use std::collections::BTreeMap;
 
 use replication_client::Peer;
 use replication_wire::protocol::{FencingToken, Receive, Settings};
-use replication_wire::settings::{ORIGINS, Offer, POLICY};
+use replication_wire::settings::{ABAC, ORIGINS, Offer, POLICY, TAGS};
 use s3_wire::xml::{Element, Writer};
 use serde_json::{Value as Json, json};
 
 use crate::error::{Error, Result};
 use crate::point::Index;
 
-/// The numbers of these settings in [`KINDS`](replication_wire::settings::KINDS).
+/// The number of this setting in [`KINDS`](replication_wire::settings::KINDS).
 const OWNERSHIP: u8 = 3;
-const TAGS: u8 = 5;
-const ABAC: u8 = 27;
 
 /// Gives `copy` the deciding tags of the saved bucket `name`. Returns the offer that makes that bucket its origin, with
 /// the saved denials and those that it has in the cluster now. `binding` is that of an interrupted restore.

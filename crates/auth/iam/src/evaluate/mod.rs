@@ -10,6 +10,7 @@ pub mod partial;
 
 pub use decision::{Allowed, Decision, Denied, PolicySource};
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::Action;
@@ -78,6 +79,8 @@ pub struct ResourcePolicies<'a> {
     pub origins: &'a [String],
     /// The policies of those buckets. Their denials apply to the requests that `policy` does not allow.
     pub origin_policies: &'a [OriginPolicy],
+    /// The ABAC tags of those buckets. A denial that holds with one of these sets applies too.
+    pub origin_tags: &'a [BTreeMap<String, String>],
     /// Whether the bucket is deleted. Its policy can then no longer be repaired, so it does not bind the owner's root
     /// user.
     pub is_deleted: bool,
@@ -119,6 +122,7 @@ impl<'a> ResourcePolicies<'a> {
             block: PublicAccessBlock::default(),
             origins: &[],
             origin_policies: &[],
+            origin_tags: &[],
             is_deleted: false,
         }
     }
@@ -150,7 +154,7 @@ fn decide<'a>(
     identity: &IdentityPolicies<'a>,
     resource: Option<&ResourcePolicies<'a>>,
 ) -> Decision<'a> {
-    let caller = WithPrincipal { principal: request.principal, context: request.context };
+    let caller = WithPrincipal::new(request.principal, request.context);
     let query = AccessQuery {
         principal: request.principal,
         action: request.action,
@@ -165,7 +169,15 @@ fn decide<'a>(
         return Decision::Denied(Denied::Unmentioned(PolicySource::Identity));
     }
     let resource = resource.filter(|_| !is_admin);
-    if let Some(denied) = find_denial(&query, identity, resource, Policy::denies) {
+    // The fork's own policy concerns only its own tags.
+    let is_own = |policy: &Policy| resource.and_then(|it| it.policy).is_some_and(|own| std::ptr::eq(own, policy));
+    let denies = |policy: &'a Policy, query: &AccessQuery<'_>| policy.denies(query).filter(|_| !is_own(policy));
+    let by_origin_tags = || {
+        let mut contexts = caller.in_origins(&query, resource?);
+        contexts
+            .find_map(|context| find_denial(&AccessQuery { context: &context, ..query }, identity, resource, denies))
+    };
+    if let Some(denied) = find_denial(&query, identity, resource, Policy::denies).or_else(by_origin_tags) {
         return Decision::Denied(denied);
     }
     let own = evaluate_identity(&query, identity);
@@ -191,8 +203,14 @@ pub(crate) fn synonym_denial<'a>(
     if !crosses_protocols {
         return Some(denied);
     }
-    let query =
-        AccessQuery { principal, action, resource, context: &WithPrincipal { principal, context }, set, origins: &[] };
+    let query = AccessQuery {
+        principal,
+        action,
+        resource,
+        context: &WithPrincipal::new(principal, context),
+        set,
+        origins: &[],
+    };
     find_denial(&query, identity, None, |policy, query| policy.denies_across(own, query))
 }
 
@@ -204,7 +222,7 @@ pub fn may_exclude_objects(
     identity: &IdentityPolicies<'_>,
     resource: &ResourcePolicies<'_>,
 ) -> bool {
-    let caller = WithPrincipal { principal: request.principal, context: request.context };
+    let caller = WithPrincipal::new(request.principal, request.context);
     let query = AccessQuery {
         principal: request.principal,
         action: request.action,
@@ -223,17 +241,40 @@ pub fn may_exclude_objects(
     let binding = if is_lifted { ResourcePolicies { origin_policies: &[], ..*resource } } else { *resource };
     let of_buckets = binding.bucket_policies().filter(|_| !may_repair(&query, resource));
     let mut policies = shared.chain(identity.boundary).chain(of_buckets);
-    policies.any(|policy| names().any(|name| policy.may_exclude_objects(&query, name)))
+    policies.any(|policy| {
+        let may_exclude = |query: &AccessQuery<'_>| names().any(|name| policy.may_exclude_objects(query, name));
+        let mut contexts = caller.in_origins(&query, resource);
+        may_exclude(&query) || contexts.any(|context| may_exclude(&AccessQuery { context: &context, ..query }))
+    })
 }
 
 /// A request context that adds the caller's condition keys to those of the request.
+#[derive(Clone, Copy)]
 struct WithPrincipal<'a> {
     principal: &'a Principal,
     context: &'a dyn Context,
+    /// The tags that replace those of the bucket.
+    bucket_tags: Option<&'a BTreeMap<String, String>>,
+}
+
+impl<'a> WithPrincipal<'a> {
+    fn new(principal: &'a Principal, context: &'a dyn Context) -> Self {
+        Self { principal, context, bucket_tags: None }
+    }
+
+    /// Returns this context with the tags of each origin that restricts `query`.
+    fn in_origins(self, query: &AccessQuery<'_>, resource: &ResourcePolicies<'a>) -> impl Iterator<Item = Self> {
+        let all = if query.restricting_origins().is_empty() { &[] } else { resource.origin_tags };
+        all.iter().map(move |tags| Self { bucket_tags: Some(tags), ..self })
+    }
 }
 
 impl Context for WithPrincipal<'_> {
     fn values(&self, key: &ConditionKey) -> Values<'_> {
+        if let (ConditionKey::ResourceTag(name) | ConditionKey::BucketTag(name), Some(tags)) = (key, self.bucket_tags) {
+            let found = tags.iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
+            return Values::of_text(found.map(|(_, value)| value.as_str()));
+        }
         self.principal.values(key).unwrap_or_else(|| self.context.values(key))
     }
 

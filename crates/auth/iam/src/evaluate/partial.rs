@@ -82,7 +82,7 @@ fn names_for<'a>(
     policies: impl IntoIterator<Item = &'a Policy>,
     actions: &[Action],
 ) -> GrantedNames {
-    let (context, mut names) = (WithPrincipal { principal, context }, GrantedNames::default());
+    let (context, mut names) = (WithPrincipal::new(principal, context), GrantedNames::default());
     for policy in policies {
         for &action in actions {
             let query = AccessQuery {

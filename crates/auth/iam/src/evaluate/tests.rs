@@ -112,6 +112,7 @@ impl Case {
             block: self.block,
             origins: &[],
             origin_policies: &[],
+            origin_tags: &[],
             is_deleted: false,
         };
         see(evaluate(&request, &identity, Some(&resource)))

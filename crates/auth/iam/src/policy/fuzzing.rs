@@ -82,6 +82,7 @@ impl Home {
             block: PublicAccessBlock::default(),
             origins: &[],
             origin_policies: &[],
+            origin_tags: &[],
             is_deleted: false,
         };
         match self {

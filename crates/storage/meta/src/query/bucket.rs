@@ -90,15 +90,17 @@ pub fn bucket_configuration(view: &dyn View, bucket: BucketId, kind: Configurati
     Ok(record.map(|record| record.value))
 }
 
-/// Returns the guard that holds while a bucket's configuration of this kind is as in `view`.
+/// Returns the guard that holds while a bucket's configurations of these kinds are as in `view`.
 ///
 /// # Errors
 ///
 /// [`crate::Error`] when the state cannot be read.
-pub fn configuration_guard(view: &dyn View, bucket: BucketId, kind: ConfigurationKind) -> Result<Guard> {
-    let (key, mut reads) = (keys::configuration(bucket, kind), ReadSet::default());
-    let is_consistent = reads.add(TreeId::Catalog, &key, view.get(TreeId::Catalog, &key)?.as_deref());
-    assert!(is_consistent, "the first lookup contradicts no other");
+pub fn configuration_guard(view: &dyn View, bucket: BucketId, kinds: &[ConfigurationKind]) -> Result<Guard> {
+    let mut reads = ReadSet::default();
+    for key in kinds.iter().map(|kind| keys::configuration(bucket, *kind)) {
+        let is_consistent = reads.add(TreeId::Catalog, &key, view.get(TreeId::Catalog, &key)?.as_deref());
+        assert!(is_consistent, "the lookups in one view do not contradict each other");
+    }
     Ok(reads.into_guard())
 }
 

@@ -1,14 +1,14 @@
 //! [`Origins`]: the buckets that a fork descends from, whose restrictions apply to it (decision 0030).
 //!
-//! The policy of an existing origin is read for each request. Its `Deny` statements are also saved in the fork before
-//! the origin is deleted, and in each copy of the fork, where they apply in its place.
+//! The policy of an existing origin is read for each request. Its `Deny` statements and ABAC tags are also saved
+//! in the fork before the origin is deleted, and in each copy of the fork, where they apply in its place.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use meta::record::FORK_ORIGINS;
 use meta::{View, level, query};
-use replication_wire::settings::POLICY;
+use replication_wire::settings::{ABAC, POLICY, TAGS};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
@@ -20,6 +20,8 @@ use crate::error::{Error, Result};
 /// The number of times that the denials of a bucket are saved, if the settings of its forks keep changing.
 const TRY_COUNT_MAX: usize = 4;
 const POLICY_KIND: ConfigurationKind = ConfigurationKind::new(POLICY).expect("the kind is not zero");
+const TAGS_KIND: ConfigurationKind = ConfigurationKind::new(TAGS).expect("the kind is not zero");
+const ABAC_KIND: ConfigurationKind = ConfigurationKind::new(ABAC).expect("the kind is not zero");
 
 /// A bucket that a fork descends from.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -32,6 +34,27 @@ pub struct Origin {
     /// A policy with its last known `Deny` statements. It applies unless that bucket still exists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub denials: Option<String>,
+    /// The document with its last known tags, if it had ABAC enabled. It is empty for a bucket without tags.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tags: Option<String>,
+}
+
+impl Origin {
+    fn without_restrictions(name: String, bucket: BucketId) -> Self {
+        Self { name, bucket: Some(bucket), denials: None, tags: None }
+    }
+
+    /// Reads the restrictions that the bucket has in `view`.
+    fn read(view: &dyn View, name: String, bucket: BucketId) -> meta::Result<Self> {
+        let stored = |kind| query::bucket_configuration(view, bucket, kind);
+        let text = |kind| stored(kind).map(|it| String::from_utf8_lossy(&it.unwrap_or_default()).into_owned());
+        let tags = text(ABAC_KIND)?.contains(">Enabled<").then(|| text(TAGS_KIND)).transpose()?;
+        Ok(Self { name, bucket: Some(bucket), denials: stored(POLICY_KIND)?.as_deref().and_then(denials), tags })
+    }
+
+    fn restricts(&self) -> bool {
+        self.denials.is_some() || self.tags.is_some()
+    }
 }
 
 /// The origins of a fork, or of the fork that a bucket is a copy of.
@@ -69,7 +92,7 @@ impl Origins {
         while child != first {
             child = parent(view, child)?.unwrap_or(first);
             let record = query::bucket_by_id(view, child)?;
-            origins.extend(record.map(|record| Origin { name: record.name, bucket: Some(child), denials: None }));
+            origins.extend(record.map(|record| Origin::without_restrictions(record.name, child)));
         }
         Ok(Self(origins))
     }
@@ -78,20 +101,15 @@ impl Origins {
     /// each deleted origin that is kept for its snapshots.
     fn current(view: &dyn View, id: BucketId, first: BucketId) -> meta::Result<Self> {
         let mut origins = BTreeSet::new();
-        for mut origin in Self::recorded(view, id, first)?.0 {
-            if let Some(bucket) = origin.bucket
-                && let Some(policy) = query::bucket_configuration(view, bucket, POLICY_KIND)?
-            {
-                origin.denials = denials(&policy);
-            }
-            origins.insert(origin);
+        for origin in Self::recorded(view, id, first)?.0 {
+            let now = origin.bucket.map(|bucket| Origin::read(view, origin.name.clone(), bucket)).transpose()?;
+            origins.insert(now.filter(Origin::restricts).unwrap_or(origin));
         }
         for name in BTreeSet::from_iter(origins.iter().map(|origin| origin.name.clone())) {
             let is_relative = |it: &query::Bucket| it.id != id && it.record.origin.unwrap_or(it.id) == first;
             let Some(found) = query::bucket(view, &name)?.filter(is_relative) else { continue };
-            let policy = query::bucket_configuration(view, found.id, POLICY_KIND)?;
             origins.retain(|origin| origin.bucket != Some(found.id));
-            origins.insert(Origin { name, bucket: Some(found.id), denials: policy.as_deref().and_then(denials) });
+            origins.insert(Origin::read(view, name, found.id)?);
         }
         Ok(origins.into_iter().collect())
     }
@@ -110,7 +128,7 @@ impl FromIterator<Origin> for Origins {
         let all = BTreeSet::from_iter(origins);
         let is_needed = |own: &&Origin| {
             let mut namesakes = all.range(*own..).skip(1).take_while(|later| later.name == own.name);
-            !namesakes.any(|later| own.denials.is_none() || own.denials == later.denials)
+            !namesakes.any(|later| !own.restricts() || (&own.denials, &own.tags) == (&later.denials, &later.tags))
         };
         Self(all.iter().filter(is_needed).cloned().collect())
     }
@@ -165,19 +183,19 @@ impl Snapshots<'_> {
     pub async fn origins_of_fork(self, source: &Bucket, name: &str) -> Result<Origins> {
         let (id, first) = (source.snapshot_of.unwrap_or(source.id), source.origin);
         let Origins(mut origins) = self.metadata.query(move |view| Origins::current(view, id, first)).await?;
-        origins.insert(Origin { name: source.plain_name().to_owned(), bucket: Some(id), denials: None });
-        Ok(origins.into_iter().filter(|origin| origin.name != name || origin.denials.is_some()).collect())
+        origins.insert(Origin::without_restrictions(source.plain_name().to_owned(), id));
+        Ok(origins.into_iter().filter(|origin| origin.name != name || origin.restricts()).collect())
     }
 
     /// Saves the denials of `bucket`, which is about to be deleted, in its forks. A fork also saves those of its own
     /// origins, because it can be recovered after their deletion.
     ///
-    /// Returns a handle through which the deletion fails if the bucket's policy has changed since.
+    /// Returns a handle through which the deletion fails if the bucket's restrictions have changed since.
     pub(super) async fn save_denials(self, bucket: &Bucket) -> Result<Bucket> {
         let (id, first) = (bucket.id, bucket.origin);
         let read = move |view: &dyn View| {
-            let guard =
-                (level::SAVED_DENIALS <= view.level()).then(|| query::configuration_guard(view, id, POLICY_KIND));
+            let guard = (level::SAVED_DENIALS <= view.level())
+                .then(|| query::configuration_guard(view, id, &[POLICY_KIND, TAGS_KIND, ABAC_KIND]));
             Ok((outdated(view, id, first)?, guard.transpose()?))
         };
         for _ in 0..TRY_COUNT_MAX {
@@ -207,7 +225,7 @@ fn outdated(view: &dyn View, deleted: BucketId, first: BucketId) -> meta::Result
             continue;
         }
         let current = Origins::current(view, id, first)?;
-        let is_affected = |it: &Origin| it.bucket == Some(deleted) || id == deleted && it.denials.is_some();
+        let is_affected = |it: &Origin| it.bucket == Some(deleted) || id == deleted && it.restricts();
         if current.0.iter().any(is_affected)
             && query::bucket_configuration(view, id, Origins::KIND)?.is_none_or(|stored| stored != current.text())
         {

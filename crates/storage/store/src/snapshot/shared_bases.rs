@@ -27,7 +27,7 @@ impl Snapshots<'_> {
     /// # Errors
     ///
     /// Those of `deletion`; `TooManySnapshots` if a shared base cannot be kept; `ConcurrentChange` if the bucket's
-    /// policy changes meanwhile.
+    /// policy or tags change meanwhile.
     pub async fn with_cleanup<F>(self, bucket: &Bucket, deletion: impl FnOnce(Bucket) -> F) -> Result<()>
     where
         F: Future<Output = Result<()>>,
