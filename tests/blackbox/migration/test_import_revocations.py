@@ -226,6 +226,21 @@ def test_an_edited_bucket_policy_loses_what_the_source_has_revoked(old, target, 
         old.client().delete_bucket_policy(Bucket=old_bucket)
 
 
+@pytest.mark.parametrize("obstacle", ["refusal", "dialect"])
+def test_an_edited_bucket_policy_that_cannot_get_a_denial_loses_the_grants_of_the_source(target, minio, take, obstacle):
+    public, own = (statement("Allow", action, BUCKET, Principal="*") for action in ("s3:ListBucket", "s3:GetBucketLocation"))
+    denial = public | {"Effect": "Deny", "Condition": {"StringEquals": {"s3:prefix": ["secret"]}}}
+    minio.s3.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps(policy(public)))
+    take(files := iam({}, {}, {}, {}))
+    edited = policy(public, own) | ({"Dialect": "MinIO"} if obstacle == "refusal" else {})
+    target.client().put_bucket_policy(Bucket=BUCKET, Policy=json.dumps(edited))
+    minio.s3.put_bucket_policy(Bucket=BUCKET, Policy=json.dumps(policy(public, denial)))
+    with Gateway(target) as gateway:
+        gateway.rule = lambda it: refusal(400, "MalformedPolicy") if it.command == "PUT" and b"Deny" in it.body else None
+        take(files, "--endpoint", gateway.endpoint, code=1)
+    assert [urllib3.request("GET", f"{target.endpoint}/{BUCKET}?{query}").status for query in ("prefix=secret", "location")] == [403, 200]
+
+
 def test_a_bucket_whose_new_policy_is_refused_stays_closed_until_it_is_accepted(old, target, old_bucket):
     public, denial = (statement(effect, "s3:ListBucket", old_bucket, Principal="*") for effect in ("Allow", "Deny"))
     denial["Condition"] = {"StringEquals": {"s3:prefix": ["secret"]}}

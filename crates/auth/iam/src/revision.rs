@@ -29,8 +29,9 @@ pub fn statement_texts(policy: &Value) -> Vec<String> {
 ///
 /// `next` is the original's new revision. `was_copied` tells whether its last revision had a statement, given its
 /// canonical text. The copy loses each `Allow` that the original has lost, and gains each `Deny` that it has gained. A
-/// statement that was added, edited or removed in the copy stays so.
-pub fn narrowed(own: &Value, next: &Value, was_copied: impl Fn(&str) -> bool) -> Option<Vec<Value>> {
+/// statement that was added, edited or removed in the copy stays so. A copy that cannot gain a `Deny` loses each `Allow`
+/// of the original instead.
+pub fn narrowed(own: &Value, next: &Value, was_copied: &dyn Fn(&str) -> bool) -> Option<Vec<Value>> {
     let (own_texts, next_texts) = (statement_texts(own), statement_texts(next));
     let is_denial = |statement: &Value| statement["Effect"] == "Deny";
     let is_revoked = |statement: &Value| {
@@ -42,8 +43,10 @@ pub fn narrowed(own: &Value, next: &Value, was_copied: impl Fn(&str) -> bool) ->
         is_denial(statement) && !was_copied(&text) && !own_texts.contains(&text)
     };
     // A denial of MinIO's bucket policies applies to anonymous requests. In another dialect it would apply to all.
-    let added = if own["Dialect"] == next["Dialect"] { statements(next) } else { &[] };
-    let added = added.iter().filter(is_new_denial).cloned().map(|mut denial| {
+    if own["Dialect"] != next["Dialect"] && statements(next).iter().any(|it| is_new_denial(&it)) {
+        return narrowed(own, &Value::Null, was_copied);
+    }
+    let added = statements(next).iter().filter(is_new_denial).cloned().map(|mut denial| {
         // The copy may already use the statement's ID.
         let is_taken = statements(own).iter().any(|other| other["Sid"] == denial["Sid"]);
         if let Some(fields) = denial.as_object_mut().filter(|_| is_taken) {
@@ -91,7 +94,7 @@ mod tests {
             ("+a +b", "+a", "+b", Some("")),
         ] {
             let copied = statement_texts(&policy(base));
-            let found = narrowed(&policy(own), &policy(next), |text| copied.iter().any(|known| known == text));
+            let found = narrowed(&policy(own), &policy(next), &|text| copied.iter().any(|known| known == text));
             assert_eq!(found.map(Value::from), expected.map(|words| policy(words)["Statement"].take()), "{own}");
         }
     }

@@ -88,7 +88,7 @@ impl Copied {
         }
         let Some((own, next)) = own.zip(next) else { return Ok(own.cloned()) };
         let mut policy = parse(own);
-        let narrowed = revision::narrowed(&policy, &parse(next), |text| self.statements.contains(&digest(text)));
+        let narrowed = revision::narrowed(&policy, &parse(next), &|text| self.statements.contains(&digest(text)));
         let Some(mut statements) = narrowed.filter(|_| policy.is_object()) else { return Ok(Some(own.clone())) };
         if statements.is_empty() {
             // A policy needs a statement. No bucket can have this name.

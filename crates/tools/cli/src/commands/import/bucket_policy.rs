@@ -3,10 +3,10 @@
 use iam::revision::{narrowed, statement_texts};
 use serde_json::Value;
 
-use super::Import;
 use super::objects::Pair;
 use super::switch::digest;
-use crate::Result;
+use super::{Import, is_lasting};
+use crate::{Error, Result};
 
 /// The entry of an import record with the digest of the source, and that of each statement of its policy.
 const STATEMENTS: &str = "statements";
@@ -20,15 +20,23 @@ impl Import {
             return Ok(());
         }
         let own = parse(own);
-        let statements = narrowed(&own, &parse(next), |text| known.contains(&digest(&[text.to_owned()]).as_str()));
-        self.set_statements(pair, own, statements).await?;
+        let was_copied = |text: &str| known.contains(&digest(&[text.to_owned()]).as_str());
+        let statements = narrowed(&own, &parse(next), &was_copied);
+        if let Err(error) = self.set_statements(pair, own.clone(), statements).await {
+            // The source's grants must not stay without its new denials.
+            if matches!(&error, Error::Service { source, .. } if is_lasting(source)) {
+                let statements = narrowed(&own, &Value::Null, &was_copied);
+                self.set_statements(pair, own, statements).await?;
+            }
+            return Err(error);
+        }
         self.record_statements(pair, next).await
     }
 
     /// Removes all grants from the target's policy `own`, which is a copy of one that the source has replaced.
     pub(super) async fn close_policy(&self, pair: &Pair, own: Option<&[u8]>) -> Result<()> {
         let own = parse(own);
-        let statements = narrowed(&own, &Value::Null, |_| true);
+        let statements = narrowed(&own, &Value::Null, &|_| true);
         self.set_statements(pair, own, statements).await
     }
 
