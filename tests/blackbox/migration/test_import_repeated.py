@@ -119,3 +119,27 @@ def test_an_import_after_an_interrupted_one_deletes_no_new_namespace(old, new, o
     lake.create_namespace("db")
     assert "--allow-changed-target" in run(new, *words, code=1)
     assert lake.call("GET", "namespaces")["namespaces"] == [["db"]]
+
+
+@pytest.mark.parametrize("step", ["begin", "end"])
+def test_a_first_import_notices_a_write_between_its_listing_and_its_mark(old, new, old_bucket, step):
+    name = {"Bucket": old_bucket, "Key": "key"}
+    words = ["import", old.endpoint, "--bucket", old_bucket]
+    new.client().create_bucket(Bucket=old_bucket)
+    # Without an object to copy, the import only ends.
+    if step == "begin":
+        old.client().put_object(**name, Body=b"source")
+        new.client().put_object(Bucket=old_bucket, Key="unrelated")
+    writes = [b"own"]
+
+    def write(request):
+        if f"step={step}" in request.path and writes:
+            new.client().put_object(**name, Body=writes.pop())
+
+    with Gateway(new) as target:
+        target.rule = write
+        start(new, *words, "--endpoint", target.endpoint).communicate()
+    assert new.client().get_object(**name)["Body"].read() == b"own"
+    old.client().put_object(**name, Body=b"source")
+    assert "--allow-changed-target" in run(new, *words, code=1)
+    assert new.client().get_object(**name)["Body"].read() == b"own"

@@ -11,12 +11,14 @@ use axum::body::{Body, Bytes};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use encryption::{DataKey, EnvelopeConfig, Envelopes, KeyFuture, KeyName, KeyService, MasterKey};
+use futures_util::future::join;
 use futures_util::stream;
 use http::Request;
 use identity::SessionRequest;
 use md5::{Digest, Md5};
 use meta::level::{GUARDS, HIGHEST};
 use metrics::{Counter, Gauge, Histogram, Key, KeyName as MetricName, Metadata, Recorder, SharedString, Unit};
+use tokio::sync::oneshot;
 
 use crate::door::{Call, OTHER_ACCESS_KEY, Response};
 use crate::kms;
@@ -136,7 +138,7 @@ async fn a_small_write_needs_no_read_round_despite_unrelated_changes() {
         (follower.delete("/bucket/key?versionId=null").sign(), 204, 0),
         (follower.delete("/bucket/key?tagging").sign(), 204, 1),
         (follower.put("/missing/key").sign(), 404, 1),
-        (streamed(put(), 1), 200, 1),
+        (streamed(put(), 1), 200, 2),
         (put().header("x-amz-storage-class", "GLACIER").sign(), 400, 1),
     ];
     for (number, (request, status, rounds)) in cases.into_iter().enumerate() {
@@ -154,7 +156,7 @@ async fn a_write_needs_a_read_round_below_the_feature_level() {
     let pair = Pair::open(GUARDS - 1).await;
     set_policy_unseen(&pair, "Allow").await;
     let (response, counts) = send(&pair, pair.follower.put("/bucket/key").by_other().sign()).await;
-    assert_eq!((response.status.as_u16(), counts), (200, [1, 0]));
+    assert_eq!((response.status.as_u16(), counts), (200, [2, 0]));
 }
 
 #[tokio::test]
@@ -390,6 +392,34 @@ async fn a_write_reaches_the_bucket_that_has_the_name_now() {
         assert_eq!(leader.get("/new/key").send().await.status, status);
     }
     assert_eq!(leader.get("/new/key").by_other().send().await.status, 404);
+}
+
+#[tokio::test]
+async fn a_write_notices_an_import_that_its_node_has_missed() {
+    for size in [1, 32 << 10] {
+        let pair = Pair::open(HIGHEST).await;
+        let ((ask, asked), (release, released)) = (oneshot::channel(), oneshot::channel());
+        let body = stream::once(async move {
+            ask.send(()).unwrap();
+            released.await.map(|()| Bytes::from(vec![0; size]))
+        });
+        let put = pair.follower.put("/bucket/key").body(vec![0; size]).sign().map(|_| Body::from_stream(body));
+        let step = |step: &str| pair.leader.post(&format!("/bucket?stonecrop-import&step={step}"));
+        let import = async {
+            asked.await.unwrap();
+            pair.lag().await;
+            succeed(step("record")).await;
+            succeed(step("begin")).await;
+            release.send(()).unwrap();
+            // The guard of a small write fails, and its repetition needs a current node.
+            while 1 < size && pair.leader.keys().await.is_empty() {
+                tokio::task::yield_now().await;
+            }
+            pair.resume();
+        };
+        join(pair.follower.respond(put), import).await;
+        assert_eq!(step("begin").send().await.status, 412, "{size}");
+    }
 }
 
 #[tokio::test]

@@ -9,7 +9,8 @@ use std::ops::Bound;
 use meta::{TreeId, View, level, query};
 
 use crate::bucket::{Bucket, Buckets, ConfigurationKind};
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::speculation::Speculation;
 
 const KIND: ConfigurationKind = ConfigurationKind::new(55).expect("not zero");
 /// A mark that differs from all totals.
@@ -45,7 +46,7 @@ impl Buckets<'_> {
     }
 
     /// Marks the bucket's present totals as the result of an import. Any mark but that of a running import
-    /// stays. Does nothing below the feature level of marks.
+    /// stays. Does nothing below the feature level of marks, or if an unmarked bucket has changed during the import.
     ///
     /// # Errors
     ///
@@ -53,11 +54,14 @@ impl Buckets<'_> {
     pub async fn mark_imported(self, bucket: &Bucket) -> Result<()> {
         let level = self.cluster.consensus().newest().view.level();
         let (mark, unchanged) = self.configuration_for_update(bucket, KIND).await?;
-        if level < level::IMPORT_MARKS || mark.is_some_and(|mark| mark != RUNNING) {
+        if level < level::IMPORT_MARKS || mark.as_ref().is_some_and(|mark| *mark != RUNNING) {
             return Ok(());
         }
-        let mark = self.present_mark(bucket).await?;
-        self.set_configuration(&unchanged, KIND, Some(mark)).await
+        let totals = self.present_mark(bucket).await?;
+        if mark.is_none() && self.differs_from_record(bucket, &totals).await? {
+            return Ok(());
+        }
+        self.set_configuration(&unchanged, KIND, Some(totals)).await
     }
 
     /// Returns whether the bucket's import mark differs from its totals, or the imported bucket was replaced.
@@ -75,25 +79,42 @@ impl Buckets<'_> {
         })
     }
 
-    /// Returns a handle through which a change of the import mark fails with `ConcurrentChange` after any other.
-    ///
-    /// # Errors
-    ///
-    /// `Unavailable` when the metadata cannot be read.
-    pub async fn pin_import_mark(self, bucket: &Bucket) -> Result<Bucket> {
-        Ok(self.configuration_for_update(bucket, KIND).await?.1)
-    }
-
-    /// Returns whether a bucket that had no import mark has one now. Only a bucket with an import record needs a read
-    /// round. An import writes that record before it compares the settings and lists the objects.
+    /// Returns whether a bucket that had no import mark at the start of this request has one now. Call it after the
+    /// request's commit.
     ///
     /// # Errors
     ///
     /// `Unavailable` when the metadata cannot be read.
     pub async fn has_first_import_mark(self, bucket: &Bucket) -> Result<bool> {
+        // A guarded commit has checked the bucket's record, which changes with each configuration.
+        if Speculation::current().is_some_and(|speculation| speculation.is_committed()) {
+            return Ok(false);
+        }
+        // The only voter has applied its commit. Any other node may still lag.
+        let may_lag = self.cluster.commits_through_others() || !self.cluster.is_leader();
+        let reading = if may_lag { self.metadata.read().await? } else { self.cluster.consensus().newest() };
         let id = bucket.id;
-        let read = move |view: &dyn View| query::bucket_configuration(view, id, KIND);
-        Ok(self.sees_import_record(bucket).await? && self.metadata.query(read).await?.is_some())
+        Ok(self.metadata.query_small(reading, move |view| query::bucket_configuration(view, id, KIND)).await?.is_some())
+    }
+
+    /// Starts the changes of an import, unless a client has changed the bucket. Returns whether a mark has shown that.
+    ///
+    /// # Errors
+    ///
+    /// `ConcurrentChange` after a client's change. Those of [`Buckets::set_configuration`].
+    pub async fn begin_import(self, bucket: &Bucket) -> Result<bool> {
+        let (mark, unchanged) = self.configuration_for_update(bucket, KIND).await?;
+        let has_changed = self.has_changed_since_import(bucket).await?;
+        if has_changed == Some(true) || mark.is_none() && self.has_changed_since_record(bucket).await? {
+            return Err(Error::ConcurrentChange);
+        }
+        self.unmark_imported(&unchanged).await?;
+        // A write that commits after this second look finds the mark itself.
+        if mark.is_none() && self.has_changed_since_record(bucket).await? {
+            self.outdate_import_mark(bucket).await?;
+            return Err(Error::ConcurrentChange);
+        }
+        Ok(has_changed.is_some())
     }
 
     /// Replaces the import mark with that of a running import, or removes it below the feature level of that mark.
@@ -117,6 +138,20 @@ impl Buckets<'_> {
     /// Those of [`Buckets::set_configuration`].
     pub async fn outdate_import_mark(self, bucket: &Bucket) -> Result<()> {
         self.set_configuration(bucket, KIND, Some(OUTDATED.to_vec())).await
+    }
+
+    /// Returns the totals of a bucket without a mark. Below the feature level of [`RUNNING`], a running import has no
+    /// mark either, so the totals show nothing.
+    pub(crate) async fn unmarked_totals(self, bucket: &Bucket) -> Result<Option<Vec<u8>>> {
+        let level = self.cluster.consensus().newest().view.level();
+        if level < RUNNING_LEVEL || self.import_state(bucket).await?.is_some() {
+            return Ok(None);
+        }
+        self.present_mark(bucket).await.map(Some)
+    }
+
+    async fn has_changed_since_record(self, bucket: &Bucket) -> Result<bool> {
+        self.differs_from_record(bucket, &self.present_mark(bucket).await?).await
     }
 
     async fn present_mark(self, bucket: &Bucket) -> Result<Vec<u8>> {

@@ -27,11 +27,14 @@ struct Record {
     id: BucketId,
     /// The digests of its settings, which only the client interprets.
     settings: BTreeMap<String, String>,
+    /// Its totals at the start of the last import that found no mark.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    totals: Option<Vec<u8>>,
 }
 
 impl Buckets<'_> {
     /// Records that `bucket` is the target of an import, and the name and the digest of a `setting`. Returns the
-    /// digests of all its settings. Durable on return.
+    /// digests of all its settings. Durable on return. A call without a setting starts an import.
     ///
     /// # Errors
     ///
@@ -42,9 +45,12 @@ impl Buckets<'_> {
         setting: Option<(String, String)>,
     ) -> Result<BTreeMap<String, String>> {
         let found = self.import_record(&bucket.owner, &bucket.name).await?;
-        let mut record = found.clone().unwrap_or(Record { id: bucket.id, settings: BTreeMap::new() });
+        let mut record = found.clone().unwrap_or(Record { id: bucket.id, settings: BTreeMap::new(), totals: None });
         if found.is_none() && self.import_state(bucket).await?.is_some() {
             record.settings.insert(UNRECORDED.to_owned(), String::new());
+        }
+        if setting.is_none() {
+            record.totals = self.unmarked_totals(bucket).await?;
         }
         record.settings.extend(setting);
         if found.as_ref() != Some(&record) && record.settings.len() <= SETTING_COUNT_MAX {
@@ -73,11 +79,10 @@ impl Buckets<'_> {
         Ok(records.any(|record| record.settings.contains_key(UNRECORDED)))
     }
 
-    /// Returns whether this node's state has the record of an import into `bucket`. It needs no read round.
-    pub(crate) async fn sees_import_record(self, bucket: &Bucket) -> Result<bool> {
-        let (name, reading) = (bucket_document(&bucket.owner, &bucket.name), self.cluster.consensus().newest());
-        let found = self.metadata.query_small(reading, move |view| query::document(view, &name)).await?;
-        Ok(found.and_then(|it| serde_json::from_slice::<Record>(&it.value).ok()).is_some_and(|it| it.id == bucket.id))
+    /// Returns whether the `totals` of an unmarked bucket differ from those before its import has listed it.
+    pub(crate) async fn differs_from_record(self, bucket: &Bucket, totals: &[u8]) -> Result<bool> {
+        let record = self.import_record(&bucket.owner, &bucket.name).await?;
+        Ok(record.and_then(|record| record.totals).is_some_and(|recorded| recorded != totals))
     }
 
     /// Stores the `record` of the imported identity `name` of the given `kind`. Durable on return.
@@ -129,7 +134,7 @@ impl Buckets<'_> {
 
     /// An undecodable record counts as that of another bucket.
     async fn import_record(self, owner: &str, name: &str) -> Result<Option<Record>> {
-        let unknown = Record { id: BucketId(u64::MAX), settings: BTreeMap::new() };
+        let unknown = Record { id: BucketId(u64::MAX), settings: BTreeMap::new(), totals: None };
         let found = self.import_document(bucket_document(owner, name)).await?;
         Ok(found.map(|value| serde_json::from_slice(&value).unwrap_or(unknown)))
     }

@@ -103,18 +103,15 @@ pub(crate) async fn mark_import(frontend: &Permitted<'_>, request: Request) -> R
         return Err(Error::with_message(ErrorCode::InvalidArgument, "The setting or its digest is too long."));
     }
     let (buckets, bucket) = (frontend.store.buckets(), request.found());
-    let pinned = buckets.pin_import_mark(bucket).await?;
-    let is_checked = matches!(step, ImportStep::Check | ImportStep::Begin);
-    let has_changed = if is_checked { buckets.has_changed_since_import(bucket).await? } else { None };
-    if has_changed == Some(true) {
-        return Err(changed());
-    }
-    let mut mark = ImportMark { checked: has_changed.is_some(), ..ImportMark::default() };
+    let mut mark = ImportMark::default();
     match step {
-        ImportStep::Check => {}
-        ImportStep::Begin => match buckets.unmark_imported(&pinned).await {
+        ImportStep::Check => match buckets.has_changed_since_import(bucket).await? {
+            Some(true) => return Err(changed()),
+            has_changed => mark.checked = has_changed.is_some(),
+        },
+        ImportStep::Begin => match buckets.begin_import(bucket).await {
             Err(store::Error::ConcurrentChange) => return Err(changed()),
-            begun => begun?,
+            begun => mark.checked = begun?,
         },
         ImportStep::Force => buckets.unmark_imported(bucket).await?,
         ImportStep::End => buckets.mark_imported(bucket).await?,
