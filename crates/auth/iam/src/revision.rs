@@ -25,22 +25,31 @@ pub fn statement_texts(policy: &Value) -> Vec<String> {
     statements(policy).iter().map(text_of).collect()
 }
 
+/// Returns the canonical text of each part of `policy`. A part is a statement with only one of its resources, because
+/// `mc anonymous` joins statements that differ only in these.
+pub fn part_texts(policy: &Value) -> Vec<String> {
+    statements(policy).iter().flat_map(parts).map(|(_, text)| text).collect()
+}
+
 /// Returns the statements of the copy `own` after the revocations of its original, or `None` if they do not change.
 ///
-/// `next` is the original's new revision. `was_copied` tells whether its last revision had a statement, given its
-/// canonical text. The copy loses each `Allow` that the original has lost, and gains each `Deny` that it has gained. A
-/// statement that was added, edited or removed in the copy stays so. A copy that cannot gain a `Deny` loses each `Allow`
-/// of the original instead.
+/// `next` is the original's new revision. `was_copied` tells whether its last revision had one of the [`part_texts`].
+/// The copy loses each `Allow` that the original has lost, and gains each `Deny` that it has gained. A part that was
+/// added, edited or removed in the copy stays so. A copy that cannot gain a `Deny` loses each `Allow` of the original.
 pub fn narrowed(own: &Value, next: &Value, was_copied: &dyn Fn(&str) -> bool) -> Option<Vec<Value>> {
-    let (own_texts, next_texts) = (statement_texts(own), statement_texts(next));
+    let (own_texts, next_texts) = (part_texts(own), part_texts(next));
     let is_denial = |statement: &Value| statement["Effect"] == "Deny";
-    let is_revoked = |statement: &Value| {
-        let text = text_of(statement);
-        !is_denial(statement) && was_copied(&text) && !next_texts.contains(&text)
+    let without_revoked = |statement: &Value| {
+        let is_revoked = |text: &String| !is_denial(statement) && was_copied(text) && !next_texts.contains(text);
+        let (revoked, kept): (Vec<_>, Vec<_>) = parts(statement).into_iter().partition(|(_, text)| is_revoked(text));
+        let mut statement = (!kept.is_empty()).then(|| statement.clone())?;
+        if !revoked.is_empty() {
+            statement["Resource"] = kept.into_iter().map(|(resource, _)| resource).collect();
+        }
+        Some(statement)
     };
     let is_new_denial = |statement: &&Value| {
-        let text = text_of(statement);
-        is_denial(statement) && !was_copied(&text) && !own_texts.contains(&text)
+        is_denial(statement) && parts(statement).iter().any(|(_, text)| !was_copied(text) && !own_texts.contains(text))
     };
     // A denial of MinIO's bucket policies applies to anonymous requests. In another dialect it would apply to all.
     if own["Dialect"] != next["Dialect"] && statements(next).iter().any(|it| is_new_denial(&it)) {
@@ -54,7 +63,7 @@ pub fn narrowed(own: &Value, next: &Value, was_copied: &dyn Fn(&str) -> bool) ->
         }
         denial
     });
-    let result = Vec::from_iter(statements(own).iter().filter(|it| !is_revoked(it)).cloned().chain(added));
+    let result = Vec::from_iter(statements(own).iter().filter_map(without_revoked).chain(added));
     (result != statements(own)).then_some(result)
 }
 
@@ -63,6 +72,23 @@ fn statements(policy: &Value) -> &[Value] {
         Value::Null => &[],
         Value::Array(statements) => statements,
         statement => std::slice::from_ref(statement),
+    }
+}
+
+/// Returns the resource and the text of each part of `statement`.
+fn parts(statement: &Value) -> Vec<(Value, String)> {
+    let part = |resource: &Value| {
+        let mut part = statement.clone();
+        if let Some(fields) = part.as_object_mut() {
+            // `mc anonymous` gives each statement an empty ID.
+            fields.retain(|name, value| name != "Sid" || *value != "");
+            fields.insert("Resource".to_owned(), resource.clone());
+        }
+        (resource.clone(), text_of(&part))
+    };
+    match &statement["Resource"] {
+        Value::Array(resources) if !resources.is_empty() => resources.iter().map(part).collect(),
+        resource => vec![part(resource)],
     }
 }
 
@@ -93,9 +119,17 @@ mod tests {
             ("+a -b", "+edited -b", "", None),
             ("+a +b", "+a", "+b", Some("")),
         ] {
-            let copied = statement_texts(&policy(base));
+            let copied = part_texts(&policy(base));
             let found = narrowed(&policy(own), &policy(next), &|text| copied.iter().any(|known| known == text));
             assert_eq!(found.map(Value::from), expected.map(|words| policy(words)["Statement"].take()), "{own}");
         }
+    }
+
+    #[test]
+    fn a_revoked_resource_leaves_a_statement_that_mc_has_joined() {
+        let copied = part_texts(&json!({"Statement": {"Effect": "Allow", "Resource": "a"}}));
+        let own = json!({"Statement": [{"Sid": "", "Effect": "Allow", "Resource": ["a", "own"]}]});
+        let found = narrowed(&own, &Value::Null, &|text| copied.iter().any(|known| known == text));
+        assert_eq!(found, Some(vec![json!({"Sid": "", "Effect": "Allow", "Resource": ["own"]})]));
     }
 }

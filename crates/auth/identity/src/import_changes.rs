@@ -35,7 +35,7 @@ pub struct Copied {
     pub groups: BTreeSet<String>,
     /// The digest of the document of a policy, or of a key's own policy.
     document: Option<String>,
-    /// The digests of the statements of that document.
+    /// The digests of the parts of that document.
     statements: BTreeSet<String>,
     expires: Option<u64>,
     /// The digest of a key's encrypted secret in this store.
@@ -67,7 +67,7 @@ impl Copied {
     }
 
     fn with_policy(self, text: Option<&PolicyText>) -> Self {
-        let statements = text.iter().flat_map(|text| revision::statement_texts(&parse(text)));
+        let statements = text.iter().flat_map(|text| revision::part_texts(&parse(text)));
         Self { document: text.map(digest_of), statements: statements.map(|text| digest(&text)).collect(), ..self }
     }
 

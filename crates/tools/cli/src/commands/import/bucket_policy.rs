@@ -1,6 +1,6 @@
 //! Takes away the access that the source's bucket policy has revoked, where the target's policy cannot be replaced.
 
-use iam::revision::{narrowed, statement_texts};
+use iam::revision::{narrowed, part_texts};
 use serde_json::Value;
 
 use super::objects::Pair;
@@ -8,7 +8,7 @@ use super::switch::digest;
 use super::{Import, is_lasting};
 use crate::{Error, Result};
 
-/// The entry of an import record with the digest of the source, and that of each statement of its policy.
+/// The entry of an import record with the digest of the source, and that of each part of its policy.
 const STATEMENTS: &str = "statements";
 
 impl Import {
@@ -43,7 +43,7 @@ impl Import {
     /// Records the statements of the source's `policy`, as the base of [`Self::narrow_policy`].
     pub(super) async fn record_statements(&self, pair: &Pair, policy: Option<&[u8]>) -> Result<()> {
         let mut digests = vec![self.source_digest(pair)];
-        digests.extend(statement_texts(&parse(policy)).into_iter().map(|text| digest(&[text])));
+        digests.extend(part_texts(&parse(policy)).into_iter().map(|text| digest(&[text])));
         digests[1..].sort();
         self.record_entry(pair, STATEMENTS, digests.join(" ")).await
     }
