@@ -86,6 +86,7 @@ def test_an_applied_plan_keeps_the_denials_that_have_no_mark(here: Side, there: 
     assert [visit(there, f"payroll/{key}") for key in ("open", "secret")] == [200, 403]
 
 
+@pytest.mark.nightly
 @pytest.mark.older_binary
 @pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
 def test_an_older_server_gets_no_copy_without_its_denials(here: Side, tmp_path: Path) -> None:
