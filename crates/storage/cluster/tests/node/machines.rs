@@ -10,14 +10,29 @@ use std::time::Duration;
 use cluster::{Cluster, ClusterConfig, Entry, NodeConfig, Role};
 use env::{Clock, Env, RealClock, UnixMillis};
 use meta::level::FeatureLevel;
+use parking_lot::Mutex;
 use placement::Profile;
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 
 /// The setting for entering a cluster as an existing member, which needs no seed addresses.
 pub(crate) const MEMBER: Entry = Entry::Member { seeds: Vec::new() };
 
 /// Timeout after which a test is considered stuck.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Returns a loopback address for a node. A socket that does not listen holds it until the process ends, so that no
+/// other test gets the port while the node is down.
+pub(crate) fn reserve_address() -> String {
+    static HELD: Mutex<Vec<TcpSocket>> = Mutex::new(Vec::new());
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = socket.local_addr().unwrap().to_string();
+    // Only Linux lets a listener share the address.
+    HELD.lock().extend(cfg!(target_os = "linux").then_some(socket));
+    address
+}
 
 /// The clock of one machine, which a test sets ahead.
 pub(crate) struct SetClock {
@@ -59,14 +74,10 @@ pub(crate) struct Machines {
 
 impl Machines {
     pub(crate) fn new(count: usize) -> Self {
-        let address = |_| {
-            let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-            format!("127.0.0.1:{port}")
-        };
         let clock = |machine| SetClock { real: RealClock::new(), machine, ahead_millis: AtomicU64::new(0) };
         Self {
             root: TempDir::new().unwrap(),
-            addresses: (0..count).map(address).collect(),
+            addresses: (0..count).map(|_| reserve_address()).collect(),
             clocks: (1..).take(count).map(|machine| Arc::new(clock(machine))).collect(),
             roles: vec![Role::All; count],
         }

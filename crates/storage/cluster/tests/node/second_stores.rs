@@ -164,10 +164,10 @@ async fn of_clusters_of_one_node_that_start_together_only_the_first_serves() {
     let start = |machine| open(listing(&machines, machine, &[0, 1, 2]));
     let late = async {
         Env::real().clock.sleep(std::time::Duration::from_secs(2)).await;
-        start(0).await
+        start(0).await.unwrap()
     };
     let (first, unused, used) = tokio::join!(late, start(1), start(2));
-    assert_eq!(first.as_ref().unwrap().id(), unused.unwrap().id());
+    assert_eq!(first.id(), unused.unwrap().id());
     assert!(matches!(refusal(used), SecondStore::OwnStore { .. }));
     assert!(has_bucket(&open(addressed(&machines, 2)).await.unwrap(), "own").await, "the advice of the refusal works");
 }

@@ -7,12 +7,8 @@ use cluster::{Cluster, ClusterConfig, Entry, NodeConfig};
 use env::{Env, Files, SimFiles};
 use placement::Profile;
 
-use crate::machines::{MEMBER, wait_until};
+use crate::machines::{MEMBER, reserve_address, wait_until};
 use crate::world::{create_bucket, has_bucket, path};
-
-fn free_address() -> String {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
-}
 
 /// A machine with three file systems.
 struct Machine {
@@ -25,7 +21,7 @@ impl Machine {
         let files = SimFiles::new(seed);
         (1..=3).for_each(|number| files.mount(&path(number)));
         path(1).ancestors().for_each(|directory| files.sync_directory(directory).unwrap());
-        Self { files, address: free_address() }
+        Self { files, address: reserve_address() }
     }
 
     /// Starts the node with the directories 1 to `disks`.

@@ -7,6 +7,7 @@ use cluster::{Cluster, ClusterConfig, Entry, Error, HealthState, NodeConfig, Obs
 use env::{Files, OpenMode};
 use placement::Slot;
 
+use crate::machines::reserve_address;
 use crate::world::{World, config, config_of, create_bucket, disk_at, has_bucket, path, slots};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -416,9 +417,8 @@ async fn empty_directories_replace_lost_disks() {
 async fn node_with_an_address_takes_empty_directories_as_a_lone_one_does() {
     let world = World::new(12);
     let addressed = |disks, entry| {
-        let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let node = NodeConfig {
-            address: format!("127.0.0.1:{port}"),
+            address: reserve_address(),
             rack: String::new(),
             role: cluster::Role::All,
             entry,
@@ -445,8 +445,7 @@ async fn node_with_an_address_takes_empty_directories_as_a_lone_one_does() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn certificate_is_renewed_while_the_node_runs() {
     let world = World::new(31);
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let first = ClusterConfig { node: node_at(&format!("127.0.0.1:{port}"), Entry::Init), ..config(2) };
+    let first = ClusterConfig { node: node_at(&reserve_address(), Entry::Init), ..config(2) };
     let node = world.try_open(&first).await.unwrap();
     let kept = |number| world.read(&path(number).join("node"));
     let before = kept(1);
@@ -463,8 +462,7 @@ async fn certificate_is_renewed_while_the_node_runs() {
 async fn a_node_that_was_alone_is_known_by_the_address_that_it_gets() {
     let world = World::new(33);
     world.open(2).await.close().await.unwrap();
-    let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let address = format!("127.0.0.1:{port}");
+    let address = reserve_address();
     let addressed = ClusterConfig { node: node_at(&address, Entry::Member { seeds: Vec::new() }), ..config(2) };
     world.later().try_open(&addressed).await.unwrap().close().await.unwrap();
     let stopped = StoppedNode::open(&world.later().env(), vec![path(1), path(2)]).await.unwrap();
