@@ -4,12 +4,14 @@
 //! |---|---|
 //! | [`Action::Remove`] | `Cluster::remove_disk`, for a drained disk or an absent one that objects still need |
 //! | [`Action::Add`] | `Cluster::add_disk` on any node, which opens the disk under its lock |
-//! | [`Action::Record`] | a new epoch, or a raised counter on a storage node, reaches the open disk |
+//! | [`Action::Record`] | a new epoch reaches the open disk |
+//! | [`Action::Leave`] | `Monitor::forget_removed` on a storage node |
 //! | [`Action::Restore`] | the nodes restart on an image of the metadata, with or without a doubt |
 //! | [`Action::Erase`] | the next step of `Monitor::erase` |
 //!
 //! A restored image is recognized only through a doubt or through the disk's record. The model therefore protects the
-//! shards of the lost metadata only if one of them exists.
+//! shards of the lost metadata only if one of them exists. A storage node has a mark instead of epochs. It protects
+//! them if the disk was in use, and was added after the image.
 
 use stateright::{Model, Property};
 
@@ -46,7 +48,11 @@ struct State {
     image: Option<Metadata>,
     is_restored: bool,
     is_open: bool,
+    is_storage_node: bool,
     disk_epoch: u8,
+    is_marked: bool,
+    /// Whether the node has seen the disk in use since its start.
+    is_listed: bool,
     has_shards: bool,
     /// Whether the disk has its key file, of which no other disk has a copy at first.
     has_key: bool,
@@ -64,6 +70,7 @@ enum Action {
     Remove,
     Add,
     Record,
+    Leave,
     CatchUp,
     TakeImage,
     Restore { has_doubt: bool },
@@ -79,6 +86,8 @@ enum Mutation {
     LaggingRead,
     IgnoresDoubt,
     IgnoresLaterUse,
+    IgnoresMark,
+    UnmarksUnlisted,
     NoHeir,
     IgnoresNeed,
     ReportsEarly,
@@ -96,6 +105,7 @@ impl Erasure {
                 let read = if self.0 == Mutation::LaggingRead { state.view } else { state.metadata };
                 let has_doubt = read.has_doubt && self.0 != Mutation::IgnoresDoubt;
                 let is_later = read.epoch < state.disk_epoch && self.0 != Mutation::IgnoresLaterUse;
+                let is_later = is_later || state.is_marked && self.0 != Mutation::IgnoresMark;
                 if read.is_removed && !has_doubt && !is_later { Step::Checked(read) } else { Step::None }
             }
             Step::Checked(read) => {
@@ -125,7 +135,8 @@ impl Model for Erasure {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        vec![State { is_open: true, has_key: true, ..State::default() }]
+        let state = State { is_open: true, is_listed: true, has_key: true, ..State::default() };
+        vec![State { is_storage_node: true, ..state.clone() }, state]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -137,7 +148,8 @@ impl Model for Erasure {
             (Action::Rebuild, state.metadata.needs_shards),
             (Action::Remove, !state.metadata.is_removed),
             (Action::Add, state.metadata.is_removed && is_unlocked && !state.is_restored),
-            (Action::Record, state.is_open && state.metadata.epoch < EPOCH_MAX),
+            (Action::Leave, state.metadata.is_removed && (state.is_listed || self.0 == Mutation::UnmarksUnlisted)),
+            (Action::Record, state.is_open && !state.is_storage_node && state.metadata.epoch < EPOCH_MAX),
             (Action::TakeImage, state.image.is_none()),
             (Action::Restore { has_doubt: false }, is_restorable),
             (Action::Restore { has_doubt: true }, is_restorable),
@@ -155,7 +167,9 @@ impl Model for Erasure {
             Action::Add => {
                 (next.metadata.is_removed, next.is_open, next.has_key) = (false, true, true);
                 next.is_reported &= self.0 == Mutation::ReportOutlivesAddition;
+                (next.is_marked, next.is_listed) = (state.is_storage_node, true);
             }
+            Action::Leave => (next.is_marked, next.is_listed) = (false, false),
             Action::Record => {
                 next.metadata.epoch += 1;
                 next.disk_epoch = next.metadata.epoch;
@@ -164,7 +178,8 @@ impl Model for Erasure {
             Action::TakeImage => next.image = Some(state.metadata),
             Action::Restore { has_doubt } => {
                 let image = Metadata { has_doubt, ..state.image? };
-                next.is_protected = state.metadata.needs_shards && (has_doubt || image.epoch < state.disk_epoch);
+                let is_later = if state.is_storage_node { state.is_open } else { image.epoch < state.disk_epoch };
+                (next.is_protected, next.is_listed) = (state.metadata.needs_shards && (has_doubt || is_later), false);
                 (next.metadata, next.view, next.is_restored) = (image, image, true);
                 (next.is_open, next.step, next.is_reported) = (false, Step::None, false);
             }
@@ -202,6 +217,8 @@ fn every_rule_of_an_erasure_is_needed() {
         (Mutation::LaggingRead, NEEDED),
         (Mutation::IgnoresDoubt, RESTORED),
         (Mutation::IgnoresLaterUse, RESTORED),
+        (Mutation::IgnoresMark, RESTORED),
+        (Mutation::UnmarksUnlisted, RESTORED),
         (Mutation::NoHeir, KEY),
         (Mutation::IgnoresNeed, NEEDED),
         (Mutation::ReportsEarly, REPORT),

@@ -15,6 +15,7 @@ use crate::disks::monitor::{Monitor, with_timeout};
 use crate::disks::opening::close_disks;
 use crate::disks::relief::{Relief, is_outgrown};
 use crate::disks::replacement::ReplacementCheck;
+use crate::disks::wipe::second_use;
 use crate::disks::{Entry, Found, Site, check_disk_kind, look, resolve};
 use crate::error::{Error, Result};
 use crate::membership::fleet::Fleet;
@@ -106,8 +107,14 @@ impl Monitor {
         // Run a round of disk monitoring first, which releases any disk that was just removed.
         self.look().await?;
         let site = self.inspect(&path).await?;
-        let formatted = self.refuse(&Fleet::read(view.as_ref())?, &site)?;
+        let fleet = Fleet::read(view.as_ref())?;
+        let formatted = self.refuse(&fleet, &site)?;
         self.refuse_alias(&path, &site).await?;
+        let was_removed = fleet.all_disks().any(|(_, id, entry)| Some(id) == formatted && entry.state.is_removed());
+        if was_removed && self.consensus.local().is_none() {
+            let (env, path) = (self.env.clone(), site.path.clone());
+            self.env.blocking(move || second_use::mark(&env, &path)).await?;
+        }
         let replaces = self.disks.roster().at(&site.path).map(|(disk, _)| disk).filter(|disk| Some(*disk) != formatted);
         let (disk, cluster_disk) = self.disks.add(site.path.clone(), formatted, replaces, kind).await?;
         if !self.directories.contains(&site.path) {

@@ -22,7 +22,7 @@ use crate::disks::metadata_scrub::MetadataScrub;
 use crate::disks::probes::DiskProbes;
 use crate::disks::replacement::ReplacementCheck;
 use crate::disks::state::{DesiredState, ObservedState};
-use crate::disks::wipe::Outcomes;
+use crate::disks::wipe::{Outcomes, second_use};
 use crate::disks::{Device, DiskSet, Found, OFFLINE, Roster, Site, Step, look, meta_directory, reconcile};
 use crate::documents;
 use crate::error::{Error, Result};
@@ -253,6 +253,14 @@ impl Monitor {
                     self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|other, _| *other != id));
                     // During the backoff, the disk would count as absent and not be erased.
                     self.retries.remove(&path);
+                    // The disk was in use since this node's start, so its removal is later than its addition.
+                    let (env, at) = (self.env.clone(), path.clone());
+                    let identity = DiskIdentity { cluster_id: self.cluster_id, disk_id: id.0 };
+                    if let Some(Err(error)) =
+                        self.probes.run(&path, move || second_use::unmark(&env, &at, identity)).await
+                    {
+                        tracing::warn!(disk = %id, %error, "cannot mark a removed disk for its erasure");
+                    }
                 }
                 Err(error) => tracing::warn!(disk = %id, %error, "cannot close the mirror of a removed disk"),
             }

@@ -2,6 +2,7 @@
 //!
 //! Whatever moves or deletes the files of a store consults this list, and leaves all other entries alone.
 
+pub(crate) const ADDED_AGAIN: &str = "added-again";
 pub(crate) const EXTENTS: &str = "extents";
 pub(crate) const LOCK: &str = "lock";
 /// The start of the names of the files with master keys.
@@ -38,8 +39,8 @@ impl Content {
             "node" | "credentials.toml" | "self-signed-key.pem" | "acme-account.json" | "acme-certificate.pem" => {
                 Self::SharedSecret
             }
-            "added-disks" | "clock" | "directory-stamp" | "history" | "joined" | "self-signed.crt" | "speedtest"
-            | "witness-a" | "witness-b" => Self::Bookkeeping,
+            ADDED_AGAIN | "added-disks" | "clock" | "directory-stamp" | "history" | "joined" | "self-signed.crt"
+            | "speedtest" | "witness-a" | "witness-b" => Self::Bookkeeping,
             _ if name.starts_with("superblock-") => Self::Bookkeeping,
             _ if name.starts_with("meta.aside-") => Self::AsideMirror,
             _ if name.starts_with(MASTER_KEY) || name.starts_with("account-keys-") => Self::Keys,

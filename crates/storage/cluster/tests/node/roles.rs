@@ -195,21 +195,25 @@ async fn a_returning_disk_that_has_seen_later_metadata_raises_a_doubt() {
     first.close().await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn drain_and_remove(node: &Cluster, disk: &str) {
+    node.command_disk(disk, DiskCommand::Drain).await.unwrap();
+    wait_until("the removal", async || {
+        node.settle(&in_flight(&node.topology())).await.unwrap();
+        node.remove_disk(disk).await.is_ok()
+    })
+    .await;
+}
+
+/// Removes a disk of a storage node and adds it again. After `restarts` of that node, restores all other disks from
+/// images that precede the addition. Returns the disk's ID, and the node with metadata.
 #[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
-async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_added_again() {
-    let machines = machines(&[Role::All, Role::Storage]);
+async fn restore_before_second_use(machines: &Machines, restarts: usize) -> (String, Cluster) {
     let first = machines.found(HIGHEST).await;
     let storage = machines.join(&first, 1, HIGHEST).await.unwrap();
     let disk = first.add_disk(2, &machines.disk(2), None).await.unwrap();
-    first.command_disk(&disk, DiskCommand::Drain).await.unwrap();
     // This doubt postpones the erasure.
     Doubts::raise(&first, DoubtId(1), Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
-    wait_until("the removal", async || {
-        first.settle(&in_flight(&first.topology())).await.unwrap();
-        first.remove_disk(&disk).await.is_ok()
-    })
-    .await;
+    drain_and_remove(&first, &disk).await;
     storage.close().await.unwrap();
     first.close().await.unwrap();
     let restored = [0, 1].map(|number| (machines.disk(number), machines.disk(number).with_extension("image")));
@@ -219,7 +223,7 @@ async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_adde
     let mut storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
     assert_eq!(first.add_disk(2, &machines.disk(2), None).await.unwrap(), disk);
     // Each start raises the counter of the storage node.
-    for _ in 0..3 {
+    for _ in 0..restarts {
         storage = machines.restart(storage, 1, HIGHEST).await;
     }
     storage.close().await.unwrap();
@@ -231,6 +235,32 @@ async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_adde
 
     let first = machines.start(0, HIGHEST, MEMBER).await.unwrap();
     Doubts::confirm(&first, &[DoubtId(1)].into()).await.unwrap();
+    (disk, first)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_added_again() {
+    let machines = machines(&[Role::All, Role::Storage]);
+    let (disk, first) = restore_before_second_use(&machines, 0).await;
+    let mut storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
+    for _ in 0..2 {
+        assert!(storage.await_erasure(&disk).await.unwrap_err().contains("used after its removal"));
+        assert!(machines.disk(2).join("extents/roots").exists());
+        storage = machines.restart(storage, 1, HIGHEST).await;
+    }
+    assert_eq!(first.add_disk(2, &machines.disk(2), None).await.unwrap(), disk);
+    drain_and_remove(&first, &disk).await;
+    wait_until("the erasure", async || storage.await_erasure(&disk).await.is_ok()).await;
+    storage.close().await.unwrap();
+    first.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
+async fn images_spare_a_disk_that_an_earlier_release_has_added_again() {
+    let machines = machines(&[Role::All, Role::Storage]);
+    let (_, first) = restore_before_second_use(&machines, 3).await;
+    fs::remove_file(machines.disk(2).join("added-again")).unwrap();
     let storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
     let has_shards = || machines.disk(2).join("extents/roots").exists();
     let is_held = async || Doubts::current(&first).await.unwrap().holds_collection();

@@ -3,6 +3,7 @@
 
 mod files;
 mod outcomes;
+pub(super) mod second_use;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -129,6 +130,10 @@ impl Monitor {
 
     /// Returns whether the disk has seen a later state than `view`, which must then have been restored.
     async fn was_used_later(&self, id: DiskId, path: &Path, view: &dyn View) -> std::result::Result<bool, Obstacle> {
+        let (env, at) = (self.env.clone(), path.to_path_buf());
+        if self.probes.run(path, move || second_use::is_marked(&env, &at)).await.ok_or(Obstacle::Timeout)? {
+            return Ok(true);
+        }
         let remote = match self.consensus.as_ref() {
             MetadataAccess::Local(local) => {
                 return self.probes.run(path, local.witnesses.has_run_apart(id, path)).await.ok_or(Obstacle::Timeout);
@@ -139,7 +144,7 @@ impl Monitor {
         let found = self.probes.run(path, move || History::read(&env, node, &paths)).await;
         let is_later = History::in_view(&remote.state, view)? < found.ok_or(Obstacle::Timeout)??;
         if is_later {
-            // This evidence expires as the counter rises, so it needs a doubt.
+            // Release 0.8 has left no mark. This evidence expires as the counter rises, so it needs a doubt.
             remote.end_outdated().await;
         }
         Ok(is_later)
