@@ -300,7 +300,7 @@ impl Policies<'_> {
             .change(move |transaction| {
                 let folded = fold(&record.name);
                 if transaction.find::<PolicyRecord>(&account, &folded)?.is_some() {
-                    return Err(Error::exists("A policy called", &record.name));
+                    return Err(Error::exists("Policy", &record.name));
                 }
                 check_limit(transaction.count::<PolicyRecord>(&account)?, POLICIES_MAX, "PoliciesPerAccount")?;
                 transaction.put(&account, &folded, &record);
