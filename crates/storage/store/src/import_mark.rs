@@ -6,11 +6,12 @@
 
 use std::ops::Bound;
 
-use meta::{TreeId, View, level, query};
+use meta::command::SetBucketConfiguration;
+use meta::{BucketId, Command, Refusal, Reply, TreeId, View, level, query};
 
 use crate::bucket::{Bucket, Buckets, ConfigurationKind};
-use crate::error::{Error, Result};
-use crate::speculation::Speculation;
+use crate::error::{Error, ProposeError, Result};
+use crate::metadata::Metadata;
 
 const KIND: ConfigurationKind = ConfigurationKind::new(55).expect("not zero");
 /// A mark that differs from all totals.
@@ -29,6 +30,58 @@ pub enum ImportState {
     Ended,
     /// A client has changed the bucket since.
     Outdated,
+}
+
+tokio::task_local! {
+    static UNMARKED: UnmarkedWrite;
+}
+
+/// The bucket of a client's write, if it had no import mark to outdate at the write's authorization.
+#[derive(Clone, Copy)]
+pub struct UnmarkedWrite(pub Option<BucketId>);
+
+impl UnmarkedWrite {
+    /// Runs `write`. If its commit follows the bucket's first mark, it outdates that mark and fails with `Unavailable`,
+    /// because the import may already have replaced the object.
+    pub fn scope<F: Future>(self, write: F) -> impl Future<Output = F::Output> {
+        UNMARKED.scope(self, write)
+    }
+
+    /// Returns the bucket of the running write.
+    pub(crate) fn bucket() -> Option<BucketId> {
+        UNMARKED.try_with(|write| write.0).ok().flatten()
+    }
+}
+
+impl Metadata {
+    /// Submits a `command` of an [`UnmarkedWrite`] to `bucket`.
+    pub(crate) async fn submit_unmarked(&self, bucket: BucketId, command: Command) -> Result<Reply, ProposeError> {
+        let (consensus, unknown) = (self.cluster.consensus(), ProposeError::Unknown);
+        let is_marked = move |view: &dyn View| Ok(query::bucket_configuration(view, bucket, KIND)?.is_some());
+        // The only voter applies its commit before it returns. Any other node saves a read round with a guard.
+        let may_lag = || self.cluster.commits_through_others() || !self.cluster.is_leader();
+        if may_lag() {
+            let absence = move |view: &dyn View| {
+                (!is_marked(view)?).then(|| query::configuration_guard(view, bucket, &[KIND])).transpose()
+            };
+            if let Some(guard) = self.query_small(consensus.newest(), absence).await.map_err(unknown)? {
+                match self.send(command.clone().guarded_by(guard)).await {
+                    // This proves no mark: the leader refuses all guarded PUTs while any default encryption changes.
+                    Err(ProposeError::Refused(Refusal::GuardFailed)) => {}
+                    outcome => return outcome,
+                }
+            }
+        }
+        let reply = self.send(command).await?;
+        let reading = if may_lag() { self.read().await.map_err(unknown)? } else { consensus.newest() };
+        if !self.query_small(reading, is_marked).await.map_err(unknown)? {
+            return Ok(reply);
+        }
+        let outdate = SetBucketConfiguration { bucket, kind: KIND, value: Some(OUTDATED.to_vec()) };
+        // No failure may pass for a refusal of the write, whose shards would then be deleted.
+        self.send(Command::SetBucketConfiguration(outdate)).await.map_err(|error| unknown(error.into()))?;
+        Err(unknown(Error::Unavailable { reason: "an import into the bucket began during the write".to_owned() }))
+    }
 }
 
 impl Buckets<'_> {
@@ -77,24 +130,6 @@ impl Buckets<'_> {
             None if self.replaces_import(bucket).await? => Some(true),
             None => present.iter().all(|byte| *byte == 0).then_some(false),
         })
-    }
-
-    /// Returns whether a bucket that had no import mark at the start of this request has one now. Call it after the
-    /// request's commit.
-    ///
-    /// # Errors
-    ///
-    /// `Unavailable` when the metadata cannot be read.
-    pub async fn has_first_import_mark(self, bucket: &Bucket) -> Result<bool> {
-        // A guarded commit has checked the bucket's record, which changes with each configuration.
-        if Speculation::current().is_some_and(|speculation| speculation.is_committed()) {
-            return Ok(false);
-        }
-        // The only voter has applied its commit. Any other node may still lag.
-        let may_lag = self.cluster.commits_through_others() || !self.cluster.is_leader();
-        let reading = if may_lag { self.metadata.read().await? } else { self.cluster.consensus().newest() };
-        let id = bucket.id;
-        Ok(self.metadata.query_small(reading, move |view| query::bucket_configuration(view, id, KIND)).await?.is_some())
     }
 
     /// Starts the changes of an import, unless a client has changed the bucket. Returns whether a mark has shown that.

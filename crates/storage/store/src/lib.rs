@@ -85,7 +85,7 @@ pub use cluster::Capacity;
 pub use condition::{EtagCondition, Precondition, ReadConditions};
 pub use error::{Error, Result};
 pub use etag::Etag;
-pub use import_mark::ImportState;
+pub use import_mark::{ImportState, UnmarkedWrite};
 pub use keys::{ObjectEncryption, ObjectKeys};
 pub use maintenance::{
     Background, BackupAges, BundleConfig, BundleReport, BundleSelection, ClassReport, CompactionPhase,

@@ -9,10 +9,11 @@ use env::{Bug, Env, UnixMillis};
 use futures_util::FutureExt;
 use meta::query::{GroupSelection, LayoutState, LookUpLayouts, Question};
 use meta::record::WriteId;
-use meta::{Command, InMemory, Reading, Refusal, Reply, View, query};
+use meta::{Command, InMemory, Reading, Refusal, Reply, View, level, query};
 
 use crate::active::{ActiveRead, ActiveReads, ActiveWrite, ActiveWrites};
 use crate::error::{Error, ProposeError, Result};
+use crate::import_mark::UnmarkedWrite;
 use crate::speculation::Speculation;
 
 /// The random bits of a write id, which follow its timestamp.
@@ -25,7 +26,7 @@ const LAYOUTS_MAX: usize = 1024;
 /// that this process has read.
 pub(crate) struct Metadata {
     env: Env,
-    cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<Cluster>,
     writes: ActiveWrites,
     reads: ActiveReads,
     /// The log index of the newest view of the metadata that this process has read.
@@ -191,6 +192,16 @@ impl Metadata {
 
     /// Like [`Metadata::propose`], but ignores the speculation of the running request.
     pub(crate) async fn submit(&self, command: Command) -> Result<Reply, ProposeError> {
+        let has_marks = || level::IMPORT_MARKS <= self.cluster.consensus().newest().view.level();
+        // The guard of a speculation covers the bucket's record, which changes with each configuration.
+        match UnmarkedWrite::bucket().filter(|_| command.accepts_guard() && has_marks()) {
+            Some(bucket) => Box::pin(self.submit_unmarked(bucket, command)).await,
+            None => self.send(command).await,
+        }
+    }
+
+    /// Proposes `command` as it is.
+    pub(crate) async fn send(&self, command: Command) -> Result<Reply, ProposeError> {
         match self.cluster.consensus().propose(command).await {
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(refusal)) => {

@@ -116,11 +116,6 @@ impl Speculation {
         CURRENT.try_with(Arc::clone).ok()
     }
 
-    /// Returns whether a command has carried the reads, and they were current when it was applied.
-    pub(crate) fn is_committed(&self) -> bool {
-        matches!(*self.phase.lock(), Phase::Committed)
-    }
-
     /// Returns this node's state `newest` as the request may read it, or `None` if the request needs a read round.
     pub(crate) fn admit(self: &Arc<Self>, newest: Reading) -> Option<Reading> {
         match *self.phase.lock() {

@@ -9,8 +9,7 @@ use store::multipart::complete_upload::{CompleteRequest, CompletedPart};
 
 use crate::decode::digest;
 use crate::error::{Error, ErrorCode, Result};
-use crate::operate::extension::import::UnmarkedWrite;
-use crate::operate::extension::replica;
+use crate::operate::extension::{import, replica};
 use crate::operate::{Permitted, lifecycle};
 use crate::protocol::header::{checksum, condition, encryption, single};
 use crate::protocol::{Response, response};
@@ -43,10 +42,8 @@ pub(super) async fn complete_multipart_upload(frontend: &Permitted<'_>, mut requ
 
     let (store, access, upload) = (frontend.store.clone(), request.access().clone(), upload_id(&request));
     let location = location(&request);
-    let unmarked = UnmarkedWrite::of(&request);
     let completing = async move {
         let result = store.uploads().complete(&access.bucket, &upload, complete).await?;
-        unmarked.confirm(&store, &access.bucket).await?;
         let mut document = Writer::new("CompleteMultipartUploadResult");
         document.text("Location", &location);
         document.text("Bucket", &access.bucket.name);
@@ -59,7 +56,7 @@ pub(super) async fn complete_multipart_upload(frontend: &Permitted<'_>, mut requ
         lifecycle::announce_expiry_of(&store, &access, &upload.key, &result, completed.headers_mut()).await;
         Ok::<_, Error>(completed)
     };
-    frontend.run_detached(request.may_list, completing).await
+    frontend.run_detached(request.may_list, import::unmarked(&request).scope(completing)).await
 }
 
 pub(super) fn read_parts(body: &[u8]) -> Result<Vec<CompletedPart>> {

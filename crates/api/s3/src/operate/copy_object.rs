@@ -13,7 +13,7 @@ use store::{Object, Store};
 use crate::authorize::version_id::PublicIds;
 use crate::authorize::{CopiedAttribute, catalog, kms, version_id};
 use crate::error::{Error, ErrorCode, Result};
-use crate::operate::extension::import::UnmarkedWrite;
+use crate::operate::extension::import;
 use crate::operate::paced_copy::PacedCopy;
 use crate::operate::{Permitted, acl, annotation, lifecycle};
 use crate::protocol::header::{checksum, condition, encryption, lock, metadata, refusal, single, tagging};
@@ -50,7 +50,6 @@ pub(super) async fn copy_object(frontend: &Permitted<'_>, mut request: Request) 
     // A new storage class makes background work move the data.
     let keeps_class = found.as_ref().is_some_and(|object| object.storage_class == copy.storage_class);
     let is_edit = keeps_class && source.bucket.id == access.bucket.id && source.key == key;
-    let unmarked = UnmarkedWrite::of(&request);
     let copying = async move {
         // An edit that shares the object's data uses no bandwidth.
         let edited = if is_edit {
@@ -66,13 +65,12 @@ pub(super) async fn copy_object(frontend: &Permitted<'_>, mut request: Request) 
             paced.count(&copied);
             copied
         };
-        unmarked.confirm(&store, &access.bucket).await?;
         let mut response = encode(&store, &source, "CopyObjectResult", &copied, customer_key.as_ref()).await;
         encryption::write_context(response.headers_mut(), copied.result.encryption.as_ref());
         lifecycle::announce_expiry_of(&store, &access, &key, &copied.result, response.headers_mut()).await;
         Ok::<_, Error>(response)
     };
-    frontend.run_detached(request.may_list, copying).await
+    frontend.run_detached(request.may_list, import::unmarked(&request).scope(copying)).await
 }
 
 /// Builds the response to CopyObject or UploadPartCopy, with `root` as the XML root element.

@@ -15,8 +15,7 @@ use store::{ChecksumRequest, PutRequest, PutResult};
 
 use crate::authorize::{catalog, kms, resulting};
 use crate::error::{Error, ErrorCode, Result};
-use crate::operate::extension::import::UnmarkedWrite;
-use crate::operate::extension::replica;
+use crate::operate::extension::{import, replica};
 use crate::operate::{Permitted, acl, lifecycle};
 use crate::protocol::header::{checksum, condition, content_length, encryption, lock, metadata, single, tagging};
 use crate::protocol::{Response, response};
@@ -61,12 +60,11 @@ pub(super) async fn put_object(frontend: &Permitted<'_>, mut request: Request) -
     let rules = has_rules.then(|| request.access().settings.clone());
     let tags = if rules.is_some() { put.tags.clone() } else { BTreeMap::new() };
 
-    let unmarked = UnmarkedWrite::of(&request);
+    let (unmarked, body) = (import::unmarked(&request), request.into_body());
     let result = match &append {
-        None => frontend.store.put_object(&bucket, &key, put, request.into_body()).await?,
-        Some(append) => frontend.store.append_object(&bucket, &key, append, put, request.into_body()).await?,
+        None => unmarked.scope(frontend.store.put_object(&bucket, &key, put, body)).await?,
+        Some(append) => unmarked.scope(frontend.store.append_object(&bucket, &key, append, put, body)).await?,
     };
-    unmarked.confirm(frontend.store, &bucket).await?;
 
     let mut stored = encode(&result, customer_key.as_ref());
     if append.is_some() {

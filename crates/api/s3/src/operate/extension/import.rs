@@ -5,8 +5,7 @@ use s3_wire::extension::Request as _;
 use s3_wire::extension::snapshots::{FindImport, ImportStep, MarkImport};
 use s3_wire::replica::{IMPORTING, REPLICATION_REQUEST};
 use s3_wire::snapshots::{FoundImport, ImportMark};
-use store::bucket::Bucket;
-use store::{ImportState, Store};
+use store::{ImportState, UnmarkedWrite};
 
 use crate::error::{Error, ErrorCode, Result};
 use crate::operate::Permitted;
@@ -59,27 +58,10 @@ pub(crate) fn admit_change<'a>(frontend: &'a Permitted<'_>, request: &Request) -
     })
 }
 
-/// A client's write to a bucket that had no import mark at its authorization, so that [`admit_change`] has missed it.
-pub(crate) struct UnmarkedWrite(bool);
-
-impl UnmarkedWrite {
-    pub(crate) fn of(request: &Request) -> Self {
-        let is_copy = request.headers.contains_key(IMPORTING) || request.headers.contains_key(REPLICATION_REQUEST);
-        Self(!is_copy && request.settings().import.is_none())
-    }
-
-    /// Stops an import that has begun since, and fails, because that import may already have replaced the object. Call
-    /// it after the commit.
-    pub(crate) fn confirm<'a>(self, store: &'a Store, bucket: &'a Bucket) -> BoxFuture<'a, Result<()>> {
-        Box::pin(async move {
-            if !self.0 || !store.buckets().has_first_import_mark(bucket).await? {
-                return Ok(());
-            }
-            store.buckets().outdate_import_mark(bucket).await?;
-            let message = "Please try again: an import into the bucket began during the request.";
-            Err(Error::with_message(ErrorCode::ServiceUnavailable, message))
-        })
-    }
+/// Returns the scope for the commit of `request`. It notices a first import mark, which [`admit_change`] has missed.
+pub(crate) fn unmarked(request: &Request) -> UnmarkedWrite {
+    let is_copy = request.headers.contains_key(IMPORTING) || request.headers.contains_key(REPLICATION_REQUEST);
+    UnmarkedWrite((!is_copy && request.settings().import.is_none()).then(|| request.found().id))
 }
 
 fn changed() -> Error {
