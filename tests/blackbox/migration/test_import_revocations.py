@@ -226,6 +226,27 @@ def test_an_edited_bucket_policy_loses_what_the_source_has_revoked(old, target, 
         old.client().delete_bucket_policy(Bucket=old_bucket)
 
 
+def test_an_edited_bucket_policy_with_many_resources_loses_a_revoked_one(old, target, old_bucket):
+    def grant(keys):
+        public = statement("Allow", "s3:GetObject", Principal="*") | {"Resource": [f"arn:aws:s3:::{old_bucket}/{key}" for key in keys]}
+        old.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(policy(public)))
+
+    def statuses(code):
+        imported(target, old, "--bucket", old_bucket, code=code)
+        return [urllib3.request("GET", f"{target.endpoint}/{old_bucket}/{key}").status for key in ("0", "1", "own")]
+
+    for key in ("0", "1", "own"):
+        old.client().put_object(Bucket=old_bucket, Key=key)
+    grant(range(320))
+    imported(target, old, "--bucket", old_bucket)
+    edited = json.loads(target.client().get_bucket_policy(Bucket=old_bucket)["Policy"])
+    edited["Statement"][0]["Resource"].append(f"arn:aws:s3:::{old_bucket}/own")
+    target.client().put_bucket_policy(Bucket=old_bucket, Policy=json.dumps(edited))
+    assert statuses(code=1) == [200, 200, 200]
+    grant(range(1, 320))
+    assert statuses(code=0) == [403, 200, 403]
+
+
 @pytest.mark.parametrize("obstacle", ["refusal", "dialect"])
 def test_an_edited_bucket_policy_that_cannot_get_a_denial_loses_the_grants_of_the_source(target, minio, take, obstacle):
     public, own = (statement("Allow", action, BUCKET, Principal="*") for action in ("s3:ListBucket", "s3:GetBucketLocation"))

@@ -10,17 +10,24 @@ use crate::{Error, Result};
 
 /// The entry of an import record with the digest of the source, and that of each part of its policy.
 const STATEMENTS: &str = "statements";
+/// The maximum number of parts whose digests fit into that entry.
+const PART_COUNT_MAX: usize = 300;
+/// Precedes a single digest of all parts of a larger policy. Any grant may then have come from the source.
+const ANY_GRANT: &str = "*";
 
 impl Import {
     /// Applies the revocations of the source's policy `next` to the target's edited policy `own`.
     pub(super) async fn narrow_policy(&self, pair: &Pair, own: Option<&[u8]>, next: Option<&[u8]>) -> Result<()> {
-        let known = pair.digests.lock().get(STATEMENTS).cloned().unwrap_or_default();
-        let known = Vec::from_iter(known.split(' '));
-        if known[0] != self.source_digest(pair) {
+        let entry = pair.digests.lock().get(STATEMENTS).cloned().unwrap_or_default();
+        let known = Vec::from_iter(entry.split(' '));
+        if known[0] != self.source_digest(pair) || entry == self.entry(pair, next) {
             return Ok(());
         }
         let own = parse(own);
-        let was_copied = |text: &str| known.contains(&digest(&[text.to_owned()]).as_str());
+        let was_copied = |text: &str| match known[1..] {
+            [ANY_GRANT, _] => parse(Some(text.as_bytes()))["Effect"] != "Deny",
+            _ => known.contains(&digest(&[text.to_owned()]).as_str()),
+        };
         let statements = narrowed(&own, &parse(next), &was_copied);
         if let Err(error) = self.set_statements(pair, own.clone(), statements).await {
             // The source's grants must not stay without its new denials.
@@ -42,10 +49,17 @@ impl Import {
 
     /// Records the statements of the source's `policy`, as the base of [`Self::narrow_policy`].
     pub(super) async fn record_statements(&self, pair: &Pair, policy: Option<&[u8]>) -> Result<()> {
-        let mut digests = vec![self.source_digest(pair)];
-        digests.extend(part_texts(&parse(policy)).into_iter().map(|text| digest(&[text])));
-        digests[1..].sort();
-        self.record_entry(pair, STATEMENTS, digests.join(" ")).await
+        self.record_entry(pair, STATEMENTS, self.entry(pair, policy)).await
+    }
+
+    fn entry(&self, pair: &Pair, policy: Option<&[u8]>) -> String {
+        let mut digests = Vec::from_iter(part_texts(&parse(policy)).into_iter().map(|text| digest(&[text])));
+        digests.sort();
+        if PART_COUNT_MAX < digests.len() {
+            digests = vec![ANY_GRANT.to_owned(), digest(&digests)];
+        }
+        digests.insert(0, self.source_digest(pair));
+        digests.join(" ")
     }
 
     async fn set_statements(&self, pair: &Pair, mut policy: Value, statements: Option<Vec<Value>>) -> Result<()> {
