@@ -9,7 +9,7 @@ use env::UnixMillis;
 use http::HeaderMap;
 use http::header::{REFERER, USER_AGENT};
 use https::ClientCertificate;
-use iam::condition::{ConditionKey, Context, Value, Values};
+use iam::condition::{ConditionKey, Context, Value, Values, tag_in_any_case};
 use iam::{
     AccessRequest, Account, Action, Denied, Effect, Grant, IdentityPolicies, Permit, Principal, Refusal, Resource,
     Trail, authorize, authorize_exempt,
@@ -357,8 +357,8 @@ impl Context for CallContext<'_> {
         let one = |value| Values::One(value);
         let millis = i64::try_from(self.now.0).unwrap_or(i64::MAX);
         let named = |tags: &'_ BTreeMap<String, String>, name: &str| {
-            let found = tags.iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
-            found.map(|(_, value)| Values::One(Value::Text(value.clone().into()))).unwrap_or(Values::Missing)
+            tag_in_any_case(tags, name)
+                .map_or(Values::Missing, |value| Values::One(Value::Text(value.to_owned().into())))
         };
         match key {
             Key::SourceIp => address.map_or(Values::Missing, |address| one(Value::Address(address))),

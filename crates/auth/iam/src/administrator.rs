@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::condition::{ConditionKey, Context, Values};
+use crate::condition::{ConditionKey, Context, Values, tag_in_any_case};
 use crate::{
     AccessRequest, Action, AuditedEffect, Denied, Effect, Grant, IdentityPolicies, Permit, Principal, Refusal,
     Resource, Trail, authorize,
@@ -126,9 +126,7 @@ impl Context for TargetContext<'_> {
             ConditionKey::PolicyArn => policy.as_deref(),
             ConditionKey::PermissionsBoundary => boundary.as_deref(),
             ConditionKey::AccountOfResource => arn.split(':').nth(4).filter(|account| !account.is_empty()),
-            ConditionKey::ResourceTag(name) => {
-                tags.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
-            }
+            ConditionKey::ResourceTag(name) => tag_in_any_case(tags, name),
             _ => return self.request.values(key),
         })
     }

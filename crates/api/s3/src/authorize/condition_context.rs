@@ -6,7 +6,7 @@ use bucket_config::tags;
 use env::UnixMillis;
 use http::header::{IF_MATCH, IF_NONE_MATCH, REFERER, USER_AGENT};
 use http::{HeaderMap, HeaderName};
-use iam::condition::{ConditionKey, Context, Value, Values};
+use iam::condition::{ConditionKey, Context, Value, Values, tag_in_any_case};
 use iam::{Account, Action};
 use s3_wire::timestamp;
 use s3_wire::uri;
@@ -141,10 +141,8 @@ impl<'a> ConditionContext<'a> {
     }
 }
 
-/// Returns the value of the tag `name`, ignoring case, because condition keys are case-insensitive.
-fn tag_in_any_case<'a>(tags: Option<&'a BTreeMap<String, String>>, name: &str) -> Values<'a> {
-    let found = tags.and_then(|tags| tags.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)));
-    Values::of_text(found.map(|(_, value)| value.as_str()))
+fn bucket_tag<'a>(tags: Option<&'a BTreeMap<String, String>>, name: &str) -> Values<'a> {
+    Values::of_text(tags.and_then(|tags| tag_in_any_case(tags, name)))
 }
 
 fn millis(time: UnixMillis) -> i64 {
@@ -190,8 +188,8 @@ impl Context for ConditionContext<'_> {
             Key::RequestObjectTagKeys => {
                 Values::Many(self.new_tags().into_keys().map(|name| Value::Text(name.into())).collect())
             }
-            Key::ResourceTag(name) | Key::BucketTag(name) => tag_in_any_case(self.bucket_tags, name),
-            Key::RequestTag(name) => tag_in_any_case(self.request.bucket_tags.as_ref(), name),
+            Key::ResourceTag(name) | Key::BucketTag(name) => bucket_tag(self.bucket_tags, name),
+            Key::RequestTag(name) => bucket_tag(self.request.bucket_tags.as_ref(), name),
             Key::InventoryAccessibleOptionalFields if !self.request.inventory_fields.is_empty() => Values::Many(
                 self.request.inventory_fields.iter().map(|field| Value::Text(field.name().into())).collect(),
             ),

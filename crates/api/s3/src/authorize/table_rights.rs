@@ -3,7 +3,7 @@
 use bucket_config::encryption::{DUAL_NAME, KMS_NAME, S3_NAME};
 use encryption::Protection;
 use http::HeaderMap;
-use iam::condition::{ConditionKey, Context, Values};
+use iam::condition::{ConditionKey, Context, Values, tag_in_any_case};
 use iam::partial::{Scope, may_allow, may_deny};
 use iam::{AccessRequest, Action, Effect, Grant, Permit, Resource, allows_prefix, authorize};
 use meta::warehouse::{PREFIX, WAREHOUSE_KEY};
@@ -237,8 +237,7 @@ impl Context for Conditions<'_> {
             }),
             (Key::ResourceAccount | Key::AccountOfResource, _) => Some(self.rights.caller.account.account_id()),
             (Key::ResourceTag(name) | Key::BucketTag(name), _) => {
-                let mut tags = self.rights.access.settings.deciding_tags().into_iter().flatten();
-                tags.find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+                self.rights.access.settings.deciding_tags().and_then(|tags| tag_in_any_case(tags, name))
             }
             (Key::Prefix, _) if self.table.is_none() => Some(PREFIX),
             (Key::AuthType, _) if self.table.is_none() => Some("REST-HEADER"),

@@ -7,7 +7,7 @@ mod value;
 
 pub use crate::policy::jwt_claims;
 pub use key::ConditionKey;
-pub use value::{Value, Values};
+pub use value::{Value, Values, tag_in_any_case};
 
 pub(crate) use operator::Operator;
 pub(crate) use value::parse_date;

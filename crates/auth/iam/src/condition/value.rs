@@ -1,11 +1,17 @@
 //! The values of condition keys in a request.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 use time::{Date, OffsetDateTime, PrimitiveDateTime};
+
+/// Returns the value of the tag `name`, ignoring case, because condition keys are case-insensitive.
+pub fn tag_in_any_case<'a>(tags: &'a BTreeMap<String, String>, name: &str) -> Option<&'a str> {
+    tags.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, value)| value.as_str())
+}
 
 /// One typed value of a condition key.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use crate::Action;
 use crate::account::Account;
 use crate::acl::{Acl, AclNaming, Holder, IgnoredGrants};
-use crate::condition::{ConditionKey, Context, Values};
+use crate::condition::{ConditionKey, Context, Values, tag_in_any_case};
 use crate::ownership::{ObjectOwnership, PublicAccessBlock};
 use crate::policy::{AccessQuery, Naming, Policy, Resource, Scope, Sid};
 use crate::principal::Principal;
@@ -272,8 +272,7 @@ impl<'a> WithPrincipal<'a> {
 impl Context for WithPrincipal<'_> {
     fn values(&self, key: &ConditionKey) -> Values<'_> {
         if let (ConditionKey::ResourceTag(name) | ConditionKey::BucketTag(name), Some(tags)) = (key, self.bucket_tags) {
-            let found = tags.iter().find(|(own, _)| own.eq_ignore_ascii_case(name));
-            return Values::of_text(found.map(|(_, value)| value.as_str()));
+            return Values::of_text(tag_in_any_case(tags, name));
         }
         self.principal.values(key).unwrap_or_else(|| self.context.values(key))
     }
