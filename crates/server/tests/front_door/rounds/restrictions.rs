@@ -83,10 +83,45 @@ async fn a_replica_has_the_tags_that_policies_use_or_is_closed() {
 }
 
 #[tokio::test]
+async fn a_closed_replica_gets_the_tags_of_its_source_when_its_policy_is_deleted() {
+    let clusters = with_denial_by_tag().await;
+    let (there, ann) = (&clusters.there, ann(&clusters.there).await);
+    succeed(there.put("/bucket?tagging").body(tags("site", "tokyo"))).await;
+    clusters.link(rule(), Existing::Refuse).await.unwrap();
+    assert_eq!(clusters.round().await, TargetState::Incomplete);
+    succeed(there.delete("/bucket?policy")).await;
+    assert_eq!(reads(there, &ann, "bucket").await, [403, 200]);
+    assert_eq!(clusters.round().await, TargetState::Proven);
+    clusters.network.peer("bucket").promote_with_settings().await.unwrap();
+    assert_eq!(reads(there, &ann, "bucket").await, [403, 200]);
+    assert!(there.get("/bucket?tagging").send().await.text().contains("tokyo"));
+}
+
+#[tokio::test]
+async fn a_tag_that_only_the_replica_has_lifts_no_denial() {
+    let clusters = Clusters::open().await;
+    let (here, there, ann) = (&clusters.here, &clusters.there, ann(&clusters.there).await);
+    let mut denial = for_principal("*", statement("Deny", "s3:GetObject", "bucket/salaries/*"));
+    denial["Condition"] = json!({ "StringNotEquals": { "aws:ResourceTag/Open": "yes" } });
+    for key in ["salaries/a", "menu"] {
+        here.store(key, "1").await;
+    }
+    succeed(here.put("/bucket?abac").body(ABAC)).await;
+    succeed(here.put("/bucket?policy").body(document(&[denial]))).await;
+    succeed(there.put("/bucket?tagging").body(tags("open", "yes"))).await;
+    clusters.link(rule(), Existing::Refuse).await.unwrap();
+    assert_eq!((clusters.round().await, reads(there, &ann, "bucket").await), (TargetState::Incomplete, [403, 403]));
+    succeed(there.delete("/bucket?policy")).await;
+    assert_eq!((clusters.round().await, reads(there, &ann, "bucket").await), (TargetState::Proven, [403, 200]));
+}
+
+#[tokio::test]
 async fn an_empty_partner_gets_the_tags_that_policies_use_or_no_objects() {
-    for (name, state, expected) in
-        [("site", TargetState::Proven, [403, 200]), ("class", TargetState::Failing, [404, 404])]
-    {
+    for (name, state, expected) in [
+        ("site", TargetState::Proven, [403, 200]),
+        ("class", TargetState::Failing, [404, 404]),
+        ("Class", TargetState::Failing, [404, 404]),
+    ] {
         let clusters = with_denial_by_tag().await;
         let (there, ann) = (&clusters.there, ann(&clusters.there).await);
         succeed(there.put("/bucket?tagging").body(tags(name, "tokyo"))).await;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bucket_config::{Abac, Document, Tags};
+use iam::condition::tag_in_any_case;
 use replication_wire::settings::{ORIGINS, Offer, POLICY, Value, Values};
 use store::snapshot::denials;
 
@@ -23,21 +24,39 @@ pub(super) fn of(values: &Values) -> BTreeMap<String, String> {
     tags
 }
 
-/// Returns whether a bucket with the settings `current` lacks a tag that policies use at the source of `offer`.
-pub(super) fn are_missing(current: &Values, offer: &Offer) -> bool {
-    let present = of(current);
-    of(&offer.settings.values()).iter().any(|(name, value)| present.get(name) != Some(value))
+/// Returns the tags `own` with those that policies use at the source of `offer`. A tag is dropped if it would hide one
+/// of those, or if a Deny statement depends on it and the source lacks it.
+pub(super) fn joined(mut own: BTreeMap<String, String>, offer: &Offer) -> BTreeMap<String, String> {
+    let values = offer.settings.values();
+    if are_enabled(&values) {
+        let offered = of(&values);
+        let is_harmless = |name: &str| tag_in_any_case(&offered, name).is_none() && !is_denied_by(offer, name);
+        own.retain(|name, _| name.starts_with(OWN_TAGS) || is_harmless(name));
+        own.extend(offered);
+    }
+    own
+}
+
+/// Returns whether policies that use the tags `present` may decide otherwise than at the source of `offer`.
+pub(super) fn differ(present: &BTreeMap<String, String>, offer: &Offer) -> bool {
+    joined(present.clone(), offer) != *present
 }
 
 /// Returns whether a Deny statement in `offer` depends on bucket tags. False positives are possible.
 pub(super) fn are_denied_by(offer: &Offer) -> bool {
-    let documents = &offer.settings.configurations;
-    let own = documents.get(&POLICY).and_then(|text| denials(text.as_bytes()));
-    let mut texts = own.iter().chain(documents.get(&ORIGINS)).map(|text| text.to_ascii_lowercase());
-    texts.any(|text| text.contains("aws:resourcetag") || text.contains("s3:buckettag"))
+    is_denied_by(offer, "")
 }
 
-fn parsed<D: Document>(values: &Values) -> Option<D> {
+/// Like [`are_denied_by`], for the tags whose names start with `name`.
+fn is_denied_by(offer: &Offer, name: &str) -> bool {
+    let documents = &offer.settings.configurations;
+    let own = documents.get(&POLICY).and_then(|text| denials(text.as_bytes()));
+    let keys = ["aws:resourcetag/", "s3:buckettag/"].map(|start| format!("{start}{}", name.to_ascii_lowercase()));
+    let mut texts = own.iter().chain(documents.get(&ORIGINS)).map(|text| text.to_ascii_lowercase());
+    texts.any(|text| keys.iter().any(|key| text.contains(key)))
+}
+
+pub(super) fn parsed<D: Document>(values: &Values) -> Option<D> {
     let Value::Document(text) = values.get(&D::KIND)? else { return None };
     D::parse(text.as_bytes(), "").ok()
 }

@@ -54,8 +54,8 @@ pub(crate) async fn restrict(
 
 /// Returns the tags of the requested bucket with the ABAC tags of `offer`, unless its policies already use those.
 fn tags_of_partner(frontend: &Permitted<'_>, request: &Request, offer: &Offer) -> Result<Option<String>> {
-    let (offered, settings) = (deciding_tags::of(&offer.settings.values()), request.settings());
-    if offered.iter().all(|(name, value)| settings.deciding_tags().and_then(|own| own.get(name)) == Some(value)) {
+    let settings = request.settings();
+    if !deciding_tags::differ(&settings.deciding_tags().cloned().unwrap_or_default(), offer) {
         return Ok(None);
     }
     let settable = rights::settable_kinds(frontend, request);
@@ -63,9 +63,9 @@ fn tags_of_partner(frontend: &Permitted<'_>, request: &Request, offer: &Offer) -
     if !may_set && !deciding_tags::are_denied_by(offer) {
         return Ok(None);
     }
-    let Tags(mut tags) = settings.tags.clone().unwrap_or_default();
-    let agree = offered.iter().all(|(name, value)| tags.get(name).is_none_or(|own| own == value));
-    tags.extend(offered);
+    let Tags(own) = settings.tags.clone().unwrap_or_default();
+    let tags = deciding_tags::joined(own.clone(), offer);
+    let agree = own.iter().all(|(name, value)| tags.get(name) == Some(value));
     let text = Tags(tags).write();
     if !may_set || !agree || Tags::parse(text.as_bytes(), &request.found().name).is_err() {
         let message = "Policies use the tags of the partner, which cannot be added to this bucket. Give both buckets \

@@ -12,7 +12,7 @@
 //!    may add Deny statements that do not deny its own replication.
 
 use bucket_access::{closed_policy, source_denials};
-use bucket_config::{BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle, PolicyStatements};
+use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle, PolicyStatements, Tags};
 use encryption::Protection;
 use iam::PublicAccessBlock;
 use iam::acl::Acl;
@@ -144,8 +144,7 @@ impl<'a> Heir<'a> {
         self.take_over(&settable).await;
         let tag_kinds = Vec::from_iter(settable.extract_if(.., |kind| deciding_tags::KINDS.contains(kind)));
         self.restrict(&tag_kinds).await?;
-        let are_missing = |offer| deciding_tags::are_missing(&self.current, offer);
-        let lacks_tags = needs_tags && !fences && self.state.offer.as_ref().is_some_and(are_missing);
+        let lacks_tags = needs_tags && !fences && self.lacks_tags();
         if lacks_tags {
             settable.retain(|kind| *kind != BucketPolicy::KIND);
         } else if !fences {
@@ -180,13 +179,34 @@ impl<'a> Heir<'a> {
         self.write(BucketPolicy::KIND, Some(&Value::Document(closed_policy(&self.bucket.name))), Some(binding)).await
     }
 
+    fn lacks_tags(&self) -> bool {
+        self.state.offer.as_ref().is_some_and(|offer| deciding_tags::differ(&deciding_tags::of(&self.current), offer))
+    }
+
+    /// Gives the bucket the ABAC tags of its source. It keeps its other tags if there is room for them.
+    async fn take_tags(&self) -> Result<()> {
+        let Some(offer) = self.state.offer.as_ref().filter(|_| self.lacks_tags()) else { return Ok(()) };
+        let Tags(own) = deciding_tags::parsed(&self.current).unwrap_or_default();
+        let mut tags = Tags(deciding_tags::joined(own, offer)).write();
+        if Tags::parse(tags.as_bytes(), &self.bucket.name).is_err() {
+            tags = Tags(deciding_tags::of(&offer.settings.values())).write();
+        }
+        self.write(Tags::KIND, Some(&Value::Document(tags)), self.binding).await?;
+        self.write(Abac::KIND, Some(&Value::Document(Abac::Enabled.write())), self.binding).await
+    }
+
     /// Returns what to store if a client sets the `policy` of `bucket`, or deletes it. A replica keeps the Deny
-    /// statements of its source that are in force, unless the client deletes a policy that has nothing else.
+    /// statements of its source that are in force, unless the client deletes a policy that has nothing else. A closed
+    /// replica first gets the ABAC tags of its source, without which those statements would be inactive.
     pub(crate) async fn keep_denials(
         frontend: &'a Permitted<'a>,
         bucket: &Bucket,
         policy: Option<String>,
     ) -> Result<Option<String>> {
+        let stored = frontend.store.buckets().configuration(bucket, super::kind::<BucketPolicy>()).await?;
+        if stored.is_some_and(|stored| stored == closed_policy(&bucket.name)) {
+            Self::load(frontend, bucket).await?.take_tags().await?;
+        }
         let in_force = source_denials(frontend.store, bucket).await?;
         let new = PolicyStatements::of(policy.as_deref());
         if new.has_denials(&in_force) {
@@ -275,8 +295,8 @@ impl<'a> Heir<'a> {
     /// the source.
     pub(crate) async fn promote(mut self, trust: Trust) -> Result<Comparison> {
         if self.binding.is_some() && self.is_closed() {
-            let message = "The replica is closed, because the restrictions of its source cannot be applied. Pause the \
-                           replication if it runs, and replace or delete the bucket's policy";
+            let message = "The replica is closed, because the restrictions of its source cannot be applied. Replace \
+                           or delete the bucket's policy";
             return Err(Error::with_message(ErrorCode::InvalidBucketState, message));
         }
         let mut comparison = self.compare().await;
