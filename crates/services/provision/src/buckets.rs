@@ -221,7 +221,11 @@ impl Buckets<'_> {
     pub(crate) async fn change(&self, bucket: &Bucket, of: ConfigurationKind, text: Option<&str>) -> Result<Attempt> {
         let mut text = text.map(str::to_owned);
         if of == kind::<BucketPolicy>() {
-            let added = PolicyStatements::of(self.stored(bucket, of).await?.as_deref()).added();
+            let stored = self.stored(bucket, of).await?;
+            if stored == Some(bucket_access::closed_policy(&bucket.name)) {
+                return Ok(Attempt::Refused("the replica is closed: replace or delete its policy first".to_owned()));
+            }
+            let added = PolicyStatements::of(stored.as_deref()).added();
             for kept in [added, bucket_access::source_denials(self.store, bucket).await?] {
                 let planned = PolicyStatements::of(text.as_deref());
                 if planned.has_denials(&kept) {
