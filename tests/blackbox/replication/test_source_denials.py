@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from support.errors import code
-from support.identities import allow, deny, policy
+from support.identities import account, allow, deny, policy
 from support.replicas import OLDER, promote, visit, with_vault
 from support.sites import Side
 from support.stonecrop import Server, admin
@@ -116,6 +116,54 @@ def test_a_limited_key_carries_the_tags_of_a_denial_or_exposes_nothing(here: Sid
         here.wait(name, state, saying)
         expected = "NoSuchKey" if flags and state == "failing" else "AccessDenied"
         assert code(there.s3.get_object, Bucket=name, Key="secret") == expected
+
+
+@pytest.mark.nightly
+@pytest.mark.older_binary
+@pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
+@pytest.mark.parametrize("flags", [(), ("--two-way", "--last-writer-wins")], ids=["replica", "partner"])
+def test_an_older_server_gets_objects_only_with_their_abac_tags(here: Side, tmp_path: Path, flags: tuple[str, ...]) -> None:
+    def enable_abac(side: Side) -> None:
+        side.s3.put_bucket_tagging(Bucket="payroll", Tagging={"TagSet": [{"Key": "class", "Value": "secret"}]})
+        side.s3.put_bucket_abac(Bucket="payroll", AbacStatus={"Status": "Enabled"})
+
+    older = Side(Server(tmp_path / "older", binary=OLDER).start())
+    try:
+        add_site(here.run, "older", older.server.endpoint)
+        here.bucket({"secret": b"2"}, "payroll")
+        enable_abac(here)
+        here.run("replicate", "payroll", "older", *flags)
+        here.wait("payroll", "failing", "release 0.8")
+        assert code(older.s3.head_object, Bucket="payroll", Key="secret") == "404"
+        enable_abac(older)
+        here.wait("payroll")
+    finally:
+        older.server.stop()
+
+
+def test_a_plan_does_not_open_a_closed_replica(here: Side, there: Side) -> None:
+    for side, value in (here, "secret"), (there, "open"):
+        side.bucket({"secret": b"2"} if side is here else {}, "payroll")
+        side.s3.put_bucket_tagging(Bucket="payroll", Tagging={"TagSet": [{"Key": "class", "Value": value}]})
+    here.s3.put_bucket_abac(Bucket="payroll", AbacStatus={"Status": "Enabled"})
+    here.run("replicate", "payroll", "tokyo")
+    here.wait("payroll", "incomplete")
+    here.run("replicate", "pause", "payroll", "tokyo")
+    there.server.flags = ["--create-bucket", "payroll:download"]
+    there.server.restart()
+    assert visit(there, "payroll/secret") == 403 and is_denied(there)
+
+
+def test_the_promoted_replica_of_a_fork_withholds_private_objects(here: Side, there: Side) -> None:
+    here.bucket({"open": b"1"}, "origin")
+    here.s3.put_bucket_policy(Bucket="origin", Policy=policy(allow("s3:PutObject", "arn:aws:s3:::origin/*", Principal="*")))
+    account(here.server, "other")[1].s3.put_object(Bucket="origin", Key="theirs", Body=b"2")
+    here.run("fork", "origin", "fork")
+    here.run("replicate", "fork", "tokyo")
+    here.wait("fork")
+    promote(there, "fork")
+    ann = there.root.user("ann", allow("s3:*")).s3
+    assert [code(ann.get_object, Bucket="fork", Key=key) for key in ("open", "theirs")] == [None, "AccessDenied"]
 
 
 def test_an_empty_coordinator_gets_the_denials_of_its_partner(here, there):

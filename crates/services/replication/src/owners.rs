@@ -5,6 +5,7 @@ use bucket_config::{Document, acl};
 use iam::ObjectOwnership;
 use iam::acl::Acl;
 use replication_client::Peer;
+use replication_wire::Record;
 use replication_wire::protocol::Receive;
 use replication_wire::settings::ORIGINS;
 use store::Store;
@@ -12,9 +13,14 @@ use store::bucket::Bucket;
 
 use crate::error::Result;
 
-/// The account that owns a bucket, if other accounts can own its objects.
+/// The accounts that can own the objects of a bucket.
 #[derive(Default)]
-pub(crate) struct Owners(Option<String>);
+pub(crate) struct Owners {
+    /// The account that owns the bucket, if other accounts can own its objects.
+    account: Option<String>,
+    /// Whether they do so only because of an origin. The bucket's own settings then give a copy's owner all objects.
+    are_inherited: bool,
+}
 
 impl Owners {
     /// Reads the settings of a local bucket. Call it after taking the snapshot, because they may have admitted another
@@ -22,8 +28,9 @@ impl Owners {
     pub(crate) async fn here(store: &Store, bucket: &Bucket) -> Result<Self> {
         let current = store.buckets().find(&bucket.name).await?;
         let access = Box::pin(SettingsCache::new(0).access(store, current)).await;
+        let are_inherited = access.as_ref().is_ok_and(|access| access.keeps_owners);
         let has_others = access.map_or(true, |access| access.bucket.id != bucket.id || access.has_other_owners());
-        Ok(Self(has_others.then(|| bucket.owner.clone())))
+        Ok(Self { account: has_others.then(|| bucket.owner.clone()), are_inherited })
     }
 
     /// Like [`Owners::here`], for a bucket at a site.
@@ -33,13 +40,18 @@ impl Owners {
         let ownership = text.and_then(|text| <ObjectOwnership as Document>::parse(text.as_bytes(), "").ok());
         // A fork has its ACLs disabled, and still withholds the objects of its origins.
         let has_others = ownership.is_none_or(|it| it.has_acls()) || settings.configurations.contains_key(&ORIGINS);
-        Ok(Self(has_others.then_some(settings.owner)))
+        Ok(Self { account: has_others.then_some(settings.owner), ..Self::default() })
+    }
+
+    /// Returns whether `record` is private to another account, although its bucket is a fork with ACLs disabled.
+    pub(crate) fn is_inherited(&self, record: &Record) -> bool {
+        self.are_inherited && record.local.acl.as_deref().is_some_and(|stored| self.acl(stored).is_some())
     }
 
     /// Returns the ACL for the copy of a version that has the ACL `stored`. It grants nothing, and only keeps the owner
     /// of an object that another account withholds from the bucket's owner.
     pub(crate) fn acl(&self, stored: &str) -> Option<String> {
-        if !is_withheld(Some(stored), self.0.as_deref()?) {
+        if !is_withheld(Some(stored), self.account.as_deref()?) {
             return None;
         }
         // The target refuses a version whose ACL is invalid.

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use bucket_config::{Abac, Document, Tags};
 use http::HeaderMap;
 use replication_client::{Failures, Peer, ReadabilityStatus, Reconciler};
 use replication_wire::protocol::{Acquire, FencingToken, Receive, SnapshotPin};
@@ -16,7 +17,7 @@ use crate::divergence::{self, Divergence};
 use crate::error::{Error, Result};
 use crate::link::{Base, Existing, Link};
 use crate::losses::{Losses, Origin};
-use crate::owners::Owners;
+use crate::owners::{Owners, admit_there};
 use crate::plain::{self, PlainCopy};
 use crate::site::{Connection, Sites};
 use crate::source::{self, Rules, Selection};
@@ -180,6 +181,23 @@ impl Sites {
         Ok(if copies { SseC::Copied } else { SseC::Omitted })
     }
 
+    /// Fails if policies use the tags of `bucket`, but not those of its copy at `peer`, which runs release 0.8.
+    pub(crate) async fn require_tags_at(&self, peer: &Peer, bucket: &Bucket) -> Result<()> {
+        let ours = self.store.records().offer(bucket).await?.settings.configurations;
+        let abac = ours.get(&Abac::KIND).and_then(|text| Abac::parse(text.as_bytes(), "").ok());
+        if abac != Some(Abac::Enabled) || !ours.contains_key(&Tags::KIND) || peer.has_level(0).await? {
+            return Ok(());
+        }
+        let theirs = peer.settings().await?.configurations;
+        if [Tags::KIND, Abac::KIND].iter().all(|kind| ours.get(kind) == theirs.get(kind)) {
+            return Ok(());
+        }
+        Err(Error::Invalid(
+            "policies use the bucket's tags, which release 0.8 does not apply: upgrade the site, or give its bucket \
+             the same tags and enable ABAC",
+        ))
+    }
+
     /// Returns whether a bucket is unchanged since a snapshot, or `None` if the snapshot is gone.
     pub(crate) async fn is_unchanged(&self, bucket: &Bucket, since: SnapshotPin) -> Result<Option<bool>> {
         match self.store.records().changes(bucket, Span { from: Some(since.name()), ..Span::default() }).await {
@@ -270,9 +288,16 @@ impl Round<'_> {
         let (Link { binding, base, .. }, selection) = (self.link.value.clone(), self.selection(here).await?);
         // A restore can bring a catalog into a bucket that already has rules.
         self.sites.check_rules_suit(&selection.snapshot, &self.link.value.replication()?.rules).await?;
-        let set_digest = selection
+        let (set_digest, inherits_owners) = selection
             .compute_digest(env, base.as_ref().map(|base| base.set_digest.clone()).unwrap_or_default())
             .await?;
+        if !self.target.is_plain {
+            self.sites.require_tags_at(&self.target.peer, self.bucket).await?;
+            if inherits_owners {
+                // The promotion keeps a setting of the replica. It would otherwise disable ACLs, as in the fork.
+                admit_there(&self.target.peer).await?;
+            }
+        }
         if set_digest.has_skipped() != self.link.value.base_digest().is_some_and(SetDigest::has_skipped) {
             // A failure must not block the versions. The status shows it, and the next round repeats the offer.
             drop(self.offer_settings(Some(binding), Some(&set_digest)).await);

@@ -74,15 +74,17 @@ impl Rules {
 }
 
 impl Selection<'_> {
-    /// Returns the set digest of all selected versions, given the digest of the last replicated state.
-    pub(crate) async fn compute_digest(&self, env: &Env, mut set_digest: SetDigest) -> Result<SetDigest> {
-        let mut after = None;
+    /// Returns the set digest of all selected versions, given the digest of the last replicated state. Also returns
+    /// whether a changed version has an [inherited owner](Owners::is_inherited).
+    pub(crate) async fn compute_digest(&self, env: &Env, mut set_digest: SetDigest) -> Result<(SetDigest, bool)> {
+        let (mut after, mut inherits) = (None, false);
         loop {
             let Page { changes, next } = self.page(after).await?;
+            inherits |= changes.iter().filter_map(|it| it.after.as_ref()).any(|it| self.owners.is_inherited(it));
             set_digest.add(&env.blocking(move || SetDigest::of(&changes)).await);
             after = next;
             if after.is_none() {
-                return Ok(set_digest);
+                return Ok((set_digest, inherits));
             }
         }
     }

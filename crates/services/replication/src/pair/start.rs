@@ -68,6 +68,7 @@ pub(super) async fn restrict(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<
     if !restricts || !buckets.changes(Side::There, all).await?.is_empty() {
         return Ok(());
     }
+    buckets.sites.require_tags_at(&buckets.there, buckets.here).await?;
     match buckets.there.order(&Receive::Restrict(offer)).await {
         Err(error) if !error.is_unknown_request() => Err(error.into()),
         _ => Ok(()),
