@@ -141,7 +141,7 @@ def test_an_older_server_gets_objects_only_with_their_abac_tags(here: Side, tmp_
         older.server.stop()
 
 
-def test_a_plan_does_not_open_a_closed_replica(here: Side, there: Side) -> None:
+def test_a_plan_does_not_open_a_closed_replica(here: Side, there: Side, tmp_path: Path) -> None:
     for side, value in (here, "secret"), (there, "open"):
         side.bucket({"secret": b"2"} if side is here else {}, "payroll")
         side.s3.put_bucket_tagging(Bucket="payroll", Tagging={"TagSet": [{"Key": "class", "Value": value}]})
@@ -149,9 +149,11 @@ def test_a_plan_does_not_open_a_closed_replica(here: Side, there: Side) -> None:
     here.run("replicate", "payroll", "tokyo")
     here.wait("payroll", "incomplete")
     here.run("replicate", "pause", "payroll", "tokyo")
-    there.server.flags = ["--create-bucket", "payroll:download"]
-    there.server.restart()
+    file = tmp_path / "plan.json"
+    file.write_text(json.dumps({"buckets": [{"name": "payroll", "access": "download"}]}))
+    applied = admin(there.server.admin_port, "apply", str(file))
     assert visit(there, "payroll/secret") == 403 and is_denied(there)
+    assert applied.returncode == 1 and b"the replica is closed" in applied.stdout + applied.stderr
 
 
 def test_the_promoted_replica_of_a_fork_withholds_private_objects(here: Side, there: Side) -> None:
