@@ -10,10 +10,11 @@ use replication_wire::protocol::{Receive, SnapshotPin, Versioning};
 use replication_wire::settings::{ORIGINS, Offer, POLICY};
 use replication_wire::{Change, Page, Record, SetDigest, Span};
 use store::bucket::Bucket;
+use store::snapshot::{Origins, denials};
 
 use super::buckets::Buckets;
 use super::{BySide, Side, holder};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::link::check_target_name;
 use crate::site::Sites;
 
@@ -60,7 +61,7 @@ pub(super) async fn compare(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<R
 }
 
 /// Offers the local Deny statements, origins and ABAC tags to a partner whose snapshot `pin` is empty. Release 0.8
-/// ignores them.
+/// cannot take them, so its bucket needs a policy of its own.
 pub(super) async fn restrict(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<()> {
     let offer = buckets.sites.store.records().offer(buckets.here).await?;
     let all = Span { to: Some(pin.name()), ..Span::default() };
@@ -69,10 +70,20 @@ pub(super) async fn restrict(buckets: &Buckets<'_>, pin: SnapshotPin) -> Result<
         return Ok(());
     }
     buckets.sites.require_tags_at(&buckets.there, buckets.here).await?;
+    let documents = &offer.settings.configurations;
+    let origins = documents.get(&ORIGINS).and_then(|text| Origins::parse(text.as_bytes())).unwrap_or_default();
+    let denies = documents.get(&POLICY).is_some_and(|text| denials(text.as_bytes()).is_some())
+        || origins.all().iter().any(|origin| origin.denials.is_some());
     match buckets.there.order(&Receive::Restrict(offer)).await {
-        Err(error) if !error.is_unknown_request() => Err(error.into()),
-        _ => Ok(()),
+        Err(error) if error.is_unknown_request() => {}
+        ordered => return Ok(ordered?),
     }
+    if denies && !buckets.there.settings().await?.configurations.contains_key(&POLICY) {
+        return Err(Error::Invalid(
+            "release 0.8 does not take the bucket's Deny statements: upgrade the site, or give its bucket a policy",
+        ));
+    }
+    Ok(())
 }
 
 /// Returns whether the snapshots of `span` have a [`Likeness`] in common. This reveals imports, forks, the copies that
