@@ -141,6 +141,24 @@ def test_an_older_server_gets_objects_only_with_their_abac_tags(here: Side, tmp_
         older.server.stop()
 
 
+@pytest.mark.nightly
+@pytest.mark.older_binary
+@pytest.mark.skipif(OLDER is None, reason="STONECROP_OLDER_BINARY names no earlier release")
+def test_an_older_partner_without_a_policy_gets_no_denied_objects(here: Side, tmp_path: Path) -> None:
+    older = Side(Server(tmp_path / "older", binary=OLDER).start())
+    try:
+        add_site(here.run, "older", older.server.endpoint)
+        here.bucket({"secret": b"2"}, "payroll")
+        here.s3.put_bucket_policy(Bucket="payroll", Policy=DENIAL)
+        here.run("replicate", "payroll", "older", "--two-way", "--last-writer-wins")
+        here.wait("payroll", "failing", "release 0.8")
+        assert code(older.s3.head_object, Bucket="payroll", Key="secret") == "404"
+        older.s3.put_bucket_policy(Bucket="payroll", Policy=DENIAL)
+        here.wait("payroll")
+    finally:
+        older.server.stop()
+
+
 def test_a_plan_does_not_open_a_closed_replica(here: Side, there: Side, tmp_path: Path) -> None:
     for side, value in (here, "secret"), (there, "open"):
         side.bucket({"secret": b"2"} if side is here else {}, "payroll")
@@ -156,16 +174,37 @@ def test_a_plan_does_not_open_a_closed_replica(here: Side, there: Side, tmp_path
     assert applied.returncode == 1 and b"the replica is closed" in applied.stdout + applied.stderr
 
 
-def test_the_promoted_replica_of_a_fork_withholds_private_objects(here: Side, there: Side) -> None:
-    here.bucket({"open": b"1"}, "origin")
-    here.s3.put_bucket_policy(Bucket="origin", Policy=policy(allow("s3:PutObject", "arn:aws:s3:::origin/*", Principal="*")))
-    account(here.server, "other")[1].s3.put_object(Bucket="origin", Key="theirs", Body=b"2")
-    here.run("fork", "origin", "fork")
+def fork_with_a_private_object(side: Side) -> None:
+    side.bucket({"open": b"1"}, "origin")
+    side.s3.put_bucket_policy(Bucket="origin", Policy=policy(allow("s3:PutObject", "arn:aws:s3:::origin/*", Principal="*")))
+    account(side.server, "other")[1].s3.put_object(Bucket="origin", Key="theirs", Body=b"2")
+    side.run("fork", "origin", "fork")
+
+
+def withholds_the_private_object(side: Side) -> bool:
+    ann = side.root.user("ann", allow("s3:*")).s3
+    return [code(ann.get_object, Bucket="fork", Key=key) for key in ("open", "theirs")] == [None, "AccessDenied"]
+
+
+@pytest.mark.parametrize("is_overwritten", [False, True])
+def test_the_promoted_replica_of_a_fork_withholds_private_objects(here: Side, there: Side, is_overwritten: bool) -> None:
+    fork_with_a_private_object(here)
     here.run("replicate", "fork", "tokyo")
     here.wait("fork")
+    if is_overwritten:
+        here.run("replicate", "fork", "tokyo", "--overwrite", "--yes")
+        here.wait("fork")
     promote(there, "fork")
-    ann = there.root.user("ann", allow("s3:*")).s3
-    assert [code(ann.get_object, Bucket="fork", Key=key) for key in ("open", "theirs")] == [None, "AccessDenied"]
+    assert withholds_the_private_object(there)
+
+
+def test_the_restored_backup_of_a_fork_withholds_private_objects(here: Side, there: Side, tmp_path: Path) -> None:
+    fork_with_a_private_object(here)
+    repository, key = str(tmp_path / "vault"), ("--key-file", str(tmp_path / "key"))
+    here.run("backup", "init", repository, *key)
+    here.run("backup", "run", repository, "fork", *key)
+    there.run("backup", "restore", repository, "fork", *key)
+    assert withholds_the_private_object(there)
 
 
 def test_an_empty_coordinator_gets_the_denials_of_its_partner(here, there):

@@ -9,6 +9,8 @@ use crate::protocol::{Settings, Versioning};
 
 /// The number that identifies the bucket policy among the kinds of bucket settings.
 pub const POLICY: u8 = 1;
+/// The kind of the object ownership.
+pub const OWNERSHIP: u8 = 3;
 /// The kind of the bucket tags.
 pub const TAGS: u8 = 5;
 /// The kind of the ABAC status.

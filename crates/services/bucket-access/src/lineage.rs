@@ -18,6 +18,8 @@ pub struct Lineage {
     pub(crate) saved: Vec<(Option<BucketId>, OriginPolicy)>,
     /// Their saved ABAC tags, each with the bucket whose current tags replace them.
     pub(crate) saved_tags: Vec<(Option<BucketId>, BTreeMap<String, String>)>,
+    /// Whether one of those that only the copied fork could read had ACLs enabled.
+    pub(crate) has_acls: bool,
 }
 
 impl Lineage {
@@ -28,7 +30,8 @@ impl Lineage {
     /// `MalformedPolicy`, and the errors for malformed tags.
     pub fn of(origins: &Origins) -> s3_wire::Result<Self> {
         let mut lineage = Self::default();
-        for Origin { name, bucket, denials, tags } in origins.all() {
+        for Origin { name, bucket, denials, tags, has_acls } in origins.all() {
+            lineage.has_acls |= has_acls;
             lineage.names.push(name.clone());
             lineage.local_names.extend(bucket.map(|_| name.clone()));
             if let Some(text) = denials {

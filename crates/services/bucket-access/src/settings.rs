@@ -45,15 +45,8 @@ impl BucketAccess {
     pub fn new(bucket: Bucket, settings: Arc<Settings>) -> Self {
         let origin_policies = settings.lineage.saved.iter().map(|(_, policy)| policy.clone()).collect();
         let origin_tags = settings.lineage.saved_tags.iter().map(|(_, tags)| tags.clone()).collect();
-        Self {
-            bucket,
-            settings,
-            is_implicit: false,
-            origins: Vec::new(),
-            origin_policies,
-            origin_tags,
-            keeps_owners: false,
-        }
+        let keeps_owners = settings.lineage.has_acls && !settings.ownership().has_acls();
+        Self { bucket, settings, is_implicit: false, origins: Vec::new(), origin_policies, origin_tags, keeps_owners }
     }
 
     /// Returns whether an object can belong to another account than the bucket. A bucket that was created empty and

@@ -4,15 +4,12 @@ use std::collections::BTreeMap;
 
 use replication_client::Peer;
 use replication_wire::protocol::{FencingToken, Receive, Settings};
-use replication_wire::settings::{ABAC, ORIGINS, Offer, POLICY, TAGS};
+use replication_wire::settings::{ABAC, ORIGINS, OWNERSHIP, Offer, POLICY, TAGS};
 use s3_wire::xml::{Element, Writer};
 use serde_json::{Value as Json, json};
 
 use crate::error::{Error, Result};
 use crate::point::Index;
-
-/// The number of this setting in [`KINDS`](replication_wire::settings::KINDS).
-const OWNERSHIP: u8 = 3;
 
 /// Gives `copy` the deciding tags of the saved bucket `name`. Returns the offer that makes that bucket its origin, with
 /// the saved denials and those that it has in the cluster now. `binding` is that of an interrupted restore.
@@ -37,6 +34,8 @@ pub(crate) async fn prepare(copy: &Peer, name: &str, index: &Index, binding: Opt
         }
         origins.push(json!({ "name": name, "denials": configurations.get(&POLICY) }));
     }
+    // The copy has ACLs enabled itself, so its owner can take the objects over.
+    origins.iter_mut().filter_map(Json::as_object_mut).for_each(|origin| drop(origin.remove("has_acls")));
     let configurations = BTreeMap::from([(ORIGINS, Json::from(origins).to_string())]);
     let settings = Settings { configurations, ..index.settings.clone() };
     Ok(Offer { bucket: name.to_owned(), versioning: index.versioning, settings, omitted: Vec::new() })

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use meta::record::FORK_ORIGINS;
 use meta::{View, level, query};
-use replication_wire::settings::{ABAC, POLICY, TAGS};
+use replication_wire::settings::{ABAC, OWNERSHIP, POLICY, TAGS};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
@@ -20,6 +20,7 @@ use crate::error::{Error, Result};
 /// The number of times that the denials of a bucket are saved, if the settings of its forks keep changing.
 const TRY_COUNT_MAX: usize = 4;
 const POLICY_KIND: ConfigurationKind = ConfigurationKind::new(POLICY).expect("the kind is not zero");
+const OWNERSHIP_KIND: ConfigurationKind = ConfigurationKind::new(OWNERSHIP).expect("the kind is not zero");
 const TAGS_KIND: ConfigurationKind = ConfigurationKind::new(TAGS).expect("the kind is not zero");
 const ABAC_KIND: ConfigurationKind = ConfigurationKind::new(ABAC).expect("the kind is not zero");
 
@@ -37,11 +38,14 @@ pub struct Origin {
     /// The document with its last known tags, if it had ABAC enabled. It is empty for a bucket without tags.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tags: Option<String>,
+    /// Whether it had ACLs enabled when the fork was copied. Only a copy has this, because it cannot read the bucket.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_acls: bool,
 }
 
 impl Origin {
     fn without_restrictions(name: String, bucket: BucketId) -> Self {
-        Self { name, bucket: Some(bucket), denials: None, tags: None }
+        Self { name, bucket: Some(bucket), denials: None, tags: None, has_acls: false }
     }
 
     /// Reads the restrictions that the bucket has in `view`.
@@ -49,11 +53,21 @@ impl Origin {
         let stored = |kind| query::bucket_configuration(view, bucket, kind);
         let text = |kind| stored(kind).map(|it| String::from_utf8_lossy(&it.unwrap_or_default()).into_owned());
         let tags = text(ABAC_KIND)?.contains(">Enabled<").then(|| text(TAGS_KIND)).transpose()?;
-        Ok(Self { name, bucket: Some(bucket), denials: stored(POLICY_KIND)?.as_deref().and_then(denials), tags })
+        let denials = stored(POLICY_KIND)?.as_deref().and_then(denials);
+        Ok(Self { denials, tags, ..Self::without_restrictions(name, bucket) })
+    }
+
+    /// Returns the origin as a backup or a replica records it.
+    fn portable(self, view: &dyn View) -> meta::Result<Self> {
+        let Some(id) = self.bucket else { return Ok(self) };
+        let ownership = query::bucket_configuration(view, id, OWNERSHIP_KIND)?.unwrap_or_default();
+        let exists = query::bucket_by_id(view, id)?.is_some_and(|record| !record.is_deleted());
+        let has_acls = exists && !String::from_utf8_lossy(&ownership).contains(">BucketOwnerEnforced<");
+        Ok(Self { bucket: None, has_acls, ..self })
     }
 
     fn restricts(&self) -> bool {
-        self.denials.is_some() || self.tags.is_some()
+        self.denials.is_some() || self.tags.is_some() || self.has_acls
     }
 }
 
@@ -117,7 +131,7 @@ impl Origins {
     /// Returns the text for a backup or a replica of the bucket `id`, unless it has no origin.
     pub(crate) fn portable(view: &dyn View, id: BucketId, first: BucketId) -> meta::Result<Option<String>> {
         let Self(origins) = Self::current(view, id, first)?;
-        let copied = Self::from_iter(origins.into_iter().map(|origin| Origin { bucket: None, ..origin }));
+        let copied: Self = origins.into_iter().map(|origin| origin.portable(view)).collect::<meta::Result<_>>()?;
         Ok((!copied.0.is_empty()).then(|| copied.text()))
     }
 }
@@ -128,7 +142,8 @@ impl FromIterator<Origin> for Origins {
         let all = BTreeSet::from_iter(origins);
         let is_needed = |own: &&Origin| {
             let mut namesakes = all.range(*own..).skip(1).take_while(|later| later.name == own.name);
-            !namesakes.any(|later| !own.restricts() || (&own.denials, &own.tags) == (&later.denials, &later.tags))
+            let is_like = |later: &Origin| (&own.denials, &own.tags) == (&later.denials, &later.tags);
+            !namesakes.any(|later| !own.restricts() || is_like(later) && own.has_acls <= later.has_acls)
         };
         Self(all.iter().filter(is_needed).cloned().collect())
     }
