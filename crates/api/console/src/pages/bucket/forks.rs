@@ -96,7 +96,7 @@ fn creator(request: &PageRequest, list: &SnapshotList) -> Html {
     let fields = html! {
         (form::required("Name of the fork", "name", ""))
         (time::select("State to copy", "source", "", snapshots))
-        (hint("A fork inherits the objects, versioning and default encryption, and no other setting."))
+        (hint("A fork inherits the objects, versioning, default encryption, and restrictions of access."))
     };
     form::dialog(request, "create", ["New fork", "Create"], fields)
 }

@@ -21,7 +21,7 @@ pub(crate) enum HistoryCommand {
     Restore(With<RestoreArguments>),
     /// Create a fork: an instant writable copy of a bucket. Only changes use additional space.
     ///
-    /// The fork inherits the objects, the versioning state and the default encryption, and no other setting.
+    /// The fork inherits the objects, the versioning state, the default encryption, and the restrictions of access.
     Fork(With<ForkArguments>),
     /// Apply the changes of a fork (a writable copy of a bucket), including deletions, to a related bucket.
     ///
