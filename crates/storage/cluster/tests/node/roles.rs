@@ -245,7 +245,7 @@ async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_adde
     let mut storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
     for _ in 0..2 {
         assert!(storage.await_erasure(&disk).await.unwrap_err().contains("used after its removal"));
-        assert!(machines.disk(2).join("extents/roots").exists());
+        assert!(machines.disk(2).join("extents/roots").exists() && !machines.disk(2).join("node").exists());
         storage = machines.restart(storage, 1, HIGHEST).await;
     }
     assert_eq!(first.add_disk(2, &machines.disk(2), None).await.unwrap(), disk);

@@ -41,6 +41,8 @@ enum Obstacle {
     Moved,
     #[error("it was used after its removal, and may have data that this store lacks")]
     UsedApart,
+    #[error("it may have been used after its removal, so its shards are kept until it is added and deleted again")]
+    AddedAgain,
     #[error("the metadata is in doubt (see `stonecrop admin metadata list`)")]
     Doubt,
     #[error("no other disk of its node has the keys and the metadata")]
@@ -103,11 +105,19 @@ impl Monitor {
         let disk = Arc::new(locked.ok_or(Obstacle::Timeout)??);
         let view = self.consensus.read().await.map_err(crate::Error::from)?.view;
         self.check_removed(id, view.as_ref())?;
-        if self.was_used_later(id, path, view.as_ref()).await? {
+        let (env, at) = (self.env.clone(), path.to_path_buf());
+        let is_marked =
+            self.probes.run(path, move || second_use::is_marked(&env, &at)).await.ok_or(Obstacle::Timeout)?;
+        // The disk of a storage node has no mirror, so its mark protects all that a later use has left.
+        let is_protected = is_marked && self.consensus.local().is_none();
+        if !is_protected && self.was_used_later(id, path, view.as_ref()).await? {
             return Err(Obstacle::UsedApart);
         }
         let own = disk.clone();
         self.probes.run(path, move || own.erase_secrets(Some(&heir))).await.ok_or(Obstacle::Timeout)??;
+        if is_marked {
+            return Err(Obstacle::AddedAgain);
+        }
         if self.may_need_shards(id, view).await? {
             return Err(Obstacle::ShardsNeeded);
         }
@@ -130,10 +140,6 @@ impl Monitor {
 
     /// Returns whether the disk has seen a later state than `view`, which must then have been restored.
     async fn was_used_later(&self, id: DiskId, path: &Path, view: &dyn View) -> std::result::Result<bool, Obstacle> {
-        let (env, at) = (self.env.clone(), path.to_path_buf());
-        if self.probes.run(path, move || second_use::is_marked(&env, &at)).await.ok_or(Obstacle::Timeout)? {
-            return Ok(true);
-        }
         let remote = match self.consensus.as_ref() {
             MetadataAccess::Local(local) => {
                 return self.probes.run(path, local.witnesses.has_run_apart(id, path)).await.ok_or(Obstacle::Timeout);
