@@ -92,9 +92,27 @@ async fn a_closed_replica_gets_the_tags_of_its_source_when_its_policy_is_deleted
     succeed(there.delete("/bucket?policy")).await;
     assert_eq!(reads(there, &ann, "bucket").await, [403, 200]);
     assert_eq!(clusters.round().await, TargetState::Proven);
-    clusters.network.peer("bucket").promote_with_settings().await.unwrap();
+    for change in [
+        clusters.here.put("/bucket?abac").body(ABAC.replace("Enabled", "Disabled")),
+        clusters.here.put("/bucket?tagging").body(tags("team", "sales")),
+        clusters.here.put("/bucket?abac").body(ABAC),
+    ] {
+        succeed(change).await;
+    }
+    assert_eq!((clusters.round().await, reads(there, &ann, "bucket").await), (TargetState::Proven, [200, 200]));
+    assert!(!there.get("/bucket?tagging").send().await.text().contains("class"), "the tags follow the source");
+}
+
+#[tokio::test]
+async fn a_local_tag_that_starts_like_a_denied_one_does_not_close_the_replica() {
+    let clusters = with_denial_by_tag().await;
+    let (there, ann) = (&clusters.there, ann(&clusters.there).await);
+    let both = tags("class", "secret").replace("<TagSet>", "<TagSet><Tag><Key>cl</Key><Value>1</Value></Tag>");
+    succeed(there.put("/bucket?tagging").body(both)).await;
+    succeed(there.put("/bucket?abac").body(ABAC)).await;
+    clusters.link(rule(), Existing::Refuse).await.unwrap();
+    clusters.round().await;
     assert_eq!(reads(there, &ann, "bucket").await, [403, 200]);
-    assert!(there.get("/bucket?tagging").send().await.text().contains("tokyo"));
 }
 
 #[tokio::test]

@@ -47,16 +47,18 @@ pub(super) fn are_denied_by(offer: &Offer) -> bool {
     is_denied_by(offer, "")
 }
 
-/// Like [`are_denied_by`], for the tags whose names start with `name`.
+/// Like [`are_denied_by`], for the tag `name`, or for any tag if `name` is empty.
 fn is_denied_by(offer: &Offer, name: &str) -> bool {
     let documents = &offer.settings.configurations;
     let own = documents.get(&POLICY).and_then(|text| denials(text.as_bytes()));
     let keys = ["aws:resourcetag/", "s3:buckettag/"].map(|start| format!("{start}{}", name.to_ascii_lowercase()));
     let mut texts = own.iter().chain(documents.get(&ORIGINS)).map(|text| text.to_ascii_lowercase());
-    texts.any(|text| keys.iter().any(|key| text.contains(key)))
+    // A name ends with its JSON string, which the origins escape, or within a policy variable.
+    let ends = |rest: &str| name.is_empty() || rest.starts_with(['"', '\\', '}', ',', ' ']);
+    texts.any(|text| keys.iter().any(|key| text.split(key).skip(1).any(ends)))
 }
 
-pub(super) fn parsed<D: Document>(values: &Values) -> Option<D> {
+fn parsed<D: Document>(values: &Values) -> Option<D> {
     let Value::Document(text) = values.get(&D::KIND)? else { return None };
     D::parse(text.as_bytes(), "").ok()
 }

@@ -12,7 +12,7 @@
 //!    may add Deny statements that do not deny its own replication.
 
 use bucket_access::{closed_policy, source_denials};
-use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle, PolicyStatements, Tags};
+use bucket_config::{BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle, PolicyStatements};
 use encryption::Protection;
 use iam::PublicAccessBlock;
 use iam::acl::Acl;
@@ -183,16 +183,13 @@ impl<'a> Heir<'a> {
         self.state.offer.as_ref().is_some_and(|offer| deciding_tags::differ(&deciding_tags::of(&self.current), offer))
     }
 
-    /// Gives the bucket the ABAC tags of its source. It keeps its other tags if there is room for them.
-    async fn take_tags(&self) -> Result<()> {
-        let Some(offer) = self.state.offer.as_ref().filter(|_| self.lacks_tags()) else { return Ok(()) };
-        let Tags(own) = deciding_tags::parsed(&self.current).unwrap_or_default();
-        let mut tags = Tags(deciding_tags::joined(own, offer)).write();
-        if Tags::parse(tags.as_bytes(), &self.bucket.name).is_err() {
-            tags = Tags(deciding_tags::of(&offer.settings.values())).write();
+    /// Replaces the bucket's tags by the ABAC tags of its source, so that they follow its later changes.
+    async fn take_tags(mut self) -> Result<()> {
+        if self.lacks_tags() {
+            self.apply(deciding_tags::KINDS.map(|kind| (kind, self.renamed(kind))).to_vec()).await?;
+            self.save().await?;
         }
-        self.write(Tags::KIND, Some(&Value::Document(tags)), self.binding).await?;
-        self.write(Abac::KIND, Some(&Value::Document(Abac::Enabled.write())), self.binding).await
+        Ok(())
     }
 
     /// Returns what to store if a client sets the `policy` of `bucket`, or deletes it. A replica keeps the Deny
