@@ -205,6 +205,8 @@ def test_the_restored_backup_of_a_fork_withholds_private_objects(here: Side, the
     here.run("backup", "run", repository, "fork", *key)
     there.run("backup", "restore", repository, "fork", *key)
     assert withholds_the_private_object(there)
+    there.s3.put_bucket_ownership_controls(Bucket="fork", OwnershipControls={"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
+    assert there.s3.get_object(Bucket="fork", Key="theirs")["Body"].read() == b"2"
 
 
 def test_an_empty_coordinator_gets_the_denials_of_its_partner(here, there):

@@ -34,8 +34,6 @@ pub(crate) async fn prepare(copy: &Peer, name: &str, index: &Index, binding: Opt
         }
         origins.push(json!({ "name": name, "denials": configurations.get(&POLICY) }));
     }
-    // The copy has ACLs enabled itself, so its owner can take the objects over.
-    origins.iter_mut().filter_map(Json::as_object_mut).for_each(|origin| drop(origin.remove("has_acls")));
     let configurations = BTreeMap::from([(ORIGINS, Json::from(origins).to_string())]);
     let settings = Settings { configurations, ..index.settings.clone() };
     Ok(Offer { bucket: name.to_owned(), versioning: index.versioning, settings, omitted: Vec::new() })

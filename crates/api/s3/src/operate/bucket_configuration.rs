@@ -163,6 +163,7 @@ pub(super) async fn get_bucket_ownership_controls(_: &Permitted<'_>, request: Re
 }
 
 /// PutBucketOwnershipControls. ACLs can be disabled only if the bucket ACL grants nothing to other accounts.
+/// The setting replaces that of the origins in the copy of a fork, whose owner can thus take all objects over.
 pub(super) async fn put_bucket_ownership_controls(frontend: &Permitted<'_>, mut request: Request) -> Result<Response> {
     put::<ObjectOwnership>(frontend, &mut request, |access, ownership| {
         let shared = access.settings.acl.as_ref().is_some_and(|acl| acl.shares());
@@ -170,6 +171,13 @@ pub(super) async fn put_bucket_ownership_controls(frontend: &Permitted<'_>, mut 
         if refused { Err(ErrorCode::InvalidBucketAclWithObjectOwnership.into()) } else { Ok(()) }
     })
     .await?;
+    let snapshots = frontend.store.snapshots();
+    let origins = snapshots.origins(request.found()).await?;
+    if origins.all().iter().any(|origin| origin.has_acls) {
+        let received = origins.all().iter().filter(|origin| origin.bucket.is_none());
+        let received = received.map(|origin| store::snapshot::Origin { has_acls: false, ..origin.clone() });
+        snapshots.replace_received_origins(request.found(), received.collect()).await?;
+    }
     Ok(response::empty(StatusCode::OK))
 }
 
