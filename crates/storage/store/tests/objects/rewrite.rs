@@ -360,7 +360,9 @@ async fn old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave()
     for (key, body) in &objects {
         world.members[0].put(key, body.clone()).await.unwrap();
     }
-    // A retried write leaves stray shards, which the rewriter does not delete.
+    // A retried write leaves stray shards, which the rewriter does not delete. A stray stays until its slot has
+    // a copy.
+    world.repair().await;
     world.delete_orphans().await;
     set_profile(&world.members[0].store, "2+1").await;
     let position = world.members.iter().rposition(|member| !member.cluster.is_leader()).unwrap();
@@ -389,9 +391,11 @@ async fn old_shards_stay_while_a_node_is_silent_and_has_not_been_told_to_leave()
     world.members[0].cluster.command_node(silent_node.0, NodeCommand::Remove).await.unwrap();
     world.settle().await;
     finish_rewriting(&nodes).await;
-    let shards = world.inventory();
-    let left = Vec::from_iter(old_shards.keys().filter(|shard| shards.contains_key(shard)));
-    assert!(left.is_empty(), "old shards are left: {left:?}");
+    let left = || Vec::from_iter(world.inventory().into_keys().filter(|shard| old_shards.contains_key(shard)));
+    // An append that its writer has given up can arrive at any time. A disk that the rewriter skips keeps far more.
+    assert!(20 * left().len() < old_shards.len(), "old shards are left: {:?}", left());
+    world.delete_orphans().await;
+    assert_eq!(left(), []);
     for (key, body) in &objects {
         assert!(world.members[1].get(key).await.unwrap() == *body, "{key}");
     }
