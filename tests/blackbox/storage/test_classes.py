@@ -82,6 +82,8 @@ def test_a_lower_tolerance_needs_confirmation(mounted):
     server = mounted("node", disks=4, flags=["--erasure", "2+2"]).start()
     operator, words = Operator(server), ["admin", "class", "set", "STANDARD", "--erasure", "3+1", "--wait"]
     objects = put_objects(server.client(), 2, SIZE)
+    # An upload does not wait for a slow disk, so a shard can be missing until its repair.
+    wait_until(lambda: operator.overview()["verdict"]["reads"]["disks"] == 2, what="full redundancy")
     operator(*words, code=1, said="pass --yes")
     declined = typed(operator, b"n\n", *words)
     assert declined.returncode != 0 and "This lowers the fault tolerance from 2 disks to 1 disk." in declined.stderr
