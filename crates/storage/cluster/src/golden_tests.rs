@@ -70,6 +70,9 @@ fn golden_documents() {
         assert_eq!(Roster::decode(&bytes).unwrap(), roster);
         samples.add(level::FIRST, name, bytes);
     }
+    let marking = DiskEntry { marks_reuse: true, ..after(DiskCommand::Remove) };
+    let roster = Roster { disks: BTreeMap::from([(DiskId(1 << 100), marking)]) };
+    samples.add(level::REUSE_MARKS, "disks-removed-marking", roster.encode());
     samples.check();
 }
 

@@ -6,12 +6,13 @@
 //! | [`Action::Add`] | `Cluster::add_disk` on any node, which opens the disk under its lock |
 //! | [`Action::Record`] | a new epoch reaches the open disk |
 //! | [`Action::Leave`] | `Monitor::forget_removed` on a storage node |
+//! | [`Action::Upgrade`] | `upgrade finish`, after which release 0.8 cannot run on this metadata |
 //! | [`Action::Restore`] | the nodes restart on an image of the metadata, with or without a doubt |
 //! | [`Action::Erase`] | the next step of `Monitor::erase` |
 //!
 //! A restored image is recognized only through a doubt or through the disk's record. The model therefore protects the
 //! shards of the lost metadata only if one of them exists. A storage node has a mark instead of epochs. It protects
-//! them if the disk was in use, and was added after the image.
+//! them if the disk was in use, and was added after the image. Release 0.8 writes no mark.
 
 use stateright::{Model, Property};
 
@@ -25,6 +26,8 @@ struct Metadata {
     is_removed: bool,
     needs_shards: bool,
     has_doubt: bool,
+    is_upgraded: bool,
+    marks_reuse: bool,
     epoch: u8,
 }
 
@@ -53,6 +56,8 @@ struct State {
     is_marked: bool,
     /// Whether the node has seen the disk in use since its start.
     is_listed: bool,
+    /// Whether the node has seen the removal since its start.
+    is_released: bool,
     has_shards: bool,
     /// Whether the disk has its key file, of which no other disk has a copy at first.
     has_key: bool,
@@ -69,6 +74,8 @@ enum Action {
     Rebuild,
     Remove,
     Add,
+    AddWithoutMark,
+    Upgrade,
     Record,
     Leave,
     CatchUp,
@@ -87,6 +94,8 @@ enum Mutation {
     IgnoresDoubt,
     IgnoresLaterUse,
     IgnoresMark,
+    TrustsEveryRemoval,
+    TrustsPresentLevel,
     UnmarksUnlisted,
     NoHeir,
     IgnoresNeed,
@@ -106,6 +115,12 @@ impl Erasure {
                 let has_doubt = read.has_doubt && self.0 != Mutation::IgnoresDoubt;
                 let is_later = read.epoch < state.disk_epoch && self.0 != Mutation::IgnoresLaterUse;
                 let is_later = is_later || state.is_marked && self.0 != Mutation::IgnoresMark;
+                let is_trusted = match self.0 {
+                    Mutation::TrustsEveryRemoval => true,
+                    Mutation::TrustsPresentLevel => read.is_upgraded,
+                    _ => read.marks_reuse || state.is_released,
+                };
+                let is_later = is_later || state.is_storage_node && !is_trusted;
                 if read.is_removed && !has_doubt && !is_later { Step::Checked(read) } else { Step::None }
             }
             Step::Checked(read) => {
@@ -143,11 +158,14 @@ impl Model for Erasure {
         let is_unlocked = state.step == Step::None || self.0 == Mutation::NoLock;
         // An image in which the disk is in use is the subject of garbage collection, not of the erasure.
         let is_restorable = !state.is_restored && state.image.is_some_and(|it| it.is_removed && !it.needs_shards);
+        let is_addable = state.metadata.is_removed && is_unlocked && !state.is_restored;
         let possible = [
             (Action::Write, state.is_open),
             (Action::Rebuild, state.metadata.needs_shards),
             (Action::Remove, !state.metadata.is_removed),
-            (Action::Add, state.metadata.is_removed && is_unlocked && !state.is_restored),
+            (Action::Add, is_addable),
+            (Action::AddWithoutMark, is_addable && !state.metadata.is_upgraded),
+            (Action::Upgrade, !state.metadata.is_upgraded),
             (Action::Leave, state.metadata.is_removed && (state.is_listed || self.0 == Mutation::UnmarksUnlisted)),
             (Action::Record, state.is_open && !state.is_storage_node && state.metadata.epoch < EPOCH_MAX),
             (Action::TakeImage, state.image.is_none()),
@@ -163,13 +181,18 @@ impl Model for Erasure {
         match action {
             Action::Write => (next.has_shards, next.metadata.needs_shards) = (true, true),
             Action::Rebuild => next.metadata.needs_shards = false,
-            Action::Remove => (next.metadata.is_removed, next.is_open) = (true, false),
-            Action::Add => {
+            Action::Upgrade => next.metadata.is_upgraded = true,
+            Action::Remove => {
+                (next.metadata.is_removed, next.is_open) = (true, false);
+                next.metadata.marks_reuse = state.metadata.is_upgraded;
+            }
+            Action::Add | Action::AddWithoutMark => {
                 (next.metadata.is_removed, next.is_open, next.has_key) = (false, true, true);
                 next.is_reported &= self.0 == Mutation::ReportOutlivesAddition;
-                (next.is_marked, next.is_listed) = (state.is_storage_node, true);
+                next.is_marked |= state.is_storage_node && action == Action::Add;
+                (next.metadata.marks_reuse, next.is_listed) = (false, true);
             }
-            Action::Leave => (next.is_marked, next.is_listed) = (false, false),
+            Action::Leave => (next.is_marked, next.is_listed, next.is_released) = (false, false, true),
             Action::Record => {
                 next.metadata.epoch += 1;
                 next.disk_epoch = next.metadata.epoch;
@@ -181,9 +204,9 @@ impl Model for Erasure {
                 let is_later = if state.is_storage_node { state.is_open } else { image.epoch < state.disk_epoch };
                 (next.is_protected, next.is_listed) = (state.metadata.needs_shards && (has_doubt || is_later), false);
                 (next.metadata, next.view, next.is_restored) = (image, image, true);
-                (next.is_open, next.step, next.is_reported) = (false, Step::None, false);
+                (next.is_open, next.step, next.is_reported, next.is_released) = (false, Step::None, false, false);
             }
-            Action::Crash => (next.step, next.is_reported) = (Step::None, false),
+            Action::Crash => (next.step, next.is_reported, next.is_released) = (Step::None, false, false),
             Action::Erase => next.step = self.erase(&mut next),
         }
         Some(next)
@@ -218,6 +241,8 @@ fn every_rule_of_an_erasure_is_needed() {
         (Mutation::IgnoresDoubt, RESTORED),
         (Mutation::IgnoresLaterUse, RESTORED),
         (Mutation::IgnoresMark, RESTORED),
+        (Mutation::TrustsEveryRemoval, RESTORED),
+        (Mutation::TrustsPresentLevel, RESTORED),
         (Mutation::UnmarksUnlisted, RESTORED),
         (Mutation::NoHeir, KEY),
         (Mutation::IgnoresNeed, NEEDED),

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use meta::{Consensus, level};
+use meta::Consensus;
+use meta::level::{self, FeatureLevel};
 use placement::{DiskId, NodeId};
 
 use super::refusal::SafetyChecks;
@@ -38,7 +39,8 @@ pub enum DiskCommand {
 }
 
 impl DiskCommand {
-    pub(super) fn change(self, entry: &mut Entry) {
+    pub(super) fn change(self, entry: &mut Entry, level: FeatureLevel) {
+        entry.marks_reuse |= self == Self::Remove && !entry.state.is_removed() && level::REUSE_MARKS <= level;
         // The node visits the directory until it has erased the disk. The path of an absent disk may be that of the
         // original store, if this is a copy.
         entry.is_added |= self == Self::Remove && entry.state.is_responsive();
@@ -66,7 +68,7 @@ impl Change<'_> {
             let entry = roster.disks.get_mut(&id).filter(|_| fleet.rosters.contains_key(&node));
             let entry = entry.ok_or(Error::DiskChanged { disk: id })?;
             match self {
-                Self::Command(command) => command.change(entry),
+                Self::Command(command) => command.change(entry, view.level()),
                 Self::Label(kind) => entry.kind = Some(kind.to_owned()),
             }
             // The roster may already have the change: an earlier attempt may have been committed although its proposal

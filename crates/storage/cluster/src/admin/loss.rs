@@ -54,9 +54,10 @@ impl Cluster {
     /// [`Error::Meta`].
     pub async fn accept_loss_of_node(&self, node: u64) -> Result<()> {
         let needed = self.needed_among(Discarded::Node(node)).await?;
+        let level = self.consensus.newest().view.level();
         documents::change(&self.consensus(), &roster_name(NodeId(node)), |roster: &mut Roster| {
             for (_, entry) in roster.disks.iter_mut().filter(|(id, _)| needed.iter().any(|(it, _)| it == *id)) {
-                DiskCommand::Remove.change(entry);
+                DiskCommand::Remove.change(entry, level);
             }
             Ok(())
         })

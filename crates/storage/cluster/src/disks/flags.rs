@@ -19,6 +19,8 @@ const ABSENT: u8 = 16;
 const FULL: u8 = 32;
 const REMOVED: u8 = 64;
 const ADDED: u8 = 128;
+/// Only with [`REMOVED`].
+const MARKS_REUSE: u8 = DRAINING;
 
 /// Returns the flags byte that stores the state and attributes of the disk `entry` in the roster.
 pub(super) fn encode(entry: &Entry) -> u8 {
@@ -27,6 +29,7 @@ pub(super) fn encode(entry: &Entry) -> u8 {
         DesiredState::Draining => DRAINING,
         DesiredState::Offline => OFFLINE,
         DesiredState::OfflineDraining => OFFLINE | DRAINING,
+        DesiredState::Removed if entry.marks_reuse => REMOVED | MARKS_REUSE,
         DesiredState::Removed => REMOVED,
     };
     let observed = match entry.state.observed() {
@@ -57,7 +60,8 @@ pub(super) fn decode(flags: u8, entry: Entry) -> Entry {
         (false, false) => ObservedState::InService { full: has(FULL) },
     };
     let state = DiskState::new(desired, observed);
-    Entry { state, is_mount_point: has(MOUNT_POINT), is_added: has(ADDED), ..entry }
+    let marks_reuse = has(REMOVED) && has(MARKS_REUSE);
+    Entry { state, is_mount_point: has(MOUNT_POINT), is_added: has(ADDED), marks_reuse, ..entry }
 }
 
 #[cfg(test)]
@@ -76,7 +80,7 @@ mod tests {
     fn meant(flags: u8) -> u8 {
         let without = |ignored: u8| flags & !ignored;
         match () {
-            () if flags & REMOVED != 0 => without(DRAINING | OFFLINE | ABSENT | FULL) | LOST,
+            () if flags & REMOVED != 0 => without(OFFLINE | ABSENT | FULL) | LOST,
             () if flags & LOST != 0 => without(ABSENT | FULL),
             () if flags & ABSENT != 0 => without(FULL),
             () => flags,

@@ -83,6 +83,8 @@ pub(crate) struct Monitor {
     /// The usage of each open disk that has reported it in the current round.
     pub(crate) usages: BTreeMap<DiskId, Usage>,
     pub(crate) erasures: Arc<Outcomes>,
+    /// The disks whose removal this node has seen since its start.
+    pub(crate) released: BTreeSet<DiskId>,
 }
 
 /// The backoff before the next attempt to return a disk or a mirror to service.
@@ -254,6 +256,7 @@ impl Monitor {
                     // During the backoff, the disk would count as absent and not be erased.
                     self.retries.remove(&path);
                     // The disk was in use since this node's start, so its removal is later than its addition.
+                    self.released.insert(id);
                     let (env, at) = (self.env.clone(), path.clone());
                     let identity = DiskIdentity { cluster_id: self.cluster_id, disk_id: id.0 };
                     if let Some(Err(error)) =

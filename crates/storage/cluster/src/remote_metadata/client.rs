@@ -110,7 +110,7 @@ impl RemoteMetadata {
     }
 
     /// Ends the use of the present state, because a disk of this node has seen a later one.
-    pub(crate) async fn end_outdated(&self) {
+    pub(super) async fn end_outdated(&self) {
         self.end(Ending::Outdated, None, self.state.newest().view.as_ref()).await;
     }
 

@@ -9,12 +9,12 @@ use env::{Bug, Env, OpenMode};
 use futures_util::future::join_all;
 use jobs::JobHandle;
 use meta::record::IntentEpoch;
-use meta::{Consensus, View, query};
+use meta::{Consensus, query};
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::client::RemoteMetadata;
-use super::state::{ClusterState, Ending};
+use super::state::Ending;
 use crate::disks::marker::mark;
 use crate::disks::monitor::with_timeout;
 use crate::disks::small_file;
@@ -62,12 +62,6 @@ pub(super) fn counter_name(node: NodeId) -> String {
 }
 
 impl History {
-    /// Returns the pair that `view` has for the node with `state`.
-    pub(crate) fn in_view(state: &ClusterState, view: &dyn View) -> Result<Self> {
-        let (counter, Counter) = documents::read_versioned(view, &counter_name(state.node()))?;
-        Ok(Self { counter, ..state.history() })
-    }
-
     /// Returns the highest pair of `node` on the disks at `paths`. A disk that cannot be read leaves service. Blocks.
     ///
     /// # Errors

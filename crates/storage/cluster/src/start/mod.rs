@@ -378,6 +378,7 @@ impl Parts {
             added_lists: BTreeMap::new(),
             usages: BTreeMap::new(),
             erasures: cluster.erasures.clone(),
+            released: BTreeSet::new(),
         };
         monitor.note_acceptance().await?;
         for (id, cluster_disk) in &members {

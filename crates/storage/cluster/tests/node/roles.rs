@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cluster::{Cluster, DiskCommand, Doubt, DoubtId, Doubts, Entry, Error, NodeCommand, Role, StoppedNode};
 use env::Env;
-use meta::level::{HIGHEST, ROLES};
+use meta::level::{FeatureLevel, HIGHEST, REUSE_MARKS, ROLES};
 use meta::query::{self, GroupSelection, LayoutState, LookUpLayouts};
 use meta::record::WriteId;
 
@@ -204,12 +204,12 @@ async fn drain_and_remove(node: &Cluster, disk: &str) {
     .await;
 }
 
-/// Removes a disk of a storage node and adds it again. After `restarts` of that node, restores all other disks from
-/// images that precede the addition. Returns the disk's ID, and the node with metadata.
+/// Removes a disk of a storage node at `level` and adds it again. Then restores all other disks from images that
+/// precede the addition. Returns the disk's ID, and the node with metadata.
 #[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
-async fn restore_before_second_use(machines: &Machines, restarts: usize) -> (String, Cluster) {
-    let first = machines.found(HIGHEST).await;
-    let storage = machines.join(&first, 1, HIGHEST).await.unwrap();
+async fn restore_before_second_use(machines: &Machines, level: FeatureLevel) -> (String, Cluster) {
+    let first = machines.found(level).await;
+    let storage = machines.join(&first, 1, level).await.unwrap();
     let disk = first.add_disk(2, &machines.disk(2), None).await.unwrap();
     // This doubt postpones the erasure.
     Doubts::raise(&first, DoubtId(1), Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
@@ -219,13 +219,9 @@ async fn restore_before_second_use(machines: &Machines, restarts: usize) -> (Str
     let restored = [0, 1].map(|number| (machines.disk(number), machines.disk(number).with_extension("image")));
     restored.iter().for_each(|(disk, image)| copy_directory(disk, image));
 
-    let first = machines.start(0, HIGHEST, MEMBER).await.unwrap();
-    let mut storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
+    let first = machines.start(0, level, MEMBER).await.unwrap();
+    let storage = machines.start(1, level, MEMBER).await.unwrap();
     assert_eq!(first.add_disk(2, &machines.disk(2), None).await.unwrap(), disk);
-    // Each start raises the counter of the storage node.
-    for _ in 0..restarts {
-        storage = machines.restart(storage, 1, HIGHEST).await;
-    }
     storage.close().await.unwrap();
     first.close().await.unwrap();
     for (disk, image) in &restored {
@@ -238,34 +234,52 @@ async fn restore_before_second_use(machines: &Machines, restarts: usize) -> (Str
     (disk, first)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_added_again() {
-    let machines = machines(&[Role::All, Role::Storage]);
-    let (disk, first) = restore_before_second_use(&machines, 0).await;
+/// Checks that the storage node erases the keys of `disk`, and its shards only after another addition and removal.
+async fn check_spared(machines: &Machines, first: Cluster, disk: &str) {
     let mut storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
-    for _ in 0..2 {
-        assert!(storage.await_erasure(&disk).await.unwrap_err().contains("used after its removal"));
+    // Each start raises the counter of the storage node, until it has passed that of the disk.
+    for _ in 0..3 {
+        assert!(storage.await_erasure(disk).await.unwrap_err().contains("used after its removal"));
         assert!(machines.disk(2).join("extents/roots").exists() && !machines.disk(2).join("node").exists());
         storage = machines.restart(storage, 1, HIGHEST).await;
     }
     assert_eq!(first.add_disk(2, &machines.disk(2), None).await.unwrap(), disk);
-    drain_and_remove(&first, &disk).await;
-    wait_until("the erasure", async || storage.await_erasure(&disk).await.is_ok()).await;
+    drain_and_remove(&first, disk).await;
+    wait_until("the erasure", async || storage.await_erasure(disk).await.is_ok()).await;
     storage.close().await.unwrap();
     first.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_added_again() {
+    let machines = machines(&[Role::All, Role::Storage]);
+    let (disk, first) = restore_before_second_use(&machines, HIGHEST).await;
+    check_spared(&machines, first, &disk).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 #[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
 async fn images_spare_a_disk_that_an_earlier_release_has_added_again() {
     let machines = machines(&[Role::All, Role::Storage]);
-    let (_, first) = restore_before_second_use(&machines, 3).await;
+    let (disk, first) = restore_before_second_use(&machines, REUSE_MARKS - 1).await;
     fs::remove_file(machines.disk(2).join("added-again")).unwrap();
+    check_spared(&machines, first, &disk).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_storage_node_erases_a_disk_after_a_restart() {
+    let machines = machines(&[Role::All, Role::Storage]);
+    let first = machines.found(HIGHEST).await;
+    let storage = machines.join(&first, 1, HIGHEST).await.unwrap();
+    let disk = first.add_disk(2, &machines.disk(2), None).await.unwrap();
+    // This doubt postpones the erasure.
+    Doubts::raise(&first, DoubtId(1), Doubt { reason: String::new(), holds_collection: true }).await.unwrap();
+    drain_and_remove(&first, &disk).await;
+    storage.close().await.unwrap();
+    Doubts::confirm(&first, &[DoubtId(1)].into()).await.unwrap();
     let storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
-    let has_shards = || machines.disk(2).join("extents/roots").exists();
-    let is_held = async || Doubts::current(&first).await.unwrap().holds_collection();
-    wait_until("a doubt", async || is_held().await || !machines.disk(2).join("node").exists()).await;
-    assert!(is_held().await && has_shards());
+    wait_until("the erasure", async || storage.await_erasure(&disk).await.is_ok()).await;
+    assert!(!machines.disk(2).join("extents/roots").exists());
     storage.close().await.unwrap();
     first.close().await.unwrap();
 }

@@ -23,7 +23,6 @@ use crate::error::Result;
 use crate::membership::fleet::Fleet;
 use crate::metadata_access::MetadataAccess;
 use crate::pools::Pools;
-use crate::remote_metadata::History;
 
 pub(crate) use files::{LockedDisk, delete_leftovers};
 use outcomes::NEVER;
@@ -66,6 +65,7 @@ impl Monitor {
             if self.publisher.current().disks().contains_key(&id) || self.consensus.is_witness(id) {
                 // An earlier erasure says nothing about a disk that another node has added.
                 self.erasures.forget(id);
+                self.released.remove(&id);
                 continue;
             }
             if !self.erasures.is_due(id, self.env.clock.monotonic()) {
@@ -105,17 +105,24 @@ impl Monitor {
         let disk = Arc::new(locked.ok_or(Obstacle::Timeout)??);
         let view = self.consensus.read().await.map_err(crate::Error::from)?.view;
         self.check_removed(id, view.as_ref())?;
-        let (env, at) = (self.env.clone(), path.to_path_buf());
-        let is_marked =
-            self.probes.run(path, move || second_use::is_marked(&env, &at)).await.ok_or(Obstacle::Timeout)?;
-        // The disk of a storage node has no mirror, so its mark protects all that a later use has left.
-        let is_protected = is_marked && self.consensus.local().is_none();
-        if !is_protected && self.was_used_later(id, path, view.as_ref()).await? {
-            return Err(Obstacle::UsedApart);
-        }
+        let may_be_reused = match self.consensus.local() {
+            Some(local) => {
+                let has_run_apart = self.probes.run(path, local.witnesses.has_run_apart(id, path)).await;
+                if has_run_apart.ok_or(Obstacle::Timeout)? {
+                    return Err(Obstacle::UsedApart);
+                }
+                false
+            }
+            // The disk of a storage node has no epochs, and release 0.8 adds it again without a mark.
+            None => {
+                !self.released.contains(&id) && !self.disks.roster().disks.get(&id).is_some_and(|it| it.marks_reuse)
+            }
+        };
         let own = disk.clone();
         self.probes.run(path, move || own.erase_secrets(Some(&heir))).await.ok_or(Obstacle::Timeout)??;
-        if is_marked {
+        let (env, at) = (self.env.clone(), path.to_path_buf());
+        let is_marked = self.probes.run(path, move || second_use::is_marked(&env, &at)).await;
+        if may_be_reused || is_marked.ok_or(Obstacle::Timeout)? {
             return Err(Obstacle::AddedAgain);
         }
         if self.may_need_shards(id, view).await? {
@@ -136,24 +143,6 @@ impl Monitor {
             return Err(Obstacle::Moved);
         }
         if Doubts::read(view)?.holds_collection() { Err(Obstacle::Doubt) } else { Ok(()) }
-    }
-
-    /// Returns whether the disk has seen a later state than `view`, which must then have been restored.
-    async fn was_used_later(&self, id: DiskId, path: &Path, view: &dyn View) -> std::result::Result<bool, Obstacle> {
-        let remote = match self.consensus.as_ref() {
-            MetadataAccess::Local(local) => {
-                return self.probes.run(path, local.witnesses.has_run_apart(id, path)).await.ok_or(Obstacle::Timeout);
-            }
-            MetadataAccess::Remote(remote) => remote,
-        };
-        let (env, node, paths) = (self.env.clone(), self.disks.node(), [path.to_path_buf()]);
-        let found = self.probes.run(path, move || History::read(&env, node, &paths)).await;
-        let is_later = History::in_view(&remote.state, view)? < found.ok_or(Obstacle::Timeout)??;
-        if is_later {
-            // Release 0.8 has left no mark. This evidence expires as the counter rises, so it needs a doubt.
-            remote.end_outdated().await;
-        }
-        Ok(is_later)
     }
 
     /// Returns the directory of an open disk that stays, and has a complete mirror if this node has metadata.
