@@ -159,7 +159,7 @@ pub const ROLES: FeatureLevel = 8;
 /// The feature level from which the deletion of a bucket can have a guard, and a deleted fork accepts its origins.
 pub const SAVED_DENIALS: FeatureLevel = 9;
 
-/// The feature level from which every node marks a removed disk before it adds the disk again.
+/// The feature level from which every storage node marks a removed disk before it adds the disk again.
 pub const REUSE_MARKS: FeatureLevel = 9;
 
 /// The tree and key of the record that holds the feature level.

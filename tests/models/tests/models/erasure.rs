@@ -12,7 +12,8 @@
 //!
 //! A restored image is recognized only through a doubt or through the disk's record. The model therefore protects the
 //! shards of the lost metadata only if one of them exists. A storage node has a mark instead of epochs. It protects
-//! them if the disk was in use, and was added after the image. Release 0.8 writes no mark.
+//! them if the disk was in use, and was added after the image. Release 0.8 writes no mark. The node file
+//! that another node writes counts as a mark.
 
 use stateright::{Model, Property};
 

@@ -110,10 +110,8 @@ impl Monitor {
         let fleet = Fleet::read(view.as_ref())?;
         let formatted = self.refuse(&fleet, &site)?;
         self.refuse_alias(&path, &site).await?;
-        // Epochs show a later use only to the node that has written them.
-        let needs_mark = |owner| owner != self.disks.node() || self.consensus.local().is_none();
-        if fleet.all_disks().any(|(owner, id, it)| Some(id) == formatted && it.state.is_removed() && needs_mark(owner))
-        {
+        let was_removed = fleet.all_disks().any(|(_, id, entry)| Some(id) == formatted && entry.state.is_removed());
+        if was_removed && self.consensus.local().is_none() {
             let (env, path) = (self.env.clone(), site.path.clone());
             self.env.blocking(move || second_use::mark(&env, &path)).await?;
         }

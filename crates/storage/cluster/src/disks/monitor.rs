@@ -255,7 +255,7 @@ impl Monitor {
                     self.publisher.change_disks(|cluster_disks| cluster_disks.retain(|other, _| *other != id));
                     // During the backoff, the disk would count as absent and not be erased.
                     self.retries.remove(&path);
-                    // The disk was in use since this node's start, so its removal is later than its addition.
+                    // The disk was listed since this node's start, so its removal is later than its addition.
                     self.released.insert(id);
                     let (env, at) = (self.env.clone(), path.clone());
                     let identity = DiskIdentity { cluster_id: self.cluster_id, disk_id: id.0 };

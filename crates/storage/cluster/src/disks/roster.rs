@@ -30,7 +30,7 @@ pub(crate) struct Entry {
     /// Whether an operator added the disk at run time. Its directory is then treated as configured. For a removed
     /// disk, whether its directory is visited until the disk is erased.
     pub(crate) is_added: bool,
-    /// Whether the disk was removed at [`meta::level::REUSE_MARKS`] or later, so that any later use has marked it.
+    /// Whether the disk was removed at [`meta::level::REUSE_MARKS`] or later, so that its node marks a later use.
     pub(crate) marks_reuse: bool,
     /// The disk's relative share of the data: its size in GiB when it joined.
     pub(crate) weight: u64,

@@ -204,10 +204,10 @@ async fn drain_and_remove(node: &Cluster, disk: &str) {
     .await;
 }
 
-/// Removes a disk of a storage node at `level` and adds it again. Then restores all other disks from images that
-/// precede the addition. Returns the disk's ID, and the node with metadata.
+/// Removes a disk of a storage node at `level` and adds it to the node `taker`. Then restores all other disks from
+/// images that precede the addition. Returns the disk's ID, and the node with metadata.
 #[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
-async fn restore_before_second_use(machines: &Machines, level: FeatureLevel) -> (String, Cluster) {
+async fn restore_before_second_use(machines: &Machines, level: FeatureLevel, taker: u64) -> (String, Cluster) {
     let first = machines.found(level).await;
     let storage = machines.join(&first, 1, level).await.unwrap();
     let disk = first.add_disk(2, &machines.disk(2), None).await.unwrap();
@@ -221,7 +221,7 @@ async fn restore_before_second_use(machines: &Machines, level: FeatureLevel) -> 
 
     let first = machines.start(0, level, MEMBER).await.unwrap();
     let storage = machines.start(1, level, MEMBER).await.unwrap();
-    assert_eq!(first.add_disk(2, &machines.disk(2), None).await.unwrap(), disk);
+    assert_eq!(first.add_disk(taker, &machines.disk(2), None).await.unwrap(), disk);
     storage.close().await.unwrap();
     first.close().await.unwrap();
     for (disk, image) in &restored {
@@ -253,7 +253,7 @@ async fn check_spared(machines: &Machines, first: Cluster, disk: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_added_again() {
     let machines = machines(&[Role::All, Role::Storage]);
-    let (disk, first) = restore_before_second_use(&machines, HIGHEST).await;
+    let (disk, first) = restore_before_second_use(&machines, HIGHEST, 2).await;
     check_spared(&machines, first, &disk).await;
 }
 
@@ -261,9 +261,35 @@ async fn images_from_before_an_erasure_spare_a_disk_that_a_storage_node_has_adde
 #[expect(clippy::disallowed_methods, reason = "the operator handles real directories")]
 async fn images_spare_a_disk_that_an_earlier_release_has_added_again() {
     let machines = machines(&[Role::All, Role::Storage]);
-    let (disk, first) = restore_before_second_use(&machines, REUSE_MARKS - 1).await;
+    let (disk, first) = restore_before_second_use(&machines, REUSE_MARKS - 1, 2).await;
     fs::remove_file(machines.disk(2).join("added-again")).unwrap();
     check_spared(&machines, first, &disk).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn images_spare_everything_on_a_disk_that_another_node_has_added() {
+    let machines = machines(&[Role::All, Role::Storage]);
+    let (disk, first) = restore_before_second_use(&machines, HIGHEST, 1).await;
+    let storage = machines.start(1, HIGHEST, MEMBER).await.unwrap();
+    assert!(storage.await_erasure(&disk).await.unwrap_err().contains("may have data that this store lacks"));
+    assert!(machines.disk(2).join("extents/roots").exists() && machines.disk(2).join("node").exists());
+    storage.close().await.unwrap();
+    first.close().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_erasure_below_the_level_of_marks_is_still_reported_after_a_restart() {
+    let (machines, level) = (machines(&[Role::All, Role::Storage]), REUSE_MARKS - 1);
+    let first = machines.found(level).await;
+    let storage = machines.join(&first, 1, level).await.unwrap();
+    let disk = first.add_disk(2, &machines.disk(2), None).await.unwrap();
+    drain_and_remove(&first, &disk).await;
+    wait_until("the erasure", async || storage.await_erasure(&disk).await.is_ok()).await;
+    storage.close().await.unwrap();
+    let storage = machines.start_on_all(vec![machines.disk(1), machines.disk(2)], 1, level, MEMBER).await.unwrap();
+    assert_eq!(storage.await_erasure(&disk).await, Ok(()));
+    storage.close().await.unwrap();
+    first.close().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

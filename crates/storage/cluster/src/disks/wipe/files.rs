@@ -52,11 +52,18 @@ impl LockedDisk {
         delete_leftovers(files, &self.path).map_err(failed(&self.path)).and(erased)
     }
 
+    /// Returns whether the disk has any files for shards.
+    pub(crate) fn has_shards(&self) -> Result<bool> {
+        let (files, extents) = (self.env.files.as_ref(), self.path.join(EXTENTS));
+        let look = || Ok(files.exists(&extents)? && !files.list(&extents)?.is_empty());
+        look().map_err(failed(&extents))
+    }
+
     /// Deletes the shards. Durable on return.
     pub(crate) fn erase_shards(&self) -> Result<()> {
-        let (files, extents) = (self.env.files.as_ref(), self.path.join(EXTENTS));
+        let (files, extents, has_shards) = (self.env.files.as_ref(), self.path.join(EXTENTS), self.has_shards()?);
         let erase = || {
-            if files.exists(&extents)? && !files.list(&extents)?.is_empty() {
+            if has_shards {
                 self.doom(&extents)?;
             }
             files.create_directories(&extents)?;

@@ -105,24 +105,24 @@ impl Monitor {
         let disk = Arc::new(locked.ok_or(Obstacle::Timeout)??);
         let view = self.consensus.read().await.map_err(crate::Error::from)?.view;
         self.check_removed(id, view.as_ref())?;
-        let may_be_reused = match self.consensus.local() {
-            Some(local) => {
-                let has_run_apart = self.probes.run(path, local.witnesses.has_run_apart(id, path)).await;
-                if has_run_apart.ok_or(Obstacle::Timeout)? {
-                    return Err(Obstacle::UsedApart);
-                }
-                false
-            }
-            // The disk of a storage node has no epochs, and release 0.8 adds it again without a mark.
-            None => {
-                !self.released.contains(&id) && !self.disks.roster().disks.get(&id).is_some_and(|it| it.marks_reuse)
-            }
+        let (env, at, node) = (self.env.clone(), path.to_path_buf(), self.disks.node());
+        let has_run_apart = self.consensus.witnesses().map(|witnesses| witnesses.has_run_apart(id, path));
+        let is_used_apart =
+            move || has_run_apart.is_some_and(|check| check()) || second_use::has_moved(&env, &at, node);
+        if self.probes.run(path, is_used_apart).await.ok_or(Obstacle::Timeout)? {
+            return Err(Obstacle::UsedApart);
+        }
+        // The disk of a storage node has no epochs, and release 0.8 adds it again without a mark.
+        let is_mark_reliable = self.consensus.local().is_some()
+            || self.released.contains(&id)
+            || self.disks.roster().disks.get(&id).is_some_and(|entry| entry.marks_reuse);
+        let (env, at, own) = (self.env.clone(), path.to_path_buf(), disk.clone());
+        let erase_secrets = move || -> Result<bool> {
+            own.erase_secrets(Some(&heir))?;
+            Ok((!is_mark_reliable || second_use::is_marked(&env, &at)) && own.has_shards()?)
         };
-        let own = disk.clone();
-        self.probes.run(path, move || own.erase_secrets(Some(&heir))).await.ok_or(Obstacle::Timeout)??;
-        let (env, at) = (self.env.clone(), path.to_path_buf());
-        let is_marked = self.probes.run(path, move || second_use::is_marked(&env, &at)).await;
-        if may_be_reused || is_marked.ok_or(Obstacle::Timeout)? {
+        let keeps_shards = self.probes.run(path, erase_secrets).await.ok_or(Obstacle::Timeout)??;
+        if keeps_shards {
             return Err(Obstacle::AddedAgain);
         }
         if self.may_need_shards(id, view).await? {

@@ -1,16 +1,24 @@
-//! The file that marks a removed disk as added again (`docs/formats/node-document.md`). All functions block.
+//! The signs that a removed disk was added again (`docs/formats/node-document.md`). All functions block.
 //!
-//! Restored metadata can still list such a disk as removed. The disks of a storage node have no epochs that show this.
+//! Restored metadata can still list such a disk as removed. Epochs show this only to the node that has written them,
+//! and a storage node has none.
 
 use std::io;
 use std::path::Path;
 
 use disk::{Disk, DiskIdentity};
 use env::Env;
+use placement::NodeId;
 
 use crate::disks::names::ADDED_AGAIN;
 use crate::disks::small_file;
 use crate::error::{Error, Result};
+use crate::security::read_node_file;
+
+/// Returns whether the disk at `path` has the node file of another node than `node`.
+pub(super) fn has_moved(env: &Env, path: &Path, node: NodeId) -> bool {
+    matches!(read_node_file(env, path), Ok(Some(file)) if file.credentials.node != node)
+}
 
 /// Marks the disk at `path`. Durable on return.
 pub(crate) fn mark(env: &Env, path: &Path) -> Result<()> {
