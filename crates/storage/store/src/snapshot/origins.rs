@@ -62,7 +62,10 @@ impl Origin {
         let Some(id) = self.bucket else { return Ok(self) };
         let ownership = query::bucket_configuration(view, id, OWNERSHIP_KIND)?.unwrap_or_default();
         let exists = query::bucket_by_id(view, id)?.is_some_and(|record| !record.is_deleted());
-        let has_acls = exists && !String::from_utf8_lossy(&ownership).contains(">BucketOwnerEnforced<");
+        // The copy of a fork withholds objects although its own ACLs are disabled.
+        let own = query::bucket_configuration(view, id, Origins::KIND)?.and_then(|text| Origins::parse(&text));
+        let withholds = own.is_some_and(|own| own.0.iter().any(|origin| origin.has_acls));
+        let has_acls = exists && (withholds || !String::from_utf8_lossy(&ownership).contains(">BucketOwnerEnforced<"));
         Ok(Self { bucket: None, has_acls, ..self })
     }
 

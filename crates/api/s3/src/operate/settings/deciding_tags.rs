@@ -58,7 +58,7 @@ fn is_denied_by(offer: &Offer, name: &str) -> bool {
     texts.any(|text| keys.iter().any(|key| text.split(key).skip(1).any(ends)))
 }
 
-fn parsed<D: Document>(values: &Values) -> Option<D> {
+pub(super) fn parsed<D: Document>(values: &Values) -> Option<D> {
     let Value::Document(text) = values.get(&D::KIND)? else { return None };
     D::parse(text.as_bytes(), "").ok()
 }

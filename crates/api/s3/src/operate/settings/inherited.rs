@@ -11,8 +11,10 @@
 //!    may set (`rights`), and only during a takeover or if the bucket already has a value from the source. Any caller
 //!    may add Deny statements that do not deny its own replication.
 
+use std::collections::BTreeMap;
+
 use bucket_access::{closed_policy, source_denials};
-use bucket_config::{BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle, PolicyStatements};
+use bucket_config::{Abac, BucketEncryption, BucketPolicy, Document, INITIAL_BLOCK, Lifecycle, PolicyStatements, Tags};
 use encryption::Protection;
 use iam::PublicAccessBlock;
 use iam::acl::Acl;
@@ -88,6 +90,9 @@ impl<'a> Heir<'a> {
         if !heir.is_closed() {
             heir.state.set_aside.remove(&BucketPolicy::KIND);
         }
+        if !heir.is_own(Tags::KIND) {
+            heir.state.set_aside.remove(&Tags::KIND);
+        }
         Ok(heir)
     }
 
@@ -109,6 +114,7 @@ impl<'a> Heir<'a> {
         let has_abac = deciding_tags::are_enabled(&offer.settings.values());
         // The operator's key also replicates identities, whose policies may use the tags.
         let needs_tags = trust == Trust::Operator || deciding_tags::are_denied_by(&offer);
+        let earlier_tags = self.offered_tags();
         (self.state.offer, self.state.outlasts_binding) = (Some(offer), false);
         // Disable the bucket's own lifecycle rules that were set aside. The source has been the primary since then, so
         // they might delete what it keeps.
@@ -143,6 +149,9 @@ impl<'a> Heir<'a> {
         }
         self.take_over(&settable).await;
         let tag_kinds = Vec::from_iter(settable.extract_if(.., |kind| deciding_tags::KINDS.contains(kind)));
+        if tag_kinds.contains(&Tags::KIND) {
+            self.follow_tags(earlier_tags).await?;
+        }
         self.restrict(&tag_kinds).await?;
         let lacks_tags = needs_tags && !fences && self.lacks_tags();
         if lacks_tags {
@@ -183,13 +192,52 @@ impl<'a> Heir<'a> {
         self.state.offer.as_ref().is_some_and(|offer| deciding_tags::differ(&deciding_tags::of(&self.current), offer))
     }
 
-    /// Replaces the bucket's tags by the ABAC tags of its source, so that they follow its later changes.
-    async fn take_tags(mut self) -> Result<()> {
-        if self.lacks_tags() {
-            self.apply(deciding_tags::KINDS.map(|kind| (kind, self.renamed(kind))).to_vec()).await?;
-            self.save().await?;
+    fn offered_tags(&self) -> BTreeMap<String, String> {
+        self.state.offer.as_ref().map(|offer| deciding_tags::of(&offer.settings.values())).unwrap_or_default()
+    }
+
+    /// Replaces the `earlier` ABAC tags of the source by its current ones, in a bucket with its own ABAC setting.
+    async fn follow_tags(&mut self, earlier: BTreeMap<String, String>) -> Result<()> {
+        let (offered, is_own) = (self.offered_tags(), self.is_own(Tags::KIND));
+        let local = deciding_tags::parsed::<Tags>(&self.state.set_aside);
+        let has_source_tags = if is_own { local.is_some() } else { self.is_own(Abac::KIND) };
+        if earlier == offered || !has_source_tags {
+            return Ok(());
         }
+        let (Tags(local), Tags(mut tags)) =
+            (local.unwrap_or_default(), deciding_tags::parsed(&self.current).unwrap_or_default());
+        tags.retain(|name, value| earlier.get(name) != Some(&*value) || local.get(name) == Some(&*value));
+        // A local value wins. The bucket is closed if it then lacks a tag of its source.
+        let both = Tags(offered.into_iter().chain(tags.clone()).collect());
+        let tags = if self.fits(&both) { both } else { Tags(tags) };
+        let value = (!tags.0.is_empty()).then(|| Value::Document(tags.write()));
+        if !is_own {
+            return self.apply(vec![(Tags::KIND, value)]).await;
+        }
+        self.write(Tags::KIND, value.as_ref(), self.binding).await?;
+        self.current.remove(&Tags::KIND);
+        self.current.extend(value.map(|value| (Tags::KIND, value)));
         Ok(())
+    }
+
+    /// Gives the bucket the ABAC tags of its source. It keeps its own tags if policies can use them and they fit. Those
+    /// are also set aside, which tells them from the source's.
+    async fn take_tags(mut self) -> Result<()> {
+        let Some(offer) = self.state.offer.as_ref().filter(|_| self.lacks_tags()) else { return Ok(()) };
+        let own = deciding_tags::of(&self.current);
+        let tags = Tags(deciding_tags::joined(own.clone(), offer));
+        let keeps_any = own.iter().any(|(name, value)| tags.0.get(name) == Some(value));
+        if keeps_any && self.is_own(Tags::KIND) && self.fits(&tags) {
+            self.state.set_aside.entry(Tags::KIND).or_insert_with(|| Value::Document(Tags(own).write()));
+            self.save().await?;
+            return self.write(Tags::KIND, Some(&Value::Document(tags.write())), self.binding).await;
+        }
+        self.apply(deciding_tags::KINDS.map(|kind| (kind, self.renamed(kind))).to_vec()).await?;
+        self.save().await
+    }
+
+    fn fits(&self, tags: &Tags) -> bool {
+        Tags::parse(tags.write().as_bytes(), &self.bucket.name).is_ok()
     }
 
     /// Returns what to store if a client sets the `policy` of `bucket`, or deletes it. A replica keeps the Deny
@@ -282,6 +330,8 @@ impl<'a> Heir<'a> {
         }
         backup::finish(self.frontend, &self.bucket, &settings, rules).await?;
         let restored = settings.values();
+        // The bucket's own tags have stayed in force.
+        self.state.set_aside.remove(&Tags::KIND);
         for (kind, value) in self.state.set_aside.iter().filter(|(kind, _)| !restored.contains_key(kind)) {
             self.write(*kind, Some(value), None).await?;
         }
