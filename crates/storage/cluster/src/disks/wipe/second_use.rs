@@ -15,9 +15,9 @@ use crate::disks::small_file;
 use crate::error::{Error, Result};
 use crate::security::read_node_file;
 
-/// Returns whether the disk at `path` has the node file of another node than `node`.
+/// Returns whether the disk at `path` may have the node file of another node than `node`.
 pub(super) fn has_moved(env: &Env, path: &Path, node: NodeId) -> bool {
-    matches!(read_node_file(env, path), Ok(Some(file)) if file.credentials.node != node)
+    !read_node_file(env, path).is_ok_and(|file| file.is_none_or(|file| file.credentials.node == node))
 }
 
 /// Marks the disk at `path`. Durable on return.
