@@ -159,6 +159,27 @@ def test_an_older_partner_without_a_policy_gets_no_denied_objects(here: Side, tm
         older.server.stop()
 
 
+def test_a_limited_key_carries_an_object_that_another_account_shares(here: Side, there: Side) -> None:
+    key = there.root.user("site", allow(["s3:*", "stonecrop:*"]))
+    add_site(here.run, "limited", there.server.endpoint, keys=(key.access_key, key.secret_key))
+    here.bucket({"open": b"1"}, "payroll")
+    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(GRANT | {"Action": ["s3:GetObject", "s3:PutObject*"]}))
+    other = account(here.server, "other")[1].s3
+    for name in "given", "revoked":
+        other.put_object(Bucket="payroll", Key=name, Body=b"2", ACL="bucket-owner-read")
+    here.run("replicate", "payroll", "limited")
+    here.wait("payroll")
+    other.put_object_acl(Bucket="payroll", Key="revoked", ACL="private")
+    here.s3.put_object(Bucket="payroll", Key="later", Body=b"3")
+    here.wait("payroll")
+    assert [code(key.s3.get_object, Bucket="payroll", Key=name) for name in ("given", "revoked")] == [None, "AccessDenied"]
+    # The key gives an account of the same name at the target nothing.
+    assert code(account(there.server, "other")[1].s3.get_object, Bucket="payroll", Key="given") == "AccessDenied"
+    promote(there, "payroll")
+    there.s3.put_bucket_policy(Bucket="payroll", Policy=policy(GRANT))
+    assert [visit(side, f"payroll/{name}") for side in (here, there) for name in ("open", "given")] == [200, 403] * 2
+
+
 def test_a_plan_does_not_open_a_closed_replica(here: Side, there: Side, tmp_path: Path) -> None:
     for side, value in (here, "secret"), (there, "open"):
         side.bucket({"secret": b"2"} if side is here else {}, "payroll")
@@ -205,6 +226,12 @@ def test_the_restored_backup_of_a_fork_withholds_private_objects(here: Side, the
     here.run("backup", "run", repository, "fork", *key)
     there.run("backup", "restore", repository, "fork", *key)
     assert withholds_the_private_object(there)
+    # A fork of the copy cannot take the objects over, not even in its backup.
+    there.run("fork", "fork", "child")
+    there.s3.put_bucket_ownership_controls(Bucket="child", OwnershipControls={"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
+    there.run("backup", "run", repository, "child", *key)
+    here.run("backup", "restore", repository, "child", *key)
+    assert code(here.s3.get_object, Bucket="child", Key="theirs") == "AccessDenied"
     there.s3.put_bucket_ownership_controls(Bucket="fork", OwnershipControls={"Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
     assert there.s3.get_object(Bucket="fork", Key="theirs")["Body"].read() == b"2"
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use env::Env;
 use futures_util::stream::BoxStream;
-use replication_wire::protocol::{Excerpt, FencingToken, SnapshotPin, Write};
+use replication_wire::protocol::{BATCH_COUNT_MAX, Excerpt, FencingToken, SnapshotPin, Write};
 use replication_wire::{Change, Name, Page, Record, SetDigest, Span};
 
 use crate::error::{Failures, Result};
@@ -69,6 +69,11 @@ pub trait Source: Sync {
     /// Returns the ACL that the replica gets for a version with the ACL `stored`. Without the source bucket's settings,
     /// that one could grant public access.
     fn acl(&self, _stored: String) -> Option<String> {
+        None
+    }
+
+    /// Returns the ACL that replaces `had` in the replica's copy of a version with the ACL `stored`.
+    fn revised_acl(&self, _stored: &str, _had: Option<&str>) -> Option<String> {
         None
     }
 }
@@ -140,7 +145,9 @@ impl<S: Source> Reconciler<'_, S> {
             let Page { changes, next } = self.source.page(span.after.clone()).await?.filtered(Record::is_readable);
             span.until = next;
             let (set_digest, changes) = self.env.blocking(move || (SetDigest::of(&changes), changes)).await;
-            if self.target.compute_digest(span.clone()).await? != set_digest {
+            // Digests omit ACLs.
+            let has_acls = changes.iter().flat_map(|it| &it.after).any(|it| self.revised_acl(it, None).is_some());
+            if has_acls || self.target.compute_digest(span.clone()).await? != set_digest {
                 self.range(pass, span.clone(), changes, (&mut tally, failures)).await?;
             }
             span.after = span.until.take();
@@ -204,6 +211,7 @@ impl<S: Source> Reconciler<'_, S> {
         // Each needed change leads from the replica's record to the source's. If the replica reports no change for a
         // version, it still has the record from the last matching state (the base).
         let mut needed: BTreeMap<_, _> = ours.into_iter().filter_map(|it| Some((it.name()?.clone(), it))).collect();
+        self.complete_acls(&mut needed).await?;
         for change in theirs {
             let Some(name) = change.name().cloned() else { continue };
             let wanted = match needed.remove(&name) {
@@ -213,6 +221,24 @@ impl<S: Source> Reconciler<'_, S> {
             needed.insert(name, Change { before: change.after, after: wanted });
         }
         Ok(needed.into_values().collect())
+    }
+
+    /// Replaces the source's ACLs in the base by the replica's, for the versions whose copies follow their ACL, and for
+    /// deleted null versions, which the replica may keep.
+    async fn complete_acls(&self, ours: &mut BTreeMap<Name, Change>) -> Result<()> {
+        let is_needed = |it: &Change| match &it.after {
+            Some(after) => self.revised_acl(after, None).is_some(),
+            None => it.before.as_ref().is_some_and(|base| base.name.id.is_none() && base.local.acl.is_some()),
+        };
+        let mut bases = Vec::from_iter(ours.values_mut().filter(|it| is_needed(it)).flat_map(|it| &mut it.before));
+        while !bases.is_empty() {
+            let names = Vec::from_iter(bases.iter().take(BATCH_COUNT_MAX).map(|base| base.name.clone()));
+            let found = self.target.look_up(self.base, &names).await?;
+            for (base, found) in bases.drain(..found.len()).zip(found) {
+                base.local.acl = found.record.and_then(|record| record.local.acl);
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether `had` is removed from the replica if the source lacks it. The source has `deleted` these
@@ -226,11 +252,21 @@ impl<S: Source> Reconciler<'_, S> {
         had.is_readable() && !may_be_only_copy && self.source.removes(&had.name)
     }
 
+    fn revised_acl(&self, wanted: &Record, had: Option<&Record>) -> Option<String> {
+        self.source.revised_acl(wanted.local.acl.as_deref()?, had.and_then(|had| had.local.acl.as_deref()))
+    }
+
     fn write(&self, change: Change, deleted: &BTreeSet<Name>) -> Option<Write> {
         match (change.before, change.after) {
-            (Some(had), Some(wanted)) if had.is_same(&wanted) => None,
+            (Some(had), Some(wanted)) if had.is_same(&wanted) && self.revised_acl(&wanted, Some(&had)).is_none() => {
+                None
+            }
             (had, Some(mut wanted)) => {
-                wanted.local.acl = wanted.local.acl.take().and_then(|stored| self.source.acl(stored));
+                let copy = had.as_ref().filter(|had| had.has_same_body(&wanted));
+                wanted.local.acl = match copy.filter(|_| self.revised_acl(&wanted, None).is_some()) {
+                    Some(copy) => self.revised_acl(&wanted, Some(copy)).or_else(|| copy.local.acl.clone()),
+                    None => wanted.local.acl.take().and_then(|stored| self.source.acl(stored)),
+                };
                 let pieces = wanted.pieces_beyond(had.as_ref());
                 Some(Write::Put(Box::new(wanted), pieces))
             }

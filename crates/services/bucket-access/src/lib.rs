@@ -14,7 +14,7 @@ pub use lineage::Lineage;
 pub use renaming::renamed_policy;
 pub use settings::{BucketAccess, Settings, SettingsCache, kind, read};
 pub use source_denials::{closed_policy, source_denials};
-pub use withheld::is_withheld;
+pub use withheld::{OTHER_ACCOUNT, copy_for_owner, is_withheld, lets_read};
 
 /// Why a bucket cannot be read or changed.
 #[derive(Debug, thiserror::Error)]

@@ -1,9 +1,9 @@
-//! [`Owners`]: the private objects of other accounts, which keep their owner in a replica or a partner (decision 0030).
+//! [`Owners`]: the objects of other accounts, whose copies give nobody more access than they do (decision 0030).
 
-use bucket_access::{SettingsCache, is_withheld, kind};
+use bucket_access::{OTHER_ACCOUNT, SettingsCache, is_withheld, kind, lets_read};
 use bucket_config::{Document, acl};
 use iam::ObjectOwnership;
-use iam::acl::Acl;
+use iam::acl::{Acl, Grant, Grantee, Permission};
 use replication_client::Peer;
 use replication_wire::Record;
 use replication_wire::protocol::Receive;
@@ -20,6 +20,8 @@ pub(crate) struct Owners {
     account: Option<String>,
     /// Whether they do so only because of an origin. The bucket's own settings then give a copy's owner all objects.
     are_inherited: bool,
+    /// The account that owns the target, if the copies of shared objects get an ACL there.
+    recipient: Option<String>,
 }
 
 impl Owners {
@@ -30,7 +32,7 @@ impl Owners {
         let access = Box::pin(SettingsCache::new(0).access(store, current)).await;
         let are_inherited = access.as_ref().is_ok_and(|access| access.keeps_owners);
         let has_others = access.map_or(true, |access| access.bucket.id != bucket.id || access.has_other_owners());
-        Ok(Self { account: has_others.then(|| bucket.owner.clone()), are_inherited })
+        Ok(Self { account: has_others.then(|| bucket.owner.clone()), are_inherited, recipient: None })
     }
 
     /// Like [`Owners::here`], for a bucket at a site.
@@ -39,8 +41,16 @@ impl Owners {
         let text = settings.configurations.get(&ObjectOwnership::KIND);
         let ownership = text.and_then(|text| <ObjectOwnership as Document>::parse(text.as_bytes(), "").ok());
         // A fork has its ACLs disabled, and still withholds the objects of its origins.
-        let has_others = ownership.is_none_or(|it| it.has_acls()) || settings.configurations.contains_key(&ORIGINS);
-        Ok(Self { account: has_others.then_some(settings.owner), ..Self::default() })
+        let has_acls = ownership.is_none_or(|it| it.has_acls());
+        let are_inherited = !has_acls && settings.configurations.contains_key(&ORIGINS);
+        Ok(Self { account: (has_acls || are_inherited).then_some(settings.owner), are_inherited, recipient: None })
+    }
+
+    /// Lets the copies of shared objects have an ACL at a target of `recipient`. Both sites need level 9 for that.
+    /// A fork treats such objects as its own.
+    pub(crate) async fn sharing_with(self, recipient: impl Future<Output = Result<String>>) -> Result<Self> {
+        let is_needed = self.account.is_some() && !self.are_inherited;
+        Ok(Self { recipient: if is_needed { Some(recipient.await?) } else { None }, ..self })
     }
 
     /// Returns whether `record` is private to another account, although its bucket is a fork with ACLs disabled.
@@ -48,16 +58,68 @@ impl Owners {
         self.are_inherited && record.local.acl.as_deref().is_some_and(|stored| self.acl(stored).is_some())
     }
 
-    /// Returns the ACL for the copy of a version that has the ACL `stored`. It grants nothing, and only keeps the owner
-    /// of an object that another account withholds from the bucket's owner.
-    pub(crate) fn acl(&self, stored: &str) -> Option<String> {
-        if !is_withheld(Some(stored), self.account.as_deref()?) {
-            return None;
-        }
-        // The target refuses a version whose ACL is invalid.
-        let Ok(Acl { owner, .. }) = acl::of_object(stored) else { return Some(stored.to_owned()) };
-        Some(Acl { owner, grants: Vec::new() }.write())
+    /// Returns whether the bucket can have objects of other accounts.
+    pub(crate) fn has_others(&self) -> bool {
+        self.account.is_some()
     }
+
+    /// Returns the ACL for a new copy of a version that has the ACL `stored`, if that belongs to another account. A
+    /// private object keeps its owner, and has no grants.
+    pub(crate) fn acl(&self, stored: &str) -> Option<String> {
+        let account = self.account.as_deref()?;
+        // The target refuses a version whose ACL is invalid.
+        let Ok(acl) = acl::of_object(stored) else { return Some(stored.to_owned()) };
+        if is_withheld(Some(stored), account) {
+            return Some(Acl { grants: Vec::new(), ..acl }.write());
+        }
+        Some(ownerless(&acl, account, self.recipient.as_deref().filter(|_| acl.owner != account)?))
+    }
+
+    /// Returns the ACL that replaces `had` in an existing copy of a version with the ACL `stored`.
+    ///
+    /// An ACL that the object's owner has set at the target stays. In a pair or a failback, that is the original's.
+    pub(crate) fn revised_acl(&self, stored: &str, had: Option<&str>) -> Option<String> {
+        let wanted = self.acl(stored)?;
+        let Some((account, recipient)) = self.account.as_deref().zip(self.recipient.as_deref()) else {
+            return had.is_none().then_some(wanted);
+        };
+        let (source, is_private) = (acl::of_object(stored).ok()?, is_withheld(Some(stored), account));
+        let is_outdated = match had.map(acl::of_object).transpose().ok()? {
+            None => true,
+            Some(copy) if copy.owner == OTHER_ACCOUNT => {
+                permissions(&copy, recipient).ne(permissions(&source, account))
+            }
+            Some(copy) => copy.grants.is_empty() && !is_private && source.owner != OTHER_ACCOUNT,
+        };
+        Some(ownerless(&source, account, recipient)).filter(|new| is_outdated && Some(new.as_str()) != had)
+    }
+}
+
+fn permissions(acl: &Acl, account: &str) -> impl Iterator<Item = Permission> {
+    let own = acl.grants.iter().filter(move |grant| matches!(&grant.grantee, Grantee::Account(id) if id == account));
+    own.map(|grant| grant.permission)
+}
+
+/// Returns the ACL of a copy that belongs to no account. `recipient` gets the grants of `account`, and the owner of the
+/// original may only read.
+fn ownerless(original: &Acl, account: &str, recipient: &str) -> String {
+    let copied = |grant: &Grant| match &grant.grantee {
+        Grantee::Account(id) if id == account => Some((recipient, grant.permission)),
+        _ => lets_read(grant, &original.owner).then_some((original.owner.as_str(), Permission::Read)),
+    };
+    let grants = original.grants.iter().filter_map(copied);
+    let grants = grants.map(|(id, permission)| Grant { grantee: Grantee::Account(id.to_owned()), permission });
+    Acl { owner: OTHER_ACCOUNT.to_owned(), grants: grants.collect() }.write()
+}
+
+/// Returns whether `record` belongs to another account than `bucket_owner`, if its bucket has ACLs enabled.
+pub(crate) fn is_foreign(record: &Record, bucket_owner: &str) -> bool {
+    record.local.acl.as_deref().is_some_and(|stored| acl::of_object(stored).is_ok_and(|acl| acl.owner != bucket_owner))
+}
+
+/// Returns the account that owns the bucket at `peer`.
+pub(crate) async fn owner_there(peer: &Peer) -> Result<String> {
+    Ok(peer.settings().await?.owner)
 }
 
 /// Prepares a local bucket for objects of other accounts, by storing its object ownership. The authorization ignores
@@ -76,7 +138,7 @@ pub(crate) async fn admit_there(peer: &Peer) -> Result<()> {
     let default = || Document::write(&ObjectOwnership::ObjectWriter);
     settings.configurations.entry(ObjectOwnership::KIND).or_insert_with(default);
     match peer.order(&Receive::Protect(settings)).await {
-        // The site refuses such objects from this key too, and the others must still be sent.
+        // The site refuses private objects from this key too. A bucket with a policy respects the other owners anyway.
         Err(error) if !error.has_code("AccessDenied") => Err(error.into()),
         _ => Ok(()),
     }

@@ -185,6 +185,15 @@ impl<'a> PlainCopy<'a> {
         let hash = blake3::hash(&message::encode(&(&etag, size, headers, user_metadata, tags)));
         let new_mark = format!("{own}{}", &hash.to_hex()[..32]);
         let is_skipped = store.keys().check_customer_key(&wanted, None).await.is_err();
+        if !is_skipped && wanted.acl.as_deref().and_then(|stored| self.source.owners.acl(stored)).is_some() {
+            return Err(Error::Invalid(if mark.is_some() {
+                "the object is now private to another account, but the plain target has a copy: delete the object, or \
+                 disable the ACLs of the bucket"
+            } else {
+                "the object is private to another account, which a plain target cannot record: disable the ACLs of the \
+                 bucket"
+            }));
+        }
         match (&had, mark) {
             // The upload may have stored the object without its tags. The key fails until the target accepts them.
             (Some(had), Some(mark))
@@ -198,12 +207,6 @@ impl<'a> PlainCopy<'a> {
                 Err(Error::Invalid("another client has written this key at the target: delete the object there"))
             }
             _ => {
-                if wanted.acl.as_deref().and_then(|stored| self.source.owners.acl(stored)).is_some() {
-                    return Err(Error::Invalid(
-                        "the object is private to another account, which a plain target cannot record: disable the \
-                         ACLs of the bucket",
-                    ));
-                }
                 if let Some(had) = &had {
                     self.check_dispensable(had.size).await?;
                 }

@@ -17,7 +17,7 @@ use crate::divergence::{self, Divergence};
 use crate::error::{Error, Result};
 use crate::link::{Base, Existing, Link};
 use crate::losses::{Losses, Origin};
-use crate::owners::{Owners, admit_there};
+use crate::owners::{Owners, admit_there, owner_there};
 use crate::plain::{self, PlainCopy};
 use crate::site::{Connection, Sites};
 use crate::source::{self, Rules, Selection};
@@ -412,6 +412,10 @@ impl Round<'_> {
         let sse_c = if has_omitted { SseC::Omitted } else { self.sse_c().await? };
         let compares_all = sse_c == SseC::Copied && link.base.is_none();
         let preserved_at = if compares_all { last_preserved(&self.target.peer).await? } else { None };
+        let mut owners = Owners::here(store, bucket).await?;
+        if sse_c == SseC::Copied {
+            owners = owners.sharing_with(owner_there(&self.target.peer)).await?;
+        }
         Ok(Selection {
             store,
             bucket,
@@ -422,7 +426,7 @@ impl Round<'_> {
             losses: Losses::of(Origin::Here(store, bucket)),
             sse_c,
             preserved_at,
-            owners: Owners::here(store, bucket).await?,
+            owners,
         })
     }
 

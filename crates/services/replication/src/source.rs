@@ -129,6 +129,10 @@ impl Source for Selection<'_> {
     fn acl(&self, stored: String) -> Option<String> {
         self.owners.acl(&stored)
     }
+
+    fn revised_acl(&self, stored: &str, had: Option<&str>) -> Option<String> {
+        self.owners.revised_acl(stored, had)
+    }
 }
 
 /// Returns whether all versions of a local bucket are readable. The cost is bounded, so every round can call this.

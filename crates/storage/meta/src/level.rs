@@ -162,6 +162,9 @@ pub const SAVED_DENIALS: FeatureLevel = 9;
 /// The feature level from which every storage node marks a removed disk before it adds the disk again.
 pub const REUSE_MARKS: FeatureLevel = 9;
 
+/// The feature level from which the copy of another account's object follows the ACL of its original in a pair too.
+pub const COPIED_ACLS: FeatureLevel = 9;
+
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 

@@ -6,7 +6,7 @@ use replication::{Existing, Overwrites};
 use s3_wire::sites::TargetState;
 use serde_json::json;
 
-use super::{Clusters, rule};
+use super::{Clusters, SITE, rule};
 use crate::door::Door;
 use crate::restrictions::{ann, document, for_principal, reads, statement, store_for_other_account, succeed};
 
@@ -46,6 +46,111 @@ async fn a_partner_withholds_the_private_objects_of_another_account() {
         assert_eq!(clusters.round().await, TargetState::Proven);
         assert_eq!(reads_foreign(to, &ann).await, [403, 200]);
     }
+}
+
+/// Sets the canned `acl` of the shared object, as the account that owns it.
+async fn share(door: &Door, acl: &str) {
+    succeed(door.put("/bucket/given?acl").header("x-amz-acl", acl).by_other()).await;
+}
+
+/// Returns the statuses of anonymous reads of an own object and the shared one, under a public policy.
+async fn reads_in_public(door: &Door) -> [u16; 2] {
+    let public = for_principal("*", statement("Allow", "s3:GetObject", "bucket/*"));
+    succeed(door.put("/bucket?policy").body(document(&[public]))).await;
+    let read = async |key| door.get(&format!("/bucket/{key}")).anonymously().send().await.status.as_u16();
+    [read("menu").await, read("given").await]
+}
+
+#[tokio::test]
+async fn the_copy_of_a_shared_object_follows_its_acl_and_is_no_more_public_than_the_original() {
+    for (is_pair, is_sent) in [(false, true), (true, true), (true, false)] {
+        let clusters = Clusters::open().await;
+        let (from, to) = if is_sent { (&clusters.here, &clusters.there) } else { (&clusters.there, &clusters.here) };
+        let ann = ann(to).await;
+        from.store("menu", "1").await;
+        store_for_other_account(from).await;
+        if is_pair {
+            clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+        } else {
+            clusters.link(rule(), Existing::Refuse).await.unwrap();
+        }
+        assert_eq!(clusters.round().await, TargetState::Proven);
+        for (acl, is_tagged, status) in [
+            ("private", false, 403),
+            ("bucket-owner-full-control", false, 200),
+            ("private", true, 403),
+            ("bucket-owner-read", false, 200),
+        ] {
+            if is_tagged {
+                succeed(from.put("/bucket/given?tagging").body(tags("a", "b"))).await;
+            }
+            share(from, acl).await;
+            let original = from.get("/bucket/given?acl").by_other().send().await.text().to_owned();
+            for _ in 0..2 {
+                let outcome = (clusters.round().await, reads_foreign(to, &ann).await);
+                assert_eq!(outcome, (TargetState::Proven, [403, status]), "{acl}, {is_pair}, {is_sent}");
+            }
+            succeed(to.get("/bucket/given").by_other()).await;
+            assert_eq!(from.get("/bucket/given?acl").by_other().send().await.text(), original);
+        }
+        if !is_pair {
+            clusters.network.peer("bucket").promote_with_settings().await.unwrap();
+        }
+        assert_eq!([reads_in_public(from).await, reads_in_public(to).await], [[200, 403]; 2]);
+    }
+}
+
+#[tokio::test]
+async fn a_new_pair_of_equal_buckets_sends_an_earlier_revocation() {
+    for is_sent in [true, false] {
+        let clusters = Clusters::open().await;
+        let (from, to) = if is_sent { (&clusters.here, &clusters.there) } else { (&clusters.there, &clusters.here) };
+        let ann = ann(to).await;
+        store_for_other_account(from).await;
+        clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+        assert_eq!(clusters.round().await, TargetState::Proven);
+        Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap();
+        share(from, "private").await;
+        clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+        assert_eq!((clusters.round().await, reads_foreign(to, &ann).await), (TargetState::Proven, [403, 403]));
+    }
+}
+
+#[tokio::test]
+async fn the_copy_of_a_shared_object_loses_the_permissions_that_its_original_withdraws() {
+    let clusters = Clusters::open().await;
+    store_for_other_account(&clusters.here).await;
+    clusters.link(rule(), Existing::Refuse).await.unwrap();
+    for (acl, status) in [("bucket-owner-full-control", 200), ("bucket-owner-read", 403)] {
+        share(&clusters.here, acl).await;
+        assert_eq!(clusters.round().await, TargetState::Proven);
+        assert_eq!(clusters.there.get("/bucket/given?acl").send().await.status, status, "{acl}");
+    }
+}
+
+#[tokio::test]
+async fn a_copy_that_outlives_its_original_does_not_get_its_grants() {
+    let clusters = Clusters::open().await;
+    let (here, there) = (&clusters.here, &clusters.there);
+    let grant = format!("id=\"{}\"", here.other_account().canonical_id());
+    succeed(here.put("/bucket/menu").header("x-amz-grant-read", &grant).body("1")).await;
+    clusters.link(ReplicationRule { removes: false, sends_markers: false, ..rule() }, Existing::Refuse).await.unwrap();
+    clusters.round().await;
+    succeed(here.delete("/bucket/menu")).await;
+    clusters.round().await;
+    succeed(there.get("/bucket/menu")).await;
+    assert_eq!(there.get("/bucket/menu").by_other().send().await.status, 403);
+}
+
+#[tokio::test]
+async fn a_plain_target_reports_the_copy_of_an_object_that_has_become_private() {
+    let clusters = Clusters::open_with(|options| options.plain = true).await;
+    store_for_other_account(&clusters.here).await;
+    succeed(clusters.here.delete("/bucket/theirs")).await;
+    clusters.link(rule(), Existing::Refuse).await.unwrap();
+    assert_ne!(clusters.round().await, TargetState::Failing);
+    share(&clusters.here, "private").await;
+    assert_eq!(clusters.round().await, TargetState::Failing);
 }
 
 fn tags(name: &str, value: &str) -> String {
@@ -101,6 +206,29 @@ async fn a_closed_replica_gets_the_tags_of_its_source_when_its_policy_is_deleted
     }
     assert_eq!((clusters.round().await, reads(there, &ann, "bucket").await), (TargetState::Proven, [200, 200]));
     assert!(!there.get("/bucket?tagging").send().await.text().contains("class"), "the tags follow the source");
+}
+
+#[tokio::test]
+async fn a_replica_with_its_own_abac_keeps_its_tags_and_loses_those_that_its_source_removes() {
+    for has_own_tag in [true, false] {
+        let clusters = with_denial_by_tag().await;
+        let (here, there) = (&clusters.here, &clusters.there);
+        let has = async |name| there.get("/bucket?tagging").send().await.text().contains(name);
+        if has_own_tag {
+            succeed(there.put("/bucket?tagging").body(tags("site", "tokyo"))).await;
+        }
+        succeed(there.put("/bucket?abac").body(ABAC)).await;
+        clusters.link(rule(), Existing::Refuse).await.unwrap();
+        clusters.round().await;
+        if has_own_tag {
+            succeed(there.delete("/bucket?policy")).await;
+        }
+        assert_eq!([has("class").await, has("tokyo").await], [true, has_own_tag]);
+        succeed(here.put("/bucket?abac").body(ABAC.replace("Enabled", "Disabled"))).await;
+        succeed(here.delete("/bucket?tagging")).await;
+        clusters.round().await;
+        assert_eq!([has("class").await, has("tokyo").await], [false, has_own_tag]);
+    }
 }
 
 #[tokio::test]

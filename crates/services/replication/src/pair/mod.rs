@@ -14,6 +14,7 @@
 //! * `repair` restores unreadable versions from the partner.
 //! * `lifecycle` compares the rules of both buckets before they become a pair.
 
+mod acls;
 mod buckets;
 mod conflicts;
 mod failures;

@@ -20,10 +20,10 @@ use super::failures::Failures;
 use super::marks::{self, Mark};
 use super::order::{self, Rise};
 use super::retention::Defaults;
-use super::{BySide, Pair, Side, Undelivered, conflicts};
+use super::{BySide, Pair, Side, Undelivered, acls, conflicts};
 use crate::error::{Error, Result};
 use crate::losses::{KEPT, Losses};
-use crate::owners::Owners;
+use crate::owners::{Owners, is_foreign};
 use crate::stored::Stored;
 
 /// Maximum number of times a version is merged again because the target's version changed concurrently.
@@ -138,7 +138,8 @@ impl<'a> Pass<'a> {
 
     /// Makes this pass the return pass of `unfinished`, which merges in the opposite direction.
     pub(super) fn against(self, unfinished: Unfinished) -> Self {
-        let last = |side: Side| self.pair.value.progress.last[side].as_ref().map(|last| last.snapshot);
+        // An abandoned pass has forgotten the ACLs that it has failed to send, so all versions are compared after it.
+        let last = |side: Side| Some(self.pair.value.progress.last[side].as_ref().filter(|it| it.ended != 0)?.snapshot);
         let previous = last(Side::Here).zip(last(Side::There)).map(|(here, there)| BySide::new(here, there));
         let (source, base, returns) = (self.source.other(), Some(unfinished.snapshot), Some(unfinished.binding));
         let losses = self.buckets.losses(source);
@@ -194,8 +195,12 @@ impl<'a> Pass<'a> {
         spans
     }
 
-    /// Returns whether the site's versions in a range differ from `ours`. Only a digest is transferred.
+    /// Returns whether the site's versions in a range may differ from `ours`. Only a digest is transferred.
     async fn differs(&self, range: &Span, ours: Vec<Change>) -> Result<bool> {
+        // Digests omit ACLs.
+        if ours.iter().flat_map(|it| &it.after).any(|record| is_foreign(record, &self.buckets.here.owner)) {
+            return Ok(true);
+        }
         let ours = self.buckets.sites.env.blocking(move || SetDigest::of(&ours)).await;
         Ok(self.buckets.compute_digest(Side::There, range.clone()).await?.readable() != ours.readable())
     }
@@ -225,7 +230,7 @@ impl<'a> Pass<'a> {
 
     /// Delivers to the target those candidate versions that the source has changed.
     async fn examine(&mut self, candidates: Candidates) -> Result<()> {
-        let (mut news, differences) = self.find_news(candidates).await?;
+        let (mut news, differences, unchanged) = self.find_news(candidates).await?;
         self.reached.add(&self.buckets.sites.env.blocking(move || SetDigest::of(&differences)).await);
         if self.task == Task::Carry {
             return self.carry(news).await;
@@ -234,23 +239,28 @@ impl<'a> Pass<'a> {
         while !news.is_empty() {
             (news, attempt) = (self.deliver(news, attempt).await?, attempt + 1);
         }
-        Ok(())
+        let (written, failed) =
+            acls::follow(self.buckets, (self.source, self.snapshot), self.binding, unchanged).await?;
+        self.written += written as u64;
+        if failed.is_empty() { Ok(()) } else { self.fail_all(failed).await }
     }
 
     /// Returns the candidate versions that the source has changed, and how its snapshot differs from the merge base.
-    async fn find_news(&self, mut candidates: Candidates) -> Result<(Vec<News>, Vec<Change>)> {
+    /// Also returns the source's other candidates that have an ACL.
+    async fn find_news(&self, mut candidates: Candidates) -> Result<(Vec<News>, Vec<Change>, Vec<Record>)> {
         let (source, target) = (self.source, self.source.other());
         self.complete(&mut candidates, source, self.snapshot).await?;
         match self.base {
             Some(base) => self.complete(&mut candidates, target, base).await?,
             None => candidates.values_mut().for_each(|sides| sides[target] = None),
         }
-        let (mut differences, mut news) = (Vec::new(), Vec::new());
+        let (mut differences, mut news, mut with_acls) = (Vec::new(), Vec::new(), Vec::new());
         for (name, mut sides) in candidates {
             let [before, after] = [target, source].map(|side| sides[side].take().flatten().filter(Record::is_readable));
             let before = before.filter(|record| self.returns.is_some() || self.was_shared(record));
             let own_base = self.own_base(&name).filter(|_| self.returns.is_none());
             let base = own_base.unwrap_or_else(|| before.clone());
+            with_acls.extend(after.iter().filter(|record| record.local.acl.is_some()).cloned());
             if !is_same(&base, &after) {
                 news.push(News { name, base, source: after.clone(), failure: None, mark: None });
             }
@@ -259,7 +269,8 @@ impl<'a> Pass<'a> {
         if let Some(binding) = self.returns.filter(|_| !news.is_empty()) {
             self.restore_bases(&mut news, binding).await?;
         }
-        Ok((news, differences))
+        with_acls.retain(|record| news.binary_search_by(|it| it.name.cmp(&record.name)).is_err());
+        Ok((news, differences, with_acls))
     }
 
     /// Returns whether the last completed pass has covered this record of its snapshot. The other side never had an
@@ -466,18 +477,15 @@ impl<'a> Pass<'a> {
     /// Preserves versions that lose conflicts, then writes the planned changes. Returns the versions that failed.
     async fn write(&mut self, steps: Vec<Step>) -> Result<Vec<News>> {
         let (mut writes, mut sent, mut lost) = (Vec::new(), BTreeMap::new(), BySide::<Vec<Record>>::default());
-        let owners = match self.source {
-            _ if steps.iter().all(|step| step.new_acl().is_none()) => Owners::default(),
-            Side::Here => Owners::here(&self.buckets.sites.store, self.buckets.here).await?,
-            Side::There => Owners::there(&self.buckets.there).await?,
-        };
+        let has_acls = steps.iter().flat_map(|step| &step.news.source).any(|record| record.local.acl.is_some());
+        let owners = if has_acls { acls::owners(self.buckets, self.source).await? } else { Owners::default() };
         for step in steps {
-            let acl = step.new_acl().and_then(|stored| owners.acl(stored));
+            let acl = step.acl(&owners);
             let Step { news, had, merged: Merged { record, losers } } = step;
             lost[self.source].extend(losers.contains(&Loser::Source).then(|| news.source.clone()).flatten());
             lost[self.source.other()].extend(losers.contains(&Loser::Target).then(|| had.clone()).flatten());
             // A conflict that changes nothing is written too. Its receipt keeps a repeated pass from counting it again.
-            if !is_same(&record, &had) || !losers.is_empty() {
+            if !is_same(&record, &had) || !losers.is_empty() || acl.is_some() {
                 writes.push(swap(news.name.clone(), had.as_ref(), record, acl));
                 sent.insert(news.name.clone(), (news, had.as_ref().map(Record::stamp)));
             }
@@ -527,9 +535,13 @@ impl Step {
         self.merged.record.as_ref().is_some_and(|record| had.is_none_or(|had| !had.has_same_body(record)))
     }
 
-    /// Returns the source's ACL of a version that the target does not have.
-    fn new_acl(&self) -> Option<&str> {
-        self.news.source.as_ref().filter(|_| self.is_new())?.local.acl.as_deref()
+    /// Returns the ACL that the target's version gets.
+    fn acl(&self, owners: &Owners) -> Option<String> {
+        let source = self.news.source.as_ref().filter(|_| self.merged.record.is_some())?;
+        match &self.had {
+            Some(had) if !self.is_new() => acls::revised(owners, source, had),
+            _ => owners.acl(source.local.acl.as_deref()?),
+        }
     }
 }
 
@@ -545,8 +557,8 @@ fn is_same(one: &Option<Record>, other: &Option<Record>) -> bool {
 }
 
 /// Returns the write that replaces `had` by `record`, with `acl` in place of its own. Without the source bucket's
-/// settings, that one could grant public access. A version that the target has keeps its ACL.
-fn swap(name: Name, had: Option<&Record>, mut record: Option<Record>, acl: Option<String>) -> Write {
+/// settings, that one could grant public access. Without `acl`, an existing version keeps its ACL.
+pub(super) fn swap(name: Name, had: Option<&Record>, mut record: Option<Record>, acl: Option<String>) -> Write {
     if let Some(record) = &mut record {
         record.local.acl = acl;
     }

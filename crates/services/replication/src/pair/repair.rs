@@ -3,7 +3,7 @@
 use replication_client::{Failed, ReadabilityStatus, Remedy, Repair};
 use replication_wire::protocol::{FencingToken, SnapshotPin, Swap, Write};
 use replication_wire::readability::{Depth, Inspection, Position};
-use replication_wire::{Name, Record};
+use replication_wire::{Name, Piece, Record};
 
 use super::buckets::Buckets;
 use super::{BySide, Pair, Side};
@@ -69,7 +69,9 @@ pub(super) fn require_readable(pair: &Pair, readabilities: &BySide<ReadabilitySt
 /// Turns the replacement of an unreadable version into a compare-and-swap, because clients may change the version
 /// meanwhile.
 fn conditional(write: Write) -> Write {
-    let Write::Put(had, pieces) = write else { return write };
+    let Write::Put(mut had, pieces) = write else { return write };
+    // Stamps omit ACLs. A version that keeps its body also keeps its present ACL.
+    had.local.acl.take_if(|_| pieces.iter().all(|(piece, _)| *piece != Piece::Body));
     let (name, expected) = (had.name.clone(), Some(had.stamp()));
     Write::Swap(Box::new(Swap { name, expected, record: Some(*had), pieces }))
 }

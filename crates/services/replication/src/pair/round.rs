@@ -18,6 +18,7 @@ use super::pass::{Pass, Unfinished};
 use super::start::{self, Relation};
 use super::{BySide, Ended, Pair, Progress, Side, holder, recovery, repair};
 use crate::error::{Error, Result, UNREADABLE};
+use crate::owners::Owners;
 use crate::site::Sites;
 use crate::stored::Stored;
 
@@ -147,7 +148,9 @@ impl Round<'_> {
         let pinned = self.buckets.sites.store.snapshots().find(self.buckets.here, &snapshot.name()).await?;
         let (taken, ended) = (pinned.bucket.created.0, self.now());
         let last = |side| Some(Ended { snapshot, taken, ended, set_digest: digests[side].clone(), failed: Vec::new() });
-        let last = BySide::new(last(Side::Here), last(Side::There));
+        // Digests omit ACLs. Without a last pass from this side, both sides compare all versions once.
+        let has_acls = Owners::here(&self.buckets.sites.store, self.buckets.here).await?.has_others();
+        let last = BySide::new(last(Side::Here).filter(|_| !has_acls), last(Side::There));
         (self.pair.value.progress, self.pair.value.is_made) =
             (Progress { last, site_round, ..Progress::default() }, true);
         self.save().await?;

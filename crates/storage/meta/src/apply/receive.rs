@@ -183,8 +183,9 @@ fn amend(draft: &mut Draft<'_>, key: &Key<'_>, mut old: ObjectRecord, new: &Rece
     if key.has_lock {
         lock::set_retention(draft, &mut old.lock, lock.retention, Governance::Bypassed)?;
     }
-    // ACLs are not replicated between paired buckets: each side keeps its own.
-    let acl = if key.site.is_some() { old.acl.take() } else { acl };
+    // Each side of a pair keeps its own ACL, unless the version is the copy of another account's object.
+    let is_kept = key.site.is_some() && (acl.is_none() || draft.view().level() < level::COPIED_ACLS);
+    let acl = if is_kept { old.acl.take() } else { acl };
     Ok(ObjectRecord { tags, acl, lock, annotations: new.annotations.len() as u64, ..old })
 }
 

@@ -1,11 +1,12 @@
 //! The receiving side of replication and of restores from a backup (`docs/formats/canonical.md`).
 
+use bucket_access::copy_for_owner;
 use bucket_config::{BucketEncryption, acl, tags};
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream};
-use replication_wire::Record;
 use replication_wire::message::{self, Malformed};
 use replication_wire::protocol::{Acquire, BATCH_COUNT_MAX, FencingToken, MESSAGE_SIZE_MAX, Outcomes, Receive, Write};
+use replication_wire::{Piece, Record};
 use store::bucket::Hlc;
 use store::replication::Payload;
 
@@ -148,7 +149,7 @@ impl<'a> Receiver<'a> {
         Ok(written.into_iter().map(|written| Some(written.err()?.message().to_owned())).collect())
     }
 
-    async fn write(&self, binding: FencingToken, write: Write, payload: Payload) -> Result<()> {
+    async fn write(&self, binding: FencingToken, mut write: Write, payload: Payload) -> Result<()> {
         if !self.may_write_catalog {
             catalog::refuse_replicated(self.frontend, &self.access.bucket, &write).await?;
         }
@@ -162,7 +163,10 @@ impl<'a> Receiver<'a> {
                     return Err(Error::with_message(ErrorCode::AccessDenied, message));
                 }
             }
-            _ => write.record().into_iter().try_for_each(|record| self.check(record))?,
+            _ => {
+                write.record().into_iter().try_for_each(|record| self.check(record))?;
+                self.limit_acl(&mut write).await?;
+            }
         }
         let protection = self.access.settings.encryption.as_ref().and_then(BucketEncryption::protection);
         Ok(self.frontend.store.records().receive((&self.access.bucket, binding), &write, protection, payload).await?)
@@ -173,12 +177,40 @@ impl<'a> Receiver<'a> {
         let place = Hlc::from_bits(record.name.id.map(|(time, _)| time).or(record.place).unwrap_or_default());
         let is_ahead = self.frontend.env.clock.now().0 + AHEAD_MILLIS_MAX < place.millis().0
             && !self.frontend.store.records().confines_future_ids();
-        if (is_ahead || record.local.acl.is_some()) && !self.is_operator {
-            let message = "Only the root user may send an ACL, such as that of another account's private object, or a \
-                           version ID more than an hour in the future.";
+        if is_ahead && !self.is_operator {
+            let message = "Only the root user may send a version ID more than an hour in the future.";
             return Err(Error::with_message(ErrorCode::AccessDenied, message));
         }
         check_record(record)
+    }
+
+    /// Keeps `write` from taking an object from its owner, or giving another account access, unless the operator has
+    /// sent an ACL.
+    async fn limit_acl(&self, write: &mut Write) -> Result<()> {
+        let (bucket, has_body) = (&self.access.bucket, write.pieces().iter().any(|(piece, _)| *piece == Piece::Body));
+        let clears_acl = !has_body && matches!(write, Write::Put(..));
+        let Some(Record { name, local, object: Some(_), .. }) = write.record_mut() else { return Ok(()) };
+        let is_harmless = if local.acl.is_some() { self.is_operator } else { !clears_acl };
+        if is_harmless {
+            return Ok(());
+        }
+        let mut existing = None;
+        if !has_body {
+            let found = self.frontend.store.records().look_up(bucket, None, vec![name.clone()]).await?;
+            existing = found.into_iter().find_map(|it| it.record?.local.acl);
+        }
+        let Some(sent) = &mut local.acl else {
+            local.acl = existing.filter(|stored| acl::of_object(stored).is_ok_and(|acl| acl.owner != bucket.owner));
+            return Ok(());
+        };
+        if existing.as_ref() == Some(sent) {
+            return Ok(());
+        }
+        let is_replaceable = existing.is_none_or(|acl| copy_for_owner(&acl, &bucket.owner).is_some());
+        let message = "Only the root user may send an ACL, such as that of another account's private object.";
+        let limited = copy_for_owner(sent, &bucket.owner).filter(|_| is_replaceable);
+        *sent = limited.ok_or_else(|| Error::with_message(ErrorCode::AccessDenied, message))?;
+        Ok(())
     }
 }
 
