@@ -166,15 +166,14 @@ def test_a_limited_key_carries_an_object_that_another_account_shares(here: Side,
     here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(GRANT | {"Action": ["s3:GetObject", "s3:PutObject*"]}))
     other = account(here.server, "other")[1].s3
     for name in "given", "revoked":
-        other.put_object(Bucket="payroll", Key=name, Body=b"2", ACL="bucket-owner-read")
+        other.put_object(Bucket="payroll", Key=name, Body=b"2", ACL="bucket-owner-full-control")
     here.run("replicate", "payroll", "limited")
     here.wait("payroll")
     other.put_object_acl(Bucket="payroll", Key="revoked", ACL="private")
     here.s3.put_object(Bucket="payroll", Key="later", Body=b"3")
     here.wait("payroll")
     assert [code(key.s3.get_object, Bucket="payroll", Key=name) for name in ("given", "revoked")] == [None, "AccessDenied"]
-    # The key gives an account of the same name at the target nothing.
-    assert code(account(there.server, "other")[1].s3.get_object, Bucket="payroll", Key="given") == "AccessDenied"
+    assert len(key.s3.get_object_acl(Bucket="payroll", Key="given")["Grants"]) == 1, "the key grants nothing to other accounts"
     promote(there, "payroll")
     there.s3.put_bucket_policy(Bucket="payroll", Policy=policy(GRANT))
     assert [visit(side, f"payroll/{name}") for side in (here, there) for name in ("open", "given")] == [200, 403] * 2

@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use env::Clock;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use http::{HeaderMap, HeaderName, HeaderValue};
-use replication_client::{Bytestream, Failures, Peer};
+use replication_client::{Bytestream, Failures, Peer, Source};
 use replication_wire::message;
 use replication_wire::protocol::FencingToken;
 use s3_client::{Checksum, ChecksumKind, Details, Histories, KeyRange, ObjectName, Part, Upload};
@@ -78,7 +78,26 @@ impl<'a> PlainCopy<'a> {
     pub(crate) async fn changes(&self) -> Result<Failures> {
         let Selection { store, bucket, span, .. } = self.source;
         let Some(base) = &span.from else { return Ok(Failures::default()) };
-        self.changes_since(&store.snapshots().find(bucket, base).await?.bucket).await
+        let mut failures = self.changes_since(&store.snapshots().find(bucket, base).await?.bucket).await?;
+        if self.source.owners.has_others() {
+            self.acl_changes(&mut failures).await?;
+        }
+        Ok(failures)
+    }
+
+    /// Reconciles the keys of which only the ACL has changed since the base. A diff of snapshots omits them.
+    async fn acl_changes(&self, failures: &mut Failures) -> Result<()> {
+        let mut after = None;
+        loop {
+            let page = self.source.page(after).await?;
+            let both = page.changes.into_iter().filter_map(|change| change.before.zip(change.after));
+            let changed = both.filter(|(old, new)| old.is_same(new) && old.local.acl != new.local.acl);
+            self.settle_all(changed.map(|(_, new)| new.name.key).collect(), failures).await?;
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
     }
 
     async fn changes_since(&self, earlier: &Bucket) -> Result<Failures> {

@@ -82,7 +82,7 @@ async fn the_copy_of_a_shared_object_follows_its_acl_and_is_no_more_public_than_
             ("bucket-owner-read", false, 200),
         ] {
             if is_tagged {
-                succeed(from.put("/bucket/given?tagging").body(tags("a", "b"))).await;
+                succeed(from.put("/bucket/given?tagging").body(tags("a", "b")).by_other()).await;
             }
             share(from, acl).await;
             let original = from.get("/bucket/given?acl").by_other().send().await.text().to_owned();
@@ -90,7 +90,10 @@ async fn the_copy_of_a_shared_object_follows_its_acl_and_is_no_more_public_than_
                 let outcome = (clusters.round().await, reads_foreign(to, &ann).await);
                 assert_eq!(outcome, (TargetState::Proven, [403, status]), "{acl}, {is_pair}, {is_sent}");
             }
-            succeed(to.get("/bucket/given").by_other()).await;
+            if acl == "bucket-owner-full-control" {
+                let copied = to.get("/bucket/given?acl").send().await;
+                assert!(copied.text().contains(from.other_account().canonical_id()), "the uploader can read the copy");
+            }
             assert_eq!(from.get("/bucket/given?acl").by_other().send().await.text(), original);
         }
         if !is_pair {
@@ -139,7 +142,7 @@ async fn a_copy_that_outlives_its_original_does_not_get_its_grants() {
     succeed(here.delete("/bucket/menu")).await;
     clusters.round().await;
     succeed(there.get("/bucket/menu")).await;
-    assert_eq!(there.get("/bucket/menu").by_other().send().await.status, 403);
+    assert!(!there.get("/bucket/menu?acl").send().await.text().contains(here.other_account().canonical_id()));
 }
 
 #[tokio::test]

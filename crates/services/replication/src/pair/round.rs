@@ -89,13 +89,17 @@ impl Round<'_> {
     }
 
     /// Runs replication passes in alternating directions. The first `forced` ones run even if both sides are the same.
-    async fn take_turns(&mut self, forced: usize) -> Result<()> {
+    async fn take_turns(&mut self, mut forced: usize) -> Result<()> {
         for count in 0..PASSES_MAX {
             let mut found = self.buckets.inspect(&self.pair.value).await?;
             self.doubt(&found)?;
             let progress = &self.pair.value.progress;
             if progress.base().is_none() && progress.open.is_none() {
                 found = Box::pin(self.find_base(found)).await?;
+                let progress = &self.pair.value.progress;
+                if progress.base().is_some() && progress.agreed().is_none() {
+                    forced = Side::BOTH.len();
+                }
             }
             let has_tried_both = 2 <= count && self.pair.value.progress.failed().next().is_some();
             if has_tried_both || (forced <= count && self.is_idle().await?) {
