@@ -191,10 +191,14 @@ impl<'a> Buckets<'a> {
 
     /// Returns whether the snapshot `since` still exists and the bucket has not changed since.
     pub(super) async fn is_unchanged(&self, side: Side, since: SnapshotPin) -> Result<bool> {
-        Ok(match side {
-            Side::Here => self.sites.is_unchanged(self.here, since).await?,
-            Side::There => self.there.is_unchanged(since).await?,
-        } == Some(true))
+        if side == Side::Here {
+            return Ok(self.sites.is_unchanged(self.here, since).await? == Some(true));
+        }
+        // A digest would not show the change of an ACL.
+        match self.there.changes(&Span { from: Some(since.name()), ..Span::default() }).await {
+            Err(error) if error.has_code("NoSuchBucket") => Ok(false),
+            page => Ok(page?.is_empty()),
+        }
     }
 
     /// Looks up each version name in `snapshot`, or in the live bucket if that is `None`.
