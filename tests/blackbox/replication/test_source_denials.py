@@ -159,23 +159,26 @@ def test_an_older_partner_without_a_policy_gets_no_denied_objects(here: Side, tm
         older.server.stop()
 
 
-def test_a_limited_key_carries_an_object_that_another_account_shares(here: Side, there: Side) -> None:
+@pytest.mark.parametrize("flags", [(), ("--two-way", "--last-writer-wins")], ids=["replica", "partner"])
+def test_a_limited_key_carries_an_object_that_another_account_shares(here: Side, there: Side, flags: tuple[str, ...]) -> None:
     key = there.root.user("site", allow(["s3:*", "stonecrop:*"]))
     add_site(here.run, "limited", there.server.endpoint, keys=(key.access_key, key.secret_key))
     here.bucket({"open": b"1"}, "payroll")
-    here.s3.put_bucket_policy(Bucket="payroll", Policy=policy(GRANT | {"Action": ["s3:GetObject", "s3:PutObject*"]}))
     other = account(here.server, "other")[1].s3
+    here.s3.put_bucket_acl(Bucket="payroll", GrantWrite=f'id="{other.list_buckets()["Owner"]["ID"]}"')
     for name in "given", "revoked":
         other.put_object(Bucket="payroll", Key=name, Body=b"2", ACL="bucket-owner-full-control")
-    here.run("replicate", "payroll", "limited")
+    here.run("replicate", "payroll", "limited", *flags)
     here.wait("payroll")
     other.put_object_acl(Bucket="payroll", Key="revoked", ACL="private")
     here.s3.put_object(Bucket="payroll", Key="later", Body=b"3")
     here.wait("payroll")
     assert [code(key.s3.get_object, Bucket="payroll", Key=name) for name in ("given", "revoked")] == [None, "AccessDenied"]
     assert len(key.s3.get_object_acl(Bucket="payroll", Key="given")["Grants"]) == 1, "the key grants nothing to other accounts"
-    promote(there, "payroll")
-    there.s3.put_bucket_policy(Bucket="payroll", Policy=policy(GRANT))
+    if not flags:
+        promote(there, "payroll")
+    for side in here, there:
+        side.s3.put_bucket_policy(Bucket="payroll", Policy=policy(GRANT))
     assert [visit(side, f"payroll/{name}") for side in (here, there) for name in ("open", "given")] == [200, 403] * 2
 
 

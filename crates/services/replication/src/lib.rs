@@ -52,6 +52,7 @@ mod takeover;
 
 pub use error::{Error, Result};
 pub use link::Existing;
+pub use owners::admit_owners;
 pub use pair::Overwrites;
 pub use pause::Pauses;
 pub use site::{RecordCheck, Sites};

@@ -124,21 +124,25 @@ pub(crate) async fn owner_there(peer: &Peer) -> Result<String> {
 
 /// Prepares a local bucket for objects of other accounts, by storing its object ownership. The authorization ignores
 /// the owners of objects in a bucket that has never been configured.
-pub(crate) async fn admit_here(store: &Store, bucket: &Bucket) -> Result<()> {
+///
+/// # Errors
+///
+/// [`Error::Store`](crate::Error::Store).
+pub async fn admit_owners(store: &Store, bucket: &Bucket) -> Result<()> {
     let (buckets, kind) = (store.buckets(), kind::<ObjectOwnership>());
     let stored = buckets.configuration(bucket, kind).await?.map(Vec::from);
     let text = stored.unwrap_or_else(|| Document::write(&ObjectOwnership::ObjectWriter).into_bytes());
     Ok(buckets.set_configuration(bucket, kind, Some(text)).await?)
 }
 
-/// Like [`admit_here`], for a bucket at a site.
+/// Like [`admit_owners`], for a bucket at a site.
 pub(crate) async fn admit_there(peer: &Peer) -> Result<()> {
     let mut settings = peer.settings().await?;
     settings.configurations.retain(|kind, _| *kind == ObjectOwnership::KIND);
     let default = || Document::write(&ObjectOwnership::ObjectWriter);
     settings.configurations.entry(ObjectOwnership::KIND).or_insert_with(default);
     match peer.order(&Receive::Protect(settings)).await {
-        // The site refuses private objects from this key too. A bucket with a policy respects the other owners anyway.
+        // The site prepares the bucket itself for the ACLs that it accepts from such a key.
         Err(error) if !error.has_code("AccessDenied") => Err(error.into()),
         _ => Ok(()),
     }

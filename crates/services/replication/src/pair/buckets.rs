@@ -20,7 +20,7 @@ use store::{BodyError, StreamBody};
 use super::{BySide, Pair, Side};
 use crate::error::{Error, Result};
 use crate::losses::{Losses, Origin};
-use crate::owners::{admit_here, admit_there};
+use crate::owners::{admit_owners, admit_there};
 use crate::site::{Connection, Sites};
 use crate::source;
 
@@ -238,7 +238,7 @@ impl<'a> Buckets<'a> {
         if writes.iter().filter_map(Write::record).any(|record| record.local.acl.is_some()) {
             match source {
                 Side::Here => admit_there(&self.there).await?,
-                Side::There => admit_here(&self.sites.store, self.here).await?,
+                Side::There => admit_owners(&self.sites.store, self.here).await?,
             }
         }
         if source == Side::There {

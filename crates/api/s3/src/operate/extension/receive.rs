@@ -210,6 +210,9 @@ impl<'a> Receiver<'a> {
         let message = "Only the root user may send an ACL, such as that of another account's private object.";
         let limited = copy_for_owner(sent, &bucket.owner).filter(|_| is_replaceable);
         *sent = limited.ok_or_else(|| Error::with_message(ErrorCode::AccessDenied, message))?;
+        if !self.access.has_other_owners() && self.access.settings.ownership().has_acls() {
+            replication::admit_owners(self.frontend.store, bucket).await?;
+        }
         Ok(())
     }
 }
