@@ -132,7 +132,11 @@ pub async fn admit_owners(store: &Store, bucket: &Bucket) -> Result<()> {
     let (buckets, kind) = (store.buckets(), kind::<ObjectOwnership>());
     let stored = buckets.configuration(bucket, kind).await?.map(Vec::from);
     let text = stored.unwrap_or_else(|| Document::write(&ObjectOwnership::ObjectWriter).into_bytes());
-    Ok(buckets.set_configuration(bucket, kind, Some(text)).await?)
+    match buckets.change_configuration(bucket, kind, Some(text)).await {
+        // That change has configured the bucket too.
+        Err(store::Error::ConcurrentChange) => Ok(()),
+        changed => Ok(changed?),
+    }
 }
 
 /// Like [`admit_owners`], for a bucket at a site.
