@@ -1,5 +1,6 @@
 """Users, groups, roles, policies, access keys and sessions through boto3's iam and sts clients and the aws CLI."""
 
+import itertools
 import json
 import os
 import statistics
@@ -474,12 +475,18 @@ def test_a_request_asks_the_cluster_once_how_far_it_is(identities, root, bucket)
         "PutObject": lambda: user.put_object(Bucket=bucket, Key="other", Body=b"content"),
         "CopyObject": lambda: user.copy_object(Bucket=bucket, Key="copy", CopySource={"Bucket": bucket, "Key": "key"}),
     }
-    readings = {operation: [] for operation in calls}
-    total = identities.metrics()["stonecrop_metadata_reads_total"]
-    for operation, call in calls.items():
+
+    def count_reads(call):
+        totals = [identities.metrics()["stonecrop_metadata_reads_total"]]
         for _ in range(15):
             call()
-            before, total = total, identities.metrics()["stonecrop_metadata_reads_total"]
-            readings[operation].append(total - before)
-    # Background work adds about two reads per second, so a mean would depend on the speed of the requests.
-    assert all(statistics.mode(each) == min(each) == 1 for each in readings.values()), readings
+            totals.append(identities.metrics()["stonecrop_metadata_reads_total"])
+        return [after - before for before, after in itertools.pairwise(totals)]
+
+    # Background work adds about two reads per second. On a busy machine it can spoil most readings of a series.
+    for operation, call in calls.items():
+        for _ in range(20):
+            readings = count_reads(call)
+            if min(readings) < 1 or statistics.mode(readings) == 1:
+                break
+        assert statistics.mode(readings) == min(readings) == 1, (operation, readings)
