@@ -34,5 +34,6 @@ fn golden_documents() {
     samples.add_postcard(8, "link-refuse-even-empty", &Link { existing: Existing::RefuseEvenEmpty, ..link() });
     samples.add_postcard::<SentStamp>(8, "sent", &(1 << 40));
     samples.add_postcard(9, "pair-with-sse-c", &Pair { sse_c: SseC::Copied, ..pair() });
+    samples.add_postcard(9, "link-following-acls", &Link { follows_acls: true, ..link() });
     samples.check();
 }

@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 use crate::pause;
 use crate::round::Target;
 use crate::site::Sites;
-use crate::stored::Stored;
+use crate::stored::{Stored, default_if_absent, is_default};
 
 /// Maximum number of replication targets per bucket.
 const TARGETS_MAX: usize = 16;
@@ -58,6 +58,9 @@ pub(crate) struct Link {
     /// The error of the last replication round.
     pub(crate) error: Option<String>,
     pub(crate) failures: Failures,
+    /// Whether the copies in the base are known to follow the ACLs of other accounts' objects, which needs level 9.
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "default_if_absent")]
+    pub(crate) follows_acls: bool,
 }
 
 /// The last state that was replicated completely, as a pinned snapshot on each side.
@@ -279,6 +282,7 @@ impl Sites {
             base: None,
             error: None,
             failures: Failures::default(),
+            follows_acls: false,
         };
         Ok(Stored::new(format!("{}{}/{site}/{target}", Link::PREFIX, bucket.id.0), link))
     }

@@ -5,9 +5,9 @@ use bucket_config::{Document, acl};
 use iam::ObjectOwnership;
 use iam::acl::{Acl, Grant, Grantee, Permission};
 use replication_client::Peer;
-use replication_wire::Record;
 use replication_wire::protocol::Receive;
 use replication_wire::settings::ORIGINS;
+use replication_wire::{Change, Record};
 use store::Store;
 use store::bucket::Bucket;
 
@@ -112,9 +112,10 @@ fn ownerless(original: &Acl, account: &str, recipient: &str) -> String {
     Acl { owner: OTHER_ACCOUNT.to_owned(), grants: grants.collect() }.write()
 }
 
-/// Returns whether `record` belongs to another account than `bucket_owner`, if its bucket has ACLs enabled.
-pub(crate) fn is_foreign(record: &Record, bucket_owner: &str) -> bool {
-    record.local.acl.as_deref().is_some_and(|stored| acl::of_object(stored).is_ok_and(|acl| acl.owner != bucket_owner))
+/// Returns whether a changed version belongs to another account than `bucket_owner`, if its bucket has ACLs enabled.
+pub(crate) fn has_foreign(changes: &[Change], bucket_owner: &str) -> bool {
+    let mut acls = changes.iter().filter_map(|change| change.after.as_ref()?.local.acl.as_deref());
+    acls.any(|stored| acl::of_object(stored).is_ok_and(|acl| acl.owner != bucket_owner))
 }
 
 /// Returns the account that owns the bucket at `peer`.

@@ -17,7 +17,7 @@ use crate::divergence::{self, Divergence};
 use crate::error::{Error, Result};
 use crate::link::{Base, Existing, Link};
 use crate::losses::{Losses, Origin};
-use crate::owners::{Owners, admit_there, owner_there};
+use crate::owners::{Owners, admit_there, has_foreign, owner_there};
 use crate::plain::{self, PlainCopy};
 use crate::site::{Connection, Sites};
 use crate::source::{self, Rules, Selection};
@@ -219,12 +219,11 @@ impl Round<'_> {
         if found.is_unchanged.is_some() && !self.knows_divergence().await? {
             found.is_unchanged = None;
         }
-        // The changes since a base do not include the SSE-C versions that it has omitted.
-        let has_omitted = self.link.value.base_digest().is_some_and(SetDigest::has_skipped);
-        if has_omitted && found.is_unchanged.is_some() && self.sse_c().await? == SseC::Copied {
+        let is_unchanged_here = self.is_unchanged_here().await?;
+        if is_unchanged_here.and(found.is_unchanged).is_some() && self.is_base_incomplete().await? {
             found.is_unchanged = None;
         }
-        match (self.is_unchanged_here().await?, found.is_unchanged) {
+        match (is_unchanged_here, found.is_unchanged) {
             (Some(true), Some(true)) => {
                 let readability = if self.target.is_plain {
                     ReadabilityStatus::Unknown
@@ -259,6 +258,30 @@ impl Round<'_> {
         };
         let failures = self.send(here, &found).await?;
         offered.map(|()| failures)
+    }
+
+    /// Returns whether the base has omitted SSE-C versions or ACLs that the target can now get. The changes since the
+    /// base do not include them.
+    async fn is_base_incomplete(&mut self) -> Result<bool> {
+        let (store, Link { base, follows_acls, .. }) = (&self.sites.store, &self.link.value);
+        let Some(base) = base else { return Ok(false) };
+        let has_omitted = base.set_digest.has_skipped();
+        let is_suspect = has_omitted || !follows_acls && Owners::here(store, self.bucket).await?.has_others();
+        if !is_suspect || self.sse_c().await? == SseC::Omitted {
+            return Ok(false);
+        }
+        let mut span = Span { to: Some(base.here.name()), ..Span::default() };
+        loop {
+            let page = store.records().changes(self.bucket, span.clone()).await?;
+            if has_omitted || has_foreign(&page.changes, &self.bucket.owner) {
+                return Ok(true);
+            }
+            span.after = page.next;
+            if span.after.is_none() {
+                self.link.value.follows_acls = true;
+                return Ok(false);
+            }
+        }
     }
 
     async fn sse_c(&self) -> Result<SseC> {
@@ -323,7 +346,9 @@ impl Round<'_> {
                 self.link.value.base = None;
                 return Err(Error::Unverified);
             }
-            let checked = env.clock.now().0;
+            let (checked, follows_acls) = (env.clock.now().0, base.is_none() || self.link.value.follows_acls);
+            self.link.value.follows_acls =
+                follows_acls && selection.sse_c == SseC::Copied && selection.owners.has_others();
             self.link.value.base = Some(Base { here, there, round: binding.round, taken, checked, set_digest });
             (self.link.value.error, self.link.value.failures) = (None, failures.clone());
             self.link.save(store).await?;

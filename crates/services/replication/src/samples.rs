@@ -24,6 +24,7 @@ pub(crate) fn link() -> Link {
         base: Some(Base { here, there, round: 7, taken: 400, checked: 500, set_digest: SetDigest::default() }),
         error: Some("error".into()),
         failures: Failures { count: 9, named: vec![("key".into(), "reason".into())] },
+        follows_acls: false,
     }
 }
 

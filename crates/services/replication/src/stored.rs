@@ -1,8 +1,8 @@
 //! [`Stored`]: a typed value in a metadata document (`docs/formats/sites.md`).
 
 use replication_wire::message;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
 use store::Store;
 use store::documents::Document;
 
@@ -48,4 +48,15 @@ impl<T: Serialize + DeserializeOwned> Stored<T> {
     pub(crate) async fn remove(&self, store: &Store) -> Result<()> {
         Ok(store.documents().replace(vec![Document { value: bytes::Bytes::new(), ..self.document() }]).await?)
     }
+}
+
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// Decodes the last field of a value, before which the documents of feature level 8 end.
+pub(crate) fn default_if_absent<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    input: D,
+) -> std::result::Result<T, D::Error> {
+    Ok(T::deserialize(input).unwrap_or_default())
 }

@@ -12,6 +12,23 @@ use crate::restrictions::{ann, document, for_principal, reads, statement, store_
 
 const ABAC: &str = "<AbacStatus><Status>Enabled</Status></AbacStatus>";
 
+impl Clusters {
+    /// Returns the cluster that has the originals, and the one that gets their copies.
+    fn in_direction(&self, is_sent: bool) -> (&Door, &Door) {
+        if is_sent { (&self.here, &self.there) } else { (&self.there, &self.here) }
+    }
+
+    /// Starts a pair or a one-way replication, and completes its first round.
+    async fn replicate(&self, is_pair: bool) {
+        if is_pair {
+            self.pair(Overwrites::LastWriterWins).await.unwrap();
+        } else {
+            self.link(rule(), Existing::Refuse).await.unwrap();
+        }
+        assert_eq!(self.round().await, TargetState::Proven);
+    }
+}
+
 /// Returns the statuses of reading the two objects of the other account.
 async fn reads_foreign(door: &Door, session: &TemporaryCredential) -> [u16; 2] {
     let read = async |key| door.get(&format!("/bucket/{key}")).by_session(session).send().await.status.as_u16();
@@ -39,11 +56,10 @@ async fn a_replica_withholds_the_private_objects_of_another_account_and_a_plain_
 async fn a_partner_withholds_the_private_objects_of_another_account() {
     for is_sent in [true, false] {
         let clusters = Clusters::open().await;
-        let (from, to) = if is_sent { (&clusters.here, &clusters.there) } else { (&clusters.there, &clusters.here) };
+        let (from, to) = clusters.in_direction(is_sent);
         let ann = ann(to).await;
         store_for_other_account(from).await;
-        clusters.pair(Overwrites::LastWriterWins).await.unwrap();
-        assert_eq!(clusters.round().await, TargetState::Proven);
+        clusters.replicate(true).await;
         assert_eq!(reads_foreign(to, &ann).await, [403, 200]);
     }
 }
@@ -65,16 +81,11 @@ async fn reads_in_public(door: &Door) -> [u16; 2] {
 async fn the_copy_of_a_shared_object_follows_its_acl_and_is_no_more_public_than_the_original() {
     for (is_pair, is_sent) in [(false, true), (true, true), (true, false)] {
         let clusters = Clusters::open().await;
-        let (from, to) = if is_sent { (&clusters.here, &clusters.there) } else { (&clusters.there, &clusters.here) };
+        let (from, to) = clusters.in_direction(is_sent);
         let ann = ann(to).await;
         from.store("menu", "1").await;
         store_for_other_account(from).await;
-        if is_pair {
-            clusters.pair(Overwrites::LastWriterWins).await.unwrap();
-        } else {
-            clusters.link(rule(), Existing::Refuse).await.unwrap();
-        }
-        assert_eq!(clusters.round().await, TargetState::Proven);
+        clusters.replicate(is_pair).await;
         for (acl, is_tagged, status) in [
             ("private", false, 403),
             ("bucket-owner-full-control", false, 200),
@@ -104,19 +115,72 @@ async fn the_copy_of_a_shared_object_follows_its_acl_and_is_no_more_public_than_
 }
 
 #[tokio::test]
-async fn a_new_pair_of_equal_buckets_sends_an_earlier_revocation() {
+async fn a_new_pair_of_equal_buckets_is_proven_only_after_it_has_sent_an_earlier_revocation() {
     for is_sent in [true, false] {
         let clusters = Clusters::open().await;
-        let (from, to) = if is_sent { (&clusters.here, &clusters.there) } else { (&clusters.there, &clusters.here) };
+        let (from, to) = clusters.in_direction(is_sent);
         let ann = ann(to).await;
         store_for_other_account(from).await;
-        clusters.pair(Overwrites::LastWriterWins).await.unwrap();
-        assert_eq!(clusters.round().await, TargetState::Proven);
-        Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap();
-        share(from, "private").await;
-        clusters.pair(Overwrites::LastWriterWins).await.unwrap();
-        assert_eq!((clusters.round().await, reads_foreign(to, &ann).await), (TargetState::Proven, [403, 403]));
+        clusters.replicate(true).await;
+        for (count, (acl, status)) in
+            (0..).step_by(3).zip([("private", 403), ("bucket-owner-read", 200)].iter().cycle())
+        {
+            Box::pin(clusters.sites().stop(&clusters.bucket().await, SITE)).await.unwrap();
+            share(from, acl).await;
+            clusters.pair(Overwrites::LastWriterWins).await.unwrap();
+            clusters.network.cut_after(count);
+            clusters.run_round().await;
+            let was_cut = clusters.network.reconnect();
+            if clusters.state().await != TargetState::Proven {
+                assert_eq!(clusters.round().await, TargetState::Proven, "{is_sent}, cut after {count} requests");
+            }
+            assert_eq!(reads_foreign(to, &ann).await, [403, *status], "{is_sent}, cut after {count} requests");
+            if !was_cut {
+                break;
+            }
+        }
     }
+}
+
+#[tokio::test]
+async fn an_upgrade_restricts_the_copies_that_were_made_before_it() {
+    for (is_pair, is_sent) in [(false, true), (true, true), (true, false)] {
+        let clusters = Clusters::at_levels(8, 8).await;
+        let (from, to) = clusters.in_direction(is_sent);
+        from.store("menu", "1").await;
+        store_for_other_account(from).await;
+        // Without an ACL among the copies, only the source shows that the bucket has objects of another account.
+        succeed(from.delete("/bucket/theirs")).await;
+        clusters.replicate(is_pair).await;
+        assert_eq!(reads_in_public(to).await, [200, 200]);
+        let clusters = clusters.upgraded().await;
+        assert_eq!(clusters.round().await, TargetState::Proven);
+        assert_eq!(reads_in_public(clusters.in_direction(is_sent).1).await, [200, 403], "{is_pair}, {is_sent}");
+        let last = async || {
+            format!("{:?}", Box::pin(clusters.sites().status(&clusters.bucket().await)).await.unwrap().targets[0].last)
+        };
+        let before = last().await;
+        clusters.run_round().await;
+        assert_eq!(last().await, before, "the comparison is not repeated");
+    }
+}
+
+#[tokio::test]
+async fn a_replica_withholds_the_objects_that_return_to_another_account() {
+    let clusters = Clusters::open().await;
+    let (here, ann) = (&clusters.here, ann(&clusters.there).await);
+    let own = async |ownership| {
+        let rule = format!("<Rule><ObjectOwnership>{ownership}</ObjectOwnership></Rule>");
+        succeed(here.put("/bucket?ownershipControls").body(format!("<OwnershipControls>{rule}</OwnershipControls>")))
+            .await;
+    };
+    store_for_other_account(here).await;
+    succeed(here.put("/bucket?acl").header("x-amz-acl", "private")).await;
+    own("BucketOwnerEnforced").await;
+    clusters.replicate(false).await;
+    assert_eq!(reads_foreign(&clusters.there, &ann).await, [200, 200]);
+    own("ObjectWriter").await;
+    assert_eq!((clusters.round().await, reads_foreign(&clusters.there, &ann).await), (TargetState::Proven, [403, 200]));
 }
 
 #[tokio::test]

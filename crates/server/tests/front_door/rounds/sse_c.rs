@@ -13,12 +13,12 @@ use crate::network::Network;
 
 impl Clusters {
     /// Returns two clusters at these feature levels that can store SSE-C objects.
-    async fn at_levels(here: u16, there: u16) -> Self {
+    pub(super) async fn at_levels(here: u16, there: u16) -> Self {
         Box::pin(Self::between(customer_keys::open(here).await, customer_keys::open(there).await, |_| ())).await
     }
 
     /// Returns the same clusters after both have finished their upgrades.
-    async fn upgraded(self) -> Self {
+    pub(super) async fn upgraded(self) -> Self {
         let Self { here, there, network, pair_failures_max } = self;
         drop(network);
         let (here, there) = (Box::pin(here.upgraded()).await, Box::pin(there.upgraded()).await);

@@ -34,7 +34,7 @@ mod status;
 use replication_wire::protocol::{FencingToken, Receive, SnapshotPin, Versioning};
 use replication_wire::{Name, Record, SetDigest, SseC};
 use s3_wire::extension::replication::Recovery;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use store::bucket::{Bucket, BucketId};
 
 use self::buckets::{Buckets, Found};
@@ -47,7 +47,7 @@ use self::start::Relation;
 use crate::error::{Error, Result};
 use crate::link::{ATTEMPTS_MAX, check_target_name};
 use crate::site::Sites;
-use crate::stored::Stored;
+use crate::stored::{Stored, default_if_absent, is_default};
 use crate::{pause, tables};
 
 /// Whether the operator accepts that only one of two concurrent writes to a key survives.
@@ -80,7 +80,7 @@ pub(crate) struct Pair {
     pub(crate) error: Option<String>,
     /// The treatment of SSE-C versions. It changes only when a pass starts, because a receipt must not make an omitted
     /// version look delivered.
-    #[serde(skip_serializing_if = "is_omitted", deserialize_with = "omitted_if_absent")]
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "default_if_absent")]
     pub(crate) sse_c: SseC,
 }
 
@@ -104,13 +104,13 @@ pub(crate) struct Progress {
 }
 
 /// A replication pass that has completed, or that was abandoned because both it and its return pass (in the opposite
-/// direction) had too many failures. It also stands for the base that a recovery has chosen.
+/// direction) had too many failures. It also stands for the base of a new or recovered pair.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Ended {
     pub(crate) snapshot: SnapshotPin,
     pub(crate) taken: u64,
-    /// The time at which the replication pass completed; zero if it was abandoned. `failed` then omits the versions
-    /// that have a write receipt.
+    /// The time at which the replication pass completed, or zero if the next pass from this side must compare all
+    /// versions. In an abandoned pass, `failed` omits the versions that have a write receipt.
     pub(crate) ended: u64,
     pub(crate) set_digest: SetDigest,
     /// The versions in the pass's snapshot that the other side of the pair has not applied.
@@ -146,11 +146,16 @@ impl Progress {
         self.last[self.turn.other()].as_ref()
     }
 
-    /// Returns the last pass of each side if their snapshots are equal, ignoring omitted SSE-C versions.
+    /// Returns the last pass of `side`, if it has sent or listed all that its snapshot has. Equal digests do not show
+    /// that, because they omit ACLs.
+    fn completed(&self, side: Side) -> Option<&Ended> {
+        self.last[side].as_ref().filter(|last| last.ended != 0)
+    }
+
+    /// Returns the completed pass of each side if their snapshots are equal, ignoring omitted SSE-C versions.
     fn agreed(&self) -> Option<BySide<&Ended>> {
-        let (here, there) = self.last[Side::Here].as_ref().zip(self.last[Side::There].as_ref())?;
-        let are_equal = here.set_digest.readable() == there.set_digest.readable();
-        (are_equal && here.has_digest() && there.has_digest()).then_some(BySide::new(here, there))
+        let (here, there) = self.completed(Side::Here).zip(self.completed(Side::There))?;
+        (here.set_digest.readable() == there.set_digest.readable()).then_some(BySide::new(here, there))
     }
 
     pub(crate) fn failed(&self) -> impl Iterator<Item = &Undelivered> {
@@ -329,15 +334,6 @@ impl Sites {
         };
         Stored::new(Pair::name_of(bucket), pair)
     }
-}
-
-fn is_omitted(sse_c: &SseC) -> bool {
-    *sse_c == SseC::Omitted
-}
-
-/// Decodes the last field of a pair, before which the documents of feature level 8 end.
-fn omitted_if_absent<'de, D: Deserializer<'de>>(input: D) -> std::result::Result<SseC, D::Error> {
-    Ok(SseC::deserialize(input).unwrap_or_default())
 }
 
 /// Returns the holder id under which both sides pin the snapshots of a pair's passes.

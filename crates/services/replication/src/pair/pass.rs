@@ -23,7 +23,7 @@ use super::retention::Defaults;
 use super::{BySide, Pair, Side, Undelivered, acls, conflicts};
 use crate::error::{Error, Result};
 use crate::losses::{KEPT, Losses};
-use crate::owners::{Owners, is_foreign};
+use crate::owners::{Owners, has_foreign};
 use crate::stored::Stored;
 
 /// Maximum number of times a version is merged again because the target's version changed concurrently.
@@ -112,7 +112,7 @@ impl<'a> Pass<'a> {
         }
         let (source, base) = (progress.turn, progress.base().map(|base| base.snapshot));
         let reached = progress.base().map(|base| base.set_digest.clone()).unwrap_or_default();
-        let last = progress.last[source].as_ref().map(|last| last.snapshot);
+        let last = progress.completed(source).map(|last| last.snapshot);
         let previous = last.zip(progress.earlier).map(|(own, other)| match source {
             Side::Here => BySide::new(own, other),
             Side::There => BySide::new(other, own),
@@ -138,8 +138,7 @@ impl<'a> Pass<'a> {
 
     /// Makes this pass the return pass of `unfinished`, which merges in the opposite direction.
     pub(super) fn against(self, unfinished: Unfinished) -> Self {
-        // An abandoned pass has forgotten the ACLs that it has failed to send, so all versions are compared after it.
-        let last = |side: Side| Some(self.pair.value.progress.last[side].as_ref().filter(|it| it.ended != 0)?.snapshot);
+        let last = |side| self.pair.value.progress.completed(side).map(|last| last.snapshot);
         let previous = last(Side::Here).zip(last(Side::There)).map(|(here, there)| BySide::new(here, there));
         let (source, base, returns) = (self.source.other(), Some(unfinished.snapshot), Some(unfinished.binding));
         let losses = self.buckets.losses(source);
@@ -197,8 +196,8 @@ impl<'a> Pass<'a> {
 
     /// Returns whether the site's versions in a range may differ from `ours`. Only a digest is transferred.
     async fn differs(&self, range: &Span, ours: Vec<Change>) -> Result<bool> {
-        // Digests omit ACLs.
-        if ours.iter().flat_map(|it| &it.after).any(|record| is_foreign(record, &self.buckets.here.owner)) {
+        // Digests omit ACLs, and only the records of the source show which copies need one.
+        if self.source == Side::There || has_foreign(&ours, &self.buckets.here.owner) {
             return Ok(true);
         }
         let ours = self.buckets.sites.env.blocking(move || SetDigest::of(&ours)).await;

@@ -18,7 +18,6 @@ use super::pass::{Pass, Unfinished};
 use super::start::{self, Relation};
 use super::{BySide, Ended, Pair, Progress, Side, holder, recovery, repair};
 use crate::error::{Error, Result, UNREADABLE};
-use crate::owners::Owners;
 use crate::site::Sites;
 use crate::stored::Stored;
 
@@ -89,17 +88,13 @@ impl Round<'_> {
     }
 
     /// Runs replication passes in alternating directions. The first `forced` ones run even if both sides are the same.
-    async fn take_turns(&mut self, mut forced: usize) -> Result<()> {
+    async fn take_turns(&mut self, forced: usize) -> Result<()> {
         for count in 0..PASSES_MAX {
             let mut found = self.buckets.inspect(&self.pair.value).await?;
             self.doubt(&found)?;
             let progress = &self.pair.value.progress;
             if progress.base().is_none() && progress.open.is_none() {
                 found = Box::pin(self.find_base(found)).await?;
-                let progress = &self.pair.value.progress;
-                if progress.base().is_some() && progress.agreed().is_none() {
-                    forced = Side::BOTH.len();
-                }
             }
             let has_tried_both = 2 <= count && self.pair.value.progress.failed().next().is_some();
             if has_tried_both || (forced <= count && self.is_idle().await?) {
@@ -150,11 +145,9 @@ impl Round<'_> {
         self.save().await?;
         let site_round = self.buckets.fence(&found, source).await?;
         let pinned = self.buckets.sites.store.snapshots().find(self.buckets.here, &snapshot.name()).await?;
-        let (taken, ended) = (pinned.bucket.created.0, self.now());
+        let (taken, ended) = (pinned.bucket.created.0, 0);
         let last = |side| Some(Ended { snapshot, taken, ended, set_digest: digests[side].clone(), failed: Vec::new() });
-        // Digests omit ACLs. Without a last pass from this side, both sides compare all versions once.
-        let has_acls = Owners::here(&self.buckets.sites.store, self.buckets.here).await?.has_others();
-        let last = BySide::new(last(Side::Here).filter(|_| !has_acls), last(Side::There));
+        let last = BySide::new(last(Side::Here), last(Side::There));
         (self.pair.value.progress, self.pair.value.is_made) =
             (Progress { last, site_round, ..Progress::default() }, true);
         self.save().await?;
@@ -207,7 +200,7 @@ impl Round<'_> {
         let progress = &self.pair.value.progress;
         let is_settled = progress.open.is_none() && progress.failed().next().is_none();
         let Some(last) = progress.agreed().filter(|_| is_settled) else { return Ok(false) };
-        let has_omitted = Side::BOTH.into_iter().any(|side| last[side].set_digest.has_skipped());
+        let has_omitted = self.pair.value.sse_c == SseC::Omitted;
         if has_omitted && self.buckets.sites.sse_c_with(&self.buckets.there).await? == SseC::Copied {
             return Ok(false);
         }
@@ -357,7 +350,13 @@ impl Round<'_> {
         let new = || (SnapshotPin::new(holder(source), sites.env.random_u128()), self.now());
         let (snapshot, taken) = open.unwrap_or_else(new);
         if open.is_none() {
-            self.pair.value.sse_c = sites.sse_c_with(there).await?;
+            let (sse_c, pair) = (sites.sse_c_with(there).await?, &mut self.pair.value);
+            if std::mem::replace(&mut pair.sse_c, sse_c) != sse_c {
+                // The passes below level 9 have sent neither SSE-C versions nor changed ACLs.
+                for side in Side::BOTH {
+                    pair.progress.last[side].iter_mut().for_each(|last| last.ended = 0);
+                }
+            }
         }
         self.pair.value.progress.open = Some((snapshot, taken));
         self.pair.save(&sites.store).await?;

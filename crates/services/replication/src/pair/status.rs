@@ -8,7 +8,7 @@ use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 
 use super::buckets::Buckets;
 use super::conflicts::Conflict;
-use super::{Ended, Pair, Side};
+use super::{Pair, Side};
 use crate::error::{BASE_LOST, Error, Result};
 use crate::site::Sites;
 use crate::status::arrived;
@@ -74,9 +74,8 @@ impl Sites {
             None if error.is_some() || 0 < failures.count => TargetState::Failing,
             None => TargetState::Behind,
         };
-        let whole = |last: &&Ended| last.failed.is_empty() && last.ended != 0;
-        let [sent, received] =
-            Side::BOTH.map(|side| last(side).filter(whole).map(|it| arrived(&it.set_digest, it.taken, it.ended)));
+        let whole = |side| pair.progress.completed(side).filter(|last| last.failed.is_empty());
+        let [sent, received] = Side::BOTH.map(|side| whole(side).map(|it| arrived(&it.set_digest, it.taken, it.ended)));
         let two_way = Some(TwoWayStatus { received, site_has_changes, conflicts: pair.conflicts.count });
         let (site, bucket, failed, failures) = (pair.site, pair.target, failures.count, failures.named);
         let (exact, last, diverged) = (true, sent, Vec::new());
