@@ -8,7 +8,7 @@ use s3_wire::sites::{Limit, SiteOptions};
 use crate::divergence::Divergence;
 use crate::identities::SentStamp;
 use crate::link::{Existing, Link};
-use crate::pair::Pair;
+use crate::pair::{BySide, Pair};
 use crate::samples::{link, pair};
 use crate::site::Site;
 
@@ -35,5 +35,7 @@ fn golden_documents() {
     samples.add_postcard::<SentStamp>(8, "sent", &(1 << 40));
     samples.add_postcard(9, "pair-with-sse-c", &Pair { sse_c: SseC::Copied, ..pair() });
     samples.add_postcard(9, "link-following-acls", &Link { follows_acls: true, ..link() });
+    let follows_acls = BySide::new(false, true);
+    samples.add_postcard(9, "pair-following-acls", &Pair { sse_c: SseC::Copied, follows_acls, ..pair() });
     samples.check();
 }

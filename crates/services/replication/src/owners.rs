@@ -89,6 +89,7 @@ impl Owners {
             Some(copy) if copy.owner == OTHER_ACCOUNT => {
                 permissions(&copy, recipient).ne(permissions(&source, account))
             }
+            Some(copy) if copy.owner == recipient => ![OTHER_ACCOUNT, recipient].contains(&source.owner.as_str()),
             Some(copy) => copy.grants.is_empty() && !is_private && source.owner != OTHER_ACCOUNT,
         };
         Some(ownerless(&source, account, recipient)).filter(|new| is_outdated && Some(new.as_str()) != had)

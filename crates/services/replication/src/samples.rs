@@ -51,6 +51,7 @@ pub(crate) fn pair() -> Pair {
         conflicts: Conflicts { count: 11, listed: [conflict].into(), holders: [(Side::There, 2)].into() },
         error: Some("error".into()),
         sse_c: SseC::Omitted,
+        follows_acls: BySide::default(),
     }
 }
 

@@ -153,6 +153,10 @@ async fn an_upgrade_restricts_the_copies_that_were_made_before_it() {
         succeed(from.delete("/bucket/theirs")).await;
         clusters.replicate(is_pair).await;
         assert_eq!(reads_in_public(to).await, [200, 200]);
+        if is_pair {
+            succeed(to.delete("/bucket?publicAccessBlock")).await;
+            succeed(to.put("/bucket/given?acl").header("x-amz-acl", "public-read")).await;
+        }
         let clusters = clusters.upgraded().await;
         assert_eq!(clusters.round().await, TargetState::Proven);
         assert_eq!(reads_in_public(clusters.in_direction(is_sent).1).await, [200, 403], "{is_pair}, {is_sent}");
@@ -166,21 +170,25 @@ async fn an_upgrade_restricts_the_copies_that_were_made_before_it() {
 }
 
 #[tokio::test]
-async fn a_replica_withholds_the_objects_that_return_to_another_account() {
-    let clusters = Clusters::open().await;
-    let (here, ann) = (&clusters.here, ann(&clusters.there).await);
-    let own = async |ownership| {
-        let rule = format!("<Rule><ObjectOwnership>{ownership}</ObjectOwnership></Rule>");
-        succeed(here.put("/bucket?ownershipControls").body(format!("<OwnershipControls>{rule}</OwnershipControls>")))
-            .await;
-    };
-    store_for_other_account(here).await;
-    succeed(here.put("/bucket?acl").header("x-amz-acl", "private")).await;
-    own("BucketOwnerEnforced").await;
-    clusters.replicate(false).await;
-    assert_eq!(reads_foreign(&clusters.there, &ann).await, [200, 200]);
-    own("ObjectWriter").await;
-    assert_eq!((clusters.round().await, reads_foreign(&clusters.there, &ann).await), (TargetState::Proven, [403, 200]));
+async fn a_copy_is_withheld_when_its_original_returns_to_another_account() {
+    for (is_pair, is_sent) in [(false, true), (true, true), (true, false)] {
+        let clusters = Clusters::open().await;
+        let (from, to) = clusters.in_direction(is_sent);
+        let ann = ann(to).await;
+        store_for_other_account(from).await;
+        succeed(from.put("/bucket?acl").header("x-amz-acl", "private")).await;
+        set_ownership(from, "BucketOwnerEnforced").await;
+        clusters.replicate(is_pair).await;
+        assert_eq!(reads_foreign(to, &ann).await, [200, 200]);
+        set_ownership(from, "ObjectWriter").await;
+        let outcome = (clusters.round().await, reads_foreign(to, &ann).await);
+        assert_eq!(outcome, (TargetState::Proven, [403, 200]), "{is_pair}, {is_sent}");
+    }
+}
+
+async fn set_ownership(door: &Door, ownership: &str) {
+    let rule = format!("<Rule><ObjectOwnership>{ownership}</ObjectOwnership></Rule>");
+    succeed(door.put("/bucket?ownershipControls").body(format!("<OwnershipControls>{rule}</OwnershipControls>"))).await;
 }
 
 #[tokio::test]

@@ -9,9 +9,18 @@ use replication_wire::{Record, SseC};
 
 use super::buckets::Buckets;
 use super::pass::swap;
-use super::{Side, Undelivered};
+use super::{BySide, Side, Undelivered};
 use crate::error::Result;
 use crate::owners::{Owners, owner_there};
+
+/// Returns for each side whether it can have objects of other accounts, and their copies can follow their ACLs.
+pub(super) async fn are_followed(buckets: &Buckets<'_>, sse_c: SseC) -> Result<BySide<bool>> {
+    if sse_c == SseC::Omitted {
+        return Ok(BySide::default());
+    }
+    let here = Owners::here(&buckets.sites.store, buckets.here).await?;
+    Ok(BySide::new(here.has_others(), Owners::there(&buckets.there).await?.has_others()))
+}
 
 /// Returns the rules for the copies of the objects of `source`.
 pub(super) async fn owners(buckets: &Buckets<'_>, source: Side) -> Result<Owners> {

@@ -82,6 +82,10 @@ pub(crate) struct Pair {
     /// version look delivered.
     #[serde(skip_serializing_if = "is_default", deserialize_with = "default_if_absent")]
     pub(crate) sse_c: SseC,
+    /// For each side, whether its bucket could have objects of other accounts when the last pass started. It is false
+    /// while SSE-C versions are omitted, so the preceding field is stored whenever this one is.
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "default_if_absent")]
+    pub(crate) follows_acls: BySide<bool>,
 }
 
 /// The persistent progress of two-way replication, whose passes each merge one side's snapshot into the other side.
@@ -152,10 +156,12 @@ impl Progress {
         self.last[side].as_ref().filter(|last| last.ended != 0)
     }
 
-    /// Returns the completed pass of each side if their snapshots are equal, ignoring omitted SSE-C versions.
+    /// Returns the completed pass of each side if no version has failed and their snapshots are equal, ignoring omitted
+    /// SSE-C versions.
     fn agreed(&self) -> Option<BySide<&Ended>> {
         let (here, there) = self.completed(Side::Here).zip(self.completed(Side::There))?;
-        (here.set_digest.readable() == there.set_digest.readable()).then_some(BySide::new(here, there))
+        let are_equal = here.set_digest.readable() == there.set_digest.readable();
+        (are_equal && self.failed().next().is_none()).then_some(BySide::new(here, there))
     }
 
     pub(crate) fn failed(&self) -> impl Iterator<Item = &Undelivered> {
@@ -331,6 +337,7 @@ impl Sites {
             conflicts: Conflicts::default(),
             error: None,
             sse_c: SseC::Omitted,
+            follows_acls: BySide::default(),
         };
         Stored::new(Pair::name_of(bucket), pair)
     }
@@ -339,4 +346,19 @@ impl Sites {
 /// Returns the holder id under which both sides pin the snapshots of a pair's passes.
 fn holder(source: u128) -> u64 {
     FencingToken { source, round: 0 }.holder()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_digests_are_no_agreement_while_a_version_has_failed() {
+        let mut progress = crate::samples::pair().progress;
+        let whole = progress.last[Side::There].clone().map(|last| Ended { failed: Vec::new(), ..last });
+        progress.last[Side::Here] = whole.clone();
+        assert!(progress.agreed().is_none());
+        progress.last[Side::There] = whole;
+        assert!(progress.agreed().is_some());
+    }
 }

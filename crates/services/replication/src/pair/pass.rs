@@ -197,7 +197,8 @@ impl<'a> Pass<'a> {
     /// Returns whether the site's versions in a range may differ from `ours`. Only a digest is transferred.
     async fn differs(&self, range: &Span, ours: Vec<Change>) -> Result<bool> {
         // Digests omit ACLs, and only the records of the source show which copies need one.
-        if self.source == Side::There || has_foreign(&ours, &self.buckets.here.owner) {
+        let is_unseen = self.source == Side::There && self.pair.value.follows_acls[Side::There];
+        if is_unseen || has_foreign(&ours, &self.buckets.here.owner) {
             return Ok(true);
         }
         let ours = self.buckets.sites.env.blocking(move || SetDigest::of(&ours)).await;

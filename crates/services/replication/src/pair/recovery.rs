@@ -16,7 +16,7 @@ use replication_wire::protocol::{LASTING_UNDO_LEVEL, Receive, SnapshotPin};
 use s3_wire::extension::replication::Recovery;
 
 use super::buckets::{Buckets, Found};
-use super::{Ended, Pair, Progress, Side, holder};
+use super::{Ended, Pair, Progress, Side, acls, holder};
 use crate::error::{Error, Result};
 use crate::stored::Stored;
 
@@ -51,6 +51,7 @@ pub(super) async fn recover(
     pair.value.error = Some(Error::BaseLost.to_string());
     pair.save(&sites.store).await?;
     let (source, sse_c) = (pair.value.source, sites.sse_c_with(there).await?);
+    let follows_acls = acls::are_followed(buckets, sse_c).await?;
     let site_round = buckets.fence(found, source).await?;
     let (pin, taken) = (SnapshotPin::new(holder(source), sites.env.random_u128()), sites.env.clock.now().0);
     buckets.pin(replaced.unwrap_or(Side::Here), pin, connection.site.options.hold_seconds).await?;
@@ -62,7 +63,7 @@ pub(super) async fn recover(
     // An open pass keeps the next round from comparing the buckets again.
     let union = || Progress { open: Some((pin, taken)), ..Progress::default() };
     pair.value.progress = Progress { site_round, ..replaced.map_or_else(union, |side| based_on(side, pin, taken)) };
-    pair.value.sse_c = sse_c;
+    (pair.value.sse_c, pair.value.follows_acls) = (sse_c, follows_acls);
     pair.value.is_made = true;
     pair.value.error = None;
     Ok(())

@@ -16,7 +16,7 @@ use super::buckets::{Buckets, Found};
 use super::failures::Failures;
 use super::pass::{Pass, Unfinished};
 use super::start::{self, Relation};
-use super::{BySide, Ended, Pair, Progress, Side, holder, recovery, repair};
+use super::{BySide, Ended, Pair, Progress, Side, acls, holder, recovery, repair};
 use crate::error::{Error, Result, UNREADABLE};
 use crate::site::Sites;
 use crate::stored::Stored;
@@ -197,10 +197,9 @@ impl Round<'_> {
     /// Returns whether both sides are equal and unchanged, and their snapshots have over half their lifetime left.
     /// Renewing the snapshots frees the deleted objects that they retain.
     async fn is_idle(&self) -> Result<bool> {
-        let progress = &self.pair.value.progress;
-        let is_settled = progress.open.is_none() && progress.failed().next().is_none();
-        let Some(last) = progress.agreed().filter(|_| is_settled) else { return Ok(false) };
-        let has_omitted = self.pair.value.sse_c == SseC::Omitted;
+        let Pair { progress, sse_c, follows_acls, .. } = &self.pair.value;
+        let Some(last) = progress.agreed().filter(|_| progress.open.is_none()) else { return Ok(false) };
+        let has_omitted = *sse_c == SseC::Omitted || Side::BOTH.iter().any(|it| last[*it].set_digest.has_skipped());
         if has_omitted && self.buckets.sites.sse_c_with(&self.buckets.there).await? == SseC::Copied {
             return Ok(false);
         }
@@ -211,7 +210,7 @@ impl Round<'_> {
                 return Ok(false);
             }
         }
-        Ok(true)
+        Ok(acls::are_followed(&self.buckets, *sse_c).await? == *follows_acls)
     }
 
     async fn pass(&mut self, found: &Found) -> Result<()> {
@@ -351,12 +350,12 @@ impl Round<'_> {
         let (snapshot, taken) = open.unwrap_or_else(new);
         if open.is_none() {
             let (sse_c, pair) = (sites.sse_c_with(there).await?, &mut self.pair.value);
-            if std::mem::replace(&mut pair.sse_c, sse_c) != sse_c {
-                // The passes below level 9 have sent neither SSE-C versions nor changed ACLs.
-                for side in Side::BOTH {
-                    pair.progress.last[side].iter_mut().for_each(|last| last.ended = 0);
-                }
+            let follows_acls = acls::are_followed(&self.buckets, sse_c).await?;
+            // The changes since the last pass do not include the ACLs that it has ignored.
+            for side in Side::BOTH.into_iter().filter(|side| follows_acls[*side] && !pair.follows_acls[*side]) {
+                pair.progress.last[side].iter_mut().for_each(|last| last.ended = 0);
             }
+            (pair.sse_c, pair.follows_acls) = (sse_c, follows_acls);
         }
         self.pair.value.progress.open = Some((snapshot, taken));
         self.pair.save(&sites.store).await?;

@@ -63,7 +63,7 @@ impl Sites {
             pair.progress.agreed().filter(|_| !is_stopped && !site_has_changes && pending == Default::default());
         let error = asked.err().map(|error| error.to_string()).or(pair.error.clone()).filter(|_| agreed.is_none());
         let mut failures = Failures::default();
-        pair.progress.failed().filter(|_| agreed.is_none()).for_each(|it| failures.add(&it.name.key, &it.reason));
+        pair.progress.failed().for_each(|it| failures.add(&it.name.key, &it.reason));
         let state = match agreed {
             Some(last)
                 if Side::BOTH.into_iter().any(|side| last[side].set_digest != last[side].set_digest.readable()) =>
