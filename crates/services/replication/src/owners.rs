@@ -77,7 +77,7 @@ impl Owners {
 
     /// Returns the ACL that replaces `had` in an existing copy of a version with the ACL `stored`.
     ///
-    /// An ACL that the object's owner has set at the target stays. In a pair or a failback, that is the original's.
+    /// The ACL of an original stays, which the target has in a pair or a failback.
     pub(crate) fn revised_acl(&self, stored: &str, had: Option<&str>) -> Option<String> {
         let wanted = self.acl(stored)?;
         let Some((account, recipient)) = self.account.as_deref().zip(self.recipient.as_deref()) else {

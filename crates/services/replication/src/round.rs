@@ -181,6 +181,12 @@ impl Sites {
         Ok(if copies { SseC::Copied } else { SseC::Omitted })
     }
 
+    /// Returns whether the next round of `link` must look for copies that ignore the ACLs of other accounts.
+    pub(crate) async fn are_acls_due(&self, bucket: &Bucket, link: &Link, peer: &Peer) -> Result<bool> {
+        let is_suspect = !link.follows_acls && Owners::here(&self.store, bucket).await?.has_others();
+        Ok(is_suspect && self.sse_c_with(peer).await? == SseC::Copied)
+    }
+
     /// Fails if policies use the tags of `bucket`, but not those of its copy at `peer`, which runs release 0.8.
     pub(crate) async fn require_tags_at(&self, peer: &Peer, bucket: &Bucket) -> Result<()> {
         let ours = self.store.records().offer(bucket).await?.settings.configurations;
@@ -263,17 +269,18 @@ impl Round<'_> {
     /// Returns whether the base has omitted SSE-C versions or ACLs that the target can now get. The changes since the
     /// base do not include them.
     async fn is_base_incomplete(&mut self) -> Result<bool> {
-        let (store, Link { base, follows_acls, .. }) = (&self.sites.store, &self.link.value);
-        let Some(base) = base else { return Ok(false) };
-        let has_omitted = base.set_digest.has_skipped();
-        let is_suspect = has_omitted || !follows_acls && Owners::here(store, self.bucket).await?.has_others();
-        if !is_suspect || self.sse_c().await? == SseC::Omitted {
+        let (store, link) = (&self.sites.store, &self.link.value);
+        let Some(base) = link.base.as_ref().filter(|_| !self.target.is_plain) else { return Ok(false) };
+        if base.set_digest.has_skipped() {
+            return Ok(self.sse_c().await? == SseC::Copied);
+        }
+        if !self.sites.are_acls_due(self.bucket, link, &self.target.peer).await? {
             return Ok(false);
         }
         let mut span = Span { to: Some(base.here.name()), ..Span::default() };
         loop {
             let page = store.records().changes(self.bucket, span.clone()).await?;
-            if has_omitted || has_foreign(&page.changes, &self.bucket.owner) {
+            if has_foreign(&page.changes, &self.bucket.owner) {
                 return Ok(true);
             }
             span.after = page.next;

@@ -105,6 +105,10 @@ impl Sites {
             let divergence = Divergence::find(&self.store, &name).await?.map(|found| found.value);
             link.base.iter().for_each(|base| check_current(&mut status, divergence.as_ref(), base.here));
             self.check_settings(&mut status, bucket, &target.peer, &link).await?;
+            let are_acls_due = Box::pin(self.in_time(self.are_acls_due(bucket, &link, &target.peer)));
+            if status.state == TargetState::Proven && are_acls_due.await.unwrap_or(true) {
+                status.state = TargetState::Behind;
+            }
         }
         if status.state != TargetState::Disabled {
             let here = ReadabilityStatus::of(Some(self.store.records().readability(bucket).await?));

@@ -158,6 +158,7 @@ async fn an_upgrade_restricts_the_copies_that_were_made_before_it() {
             succeed(to.put("/bucket/given?acl").header("x-amz-acl", "public-read")).await;
         }
         let clusters = clusters.upgraded().await;
+        assert_eq!(clusters.state().await, TargetState::Behind);
         assert_eq!(clusters.round().await, TargetState::Proven);
         assert_eq!(reads_in_public(clusters.in_direction(is_sent).1).await, [200, 403], "{is_pair}, {is_sent}");
         let last = async || {
@@ -181,6 +182,7 @@ async fn a_copy_is_withheld_when_its_original_returns_to_another_account() {
         clusters.replicate(is_pair).await;
         assert_eq!(reads_foreign(to, &ann).await, [200, 200]);
         set_ownership(from, "ObjectWriter").await;
+        assert_eq!(clusters.state().await, TargetState::Behind);
         let outcome = (clusters.round().await, reads_foreign(to, &ann).await);
         assert_eq!(outcome, (TargetState::Proven, [403, 200]), "{is_pair}, {is_sent}");
     }

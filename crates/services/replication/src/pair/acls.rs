@@ -9,7 +9,7 @@ use replication_wire::{Record, SseC};
 
 use super::buckets::Buckets;
 use super::pass::swap;
-use super::{BySide, Side, Undelivered};
+use super::{BySide, Pair, Side, Undelivered};
 use crate::error::Result;
 use crate::owners::{Owners, owner_there};
 
@@ -20,6 +20,14 @@ pub(super) async fn are_followed(buckets: &Buckets<'_>, sse_c: SseC) -> Result<B
     }
     let here = Owners::here(&buckets.sites.store, buckets.here).await?;
     Ok(BySide::new(here.has_others(), Owners::there(&buckets.there).await?.has_others()))
+}
+
+/// Returns whether the next pass would treat SSE-C versions and ACLs as the last one of `pair` has.
+pub(super) async fn are_current(buckets: &Buckets<'_>, pair: &Pair) -> Result<bool> {
+    match pair.sse_c {
+        SseC::Omitted => Ok(buckets.sites.sse_c_with(&buckets.there).await? == SseC::Omitted),
+        SseC::Copied => Ok(are_followed(buckets, SseC::Copied).await? == pair.follows_acls),
+    }
 }
 
 /// Returns the rules for the copies of the objects of `source`.

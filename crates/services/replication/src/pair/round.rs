@@ -197,9 +197,9 @@ impl Round<'_> {
     /// Returns whether both sides are equal and unchanged, and their snapshots have over half their lifetime left.
     /// Renewing the snapshots frees the deleted objects that they retain.
     async fn is_idle(&self) -> Result<bool> {
-        let Pair { progress, sse_c, follows_acls, .. } = &self.pair.value;
+        let progress = &self.pair.value.progress;
         let Some(last) = progress.agreed().filter(|_| progress.open.is_none()) else { return Ok(false) };
-        let has_omitted = *sse_c == SseC::Omitted || Side::BOTH.iter().any(|it| last[*it].set_digest.has_skipped());
+        let has_omitted = Side::BOTH.into_iter().any(|side| last[side].set_digest.has_skipped());
         if has_omitted && self.buckets.sites.sse_c_with(&self.buckets.there).await? == SseC::Copied {
             return Ok(false);
         }
@@ -210,7 +210,7 @@ impl Round<'_> {
                 return Ok(false);
             }
         }
-        Ok(acls::are_followed(&self.buckets, *sse_c).await? == *follows_acls)
+        acls::are_current(&self.buckets, &self.pair.value).await
     }
 
     async fn pass(&mut self, found: &Found) -> Result<()> {

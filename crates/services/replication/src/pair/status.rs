@@ -8,7 +8,7 @@ use store::bucket::{Bucket, SNAPSHOT_SEPARATOR};
 
 use super::buckets::Buckets;
 use super::conflicts::Conflict;
-use super::{Pair, Side};
+use super::{Pair, Side, acls};
 use crate::error::{BASE_LOST, Error, Result};
 use crate::site::Sites;
 use crate::status::arrived;
@@ -46,21 +46,24 @@ impl Sites {
 
     pub(crate) async fn pair_status(&self, bucket: &Bucket, pair: Pair) -> Result<TargetStatus> {
         let last = |side| pair.progress.last[side].as_ref();
-        let mut notes = Vec::new();
+        let (mut notes, mut is_current) = (Vec::new(), false);
         let is_site_unchanged = async {
             let buckets = Buckets::open(self, bucket, &pair).await?;
             buckets.inspect(&pair).await?;
             // Only a site at feature level 8 knows this request.
             notes.extend(buckets.there.missing_keys(&[]).await?.is_none().then(|| EXPIRING.to_owned()));
             let Some(last) = last(Side::There) else { return Ok(false) };
+            is_current = Box::pin(acls::are_current(&buckets, &pair)).await?;
             Ok(Bug::SiteUnasked.is_injected() || buckets.is_unchanged(Side::There, last.snapshot).await?)
         };
         let asked = self.in_time(is_site_unchanged).await;
         let pending = self.pending(bucket, last(Side::Here).map(|last| last.snapshot), |_| true).await?;
         let site_has_changes = !asked.as_ref().is_ok_and(|is_unchanged| *is_unchanged);
         let is_stopped = pair.error.as_ref().is_some_and(|error| error.starts_with(BASE_LOST));
-        let agreed =
-            pair.progress.agreed().filter(|_| !is_stopped && !site_has_changes && pending == Default::default());
+        let agreed = pair
+            .progress
+            .agreed()
+            .filter(|_| is_current && !is_stopped && !site_has_changes && pending == Default::default());
         let error = asked.err().map(|error| error.to_string()).or(pair.error.clone()).filter(|_| agreed.is_none());
         let mut failures = Failures::default();
         pair.progress.failed().for_each(|it| failures.add(&it.name.key, &it.reason));
