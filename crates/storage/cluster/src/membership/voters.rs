@@ -48,8 +48,8 @@ pub(crate) fn has_space_for_vote(report: Option<&MetadataReport>, least_spare: O
 }
 
 /// Chooses the voters. Nodes with space come first, then the spread over racks, then current voters. An unfit voter
-/// stays while no node can replace it, because a smaller set would be no safer. A sole voter should store shards, so
-/// that the cluster depends on one machine less. The result is empty if no node is eligible.
+/// stays while no node can replace it, unless two of five are unfit. A sole voter should store shards, so that the
+/// cluster depends on one machine less. The result is empty if no node is eligible.
 pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
     let staying = candidates.iter().filter(|candidate| !candidate.leaving).count();
     let count = voter_count(staying);
@@ -74,6 +74,10 @@ pub(crate) fn choose_voters(candidates: &[Candidate]) -> BTreeSet<NodeId> {
         let Some(best) = eligible.min_by_key(cost) else { break };
         chosen.push(best.id);
         *in_rack.entry(best.rack).or_insert(0) += 1;
+    }
+    // The other three then survive a failure, and a node that waits for all voters can start as a learner.
+    if chosen.len() == 5 && candidates.iter().filter(|it| it.fit && chosen.contains(&it.id)).count() == 3 {
+        chosen.truncate(3);
     }
     // Avoid an even number of voters, which tolerates no more failures than one voter less, and is slower. An
     // unfit voter leaves first, or it would keep the node that has replaced it from voting.
@@ -143,6 +147,13 @@ mod tests {
             ("a dead one is replaced", &[(1, 0, 'v'), (2, 0, 'd'), (3, 0, 'v'), (4, 0, 'l')], &[1, 3, 4]),
             ("a dead one stays if nobody can", &[(1, 0, 'v'), (2, 0, 'd'), (3, 0, 'v')], &[1, 2, 3]),
             ("five", &[(1, 0, 'v'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 'l'), (5, 0, 'l')], &[1, 2, 3, 4, 5]),
+            (
+                "one of five is dead",
+                &[(1, 0, 'v'), (2, 0, 'd'), (3, 0, 'v'), (4, 0, 'v'), (5, 0, 'v')],
+                &[1, 2, 3, 4, 5],
+            ),
+            ("two of five", &[(1, 0, 'v'), (2, 0, 'd'), (3, 0, 'v'), (4, 0, 'd'), (5, 0, 'v')], &[1, 3, 5]),
+            ("one is back", &[(1, 0, 'v'), (2, 0, 'l'), (3, 0, 'v'), (4, 0, 'b'), (5, 0, 'v')], &[1, 3, 5]),
             ("racks", &[(1, 0, 'v'), (2, 0, 'l'), (3, 1, 'l'), (4, 2, 'l')], &[1, 3, 4]),
             ("one leaves", &[(1, 0, 'x'), (2, 0, 'v'), (3, 0, 'v'), (4, 0, 'l')], &[2, 3, 4]),
             ("a full one is replaced", &[(1, 0, 'f'), (2, 1, 'v'), (3, 2, 'v'), (4, 2, 'l')], &[2, 3, 4]),

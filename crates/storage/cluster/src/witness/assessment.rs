@@ -9,6 +9,7 @@ use placement::{DiskId, NodeId};
 
 use super::count::{Count, Verdict};
 use super::epoch::{Change, Epoch, Place, first_of};
+use super::gaps::Gaps;
 use super::preview::Preview;
 use super::relocation::Relocation;
 use super::survey::Survey;
@@ -30,6 +31,8 @@ pub(super) struct Assessment {
     pub(super) survey: Survey,
     /// If no disk has a valid epoch, the base has the number 0, and is derived from the roster.
     pub(super) count: Count,
+    /// Empty unless a start has examined the log of a node with other voters.
+    pub(super) gaps: Gaps,
 }
 
 pub(super) fn random_id(env: &Env) -> u64 {
@@ -83,7 +86,7 @@ impl Context {
             Some(count) => count,
             None => self.count_by_roster(&survey).await?,
         };
-        Ok(Assessment { survey, count })
+        Ok(Assessment { survey, count, gaps: Gaps::default() })
     }
 
     /// Counts the disks that the roster shows as working. All mirrors are merged, as an earlier release does it.

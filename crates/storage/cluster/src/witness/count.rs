@@ -127,8 +127,8 @@ impl Count {
         margin(&(&self.present | &self.replaced), self.epochs()).is_gt()
     }
 
-    /// Returns whether no witness is missing on which the node could have continued. A majority must suffice for the
-    /// disks of an earlier release, whose other voters may be unable to report their logs.
+    /// Returns whether no witness is missing on which the node could have continued. A majority suffices for the
+    /// disks of an earlier release. A voter also looks for [`super::gaps::Gaps`].
     pub(super) fn is_complete(&self) -> bool {
         let has_all = || self.epochs().all(|epoch| epoch.witnesses.is_subset(&self.present));
         self.verdict == Verdict::Majority && (self.base.number == 0 || has_all())

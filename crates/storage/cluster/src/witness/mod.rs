@@ -10,6 +10,7 @@
 //!    With more than half, or all current mirrors, it serves. With exactly half it serves reads. Otherwise it waits.
 //! 5. Empty replacements, the other voters or an operator can let a node continue without a majority.
 //! 6. An epoch records which epoch each departed disk may hold. A mirror beside any other epoch is set aside.
+//! 7. A node with other voters that lacks any of its disks (`gaps`) waits for the positions of all of them (`voters`).
 //!
 //! `epoch` and `count` hold these rules and perform no I/O. A start finds the disks (`survey`), judges them
 //! (`assessment`) and opens them (`startup`). From then on, the `keeper` makes the epochs.
@@ -23,6 +24,7 @@ mod choice;
 mod count;
 mod epoch;
 mod file;
+mod gaps;
 mod handle;
 mod keeper;
 #[cfg(test)]

@@ -25,8 +25,10 @@ const USUALLY: &str = "as its usual user and with its usual settings, plus the f
 pub struct Proof {
     verdict: Verdict,
     present_count: usize,
-    /// The last known directories of the missing witnesses.
-    missing: Vec<PathBuf>,
+    /// The last known directories of the missing witnesses, and of the other disks on which a voter may have continued.
+    missing: BTreeSet<PathBuf>,
+    /// Whether a voter may have further disks.
+    is_roster_outdated: bool,
 }
 
 impl Proof {
@@ -39,8 +41,8 @@ impl Proof {
         let places = epochs.flat_map(|epoch| epoch.places.iter().filter(|(disk, _)| epoch.witnesses.contains(disk)));
         let (found, missing): (Vec<_>, Vec<_>) = places.partition(|(disk, _)| present.contains(disk));
         let found: BTreeSet<&DiskId> = found.into_iter().map(|(disk, _)| disk).collect();
-        let missing: BTreeSet<PathBuf> = missing.into_iter().map(|(_, place)| place.path().to_path_buf()).collect();
-        Self { verdict, present_count: found.len(), missing: missing.into_iter().collect() }
+        let missing = missing.into_iter().map(|(_, place)| place.path().to_path_buf()).collect();
+        Self { verdict, present_count: found.len(), missing, is_roster_outdated: false }
     }
 
     /// Returns whether the metadata has every change that the node has acknowledged.
@@ -51,7 +53,8 @@ impl Proof {
     /// Returns the proof for a node with other voters. Such a node may have continued on any disks that are missing.
     #[must_use]
     pub fn of_voter(self) -> Self {
-        if self.is_current() && !self.missing.is_empty() { Self { verdict: Verdict::Minority, ..self } } else { self }
+        let has_gaps = !self.missing.is_empty() || self.is_roster_outdated;
+        if self.is_current() && has_gaps { Self { verdict: Verdict::Minority, ..self } } else { self }
     }
 
     /// Returns whether a server on these disks accepts changes without further consent.
@@ -75,10 +78,17 @@ impl Display for Proof {
         match self.verdict {
             Verdict::Conflict => write!(formatter, "its disks were used apart from each other")?,
             Verdict::NoMirror => write!(formatter, "no disk with a current metadata mirror is present")?,
+            _ if self.is_roster_outdated && present == all => {
+                write!(
+                    formatter,
+                    "its metadata is damaged, or is still behind since a start without one of its disks"
+                )?;
+            }
             _ if present == 1 => write!(formatter, "1 of the {all} disks that it last used is present")?,
             _ => write!(formatter, "{present} of the {all} disks that it last used are present")?,
         }
-        if self.missing.is_empty() { Ok(()) } else { write!(formatter, " (missing: {})", quoted(&self.missing, ", ")) }
+        let missing = quoted(&Vec::from_iter(self.missing.iter().cloned()), ", ");
+        if missing.is_empty() { Ok(()) } else { write!(formatter, " (missing: {missing})") }
     }
 }
 
@@ -109,7 +119,9 @@ fn describe(directory: &Path, Preview { changed_at, object_count, .. }: Preview)
 
 impl Assessment {
     pub(super) fn proof(&self) -> Proof {
-        Proof::new(self.count.verdict, self.count.epochs(), &self.count.present)
+        let mut proof = Proof::new(self.count.verdict, self.count.epochs(), &self.count.present);
+        proof.missing.extend(self.gaps.disks.iter().cloned());
+        Proof { is_roster_outdated: self.gaps.is_roster_outdated, ..proof }
     }
 
     /// Returns the error of a start that cannot prove its metadata current. It lists each readable copy.
@@ -139,9 +151,16 @@ impl Assessment {
         let is_copy = context.env.blocking(move || disks.iter().any(|(disk, seen)| seen.is_copy(&env, *disk))).await;
         let otherwise = match self.count.verdict {
             Verdict::Conflict => "Choose",
+            _ if self.gaps.is_roster_outdated && self.proof().missing.is_empty() => {
+                "Start the other voters. If that is impossible, choose"
+            }
             _ if is_copy => {
                 "These directories are a copy, and the missing ones belong to the original: copy them too, and never \
                  specify them. If that is impossible, choose"
+            }
+            _ if !self.gaps.is_empty() && config.purpose == Purpose::Serve => {
+                "Start all other voters, or mount the missing disks and specify all storage directories. If that is \
+                 impossible, choose"
             }
             _ => "Mount the missing disks, and specify all storage directories. If that is impossible, choose",
         };

@@ -58,7 +58,7 @@ impl Restart<'_> {
         if self.refused.as_ref().is_some_and(|refused| refused.is_like(&survey)) {
             return Ok(Gain::Nothing);
         }
-        let Assessment { mut survey, count } = context.assess(survey).await?;
+        let Assessment { mut survey, count, gaps } = context.assess(survey).await?;
         // A node that has never stopped knows that its mirrors are current, and needs no half to prove it.
         let is_own = count.base.id == self.witnesses.standing.borrow().proposed.id && !self.witnesses.is_transient();
         let is_replaced = is_own && count.verdict == Verdict::Minority && count.has_majority_with_replacements();
@@ -69,7 +69,7 @@ impl Restart<'_> {
             return Ok(if has_more { Gain::Shards } else { Gain::Nothing });
         }
         if is_replaced {
-            let epoch = Assessment { survey, count }.successor(&context.env);
+            let epoch = Assessment { survey, count, gaps }.successor(&context.env);
             let passes = Passes::new(&context.env, context.cluster_id);
             let performed = Takeover { epoch, chosen: None }.perform(&context.env, &passes).await;
             return Ok(performed.map_or(Gain::Nothing, |_| Gain::Writes));

@@ -14,6 +14,7 @@ use super::assessment::{Assessment, Context};
 use super::choice::{Choice, Takeover};
 use super::count::Verdict;
 use super::epoch::{Epoch, Floor};
+use super::gaps::Gaps;
 use super::handle::Witnesses;
 use super::keeper::disks_of;
 use super::passes::{Failures, Passes};
@@ -146,14 +147,14 @@ impl Startup<'_> {
         self.identity.refresh(&env, self.links, &survey.sites).await?;
         self.has_failures = false;
         loop {
-            let (assessment, own) = match self.refused.take_if(|(refused, _)| refused.survey.is_like(&survey)) {
+            let (mut assessment, own) = match self.refused.take_if(|(refused, _)| refused.survey.is_like(&survey)) {
                 Some((assessment, own)) => (assessment, Some(own)),
                 None => (self.context.assess(survey).await?, None),
             };
             let is_repeated = own.is_some();
             let own = match own {
                 Some(own) => own,
-                None => self.position(&assessment).await?,
+                None => self.position(&mut assessment).await?,
             };
             let takeover = match self.plan(&assessment, &own).await? {
                 Plan::Wait => return self.wait(assessment, own, is_repeated).await.map(|()| None),
@@ -188,16 +189,22 @@ impl Startup<'_> {
         self.context.env.blocking(move || survey.refresh(&env).map(|has_changed| (survey, has_changed))).await
     }
 
-    /// Returns the Raft state of a cluster's node that lacks a witness, and the empty state for any other node.
-    async fn position(&self, assessment: &Assessment) -> Result<Position> {
-        if self.identity.file.is_none() || assessment.count.is_complete() {
+    /// Returns the Raft state of a cluster's node whose log may be outdated, and the empty state for any other node.
+    async fn position(&self, assessment: &mut Assessment) -> Result<Position> {
+        let (count, is_complete) = (&assessment.count, assessment.count.is_complete());
+        if self.identity.file.is_none() {
             return Ok(Position::default());
         }
-        let preview = match assessment.count.verdict.has_sources() {
+        let preview = match count.verdict.has_sources() {
             true => Some(self.context.preview(&assessment.sources()).await?),
             false => assessment.newest(&self.context).await.map(|(_, preview)| preview),
         };
-        Ok(preview.map(|preview| preview.position).unwrap_or_default().above(assessment.floor()))
+        let (own, roster) = preview.map(|preview| (preview.position, preview.roster)).unwrap_or_default();
+        if own.has_other_voters(self.identity.node) {
+            let present = assessment.survey.disks.iter().map(|(disk, seen)| (*disk, seen.testimony.clone())).collect();
+            assessment.gaps = Gaps::of(&count.base, &present, roster.as_ref(), own.floor);
+        }
+        Ok(if is_complete && assessment.gaps.is_empty() { Position::default() } else { own.above(assessment.floor()) })
     }
 
     /// Decides what to do with the disks of `assessment`, on which this node has the Raft state `own`.
@@ -273,19 +280,21 @@ impl Startup<'_> {
 
     /// Returns the takeover of the newest mirror, once the other voters have reported their positions.
     ///
-    /// Even a majority of the witnesses asks, because a node with other voters may have continued without them. It is
-    /// rarely outdated, so it gives up on silent voters after the wait for late disks.
+    /// Even a majority of the witnesses asks, because a node with other voters may have continued without them. Any
+    /// silent voter may be the only other one with an acknowledged entry, so no timer ends the wait.
     async fn ask_voters(&mut self, assessment: &Assessment, own: &Position) -> Result<Option<Takeover>> {
         let (Context { env, node, .. }, verdict) = (&self.context, assessment.count.verdict);
         self.listen(own, verdict).await?;
         if !self.has_waited(verdict) {
             return Ok(None);
         }
-        let Poll { floor, silent, has_quorum } = voters::ask(self.links, *node, own).await;
-        let may_give_up = verdict == Verdict::Majority && has_quorum && self.has_waited(Verdict::Minority);
-        if !silent.is_empty() && !may_give_up {
+        let Poll { floor, silent } = voters::ask(self.links, *node, own).await;
+        if !silent.is_empty() {
             if self.silent.replace(silent.clone()).as_ref() != Some(&silent) {
-                tracing::warn!(?silent, "waiting for the other voters");
+                match silent == [node.0] {
+                    true => tracing::warn!("this node may have become the only voter, so only its disks end the wait"),
+                    false => tracing::warn!(?silent, "waiting for the other voters"),
+                }
             }
             return if self.links.peers.report_removal().await {
                 Err(Error::Removed { node: *node })
@@ -300,7 +309,7 @@ impl Startup<'_> {
                 None => return Ok(None),
             },
         };
-        tracing::warn!(?silent, "the other voters let this node start, although {}", assessment.proof());
+        tracing::warn!("the other voters let this node start, although {}", assessment.proof());
         takeover.epoch.floor = Some(floor);
         Ok(Some(takeover))
     }
@@ -316,6 +325,7 @@ impl Startup<'_> {
     }
 
     /// Connects to the other nodes. They can ask for the position `own` once no late disk is expected to improve it.
+    /// A node without a log has no position, because its missing disks may have any entry.
     async fn listen(&self, own: &Position, verdict: Verdict) -> Result<()> {
         let Some(file) = &self.identity.file else { return Ok(()) };
         let node = self.config.node.as_ref().ok_or(Error::NeedsAddress { node: self.identity.node })?;
@@ -330,7 +340,7 @@ impl Startup<'_> {
                 server
             }
         };
-        if self.has_waited(verdict) {
+        if self.has_waited(verdict) && !own.members.is_empty() {
             server.register(&[Method::Position], Arc::new(own.clone()));
         }
         Ok(())

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use env::Env;
 use futures_util::future::join_all;
+use meta::level::FeatureLevel;
 use meta_engine::Opened;
 use placement::NodeId;
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,8 @@ use crate::rpc::{Call, CallError, Handler, HandlerFuture, Method, Response};
 
 /// Timeout for a node to report its position.
 const DEADLINE: Duration = Duration::from_secs(3);
+/// The feature level of the first release that reports its position.
+const REPORTED_FROM: FeatureLevel = 8;
 
 /// The Raft state of one node. It is the response to the call `raft/position`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +34,9 @@ pub(crate) struct Position {
     pub(super) voters: BTreeSet<u64>,
     /// The address of each member of that membership.
     pub(crate) members: BTreeMap<u64, String>,
+    /// The new voters, if that membership is a joint one. `voters` then has the old ones too.
+    #[serde(skip)]
+    pub(super) goal: Option<BTreeSet<u64>>,
 }
 
 impl Position {
@@ -43,6 +49,7 @@ impl Position {
             floor: Floor { vote, last },
             voters: membership.voter_ids().collect(),
             members: membership.nodes().map(|(id, node)| (*id, node.addr.clone())).collect(),
+            goal: membership.get_joint_config().get(1).cloned(),
         })
     }
 
@@ -50,6 +57,17 @@ impl Position {
     /// of the floor may have forgotten them since.
     pub(super) fn above(mut self, floor: Floor) -> Self {
         self.floor.vote = self.floor.vote.max(floor.vote);
+        self
+    }
+
+    /// Returns the position as `asker` must see it. A change of the voters may have been finished elsewhere, so it
+    /// proves no node to be a learner, and it may have made the asker the only voter.
+    fn for_asker(mut self, asker: NodeId) -> Self {
+        match self.goal.take() {
+            Some(goal) if goal.iter().eq([&asker.0]) => self.voters = goal,
+            Some(_) => self.voters.extend([asker.0]),
+            None => {}
+        }
         self
     }
 
@@ -77,38 +95,47 @@ fn voting(node: NodeId, positions: &BTreeMap<u64, Position>) -> impl Iterator<It
 pub(super) struct Poll {
     /// The floor of the voters that have responded.
     pub(super) floor: Floor,
-    /// The voters that have not responded.
+    /// The voters that the node must wait for.
     pub(super) silent: Vec<u64>,
-    /// Whether the others are a quorum.
-    pub(super) has_quorum: bool,
+}
+
+/// Returns those of the newest `voters` that are not in `positions`, and that `node` must wait for.
+///
+/// A learner waits only for a majority that knows it to be one. Those voters have every entry that it has helped to
+/// commit, and any later change of the voters would have reached one of them. A node that has become the only voter on
+/// its missing disks waits for those, because nobody else need have its entries.
+fn awaited(node: NodeId, voters: &BTreeSet<u64>, positions: &BTreeMap<u64, Position>) -> Vec<u64> {
+    if voters.iter().eq([&node.0]) {
+        return vec![node.0];
+    }
+    let agrees = |position: &&Position| !position.voters.is_empty() && !position.voters.contains(&node.0);
+    let agreeing = voters.iter().filter_map(|voter| positions.get(voter)).filter(agrees);
+    let is_learner = !voters.contains(&node.0) && voters.len() < 2 * agreeing.count();
+    voters.iter().copied().filter(|voter| !is_learner && !positions.contains_key(voter)).collect()
 }
 
 /// Asks all other members for their positions, and computes the floor of `node`. The newest log decides who the
 /// voters are, because `own` may be outdated.
 pub(super) async fn ask(links: &Links, node: NodeId, own: &Position) -> Poll {
-    let mut positions = BTreeMap::from([(node.0, own.clone())]);
+    let mut positions = BTreeMap::from([(node.0, own.clone().for_asker(node))]);
     let mut asked = BTreeSet::from([node.0]);
     loop {
         let newest = positions.values().max_by_key(|position| position.floor.last).unwrap_or(own).clone();
         // A member that was no voter may know that the voters have been replaced.
         let new = Vec::from_iter(newest.members.keys().copied().filter(|member| !asked.contains(member)));
         if new.is_empty() {
-            let silent = Vec::from_iter(newest.voters.iter().copied().filter(|voter| !positions.contains_key(voter)));
-            let has_quorum = 2 * silent.len() < newest.voters.len();
-            return Poll { floor: floor_of(node, voting(node, &positions)), silent, has_quorum };
+            let silent = awaited(node, &newest.voters, &positions);
+            return Poll { floor: floor_of(node, voting(node, &positions)), silent };
         }
         let others = newest.members.into_iter().filter(|(id, address)| *id != node.0 && !address.is_empty());
         links.expect(others.map(|(id, address)| (NodeId(id), address)));
         let call = async |voter: u64| {
             let response = links.peers.call(NodeId(voter), Call::new(Method::Position, &(), DEADLINE)).await;
-            match response.and_then(|response| response.parse::<Position>(NodeId(voter))) {
-                Ok(position) => Some((voter, position)),
-                Err(CallError::Behind { .. }) => {
-                    tracing::warn!(voter, "a node of an earlier release cannot report its log: continuing without it");
-                    Some((voter, Position::default()))
-                }
-                Err(_) => None,
+            if matches!(response, Err(CallError::Behind { highest, .. }) if highest < REPORTED_FROM) {
+                tracing::warn!(voter, "a node of an earlier release cannot report its log: continuing without it");
+                return Some((voter, Position::default()));
             }
+            Some((voter, response.ok()?.parse::<Position>(NodeId(voter)).ok()?))
         };
         positions.extend(join_all(new.iter().copied().map(call)).await.into_iter().flatten());
         asked.extend(new);
@@ -137,11 +164,12 @@ pub(crate) struct PositionHandler {
 }
 
 impl Handler for PositionHandler {
-    fn handle(&self, _: NodeId, _: Call) -> HandlerFuture<'_> {
-        Box::pin(async {
+    fn handle(&self, from: NodeId, _: Call) -> HandlerFuture<'_> {
+        Box::pin(async move {
             let opened = self.opened.clone();
             let position = self.env.blocking(move || Position::read(&opened)).await;
-            Some(position.map_or_else(|_| Response::refusal(), |position| Response::new(&position.above(self.floor))))
+            let position = position.map(|position| position.above(self.floor).for_asker(from));
+            Some(position.map_or_else(|_| Response::refusal(), |position| Response::new(&position)))
         })
     }
 }
@@ -149,8 +177,8 @@ impl Handler for PositionHandler {
 /// A node that waits for its disks reports the position of what it has, so that two such nodes do not wait for each
 /// other.
 impl Handler for Position {
-    fn handle(&self, _: NodeId, _: Call) -> HandlerFuture<'_> {
-        Box::pin(async { Some(Response::new(self)) })
+    fn handle(&self, from: NodeId, _: Call) -> HandlerFuture<'_> {
+        Box::pin(async move { Some(Response::new(&self.clone().for_asker(from))) })
     }
 }
 
@@ -162,7 +190,7 @@ mod tests {
 
     fn position(vote: (u64, u64), index: u64) -> Position {
         let floor = Floor { vote, last: Some(LogId { term: 5, node: 1, index }) };
-        Position { floor, voters: [1, 2].into(), members: [(1, "a:1".to_owned())].into() }
+        Position { floor, voters: [1, 2].into(), members: [(1, "a:1".to_owned())].into(), goal: None }
     }
 
     #[test]
@@ -177,6 +205,27 @@ mod tests {
         let positions = [position((5, 1), 9), position((6, 2), 7)];
         assert_eq!(floor_of(NodeId(1), &positions), position((6, 2), 9).floor);
         assert_eq!(floor_of(NodeId(2), &positions), position((7, 0), 9).floor);
+    }
+
+    #[test]
+    fn only_a_node_that_most_voters_know_as_a_learner_does_without_a_silent_voter() {
+        let of = |voters: &[u64]| Position { voters: voters.iter().copied().collect(), ..Position::default() };
+        let (three, five) = (of(&[1, 2, 3]), of(&[1, 2, 3, 4, 5]));
+        let awaited = |node, newest: &Position, responses: &[(u64, &Position)]| {
+            awaited(NodeId(node), &newest.voters, &responses.iter().map(|(id, it)| (*id, (*it).clone())).collect())
+        };
+        assert_eq!(awaited(4, &five, &[(1, &five), (2, &five), (3, &five), (4, &five)]), [5]);
+        assert_eq!(awaited(4, &three, &[(1, &three), (2, &five), (4, &five)]), [3], "the change may be uncommitted");
+        assert_eq!(awaited(4, &three, &[(1, &three), (4, &three)]), [2, 3], "its own word does not count");
+        assert!(awaited(4, &three, &[(1, &three), (2, &three), (4, &five)]).is_empty());
+
+        let joint = |voters, goal: &[u64], asker| {
+            Position { goal: Some(goal.iter().copied().collect()), ..of(voters) }.for_asker(NodeId(asker))
+        };
+        let shrinking = joint(&[1, 2, 3, 4, 5], &[1, 2, 3], 6);
+        assert_eq!(awaited(6, &shrinking, &[3, 4, 5, 6].map(|id| (id, &shrinking))), [1, 2], "they may have gone on");
+        let ending = joint(&[1, 2, 3], &[1], 1);
+        assert_eq!(awaited(1, &ending, &[(1, &three), (2, &ending), (3, &ending)]), [1], "it may have gone on alone");
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! real floor. Each test also makes mistakes on purpose, which the same histories must reveal.
 
 mod disks;
+mod returns;
 mod voters;
 
 use env::{Entropy, SeededEntropy};
