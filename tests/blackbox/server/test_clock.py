@@ -12,7 +12,7 @@ import pytest
 from support.errors import refused
 from support.machine_clock import machine_clock
 from support.object_lock import LOCKED, later, put
-from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin
+from support.stonecrop import ACCESS_KEY, ROOT, SECRET_KEY, admin, binary
 
 MODULES = ROOT / "tests/blackbox"
 # What a client does whose clock is as wrong as the server's: others are refused.
@@ -69,6 +69,41 @@ def test_a_clock_that_was_ahead_once_unlocks_nothing_and_dates_nothing_later(mak
     assert abs(modified - later()) < datetime.timedelta(minutes=1)
     assert s3.list_objects_v2(Bucket="kept")["KeyCount"] == 3
     server.stop()
+
+
+def test_a_time_service_that_steps_ahead_unlocks_nothing_until_an_operator_confirms_its_date(make_server, tmp_path):
+    server = make_server().start()
+    server.client().create_bucket(Bucket="kept", ObjectLockEnabledForBucket=True)
+    version = put(server.client(), "kept", "locked", ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=later(days=30))
+    server.stop()
+    stepped = machine_clock(tmp_path, ahead_seconds=40 * 24 * 3600, is_kept=True)
+    server.environment |= stepped
+    server.start()
+    environment = stepped | {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "HOME": str(tmp_path)}
+
+    def run(*command):
+        return subprocess.run(command, cwd=MODULES, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+
+    def operate(*words):
+        return run(binary(), "admin", "--endpoint", f"http://127.0.0.1:{server.admin_port}", *words)
+
+    def delete():
+        deletion = run(sys.executable, "-c", CLIENT, server.endpoint, ACCESS_KEY, SECRET_KEY, version)
+        assert deletion.returncode == 0, deletion.stderr
+        return deletion.stdout
+
+    assert "`stonecrop admin clock confirm`" in operate("info").stdout
+    assert "--yes" in operate("clock", "confirm").stderr
+    assert admin(server.admin_port, "clock", "confirm", "--yes").returncode != 0, "the operator's clock is right"
+    assert delete() == "AccessDenied\n"
+    assert operate("clock", "confirm", "--yes").stdout.startswith(f"confirmed the time {later(days=40).year}")
+    assert delete() == ""
+
+
+def test_a_confirmation_by_a_clock_that_is_minutes_away_is_refused(make_server, tmp_path):
+    server = make_server(environment=machine_clock(tmp_path, ahead_seconds=300)).start()
+    refusal = admin(server.admin_port, "clock", "confirm", "--yes")
+    assert refusal.returncode == 1 and b"differs from yours by" in refusal.stderr
 
 
 @pytest.mark.parametrize("steps", ["correct stop", "correct kill", "stop correct"])

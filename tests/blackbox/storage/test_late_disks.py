@@ -176,6 +176,31 @@ def test_a_voter_on_the_majority_that_it_had_left_behind_asks_the_others_and_a_c
         copy.start()
 
 
+def test_a_voter_on_all_disks_of_its_last_epoch_waits_for_the_voter_that_has_its_later_writes(make_server):
+    nodes = first, second, third = start_three_nodes(make_server, disks=2)
+
+    def restart_first(missing):
+        first.kill()
+        plug(*(disk for disk in first.disks if not disk.exists()))
+        unplug(missing)
+        return first.spawn()
+
+    restart_first(first.disks[1]).wait_until_ready()
+    wait_until(lambda: b"only while all other voters" in admin(first.admin_port, "info").stdout, what="the advice")
+    restart_first(first.disks[0]).wait_until_ready()
+    third.stop()
+    put(first, "later")
+    second.kill()
+    # The first disk knows nothing of the run on the second one, which is no witness in its epoch.
+    known = len(first.log())
+    restart_first(first.disks[1])
+    third.spawn()
+    wait_until(lambda: '"silent":"[2]"' in first.log()[known:], what="the wait for the second node")
+    assert f"(missing: {first.disks[1]})" in first.log()[known:]
+    second.start()
+    assert [keys(node.wait_until_ready()) for node in nodes] == [["early", "later"]] * 3
+
+
 def test_a_voter_with_half_of_its_disks_starts_during_the_first_run_of_the_founder_or_takes_over(make_server):
     first, second, third = start_three_nodes(make_server, disks=2)
     third.stop()
@@ -190,6 +215,20 @@ def test_a_voter_with_half_of_its_disks_starts_during_the_first_run_of_the_found
     [advised] = re.findall(r"stonecrop (recover --take-over --accept-metadata .*)", refused.stderr)
     subprocess.run([binary(), *shlex.split(advised)], capture_output=True, check=True, timeout=120)
     assert keys(second.start()) == ["early"]
+
+
+@pytest.mark.nightly
+def test_one_of_five_voters_starts_with_a_dead_disk_while_another_is_down(make_server):
+    first, second, third = start_three_nodes(make_server, disks=3)
+    for _ in range(2):
+        make_server(disks=3, flags=["--node-address", f"127.0.0.1:{free_port()}", *second.flags[2:]]).start()
+    wait_until(lambda: sum(node["votes"] for node in Operator(first).overview()["nodes"]) == 5, what="five voters")
+    second.kill()
+    third.kill()
+    unplug(third.disks[0])
+    third.spawn()
+    wait_until(lambda: "let this node start" in third.log(), 120, "the demotion of both nodes")
+    assert keys(third.wait_until_ready()) == ["early"]
 
 
 @pytest.mark.nightly

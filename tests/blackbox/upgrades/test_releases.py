@@ -19,7 +19,6 @@ from support.kept_description import ENDING, describe, differences
 from support.kept_history import HISTORIES
 from support.kept_sites import ARCHIVE_NAME, EVENTS, LINKS, PAIRS, TARGETS, KeptSites, Site
 from support.kept_store import RELEASES, KeptStore, addresses_held
-from support.machine_clock import machine_clock
 from support.receiver import persistent_receiver
 from support.stonecrop import ACCESS_KEY, SECRET_KEY, admin, wait_until
 from support.warehouse import Warehouse
@@ -62,11 +61,11 @@ def test_a_store_of_an_earlier_release_opens_whole(archive, is_reencoded, tmp_pa
     manifest = json.loads((archive.parent / f"{name}.json").read_text())
     with addresses_held() if shape in ("three", "roles") else contextlib.nullcontext():
         store = KeptStore(tmp_path, shape, ["--lifecycle-day", "2", "--access-log-delivery", "1"]).unpack(archive)
-        # Without a time service it is proven two minutes later that the time has passed after which lifecycle rules end something.
-        for node in store.nodes:
-            node.environment |= machine_clock(tmp_path, is_kept=True)
         try:
             store.start()
+            # The store does not believe by itself that it was stopped for so long.
+            for port in [node.admin_port for node in store.s3_nodes]:
+                wait_until(lambda port=port: admin(port, "clock", "confirm", "--yes").returncode == 0, what="the voters' clocks")
             if is_reencoded:
                 reencode(store.nodes[0])
             # All nodes have the same, so one tells everything: another one in each archive.

@@ -160,6 +160,24 @@ pub struct Capacity {
     pub incomplete_uploads: Option<crate::buckets::IncompleteUploads>,
 }
 
+impl Overview {
+    /// Returns the unused disks of running voters. Without one, a node starts only while all other voters respond.
+    pub fn disks_that_delay_a_start(&self) -> impl Iterator<Item = &Disk> {
+        let voters = || self.nodes.iter().filter(|node| node.votes);
+        let asks = move |id| 1 < voters().count() && voters().any(|node| node.id == id && node.state == NodeState::Up);
+        let is_missing = |disk: &Disk| matches!(disk.state, DiskState::Absent | DiskState::Out | DiskState::Offline);
+        self.disks.iter().filter(move |disk| is_missing(disk) && asks(disk.node))
+    }
+}
+
+/// A statement of the current time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ClockConfirmation {
+    /// The time, in milliseconds since 1970.
+    pub time: u64,
+}
+
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Node {

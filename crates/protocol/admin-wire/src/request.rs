@@ -116,6 +116,7 @@ routes! {
     list_classes() = GET "classes" -> classes::Classes;
     set_class(class) query ChangeOptions body class_change::NewClass = PUT "classes/{class}" -> class_change::ClassPlan;
     remove_class(class) query ChangeOptions = DELETE "classes/{class}" -> class_change::ClassPlan;
+    confirm_clock() body cluster::ClockConfirmation = POST "clock/confirm" -> cluster::ClockConfirmation;
     overview() = GET "cluster" -> cluster::Overview;
     cluster_trace() query ClusterTraceQuery = GET "cluster/trace" -> trace::ClusterTrace;
     remove_disk(disk) query LossConsent = DELETE "disks/{disk}" -> disks::ChangedDisk;

@@ -377,7 +377,7 @@ fn run_steps<'a>(
 fn step(sim: &mut turmoil::Sim<'_>, machines: &[Arc<Machine>]) -> Result<bool, Violation> {
     let is_finished = sim.step().map_err(|error| Violation(format!("{error}")))?;
     panics::check()?;
-    // Confirmed time must never be in the future: a majority of clocks is correct, or the clock of the next boot is.
+    // Confirmed time must never be in the future.
     let latest =
         clock::EPOCH_MILLIS + u64::try_from(sim.elapsed().as_millis()).expect("simulations are short") + ERROR_MILLIS;
     for machine in machines {

@@ -212,6 +212,17 @@ impl Cluster {
         self.consensus.local().map_or(UnixMillis(0), |local| local.raft.times().confirmed)
     }
 
+    /// Takes an operator's word that it is now `time`, so that the confirmed time no longer lags. The other metadata
+    /// nodes follow at their next poll of the clocks.
+    ///
+    /// Returns the new confirmed time, or `None` unless a majority of the voters' clocks is within a minute of `time`.
+    pub fn confirm_clock(&self, time: UnixMillis) -> Option<UnixMillis> {
+        let raft = self.consensus.raft();
+        let times = Some(raft.times()).filter(|times| times.agree_with(time))?;
+        raft.timekeeper().confirm(times.date);
+        Some(times.date)
+    }
+
     /// Returns the clock for client requests: the local clock, corrected if the majority of nodes disagrees with it.
     pub fn clock(&self) -> Arc<dyn Clock> {
         let Some(local) = self.consensus.local() else { return self.env.clock.clone() };

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use admin_wire::cluster::{JoinToken, MetricsToken, Overview, Table, Upgrade};
+use admin_wire::cluster::{ClockConfirmation, JoinToken, MetricsToken, Overview, Table, Upgrade};
 use admin_wire::request;
 use axum::Json;
 use axum::extract::State;
 use store::Freshness;
 
-use super::{AdminState, ApiResult, bundles};
+use super::{AdminState, ApiResult, Sent, bundles};
 use crate::permission::Caller;
 use crate::refused::Refused;
 use crate::{class_report, disk_report, metrics, report, start_command};
@@ -83,6 +83,26 @@ pub(crate) async fn table(State(state): State<AdminState>) -> ApiResult<Table> {
 #[utoipa::path(get, path = request::upgrade::PATH, tag = "cluster", responses((status = 200, body = Upgrade)))]
 pub(crate) async fn upgrade(State(state): State<AdminState>) -> ApiResult<Upgrade> {
     Ok(Json(report::upgrade(state.cluster.upgrade().await?)))
+}
+
+/// Confirms the cluster's current time, and returns it. Every retention and expiry that is due by then takes effect.
+///
+/// The request has the time of the caller's clock, and is refused if that differs by more than a minute.
+#[utoipa::path(
+    post,
+    path = request::confirm_clock::PATH,
+    tag = "cluster",
+    request_body = ClockConfirmation,
+    responses((status = 200, body = ClockConfirmation))
+)]
+pub(crate) async fn confirm_clock(
+    State(state): State<AdminState>,
+    Sent(ClockConfirmation { time }): Sent<ClockConfirmation>,
+) -> ApiResult<ClockConfirmation> {
+    let confirmed = state.cluster.confirm_clock(env::UnixMillis(time)).ok_or_else(|| {
+        Refused::invalid("a voter's clock differs from yours by more than a minute, or too few voters respond")
+    })?;
+    Ok(Json(ClockConfirmation { time: confirmed.0 }))
 }
 
 /// Raises the feature level of the cluster to the highest level that all nodes support.

@@ -131,6 +131,7 @@ fn documented() -> OpenApiRouter<Guarded<AdminState>> {
         (routes!(activity::activity), AnyOf(&[Action::AdminServerInfo])),
         (routes!(activity::certificates), AnyOf(&[Action::AdminServerInfo])),
         (routes!(jobs::list_jobs), AnyOf(&[Action::AdminServerInfo])),
+        (routes!(cluster::confirm_clock), AnyOf(&[Action::AdminConfigUpdate])),
         (routes!(cluster::upgrade), AnyOf(&[Action::AdminServerInfo, Action::AdminServerUpdate])),
         (routes!(cluster::finish_upgrade), AnyOf(&[Action::AdminServerUpdate])),
         (routes!(master_key::master_key_status), UnlessDenied(Action::AdminServerInfo, &[Action::AdminKMSKeyStatus])),

@@ -136,8 +136,6 @@ pub enum Bug {
     LostEntriesForgotten,
     /// Injected bug: a node treats its own clock as confirmed time, regardless of the other nodes' clocks.
     OwnClockProven,
-    /// Injected bug: a process restart confirms the clock as if it were a reboot.
-    RestartIsBoot,
     /// Injected bug: a deletion in a shadow bucket leaves no tombstone, so the migration source's object reappears.
     ShadowForgetsDeletions,
     /// Injected bug: conditional writes ignore objects that exist only in the migration source.
@@ -255,7 +253,7 @@ pub enum Bug {
 
 impl Bug {
     /// All bugs that simulation runs must detect.
-    pub const ALL: [Self; 122] = [
+    pub const ALL: [Self; 121] = [
         Self::DiskSkipsSync,
         Self::LogSkipsSync,
         Self::LogTrustsCache,
@@ -322,7 +320,6 @@ impl Bug {
         Self::RefusalsFinal,
         Self::LostEntriesForgotten,
         Self::OwnClockProven,
-        Self::RestartIsBoot,
         Self::ShadowForgetsDeletions,
         Self::ShadowConditionsLocal,
         Self::ShadowOverwrites,

@@ -58,10 +58,10 @@ impl Proposer {
         {
             return ProposalOutcome::Nothing;
         }
-        let Times { confirmed, date } = self.times();
-        // The commands that a quota limits are those that create versions.
-        if commands.iter().any(|(command, _)| command.is_limited_by_quota()) {
-            self.timekeeper.note_dated();
+        let Times { confirmed, date, .. } = self.times();
+        // The commands that a quota limits are those that create versions. A deletion can make one noncurrent.
+        if commands.iter().any(|(command, _)| command.is_limited_by_quota() || command.deletion().is_some()) {
+            self.timekeeper.note_dated(date);
         }
         let command_count = commands.len();
         let (seen, view) = (settled.load(Relaxed), self.engine.view());
@@ -120,7 +120,7 @@ impl Proposer {
         let EncryptionChanges { proposed, settled } = &*self.encryption_changes;
         let number = proposed.load(Relaxed);
         if settled.load(Relaxed) < number {
-            let Times { confirmed, date } = self.times();
+            let Times { confirmed, date, .. } = self.times();
             let outcome = outcome::commit(&self.raft, Batch::confirmed(date, confirmed, Vec::new())).await;
             if !matches!(outcome, ProposalOutcome::Committed(_)) {
                 return false;

@@ -143,7 +143,7 @@ impl Parts {
         Upgrader { env: env.clone(), node, consensus: raft.clone(), peers: peers.clone() }.start(tasks);
         tasks.draining_service("controller", |job, _| controller.run(job, stopping()));
         let Some(server) = self.links.server() else { return Ok(()) };
-        server.register(&[Method::ReadClock], Arc::new(ClockHandler::new(env.clock.clone())));
+        server.register(&[Method::ReadClock], Arc::new(ClockHandler::new(env.clock.clone(), raft.clone())));
         // A node that got its first certificate during this start has had no server until then.
         let positions = PositionHandler { env: env.clone(), opened: opened.clone(), floor: witnesses.floor() };
         server.register(&[Method::Position], Arc::new(positions));

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use disk::Disk;
 use env::Env;
 
-use super::Reading;
+use super::{Ceiling, Reading};
 use crate::disks::small_file;
 
 const NAME: &str = "clock";
@@ -46,10 +46,13 @@ fn write_one(env: &Env, disk: &Path, content: (u64, Reading)) -> io::Result<()> 
     small_file::replace(env, disk, NAME, &encode(content))
 }
 
-fn encode(content: (u64, Reading)) -> Vec<u8> {
+fn encode((number, reading): (u64, Reading)) -> Vec<u8> {
     let mut bytes = MAGIC.to_vec();
     bytes.push(VERSION);
-    bytes.extend(postcard::to_vec(&content).expect("plain values always encode"));
+    bytes.extend(
+        postcard::to_vec(&(number, reading, reading.ceiling.time, reading.ceiling.is_guess))
+            .expect("plain values always encode"),
+    );
     let hash = blake3::derive_key(CONTEXT, &bytes);
     bytes.extend_from_slice(&hash);
     bytes
@@ -59,7 +62,12 @@ fn decode(bytes: &[u8]) -> Option<(u64, Reading)> {
     let (content, hash) = bytes.split_last_chunk::<HASH_SIZE>()?;
     let is_intact = blake3::derive_key(CONTEXT, content) == *hash;
     let (version, body) = content.strip_prefix(&MAGIC)?.split_first()?;
-    if is_intact && *version == VERSION { postcard::from_bytes(body).ok() } else { None }
+    let ((number, reading), rest): ((u64, Reading), _) = postcard::take_from_bytes(body).ok()?;
+    let mut ceiling = Ceiling::at(reading.confirmed);
+    if !rest.is_empty() {
+        (ceiling.time, ceiling.is_guess) = postcard::from_bytes(rest).ok()?;
+    }
+    (is_intact && *version == VERSION).then_some((number, Reading { ceiling, ..reading }))
 }
 
 #[cfg(test)]
@@ -68,8 +76,8 @@ mod tests {
 
     #[test]
     fn a_reading_is_read_as_written_and_damage_is_noticed() {
-        let content =
-            (7, Reading { boot: Some(u128::MAX), boot_millis: 5, confirmed: 1_700_000_000_000, clock: u64::MAX });
+        let (boot, ceiling) = (Some(u128::MAX), Ceiling::at(9));
+        let content = (7, Reading { boot, boot_millis: 5, confirmed: 1_700_000_000_000, clock: u64::MAX, ceiling });
         let bytes = encode(content);
         assert_eq!(decode(&bytes), Some(content));
         for position in 0..bytes.len() {
@@ -82,10 +90,15 @@ mod tests {
 
     #[test]
     fn golden_clock_file() {
+        let (confirmed, clock) = (1_700_000_000_000, 1_700_000_000_001);
         let reading =
-            Reading { boot: Some(1 << 100), boot_millis: 300, confirmed: 1_700_000_000_000, clock: 1_700_000_000_001 };
+            Reading { boot: Some(1 << 100), boot_millis: 300, confirmed, clock, ceiling: Ceiling::at(confirmed) };
+        let mut earlier = [&MAGIC[..], &[VERSION], &postcard::to_vec(&(300_u64, reading)).unwrap()].concat();
+        earlier.extend(blake3::derive_key(CONTEXT, &earlier));
+        assert_eq!(decode(&earlier), Some((300, reading)), "the confirmed time becomes the ceiling");
         let mut samples = golden::Samples::new("file-clock");
-        samples.add(2, "clock", encode((300, reading)));
+        samples.add(2, "clock", earlier);
+        samples.add(9, "with-ceiling", encode((300, Reading { ceiling: Ceiling::at(1_600_000_000_000), ..reading })));
         samples.check();
     }
 }

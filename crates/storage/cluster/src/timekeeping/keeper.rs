@@ -13,7 +13,7 @@ use super::{Reading, Timekeeper, file};
 use crate::disks::monitor::with_timeout;
 use crate::topology::Publisher;
 
-/// Maximum interval between saved clock readings. After a power failure, only the time up to the last one is confirmed.
+/// Maximum interval between saved clock readings. After a power failure, the time since the last one is downtime.
 pub(super) const PERIOD: Duration = Duration::from_secs(3600);
 
 /// Interval between checks for a clock that was set or confirmed. The next boot must not rely on an outdated reading.
@@ -39,7 +39,10 @@ impl Keeper {
     ) -> Self {
         let (read_env, read_disks) = (env.clone(), disks.clone());
         let kept = env.blocking(move || file::read(&read_env, &read_disks)).await;
-        timekeeper.begin(kept.map(|(_, saved)| timekeeper.load_saved(saved, log)), log);
+        if let Some((_, saved)) = kept {
+            timekeeper.succeed(saved, log);
+        }
+        timekeeper.begin(kept.map(|(_, saved)| saved), log);
         let number = kept.map_or(0, |(number, _)| number);
         let mut keeper = Self { env: env.clone(), timekeeper, kept: None, number };
         // The job repeats a failed write.
@@ -53,6 +56,7 @@ impl Keeper {
             let is_over = tokio::select! {
                 biased;
                 _ = stopping.wait_for(|stopping| *stopping) => true,
+                () = self.timekeeper.jumped.notified() => false,
                 () = self.env.clock.sleep(LOOK_PERIOD) => false,
             };
             if !is_over && self.is_kept() {

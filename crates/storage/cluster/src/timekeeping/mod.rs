@@ -3,21 +3,22 @@
 //! 1. `date` is the current time. It is displayed, and periods start at it. `confirmed` is the confirmed time, which
 //!    has certainly passed. Operations that expire or unlock data wait for it.
 //! 2. The log's clock never goes backwards. It is used only to order versions.
-//! 3. The local clock supplies timestamps, but confirms nothing alone, because it may be ahead. On its own, a machine
-//!    never confirms a time that its own clock has not reached.
-//! 4. The kernel confirms the local clock while it reports that a time service keeps the clock synchronized.
-//! 5. The previous boot confirms its last clock reading, once the clock has reached that time again. A restart of the
-//!    process is not a boot.
-//! 6. Without such a witness, confirmed time advances only while the machine runs or is suspended.
-//! 7. A node without a `clock` file starts from the earlier of its own clock and the log's. A new store therefore
-//!    trusts its clock.
-//! 8. With several voting machines, `confirmed` is the latest time that a majority of clocks has reached. `date` is the
+//! 3. No node confirms a time beyond its `ceiling`, which rises with the uptime and is saved for the next start. A
+//!    machine on its own confirms the earlier of its ceiling and its clock.
+//! 4. The ceiling approaches a *witness* by rising twice as fast, or by standing still. That is the majority of the
+//!    voting machines. On the only one, it is the kernel's synchronized time, or a later one that two clocks show.
+//! 5. The first witness after a boot adds the downtime, if that is at most a week. A lag from before the boot stays.
+//! 6. The confirmed time of another node raises the ceiling, and an operator's confirmation sets it. An object
+//!    with an earlier date lowers it, so that its periods outlast the correction. So does that of most voters.
+//! 7. Without a `clock` file, the ceiling begins at the earlier of the local clock and the log's. A new store therefore
+//!    trusts its clock. A node with other voters does not pass this guess on, and replaces it by their time.
+//! 8. With several voting machines, `confirmed` is also a time that a majority of clocks has reached. `date` is the
 //!    earliest time that a majority has not passed. If too few respond, or none was queried yet, no time is confirmed
-//!    and no clock counts as ahead. A sole voter uses another node's clock as a witness.
-//! 9. Neither time keeps a high-water mark. Both are correct as soon as the clock is.
-//! 10. If the first synchronization shows that a single machine's clock was far behind, expiry waits for an operator
-//!     (`slow`).
+//!    and no clock counts as ahead.
+//! 9. If the first synchronization shows that a single machine's clock was far behind, expiry waits for an operator
+//!    (`slow`).
 
+mod ceiling;
 mod file;
 mod keeper;
 mod moved;
@@ -32,7 +33,9 @@ use env::{Bug, Clock, UnixMillis};
 use meta::level::FeatureLevel;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 
+use ceiling::Ceiling;
 pub(crate) use keeper::Keeper;
 pub(crate) use moved::MovedClock;
 pub(crate) use others::{ClockHandler, ClockReader};
@@ -44,19 +47,31 @@ pub(crate) const ERROR_MILLIS: u64 = 60_000;
 /// The feature level from which log entries carry the confirmed time and nodes query each other's clocks.
 pub(crate) const CONFIRMED_FROM: FeatureLevel = 2;
 
-/// The two timestamps of a log entry.
+/// The two timestamps of a log entry, and the range in which the majority of clocks places the present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Times {
     /// The confirmed time, which has certainly passed. 0 while it is unknown.
     pub(crate) confirmed: UnixMillis,
-    /// The current time.
+    /// The start of the range. It ignores the ceiling, and is 0 while it is unknown.
+    earliest: UnixMillis,
+    /// The current time, which ends the range.
     pub(crate) date: UnixMillis,
 }
 
 impl Times {
+    fn new(earliest: u64, date: u64, ceiling: Ceiling) -> Self {
+        let confirmed = UnixMillis(earliest.min(ceiling.time));
+        Self { confirmed, earliest: UnixMillis(earliest), date: UnixMillis(date) }
+    }
+
+    /// Returns whether the whole range is within the tolerance of `clock`.
+    pub(crate) fn agree_with(self, clock: UnixMillis) -> bool {
+        [self.earliest, self.date].iter().all(|time| time.0.abs_diff(clock.0) <= ERROR_MILLIS)
+    }
+
     /// Clamps `clock` to the range that the majority of clocks allows.
     pub(crate) fn nearest(self, clock: UnixMillis) -> UnixMillis {
-        clock.min(self.date).max(self.confirmed)
+        clock.min(self.date).max(self.earliest)
     }
 
     /// Returns how far `clock` is ahead of the range that the majority of clocks allows, in milliseconds. The result is
@@ -75,6 +90,8 @@ pub(crate) struct Timekeeper {
     /// The clocks of the other machines. `None` until the other nodes have been polled.
     others: Mutex<Option<Others>>,
     synchronization: Mutex<Synchronization>,
+    /// Tells the keeper that the ceiling has jumped.
+    jumped: Notify,
 }
 
 /// The clocks of other machines.
@@ -92,6 +109,28 @@ struct Others {
     following: Vec<Shown>,
 }
 
+impl Others {
+    fn all(&self) -> impl Iterator<Item = &Shown> {
+        self.voting.iter().chain(&self.following)
+    }
+
+    /// Returns the range in which the majority places the present, unless this machine's clock `own` alone sets it.
+    fn range(&self, own: u64, boot_millis: u64) -> Option<(u64, u64)> {
+        // All voters may run on this machine, for example in containers.
+        if self.machines == 1 && self.votes {
+            return None;
+        }
+        let clocks = self.voting.iter().map(|shown| shown.at(boot_millis));
+        Some(of_most(self.machines, own, clocks.chain(self.votes.then_some(own)).collect()))
+    }
+
+    /// Returns the latest time that two machines have reached. This one shows `own` at the uptime `boot_millis`.
+    fn second_latest(&self, own: u64, boot_millis: u64) -> Option<u64> {
+        let clocks = self.all().map(|shown| shown.at(boot_millis));
+        clocks.fold((own, None), |(latest, second), clock| (latest.max(clock), second.max(Some(latest.min(clock))))).1
+    }
+}
+
 /// A sample of the clock of `node`, with this machine's uptime when it was taken. Both are in milliseconds.
 #[derive(Clone, Copy, Debug)]
 struct Shown {
@@ -107,22 +146,26 @@ impl Shown {
     }
 }
 
-/// A clock reading with its confirmed time, as stored in the `clock` file. The field order is part of the format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// A clock reading, as stored in the `clock` file. The field order is part of the format.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Reading {
     /// The machine's boot ID, if it is available.
     boot: Option<u128>,
     /// The machine's uptime, in milliseconds.
     boot_millis: u64,
-    /// The confirmed time, in milliseconds since 1970.
+    /// The earlier of the clock and the ceiling, in milliseconds since 1970.
     confirmed: u64,
     /// The wall clock, in milliseconds since 1970.
     clock: u64,
+    /// The file has it after the other fields, unless an earlier release wrote it.
+    #[serde(skip)]
+    ceiling: Ceiling,
 }
 
 impl Timekeeper {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, reading: Mutex::new(None), others: Mutex::new(None), synchronization: Mutex::default() }
+        let (reading, others, synchronization, jumped) = Default::default();
+        Self { clock, reading, others, synchronization, jumped }
     }
 
     /// Initializes the confirmed time from `kept`, the clock reading of an earlier process, or else from the log's
@@ -138,37 +181,62 @@ impl Timekeeper {
     /// Returns the current and the confirmed time. With `is_alone`, only this machine's clock is used: either no other
     /// node votes, or the others cannot report their clocks.
     pub(crate) fn times(&self, is_alone: bool) -> Times {
-        let Some(reading) = self.read() else { return Times { confirmed: UnixMillis(0), date: self.clock.now() } };
-        let own = Times { confirmed: UnixMillis(reading.confirmed), date: UnixMillis(reading.clock) };
-        match self.others.lock().as_ref() {
-            _ if Bug::OwnClockProven.is_injected() => Times { confirmed: own.date, ..own },
-            _ if is_alone => own,
-            None | Some(Others { is_alone: true, .. }) => Times { confirmed: UnixMillis(0), ..own },
-            // All voters run on this machine, for example in containers, so its clock alone sets the time.
-            Some(Others { machines: 1, votes: true, .. }) => own,
-            Some(others) => {
-                let clocks = others.voting.iter().map(|shown| shown.at(reading.boot_millis));
-                of_most(others.machines, reading.clock, clocks.chain(others.votes.then_some(reading.clock)).collect())
-            }
+        let Some(Reading { clock, ceiling, boot_millis, .. }) = self.read() else {
+            return Times::new(0, self.clock.now().0, Ceiling::default());
+        };
+        let (earliest, date) = match self.others.lock().as_ref() {
+            _ if Bug::OwnClockProven.is_injected() => return Times::new(clock, clock, Ceiling::at(clock)),
+            _ if is_alone => (clock, clock),
+            // A new leader must not date objects by a clock that is behind.
+            None | Some(Others { is_alone: true, .. }) => (0, clock.max(ceiling.time)),
+            Some(others) => others.range(clock, boot_millis).unwrap_or((clock, clock)),
+        };
+        Times::new(earliest, date, ceiling)
+    }
+
+    /// Records the other machines' clocks, and the latest time that another node has `confirmed`.
+    fn hear(&self, others: Others, confirmed: Option<u64>) {
+        self.read();
+        self.change_ceiling(|ceiling| match confirmed {
+            Some(confirmed) => ceiling.adopt(confirmed),
+            None => ceiling.is_guess &= !others.is_alone,
+        });
+        let is_shared = 1 < others.machines;
+        *self.others.lock() = Some(others);
+        let Times { earliest, date, .. } = self.times(false);
+        if is_shared && earliest.0 != 0 {
+            // The leader may date objects by this time, and must not get its earlier ceiling back from this node.
+            self.change_ceiling(|ceiling| ceiling.lower(date.0));
         }
     }
 
-    /// Records the other machines' clocks.
-    fn hear(&self, others: Others) {
-        let boot_millis = millis(self.clock.boot_time());
-        let witness = others.voting.iter().chain(&others.following).map(|shown| shown.at(boot_millis)).max();
-        if let (Some(reading), Some(witness)) = (self.reading.lock().as_mut(), witness) {
-            reading.advance(self.clock.as_ref());
-            reading.confirmed = reading.confirmed.max(reading.clock.min(witness));
+    /// Takes an operator's word that it is now `time`.
+    pub(crate) fn confirm(&self, time: UnixMillis) {
+        self.read();
+        self.change_ceiling(|ceiling| *ceiling = Ceiling::at(time.0));
+    }
+
+    /// Returns whether the other nodes may adopt this node's confirmed time.
+    fn is_credible(&self) -> bool {
+        self.reading.lock().is_some_and(|reading| !reading.ceiling.is_guess)
+    }
+
+    /// Changes the ceiling of the last reading. Take one first, or the uptime since then is added to the new time.
+    fn change_ceiling(&self, change: impl FnOnce(&mut Ceiling)) {
+        if let Some(reading) = self.reading.lock().as_mut() {
+            let before = reading.ceiling.time;
+            change(&mut reading.ceiling);
+            if ERROR_MILLIS <= before.abs_diff(reading.ceiling.time) {
+                self.jumped.notify_one();
+            }
         }
-        *self.others.lock() = Some(others);
     }
 
     /// Returns the offset from `times` of each other machine's clock that responded, in milliseconds.
     pub(crate) fn offsets(&self, times: Times) -> BTreeMap<u64, i64> {
         let boot_millis = millis(self.clock.boot_time());
         let others = self.others.lock();
-        let shown = others.iter().flat_map(|others| others.voting.iter().chain(&others.following));
+        let shown = others.iter().flat_map(Others::all);
         shown.map(|shown| (shown.node, times.offset(UnixMillis(shown.at(boot_millis))))).collect()
     }
 
@@ -181,15 +249,16 @@ impl Timekeeper {
     fn read(&self) -> Option<Reading> {
         let mut reading = self.reading.lock();
         if let Some(reading) = reading.as_mut() {
-            let is_synchronized = reading.advance(self.clock.as_ref());
+            let is_synchronized = reading.advance(self.clock.as_ref(), self.others.lock().as_ref());
             let mut synchronization = self.synchronization.lock();
             if is_synchronized { synchronization.complete(*reading) } else { synchronization.await_with(*reading) }
         }
         *reading
     }
 
-    /// Records that the last current time has dated an object.
-    pub(crate) fn note_dated(&self) {
+    /// Records that the last current time, `date`, has dated an object.
+    pub(crate) fn note_dated(&self, date: UnixMillis) {
+        self.change_ceiling(|ceiling| ceiling.lower(date.0));
         self.synchronization.lock().note_dated();
     }
 
@@ -203,16 +272,15 @@ impl Timekeeper {
     }
 }
 
-/// Computes the majority times from the `clocks` that responded, out of `machines` voters. `own` is the local clock,
-/// which need not be a voter's.
-fn of_most(machines: usize, own: u64, mut clocks: Vec<u64>) -> Times {
+/// Returns the range in which a majority of `machines` voters places the present, from the `clocks` that responded.
+/// `own` is the local clock, which need not be a voter's.
+fn of_most(machines: usize, own: u64, mut clocks: Vec<u64>) -> (u64, u64) {
     clocks.sort_unstable();
     let most = machines / 2 + 1;
-    let (confirmed, date) = match clocks.len().checked_sub(most) {
+    match clocks.len().checked_sub(most) {
         Some(position) => (clocks[position], clocks[most - 1]),
         None => (0, clocks.last().copied().unwrap_or(own).max(own)),
-    };
-    Times { confirmed: UnixMillis(confirmed), date: UnixMillis(date) }
+    }
 }
 
 impl Reading {
@@ -221,48 +289,57 @@ impl Reading {
         // The uptime is read first. Otherwise confirmed time would lag the clock by the delay between the two reads.
         let boot_millis = millis(clock.boot_time());
         let now = clock.now();
-        let confirmed = log.map_or(now, |log| log.min(now));
-        Self { boot, boot_millis, confirmed: confirmed.0, clock: now.0 }
+        let confirmed = log.map_or(now, |log| log.min(now)).0;
+        let mut ceiling = Ceiling::at(confirmed);
+        if log.is_some() {
+            ceiling.boot(confirmed);
+            ceiling.is_guess = true;
+        }
+        Self { boot, boot_millis, confirmed, clock: now.0, ceiling }
     }
 
     /// Carries the saved clock reading over to a new start of the process.
     fn resumed(mut self, clock: &dyn Clock) -> Self {
         let boot = clock.boot_id();
-        let was_started = self.boot.is_some() && boot.is_some();
-        let is_same = self.boot == boot && !Bug::RestartIsBoot.is_injected();
-        if was_started && !is_same {
-            self.confirmed = self.confirmed.max(self.clock.min(clock.now().0));
+        if boot.is_none() || self.boot != boot {
+            // The downtime is unknown, so it does not advance the ceiling.
+            (self.boot, self.boot_millis) = (boot, millis(clock.boot_time()));
+            self.ceiling.boot(self.clock);
         }
-        if !(was_started && is_same) {
-            // The downtime is unknown, so it does not advance the confirmed time.
-            self.boot_millis = millis(clock.boot_time());
-        }
-        self.boot = boot;
-        self.advance(clock);
+        self.advance(clock, None);
         self
     }
 
-    /// Returns whether less than `span` has elapsed since `earlier`, and neither the clock nor the confirmed time
-    /// jumped.
+    /// Returns whether less than `span` has elapsed since `earlier`, and neither the clock nor the ceiling jumped.
     fn follows(&self, earlier: &Self, span: Duration) -> bool {
         let elapsed = self.boot_millis.saturating_sub(earlier.boot_millis);
         let is_steady = |now: u64, then: u64| now.abs_diff(then.saturating_add(elapsed)) < ERROR_MILLIS;
-        elapsed < millis(span) && is_steady(self.clock, earlier.clock) && is_steady(self.confirmed, earlier.confirmed)
+        let is_same_kind = self.ceiling.is_guess == earlier.ceiling.is_guess;
+        elapsed < millis(span)
+            && is_same_kind
+            && is_steady(self.clock, earlier.clock)
+            && is_steady(self.ceiling.time, earlier.ceiling.time)
     }
 
     /// Reads the clock again, and returns whether a time service keeps it synchronized.
-    fn advance(&mut self, clock: &dyn Clock) -> bool {
+    fn advance(&mut self, clock: &dyn Clock, others: Option<&Others>) -> bool {
         let boot_millis = millis(clock.boot_time());
         let elapsed = boot_millis.saturating_sub(self.boot_millis);
-        let (confirmed_before, kernel_time) = (self.confirmed, clock.kernel_time());
-        (self.clock, self.confirmed) = match kernel_time {
-            Some(UnixMillis(now)) => (now, now),
+        let (confirmed_before, kernel_time) = (self.confirmed, clock.kernel_time().map(|time| time.0));
+        (self.boot_millis, self.clock) = (boot_millis, kernel_time.unwrap_or_else(|| clock.now().0));
+        let witness = match others
+            .filter(|others| 1 < others.machines)
+            .and_then(|others| others.range(self.clock, boot_millis))
+        {
+            Some((earliest, _)) => (earliest != 0).then_some(earliest),
             None => {
-                let UnixMillis(now) = clock.now();
-                (now, now.min(self.confirmed.saturating_add(elapsed)))
+                // A learner's slow clock must not hold the ceiling back.
+                let agreed = others.and_then(|others| others.second_latest(self.clock, boot_millis));
+                kernel_time.max(agreed.filter(|time| self.ceiling.time.saturating_add(elapsed) < *time))
             }
         };
-        self.boot_millis = boot_millis;
+        self.ceiling.advance(elapsed, witness);
+        self.confirmed = self.clock.min(self.ceiling.time);
         if ERROR_MILLIS < confirmed_before.saturating_sub(self.clock) {
             tracing::warn!(
                 seconds = (confirmed_before - self.clock) / 1000,

@@ -30,7 +30,8 @@ const REMINDER: Duration = Duration::from_secs(24 * 3600);
 /// a leader for a second or two, and the node's entries carry the correct time anyway.
 const HANDOVER_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// The response to a clock query: the node's clock and its machine's boot ID.
+/// The response to a clock query: the node's clock and its machine's boot ID. Its confirmed time follows, except in the
+/// response of an earlier release.
 #[derive(Serialize, Deserialize)]
 struct ClockRead {
     clock: u64,
@@ -41,18 +42,20 @@ struct ClockRead {
 pub(crate) struct ClockHandler {
     clock: Arc<dyn Clock>,
     boot: Option<u128>,
+    consensus: Arc<RaftConsensus>,
 }
 
 impl ClockHandler {
-    pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { boot: clock.boot_id(), clock }
+    pub(crate) fn new(clock: Arc<dyn Clock>, consensus: Arc<RaftConsensus>) -> Self {
+        Self { boot: clock.boot_id(), clock, consensus }
     }
 }
 
 impl Handler for ClockHandler {
     fn handle(&self, _from: NodeId, _call: Call) -> HandlerFuture<'_> {
         let read = ClockRead { clock: self.clock.now().0, boot: self.boot };
-        Box::pin(async move { Some(Response::new(&read)) })
+        let confirmed = if self.consensus.timekeeper().is_credible() { self.consensus.times().confirmed.0 } else { 0 };
+        Box::pin(async move { Some(Response::new(&(read, confirmed))) })
     }
 }
 
@@ -110,26 +113,30 @@ impl ClockReader {
         responses.sort_by_key(|(other, _)| !voters.contains(other));
         let (mut votes, mut silent) = (voters.contains(&self.node.0), 0);
         let (mut voting, mut following) = (Vec::new(), Vec::new());
+        let confirmed = responses.iter().filter_map(|(_, response)| Some(response.as_ref()?.2)).max();
         let mut machines = BTreeSet::from([self.boot]);
         for (other, response) in responses {
             let is_voter = voters.contains(&other);
             match response {
                 // Nodes on the same machine share one clock, which counts once.
-                Some((boot, _)) if boot.is_some() && !machines.insert(boot) => votes |= is_voter && boot == self.boot,
-                Some((_, shown)) if is_voter => voting.push(shown),
-                Some((_, shown)) => following.push(shown),
+                Some((boot, ..)) if boot.is_some() && !machines.insert(boot) => votes |= is_voter && boot == self.boot,
+                Some((_, shown, _)) if is_voter => voting.push(shown),
+                Some((_, shown, _)) => following.push(shown),
                 None => silent += usize::from(is_voter),
             }
         }
         let is_alone = voters == BTreeSet::from([self.node.0]);
         let machines = usize::from(votes) + voting.len() + silent;
-        self.consensus.timekeeper().hear(Others { is_alone, machines, votes, voting, following });
+        let others = Others { is_alone, machines, votes, voting, following };
+        self.consensus.timekeeper().hear(others, confirmed.filter(|time| *time != 0));
     }
 
-    async fn read_clock(&self, node: u64) -> Option<(Option<u128>, Shown)> {
-        let response = self.peers.call(NodeId(node), Call::new(Method::ReadClock, &(), DEADLINE)).await;
-        let ClockRead { clock, boot } = response.and_then(|response| response.parse(NodeId(node))).ok()?;
-        Some((boot, Shown { node, clock, boot_millis: millis(self.env.clock.boot_time()) }))
+    /// Returns the boot ID of `node`, its clock, and its confirmed time or 0.
+    async fn read_clock(&self, node: u64) -> Option<(Option<u128>, Shown, u64)> {
+        let response = self.peers.call(NodeId(node), Call::new(Method::ReadClock, &(), DEADLINE)).await.ok()?;
+        let (ClockRead { clock, boot }, rest) = postcard::take_from_bytes(&response.head).ok()?;
+        let shown = Shown { node, clock, boot_millis: millis(self.env.clock.boot_time()) };
+        Some((boot, shown, postcard::from_bytes(rest).unwrap_or(0)))
     }
 
     /// Updates the clock metrics. Warns about a wrong or unconfirmed clock, immediately and then daily.
@@ -196,7 +203,9 @@ mod tests {
     #[test]
     fn golden_call_to_read_a_clock() {
         let mut samples = golden::Samples::new("call-clock");
-        samples.add_postcard(2, "answer", &ClockRead { clock: 1_700_000_000_000, boot: Some(1 << 100) });
+        let read = ClockRead { clock: 1_700_000_000_000, boot: Some(1 << 100) };
+        samples.add_postcard(2, "answer", &read);
+        samples.add_postcard(9, "answer-with-confirmed-time", &(read, 1_600_000_000_000_u64));
         samples.check();
     }
 }

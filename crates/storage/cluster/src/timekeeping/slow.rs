@@ -100,18 +100,16 @@ impl Reading {
 
 impl Timekeeper {
     /// Returns the form in which `reading` is saved. Before the first synchronization, its confirmed time is at least a
-    /// millisecond behind its clock. The two are equal in a synchronized reading.
+    /// millisecond behind its clock. Afterwards the two are equal.
     pub(super) fn to_saved(&self, reading: Reading) -> Reading {
-        let margin = u64::from(!self.synchronization.lock().is_complete);
-        Reading { confirmed: reading.confirmed.min(reading.clock.saturating_sub(margin)), ..reading }
+        let marked = reading.confirmed.min(reading.clock.saturating_sub(1));
+        Reading { confirmed: if self.synchronization.lock().is_complete { reading.clock } else { marked }, ..reading }
     }
 
-    /// Reverses [`Timekeeper::to_saved`], and takes over the check of a clock that was not synchronized.
-    pub(super) fn load_saved(&self, saved: Reading, log: Option<UnixMillis>) -> Reading {
-        let margin = saved.clock.saturating_sub(saved.confirmed);
-        let predecessor = log.filter(|_| 0 < margin).map(|log| Predecessor { saved, log: log.0 });
+    /// Takes over the check of a clock that was not synchronized when the reading was `saved`.
+    pub(super) fn succeed(&self, saved: Reading, log: Option<UnixMillis>) {
+        let predecessor = log.filter(|_| saved.confirmed < saved.clock).map(|log| Predecessor { saved, log: log.0 });
         self.synchronization.lock().predecessor = predecessor;
-        if margin == 1 { Reading { confirmed: saved.clock, ..saved } } else { saved }
     }
 
     /// Discards the check of the earlier process. Call it if several voters have dated the objects.
@@ -181,7 +179,7 @@ mod tests {
 
     /// Returns a reading at the start of the boot `boot`.
     fn reading(boot: u128, hours: u64) -> Reading {
-        Reading { boot: Some(boot), boot_millis: 0, confirmed: hours * LAG_MIN, clock: hours * LAG_MIN }
+        Reading { boot: Some(boot), clock: hours * LAG_MIN, ..Reading::default() }
     }
 
     fn lag(events: &[Event]) -> Option<u64> {

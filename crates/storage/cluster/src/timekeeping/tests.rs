@@ -9,7 +9,8 @@ use env::{Entropy, SeededEntropy};
 
 use super::*;
 
-const HOUR: u64 = 3_600_000;
+const MINUTE: u64 = 60_000;
+const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 /// The start time of the tests.
 const START: u64 = 20_000 * DAY;
@@ -105,31 +106,50 @@ fn the_confirmed_time_keeps_up_with_the_clock_of_a_busy_machine() {
     let machine = BusyMachine::default();
     let mut reading = Reading::first(&machine, None);
     for _ in 0..3 {
-        reading.advance(&machine);
+        reading.advance(&machine, None);
         assert_eq!(reading.confirmed, reading.clock);
     }
 }
 
 #[test]
-fn one_boot_with_a_clock_that_is_ahead_proves_nothing_and_a_second_one_does() {
-    let kept = started(None, None, machine(START, 1, 0));
-    let ahead = started(Some(kept), None, machine(START + 40 * DAY, 2, 0));
-    assert_eq!((ahead.confirmed, ahead.clock), (START, START + 40 * DAY));
-    // Another process starts in the same boot, an hour later, while the clock is still ahead.
-    let again = started(Some(ahead), None, machine(START + 40 * DAY + HOUR, 2, HOUR));
-    assert_eq!(again.confirmed, START + HOUR);
-    let right = started(Some(again), None, machine(START + 2 * HOUR, 3, 0));
-    assert_eq!(right.confirmed, START + 2 * HOUR, "the clock before had reached that");
-    let still_ahead = started(Some(again), None, machine(START + 50 * DAY, 3, 0));
-    assert_eq!(still_ahead.confirmed, START + 40 * DAY + HOUR, "two boots agree");
+fn a_lone_clock_that_is_ahead_at_every_boot_confirms_only_the_uptime() {
+    let mut kept = started(None, None, machine(START, 1, 0));
+    for boot in 2..5 {
+        kept = started(Some(kept), None, machine(START + 40 * DAY, boot, 0));
+        assert_eq!((kept.confirmed, kept.clock), (START, START + 40 * DAY));
+    }
+    let restarted = started(Some(kept), None, machine(START + 40 * DAY + HOUR, 4, HOUR));
+    assert_eq!(restarted.confirmed, START + HOUR, "the uptime also counts between two processes");
+}
+
+fn synchronized(clock: u64, boot: u128, boot_millis: u64) -> Machine {
+    Machine { is_synchronised: true, ..machine(clock, boot, boot_millis) }
 }
 
 #[test]
-fn the_kernel_confirms_the_clock_and_a_clock_that_is_behind_lowers_the_confirmed_time() {
-    let kept = started(None, None, machine(START, 1, 0));
-    let synchronised = Machine { is_synchronised: true, ..machine(START + 40 * DAY, 2, 0) };
-    assert_eq!(started(Some(kept), None, synchronised).confirmed, START + 40 * DAY);
-    assert_eq!(started(Some(kept), None, machine(0, 2, 0)).confirmed, 0, "in 1970");
+fn a_time_service_makes_up_a_week_of_downtime_but_no_step_from_before_the_boot() {
+    let kept = started(None, None, synchronized(START, 1, 0));
+    let booted = |kept, clock| started(Some(kept), None, synchronized(clock, 2, 0)).confirmed;
+    assert_eq!(booted(kept, START + 7 * DAY), START + 7 * DAY);
+    assert_eq!(booted(kept, START + 8 * DAY), START);
+    let stepped = started(Some(kept), None, synchronized(START + 3 * DAY, 1, MINUTE));
+    assert_eq!(stepped.confirmed, START + 2 * MINUTE);
+    assert_eq!(booted(stepped, START + 3 * DAY + HOUR), START + 2 * MINUTE + HOUR);
+}
+
+#[test]
+fn a_clock_that_is_behind_for_one_boot_leaves_no_lag() {
+    let behind = started(Some(started(None, None, machine(START, 1, 0))), None, machine(0, 2, 0));
+    assert_eq!(behind.confirmed, 0, "in 1970");
+    assert_eq!(started(Some(behind), None, machine(START + HOUR, 2, HOUR)).confirmed, START + HOUR);
+}
+
+#[test]
+fn the_periods_of_an_object_that_a_slow_clock_has_dated_outlast_its_correction() {
+    let (timekeeper, date) = (Timekeeper::new(Arc::new(synchronized(START - 400 * DAY, 1, 0))), START - 400 * DAY);
+    timekeeper.begin(Some(started(None, None, synchronized(START, 1, 0))), None);
+    timekeeper.note_dated(timekeeper.times(true).date);
+    assert_eq!(started(timekeeper.read(), None, synchronized(START + MINUTE, 1, MINUTE)).confirmed, date + 2 * MINUTE);
 }
 
 #[test]
@@ -138,20 +158,20 @@ fn without_the_number_of_the_boot_only_the_time_that_the_process_runs_is_confirm
     let kept = started(None, None, unknown(START, 0));
     let mut again = started(Some(kept), None, unknown(START + 40 * DAY, 5 * HOUR));
     assert_eq!(again.confirmed, START);
-    again.advance(&unknown(START + 40 * DAY + HOUR, 6 * HOUR));
+    again.advance(&unknown(START + 40 * DAY + HOUR, 6 * HOUR), None);
     assert_eq!(again.confirmed, START + HOUR);
 }
 
 #[test]
 fn the_time_of_several_machines_is_that_of_most_whether_they_answer_or_not() {
     for (machines, clocks, expected) in [
-        (3, vec![5, 5, 50], times(5, 5)),
-        (3, vec![0, 5, 5], times(5, 5)),
-        (3, vec![0, 5, 50], times(5, 5)),
-        (5, vec![50, 0, 5, 5, 50], times(5, 5)),
-        (3, vec![5, 50], times(5, 50)),
-        (3, vec![50], times(0, 50)),
-        (2, vec![5, 50], times(5, 50)),
+        (3, vec![5, 5, 50], (5, 5)),
+        (3, vec![0, 5, 5], (5, 5)),
+        (3, vec![0, 5, 50], (5, 5)),
+        (5, vec![50, 0, 5, 5, 50], (5, 5)),
+        (3, vec![5, 50], (5, 50)),
+        (3, vec![50], (0, 50)),
+        (2, vec![5, 50], (5, 50)),
     ] {
         assert_eq!(of_most(machines, 0, clocks.clone()), expected, "{clocks:?} of {machines}");
     }
@@ -169,27 +189,82 @@ fn shown(clocks: &[u64]) -> Vec<Shown> {
 }
 
 fn times(confirmed: u64, date: u64) -> Times {
-    Times { confirmed: UnixMillis(confirmed), date: UnixMillis(date) }
+    Times::new(confirmed, date, Ceiling::at(confirmed))
 }
 
 #[test]
 fn another_nodes_clock_is_a_witness_for_a_machine_that_votes_alone() {
-    let timekeeper = ahead();
-    let hear = |clock| {
+    for (clock, expected) in [(START + HOUR, START + HOUR), (START + 50 * DAY, START), (0, START)] {
+        let timekeeper = ahead();
         let following = shown(&[clock]);
-        timekeeper.hear(Others { is_alone: true, machines: 1, votes: true, voting: Vec::new(), following });
-    };
-    hear(START + HOUR);
-    assert_eq!(timekeeper.times(true), times(START + HOUR, START + 40 * DAY));
-    hear(START + 50 * DAY);
-    assert_eq!(timekeeper.times(true).confirmed, UnixMillis(START + 40 * DAY));
+        timekeeper.hear(Others { is_alone: true, machines: 1, votes: true, voting: Vec::new(), following }, None);
+        assert_eq!(timekeeper.times(true).confirmed, UnixMillis(expected));
+    }
+}
+
+/// Returns the clocks of two other voters, which both show `clock`.
+fn two_others(clock: u64) -> Others {
+    Others { is_alone: false, machines: 3, votes: true, voting: shown(&[clock; 2]), following: Vec::new() }
+}
+
+#[test]
+fn a_step_of_all_clocks_moves_the_date_and_waits_for_a_confirmation() {
+    let (timekeeper, now) = (ahead(), START + 40 * DAY);
+    timekeeper.hear(two_others(now), Some(START));
+    let times = timekeeper.times(false);
+    assert_eq!((times.confirmed.0, times.date.0, times.nearest(UnixMillis(0)).0), (START, now, now));
+    timekeeper.hear(two_others(now), Some(START + DAY));
+    assert_eq!(timekeeper.times(false).confirmed.0, START + DAY, "another node has confirmed that");
+    assert!(times.agree_with(UnixMillis(now)) && !self::times(0, now).agree_with(UnixMillis(now)));
+    timekeeper.confirm(UnixMillis(now));
+    assert_eq!(timekeeper.times(false).confirmed.0, now);
+}
+
+#[test]
+fn a_follower_lowers_its_ceiling_only_when_most_clocks_are_behind() {
+    let timekeeper = Timekeeper::new(Arc::new(machine(0, 2, 0)));
+    timekeeper.begin(Some(started(None, None, machine(START, 1, 0))), None);
+    let silent = Others { voting: Vec::new(), ..two_others(0) };
+    for (others, expected) in [(silent, START), (two_others(START), START), (two_others(DAY), DAY)] {
+        timekeeper.hear(others, None);
+        assert_eq!(timekeeper.read().unwrap().ceiling.time, expected);
+    }
+}
+
+#[test]
+fn a_minority_of_clocks_does_not_move_the_ceiling() {
+    let mut reading = started(None, None, machine(START, 1, 0));
+    let voting = shown(&[START, START, START, START + 40 * DAY]);
+    let others = Others { machines: 5, voting, ..two_others(0) };
+    reading.advance(&synchronized(START + 40 * DAY, 1, MINUTE), Some(&others));
+    assert_eq!(reading.ceiling.time, START + MINUTE);
+}
+
+#[test]
+fn a_node_that_joins_while_all_clocks_are_ahead_takes_the_time_of_the_others() {
+    let (timekeeper, now) = (Timekeeper::new(Arc::new(synchronized(START + 40 * DAY, 1, 0))), START + 40 * DAY);
+    timekeeper.begin(None, Some(UnixMillis(now)));
+    timekeeper.hear(two_others(now), None);
+    let restarted = started(timekeeper.read(), None, synchronized(now, 1, 0));
+    assert!(!timekeeper.is_credible() && restarted.ceiling.is_guess);
+    timekeeper.hear(two_others(now), Some(START));
+    assert!(timekeeper.is_credible());
+    assert_eq!(timekeeper.times(false).confirmed.0, START);
+}
+
+#[test]
+fn a_leader_that_has_heard_no_other_clock_dates_nothing_before_its_ceiling() {
+    let timekeeper = Timekeeper::new(Arc::new(machine(0, 2, 0)));
+    timekeeper.begin(Some(started(None, None, machine(START, 1, 0))), None);
+    assert_eq!(timekeeper.times(false), times(0, START));
 }
 
 #[test]
 fn among_several_voters_a_clock_proves_nothing_before_the_others_were_heard() {
     let timekeeper = ahead();
     let hear = |is_alone, machines, votes, clocks: &[u64]| {
-        timekeeper.hear(Others { is_alone, machines, votes, voting: shown(clocks), following: Vec::new() });
+        let others = Others { is_alone, machines, votes, voting: shown(clocks), following: Vec::new() };
+        timekeeper.hear(others, None);
         timekeeper.times(false)
     };
     let own = START + 40 * DAY;
@@ -208,8 +283,9 @@ fn among_several_voters_a_clock_proves_nothing_before_the_others_were_heard() {
 fn a_node_that_does_not_vote_and_reaches_nobody_shows_its_own_clock() {
     let timekeeper = ahead();
     let own = timekeeper.times(true).date;
-    timekeeper.hear(Others { is_alone: false, machines: 3, votes: false, voting: Vec::new(), following: Vec::new() });
-    assert_eq!(timekeeper.times(false), Times { confirmed: UnixMillis(0), date: own });
+    timekeeper
+        .hear(Others { is_alone: false, machines: 3, votes: false, voting: Vec::new(), following: Vec::new() }, None);
+    assert_eq!(timekeeper.times(false), times(0, own.0));
     assert_eq!(timekeeper.times(false).nearest(own), own, "else clients were told that it is 1970");
 }
 
@@ -223,23 +299,22 @@ fn a_clock_is_moved_to_where_those_of_most_allow_it_to_be() {
     }
 }
 
-/// Simulates one machine over months of restarts and reboots, some without a final reading. The clock is sometimes
-/// wrong, but never at two consecutive boots.
+/// Simulates one machine over restarts and reboots. Its clock is often far wrong, with or without a time service.
 struct History {
     rng: SeededEntropy,
     now: u64,
     machine: Machine,
-    booted_at: u64,
-    was_wrong: bool,
     reading: Reading,
+    /// How long the process has seen a time service that was ahead, and how long one that was behind.
+    ahead: u64,
+    behind: u64,
 }
 
 impl History {
     fn new(seed: u64) -> Self {
         let machine = machine(START, 1, 0);
-        let reading = started(None, None, machine);
-        let rng = SeededEntropy::new(seed);
-        Self { rng, now: START, machine, booted_at: START, was_wrong: false, reading }
+        let (rng, reading) = (SeededEntropy::new(seed), started(None, None, machine));
+        Self { rng, now: START, machine, reading, ahead: 0, behind: 0 }
     }
 
     fn roll(&self, bound: u64) -> u64 {
@@ -248,52 +323,62 @@ impl History {
         u64::from_le_bytes(bytes) % bound
     }
 
-    fn run(&mut self, span: u64) {
-        self.now += span;
-        self.machine.clock += span;
-        self.machine.boot_millis = self.now - self.booted_at;
-        self.reading.advance(&self.machine);
+    fn pass(&mut self, span: u64) {
+        (self.now, self.machine.clock) = (self.now + span, self.machine.clock + span);
+        self.machine.boot_millis += span;
     }
 
-    fn boot(&mut self, pause: u64, clock: Option<u64>) {
-        self.now += pause;
-        (self.booted_at, self.was_wrong) = (self.now, clock.is_some());
-        let number = self.machine.boot.unwrap() + 1;
-        self.machine = machine(clock.unwrap_or(self.now), number, 0);
+    fn read(&mut self, span: u64) {
         self.reading = self.reading.resumed(&self.machine);
+        let seen = u64::from(self.machine.is_synchronised) * span.min(MINUTE);
+        self.ahead += u64::from(self.now < self.machine.clock) * seen;
+        self.behind += u64::from(self.machine.clock < self.now) * seen;
+        assert!(self.reading.confirmed <= self.now + self.ahead, "{} ms too early", self.reading.confirmed - self.now);
+    }
+
+    fn run(&mut self, minutes: u64) {
+        for _ in 0..minutes {
+            self.pass(MINUTE);
+            self.read(MINUTE);
+        }
+    }
+
+    /// Gives the clock a new error, which is none or exceeds the downtime that a boot makes up.
+    fn set_clock(&mut self) {
+        let clocks = [self.now, self.now, self.now + 40 * DAY, self.now + 400 * DAY, self.now - 40 * DAY, 0];
+        self.machine.clock = clocks[usize::try_from(self.roll(6)).unwrap()];
+        self.machine.is_synchronised = self.roll(2) == 0;
     }
 
     fn step(&mut self) {
-        match self.roll(6) {
-            0 | 1 => self.run(self.roll(5 * DAY)),
-            2 => self.reading = self.reading.resumed(&self.machine),
+        match self.roll(5) {
+            0 => self.run(self.roll(30)),
+            1 => self.set_clock(),
+            2 => {
+                // The process is stopped, or the machine is suspended.
+                let span = self.roll(5 * DAY);
+                self.pass(span);
+                self.read(span);
+            }
             3 => {
-                let wrong = [self.now + 40 * DAY, self.now + 400 * DAY, self.now - 40 * DAY, self.machine.clock, 0];
-                let is_wrong = !self.was_wrong && self.roll(2) == 0;
-                let clock = wrong[usize::try_from(self.roll(5)).unwrap()];
-                self.boot(self.roll(30 * DAY), is_wrong.then_some(clock));
+                self.pass(self.roll(HOUR));
+                (self.machine.boot, self.machine.boot_millis) = (self.machine.boot.map(|boot| boot + 1), 0);
+                self.read(0);
             }
-            4 => {
-                // A person or a time service corrects the simulated machine's clock.
-                (self.machine.clock, self.was_wrong) = (self.now, false);
-                self.machine.is_synchronised = self.roll(2) == 0;
-                self.run(0);
-            }
-            _ => self.run(HOUR),
+            _ => self.read(0),
         }
-        assert!(self.reading.confirmed <= self.now, "{} hours too early", (self.reading.confirmed - self.now) / HOUR);
     }
 }
 
 #[test]
-fn nothing_is_confirmed_too_early_and_right_clocks_confirm_everything() {
-    for seed in 0..3000 {
+fn nothing_ends_earlier_than_by_the_time_for_which_a_time_service_was_ahead_and_a_right_one_ends_the_lag() {
+    for seed in 0..1000 {
         let mut history = History::new(seed);
-        (0..100).for_each(|_| history.step());
-        for _ in 0..3 {
-            history.boot(DAY, None);
-            history.run(HOUR);
-        }
-        assert!(history.now - 2 * DAY < history.reading.confirmed, "seed {seed}: kept for ever");
+        (0..60).for_each(|_| history.step());
+        (history.machine.clock, history.machine.is_synchronised) = (history.now, true);
+        let lag = history.now.saturating_sub(history.reading.ceiling.time);
+        assert!(lag <= 60 * HOUR + history.behind, "seed {seed}: only downtime and a slow time service cause a lag");
+        history.run(lag / MINUTE + 1);
+        assert_eq!(history.reading.confirmed, history.now, "seed {seed}");
     }
 }

@@ -170,6 +170,7 @@ async fn an_object_that_a_slow_clock_has_dated_expires_only_after_a_confirmation
     let [warning] = &node.maintenance.deletion_warnings().await.unwrap()[..] else { panic!("not one warning") };
     assert!(warning.contains(" h behind") && warning.contains("lifecycle rules wait"), "{warning}");
 
+    node.cluster.confirm_clock(clock.now()).unwrap();
     let rule = LifecycleRule { expiration: Some(Expiration::Days(30)), ..LifecycleRule::default() };
     let lifecycle = Lifecycle { document: Vec::new(), rules: rules(Node::config().lifecycle_day, vec![rule]) };
     node.store.buckets().set_lifecycle(&node.bucket().await, Some(lifecycle)).await.unwrap();

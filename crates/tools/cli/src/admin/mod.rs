@@ -11,6 +11,7 @@ mod buckets;
 mod bundles;
 mod class_text;
 mod classes;
+mod clock;
 mod confirmation;
 mod connection;
 mod exposure;
@@ -125,6 +126,9 @@ pub fn run(hooks: &'static ServerHooks, mut arguments: AdminArguments) -> anyhow
         }
         if let AdminCommand::Metadata(MetadataAction::Claim) = &arguments.command {
             metadata::confirm_claim(arguments)?;
+        }
+        if let AdminCommand::Clock(_) = &arguments.command {
+            clock::ask(&session, arguments).await?;
         }
         if let AdminCommand::Bundle = &arguments.command {
             return bundles::convert(&session, arguments).await;

@@ -56,8 +56,16 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
     if let Some(seconds) = seen.unproven_seconds.filter(|seconds| CLOCK_ERROR_SECONDS < *seconds) {
         writeln!(
             out,
-            "time: the last {} are not confirmed; retention and expiry that became due in this period are delayed",
+            "time: the last {} are not confirmed; retention and expiry that became due in this period are delayed (if \
+             the date is right, `stonecrop admin clock confirm` ends the delay)",
             span(seconds)
+        )?;
+    }
+    for Disk { id, node, path, .. } in seen.disks_that_delay_a_start() {
+        writeln!(
+            out,
+            "while {path} is missing, node {node} starts only while all other voters respond (if the disk is dead, \
+             mount an empty one there, or run `stonecrop admin disk drain {id}`, and `disk delete` after the rebuild)"
         )?;
     }
     let is_down = |id| seen.nodes.iter().any(|node| node.id == id && node.state == NodeState::Down);

@@ -40,6 +40,7 @@ pub(super) fn request_of(command: &AdminCommand) -> Request {
         AdminCommand::Scrub(ScrubAction::Start) => request::start_scrub().untyped(),
         AdminCommand::Metadata(MetadataAction::Claim) => request::claim_store().untyped(),
         AdminCommand::Metadata(_) => request::list_doubts().untyped(),
+        AdminCommand::Clock(_) => request::confirm_clock(&super::clock::now()).untyped(),
         AdminCommand::Held => request::held().untyped(),
         AdminCommand::Reclaim(scope) => request::reclaim(&ReclaimScope { all: scope.all, detach: scope.all }).untyped(),
         AdminCommand::Bundle => request::convert(&Default::default()).untyped(),

@@ -57,6 +57,7 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
         AdminCommand::Scrub(action) => work::scrub(action, response)?,
         AdminCommand::Metadata(MetadataAction::Claim) => metadata::claimed(read(response)?),
         AdminCommand::Metadata(action) => metadata::text(action, &read(response)?),
+        AdminCommand::Clock(_) => format!("confirmed the time {}\n", super::clock::shown(read(response)?)?),
         AdminCommand::Held => work::held(&read(response)?),
         AdminCommand::Reclaim(_) => bundles::reclaimed(&read(response)?),
         AdminCommand::Table(TableAction::Show) => table::of(&read(response)?)?,

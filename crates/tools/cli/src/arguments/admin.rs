@@ -304,6 +304,9 @@ pub(crate) enum AdminCommand {
     /// List or confirm the doubts about the metadata, or claim a store that was copied.
     #[command(subcommand)]
     Metadata(MetadataAction),
+    /// Confirm the current time, if retention and lifecycle expiry lag behind it.
+    #[command(subcommand)]
+    Clock(ClockAction),
     /// Show or finish a rolling upgrade.
     #[command(subcommand)]
     Upgrade(UpgradeAction),
@@ -423,6 +426,15 @@ pub(crate) enum MetadataAction {
     /// Run it after moving a store by copying its files. Another copy that still runs loses data at the tiers and at
     /// the replication sites.
     Claim,
+}
+
+/// The subcommands of `stonecrop admin clock`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClockAction {
+    /// Confirm that the date is right, so that every lock and lifecycle rule that is due by then takes effect.
+    ///
+    /// The command shows the date of this machine and asks. It fails if the cluster's clock differs by over a minute.
+    Confirm,
 }
 
 /// The subcommands of `stonecrop admin upgrade`.

@@ -127,6 +127,8 @@ pub const EXAMPLES: &[(&str, &[&str])] = &[
     ("admin metadata claim", &["admin metadata claim", "admin metadata claim --yes"]),
     ("admin metadata list", &["admin metadata list"]),
     ("admin metadata confirm", &["admin metadata confirm", "admin metadata confirm --yes --json"]),
+    ("admin clock", &["admin clock confirm"]),
+    ("admin clock confirm", &["admin clock confirm", "admin clock confirm --yes"]),
     ("admin upgrade", &["admin upgrade status"]),
     ("admin upgrade status", &["admin upgrade status"]),
     ("admin upgrade finish", &["admin upgrade finish"]),

@@ -7,8 +7,11 @@ use maud::{Html, html};
 
 use super::{class, classes, disk, nodes, work};
 use crate::page_request::PageRequest;
-use crate::view::text::short;
+use crate::view::text::{short, span};
 use crate::view::{Icon, Tone};
+
+/// The smallest lag of the confirmed time that the banner shows.
+const LAG_SECONDS_MIN: u64 = 24 * 3600;
 
 pub(crate) fn banner(request: &PageRequest, cluster: &Overview) -> Html {
     let Some(verdict) = &cluster.verdict else { return html! {} };
@@ -30,6 +33,18 @@ pub(crate) fn banner(request: &PageRequest, cluster: &Overview) -> Html {
                 }
                 // Skip the first warning, which the health status sentence already includes.
                 @for warning in verdict.warnings.iter().skip(1) { p { (short(warning, 1000)) } }
+                @if let Some(lag) = cluster.unproven_seconds.filter(|lag| LAG_SECONDS_MIN <= *lag) {
+                    p {
+                        "Locks end and objects expire " (span(lag)) " late. If the date is right, run "
+                        code { "stonecrop admin clock confirm" } "."
+                    }
+                }
+                @for disk in cluster.disks_that_delay_a_start() {
+                    p {
+                        "While " (short(&disk.path, 1000)) " is missing, node " (disk.node) " starts only while all "
+                        "other voters respond. If the disk is dead, mount an empty one there, or drain and delete it."
+                    }
+                }
             }
             (next_step(request, cluster, &verdict.state))
         }

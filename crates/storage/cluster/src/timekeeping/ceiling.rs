@@ -1,0 +1,53 @@
+//! [`Ceiling`]: the latest time that a node can confirm, whatever the clocks show (decision 0008). Performs no I/O.
+
+use super::ERROR_MILLIS;
+
+/// The longest downtime that a boot makes up at once, in milliseconds.
+const DOWNTIME_MAX: u64 = 7 * 24 * 3_600_000;
+
+/// The farthest that one reading moves the ceiling, in milliseconds. A witness may have been wrong for only the last
+/// moment of a long pause between two readings.
+const STEP_MAX: u64 = 60_000;
+
+/// A time that follows the machine's uptime. All times are in milliseconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Ceiling {
+    pub(super) time: u64,
+    /// Whether the time comes from a clock that nothing has checked, so that no other node may adopt it.
+    pub(super) is_guess: bool,
+    /// From a boot until its first witness, how far the clock was ahead of the ceiling before that boot.
+    lag_before_boot: Option<u64>,
+}
+
+impl Ceiling {
+    pub(super) fn at(time: u64) -> Self {
+        Self { time, is_guess: false, lag_before_boot: None }
+    }
+
+    /// Records a boot. `clock` is the last reading before it.
+    pub(super) fn boot(&mut self, clock: u64) {
+        self.lag_before_boot = Some(clock.saturating_sub(self.time));
+    }
+
+    /// Adds the uptime that has `elapsed`. A `witness` of the time can double that amount, or cancel it.
+    pub(super) fn advance(&mut self, elapsed: u64, witness: Option<u64>) {
+        self.time = self.time.saturating_add(elapsed);
+        let Some(witness) = witness else { return };
+        let downtime = self.lag_before_boot.take().map(|lag| witness.saturating_sub(self.time).saturating_sub(lag));
+        self.time += downtime.filter(|downtime| *downtime <= DOWNTIME_MAX).unwrap_or(0);
+        let step = elapsed.min(STEP_MAX);
+        self.time = witness.clamp(self.time - step, self.time.saturating_add(step));
+    }
+
+    /// Returns to `date`, at which a period has begun, unless the difference is within the tolerance.
+    pub(super) fn lower(&mut self, date: u64) {
+        if ERROR_MILLIS < self.time.saturating_sub(date) {
+            self.time = date;
+        }
+    }
+
+    /// Adopts `time`, which another node has confirmed.
+    pub(super) fn adopt(&mut self, time: u64) {
+        self.time = if std::mem::take(&mut self.is_guess) { time } else { self.time.max(time) };
+    }
+}
