@@ -21,7 +21,7 @@ const ADMIN: Groups = &[
     ("Users and access", &["user", "key", "policy", "group", "account", "limit", "apply", "rotate-root-secret"]),
     (
         "Disks, nodes and redundancy",
-        &["disk", "node", "class", "metadata", "token", "rotate-ca", "safe-to-stop", "upgrade"],
+        &["disk", "node", "class", "metadata", "clock", "token", "rotate-ca", "safe-to-stop", "upgrade"],
     ),
     ("Buckets", &["bucket", "notify", "held"]),
     ("Encryption", &["master-key", "rotate-master-key"]),
