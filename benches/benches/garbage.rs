@@ -72,6 +72,7 @@ impl Node {
             scan_run_size_max: 256 << 10,
             // With such short epochs, no write is recent when the measurement starts.
             epoch_period: Duration::from_millis(1),
+            quarantine: Duration::ZERO,
             ..StoreConfig::default()
         };
         let (store, maintenance, _) = Store::open(env.clone(), cluster.clone(), config).await.unwrap();

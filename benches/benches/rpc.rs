@@ -120,7 +120,7 @@ async fn measure() {
             for disk in [own, other] {
                 costs.push(append_and_read(disk, next, size, concurrency).await);
                 let writes: Vec<u128> = (next..next + (VOLUME / size) as u128).collect();
-                disk.delete_writes(&writes).await.expect("the disk deletes");
+                disk.delete_writes(&disk::Permit::issue(), &writes).await.expect("the disk deletes");
                 next += VOLUME as u128;
             }
             let (own_append, own_read) = costs[0];

@@ -23,7 +23,7 @@ pub(crate) fn disk(disk: DiskOverview) -> Disk {
     } = disk;
     Disk {
         space: space.map(|space| DiskSpace { used: space.used, free: space.free }),
-        usage: usage.map(|usage| DiskUsage { live: usage.live, reclaimable: usage.reclaimable }),
+        usage: usage.map(|usage| DiskUsage { live: usage.live, reclaimable: usage.reclaimable, spared: usage.spared }),
         errors: history.as_ref().map(|history| DiskErrors { io: history.errors.io, corrupt: history.errors.corrupt }),
         events: history.into_iter().flat_map(|history| history.events).map(event).collect(),
         state: state.to_owned().into(),

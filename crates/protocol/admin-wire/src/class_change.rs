@@ -141,9 +141,6 @@ pub struct Sweep {
     /// Whether to count the unknown objects without deleting them.
     #[serde(default)]
     pub dry_run: bool,
-    /// Whether to declare that no other copy of this store exists. A copy deletes nothing at its tiers until then.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub claim: bool,
 }
 
 /// The result of sweeping a tier.
@@ -157,8 +154,7 @@ pub struct Swept {
     pub bytes: u64,
     /// The number of objects that are kept, because they are in use or were not written by a rewriter.
     pub kept: u64,
-    /// The number of unknown objects that are skipped, because their upload may still complete. A sweep after
-    /// 20 minutes deletes them if they are still unknown.
+    /// The number of unknown objects that are skipped, because they were uploaded within the quarantine.
     pub recent: u64,
 }
 

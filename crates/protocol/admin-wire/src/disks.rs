@@ -21,6 +21,9 @@ pub struct DiskUsage {
     pub live: u64,
     /// The space of deleted data and of padding, which compaction can free.
     pub reclaimable: u64,
+    /// The part of `live` that no object refers to, and that is deleted when its quarantine ends.
+    #[serde(default)]
+    pub spared: u64,
 }
 
 /// The numbers of errors on a disk. They persist across restarts, and repair does not reduce them.

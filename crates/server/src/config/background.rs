@@ -27,6 +27,14 @@ pub(super) struct BackgroundSettings {
     #[arg(long, value_name = "DAYS", env = "STONECROP_SCRUB_DAYS", value_parser = whole_number)]
     scrub_days: Option<u32>,
 
+    /// Keep unreferenced shards, and deleted data at tiers, for this much running time, up to 365d [default: 7d].
+    ///
+    /// Until then, a start on outdated metadata or on a clone of the store destroys none of that data. The shards of
+    /// deleted objects are freed at once, and a disk that fills up ends the wait. 0 turns the protection off. Use the
+    /// same value on all nodes.
+    #[arg(long, value_name = "TIME", env = "STONECROP_QUARANTINE")]
+    quarantine: Option<String>,
+
     /// Limit repair to this size per second, such as 500MiB [default: by the hardware, none while idle].
     ///
     /// The minimum is 1MiB. The limit is per node, and also applies to rebuilding and rebalancing. It does not apply to
@@ -104,6 +112,7 @@ impl BackgroundSettings {
     pub(super) fn check(self, store: &mut StoreConfig, s3: &mut s3::Config) -> Result<(), Error> {
         store.provenance = if self.copy { Provenance::Copy } else { Provenance::Detected };
         store.scrub_period = check_scrub_days(self.scrub_days.unwrap_or(14))?;
+        store.quarantine = self.quarantine.as_deref().map_or(Ok(store.quarantine), check_quarantine)?;
         store.repair_rate = self.repair_rate.as_deref().map(check_repair_rate).transpose()?;
         store.snapshots = check_schedule(self.snapshots.as_deref().unwrap_or_default())?;
         store.backup_age_max = self.backup_max_age.as_deref().map(check_backup_age).transpose()?;
@@ -117,6 +126,12 @@ impl BackgroundSettings {
         store.version_id_lead_max = check_lead_hours(self.version_id_lead_hours.unwrap_or(1))?;
         Ok(())
     }
+}
+
+fn check_quarantine(text: &str) -> Result<Duration, Error> {
+    const TAKES: &str = "--quarantine takes 0, or a duration of up to 365d such as 7d";
+    let is_valid = |span: &Duration| span.as_secs() <= 365 * u64::from(DAY_SECONDS);
+    read_seconds(text).ok().filter(is_valid).ok_or_else(|| Error::value(TAKES, text))
 }
 
 fn check_repair_rate(text: &str) -> Result<u64, Error> {

@@ -96,6 +96,6 @@ pub async fn check_copies(original: &Door, copy: &Door, bucket: &str) {
 pub async fn lose_shards(door: &Door) {
     for disk in door.cluster.topology().local_disks() {
         let shards = disk.inventory(None, usize::MAX).await.unwrap();
-        disk.delete(shards.into_iter().map(|shard| shard.identity).collect()).await.unwrap();
+        disk.delete(&cluster::Permit::issue(), shards.into_iter().map(|shard| shard.identity).collect()).await.unwrap();
     }
 }

@@ -491,12 +491,16 @@ fn meta_config() -> MetaConfig {
     }
 }
 
+/// The quarantine of orphans and of deletions at tiers: two intent epochs.
+const QUARANTINE: Duration = Duration::from_secs(1);
+
 /// Returns store settings with short periods, so that all background work happens in every run.
 fn store_config(bundles_alone: bool) -> StoreConfig {
     let metadata_size_min = if bundles_alone { 0 } else { u64::MAX };
     StoreConfig {
         bundles: BundleConfig { last_position: 3, metadata_size_min, dead_age_max: Duration::from_secs(20) },
         epoch_period: Duration::from_millis(500),
+        quarantine: QUARANTINE,
         orphan_period_max: Duration::from_secs(5),
         audit_period: Duration::from_secs(2),
         scan_entries_max: 16,

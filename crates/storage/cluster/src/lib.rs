@@ -63,6 +63,7 @@ mod store_record;
 mod tables;
 #[cfg(test)]
 mod testing;
+mod tier_markers;
 mod timekeeping;
 mod topology;
 mod upgrade;
@@ -75,6 +76,7 @@ pub use admin::{
 pub use cluster::{Cluster, SlotSeen};
 pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose, profile_with_parity};
 pub use copy::{CopyCheck, Provenance};
+pub use disk::Permit;
 pub use disks::cluster_disk::ClusterDisk;
 pub use disks::handle::{Destination, DiskHandle, ShardError};
 pub use disks::history::{DiskErrors, DiskEvent, DiskHistory};
@@ -108,6 +110,7 @@ pub use security::{ClusterSecret, is_of_cluster};
 pub use shards::{RemoteDisk, ServedShards};
 pub use space::{CompactionRun, DiskUsage};
 pub use store_record::StoreRecord;
+pub use tier_markers::TierMarkers;
 pub use topology::{NoGroup, SeenDisks, Topology};
 pub use upgrade::{NodeReach, Upgrade};
 pub use witness::Proof;

@@ -7,6 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::device::Device;
+use crate::garbage::Occasion;
+use crate::report::Spared;
 
 /// The turn to compact, which the disks on one file system share. They have one reserve between them, so they compact
 /// one at a time while space is low.
@@ -22,6 +24,10 @@ pub(crate) struct Demand {
     pub(crate) refused: AtomicU64,
     /// The free bytes of the file system below which the store refuses writes.
     pub(crate) floor: AtomicU64,
+    /// Whether the store refuses writes for lack of space, on any disk.
+    pub(crate) is_store_full: AtomicBool,
+    /// The shards that the owner would delete to make room.
+    pub(crate) spared: Mutex<Option<Spared>>,
     /// Whether space was short at the last measurement.
     pub(crate) is_short: AtomicBool,
     /// The number of sweeps that wait for the maintenance worker.
@@ -41,10 +47,26 @@ struct Quiet {
 impl Device {
     /// Records whether writes are refused, or soon will be, while the file system has `available` bytes.
     pub(crate) fn note_shortage(&self, available: u64) -> bool {
-        let floor = self.demand.floor.load(Ordering::Relaxed).max(self.reserve());
-        let is_short = self.is_full() || available < floor.saturating_add(self.sizes.step);
+        let is_refusing = self.is_full() || self.demand.is_store_full.load(Ordering::Relaxed);
+        let is_short = is_refusing || available < self.floor().saturating_add(self.sizes.step);
         self.demand.is_short.store(is_short, Ordering::Relaxed);
         is_short
+    }
+
+    /// See [`Disk::deficit`](crate::Disk::deficit).
+    pub(crate) fn deficit(&self, available: u64) -> u64 {
+        let lacking = self.floor().saturating_mul(2).saturating_add(self.sizes.step).saturating_sub(available);
+        if lacking == 0 {
+            return 0;
+        }
+        let uses = self.extent_uses().into_iter();
+        let freeable = uses.filter(|it| !it.is_damaged && it.is_worth(Occasion::Shortage, self.sizes.extent));
+        lacking.saturating_sub(freeable.map(|it| it.garbage).sum())
+    }
+
+    /// Returns the free bytes of the file system below which writes are refused.
+    fn floor(&self) -> u64 {
+        self.demand.floor.load(Ordering::Relaxed).max(self.reserve())
     }
 
     /// Returns the bytes that records can take while the file system has `available` bytes, including the reserve.

@@ -66,7 +66,7 @@ pub(crate) struct ExtentUse {
     pub(crate) is_damaged: bool,
     size: u64,
     /// The bytes that compaction would free.
-    garbage: u64,
+    pub(crate) garbage: u64,
     /// The garbage without any padding.
     dead: u64,
 }

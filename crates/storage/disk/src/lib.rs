@@ -26,6 +26,7 @@ mod garbage;
 mod health;
 mod index;
 mod maintenance;
+mod permit;
 mod queue;
 mod read;
 mod readers;
@@ -45,8 +46,9 @@ pub use config::{DiskConfig, Maintenance, Tuning};
 pub use demand::CompactionTurn;
 pub use disk::{Disk, Shard};
 pub use error::{Error, Result};
+pub use permit::Permit;
 pub use record::{CHECKSUM_TABLE_OFFSET, payload_offset};
 pub use report::{
-    Damage, DiskState, Finding, InventoryEntry, Recovery, ScrubCursor, ScrubStep, ShardEntry, Stats, Usage,
+    Damage, DiskState, Finding, InventoryEntry, Recovery, ScrubCursor, ScrubStep, ShardEntry, Spared, Stats, Usage,
 };
 pub use superblock::{DiskIdentity, EXTENTS, SET_ASIDE_PREFIX, Superblock};

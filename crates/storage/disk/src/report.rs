@@ -134,6 +134,15 @@ pub struct Usage {
     pub full: bool,
 }
 
+/// The shards of a disk that its owner keeps, although it knows of no need for them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Spared {
+    /// The lowest write id among them.
+    pub first_write: u128,
+    /// The size of their payloads.
+    pub bytes: u64,
+}
+
 /// A disk's counters of operations and errors since it was opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {

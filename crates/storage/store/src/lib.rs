@@ -65,6 +65,7 @@ mod active;
 mod body_store;
 mod bucket_visit;
 mod budget;
+mod gate;
 mod hedge;
 mod import_mark;
 mod import_record;

@@ -16,6 +16,7 @@ use crate::budget::{MemoryBudget, Reservation};
 use crate::class::StorageClasses;
 use crate::error::Result;
 use crate::events::{EventState, Events};
+use crate::gate::{Examined, Gate};
 use crate::keys::ObjectKeys;
 use crate::list::Listings;
 use crate::maintenance::{BundleConfig, Maintenance, Queues, RewriteHints, remove_scratch_files};
@@ -70,8 +71,10 @@ pub struct StoreConfig {
     pub etag_threads: usize,
     /// Number of threads that compute the SHA-256 of signed payloads and of checksums.
     pub sha256_threads: usize,
-    /// Duration of an intent epoch. The shards of failed writes are collected after two epochs.
+    /// Duration of an intent epoch. The shards of interrupted writes become orphans after two epochs.
     pub epoch_period: Duration,
+    /// The running time for which orphaned shards and the unused objects at tiers are kept (I32, I33).
+    pub quarantine: Duration,
     /// Maximum interval between two searches of all shards for orphans.
     pub orphan_period_max: Duration,
     /// Maximum number of entries of the write index that one step of a shard audit or of a rebuild reads.
@@ -119,6 +122,11 @@ pub struct StoreConfig {
 }
 
 impl StoreConfig {
+    /// Returns the quarantine as a number of intent epochs.
+    pub(crate) fn quarantine_epochs(&self) -> u64 {
+        u64::try_from(self.quarantine.as_nanos().div_ceil(self.epoch_period.as_nanos().max(1))).unwrap_or(u64::MAX)
+    }
+
     /// Returns the delay after an audit that has failed after the time `took`. Retries take a tenth of the time.
     pub(crate) fn audit_retry_delay(&self, took: Duration) -> Duration {
         (took * 10).max(self.epoch_period).min(self.audit_period)
@@ -140,6 +148,7 @@ impl Default for StoreConfig {
             etag_threads: 1,
             sha256_threads: 1,
             epoch_period: Duration::from_secs(600),
+            quarantine: 7 * DAY,
             orphan_period_max: DAY,
             scan_entries_max: meta::query::SCAN_ENTRIES_MAX,
             scrub_period: 14 * DAY,
@@ -184,6 +193,7 @@ struct Shared {
     scans: Scans,
     transfers: Transfers,
     events: EventState,
+    examined: Examined,
 }
 
 impl Store {
@@ -216,8 +226,21 @@ impl Store {
         let (shadows, scans) = (ShadowState::default(), Scans::default());
         let events = EventState::default();
         let transfers = Transfers::default();
-        let shared =
-            Shared { cluster, config, metadata, bodies, keys, rewrite_hints, held, shadows, scans, transfers, events };
+        let examined = Examined::default();
+        let shared = Shared {
+            cluster,
+            config,
+            metadata,
+            bodies,
+            keys,
+            rewrite_hints,
+            held,
+            shadows,
+            scans,
+            transfers,
+            events,
+            examined,
+        };
         let store = Self { shared: Arc::new(shared) };
         if store.cluster().role().stores_metadata() {
             remove_scratch_files(&store).await;
@@ -271,6 +294,11 @@ impl Store {
     /// `UpgradeUnfinished`.
     pub fn require_replicas(&self) -> Result<()> {
         self.require_level(level::REPLICAS)
+    }
+
+    /// Returns the handle that permits deletions.
+    pub(crate) fn gate(&self) -> Gate<'_> {
+        Gate { store: self, examined: &self.shared.examined }
     }
 
     pub(crate) fn event_state(&self) -> &EventState {

@@ -251,3 +251,12 @@ fn black_box_tests_share_code_only_through_support() {
     found.retain(|path| fs::read_to_string(path).unwrap().lines().any(is_test_import));
     assert!(found.is_empty(), "move what these files import from test modules to tests/blackbox/support: {found:?}");
 }
+
+#[test]
+fn only_the_gate_permits_deletions() {
+    let is_test = |name: &str| !name.starts_with("crates/") || name.contains("/tests/") || name.ends_with("tests.rs");
+    let issues = |text: &str| text.split("\n#[cfg(test)]\nmod tests {").next().unwrap().contains("Permit::issue");
+    let issuers = sources().into_iter().filter(|(name, text)| !is_test(name) && issues(text));
+    let issuers = Vec::from_iter(issuers.map(|(name, _)| name));
+    assert_eq!(issuers, ["crates/storage/cluster/src/shards/serve.rs", "crates/storage/store/src/gate.rs"]);
+}

@@ -133,7 +133,7 @@ pub(crate) async fn set_rewrite_rate(
 
 /// Deletes this cluster's objects at a tier that no data refers to. Crashes can leave such objects.
 ///
-/// A copy of a store refuses the request without `claim`, because it would delete the data of the original.
+/// A copy of a store refuses the request, because it would delete the data of the original.
 #[utoipa::path(
     post,
     path = request::sweep_tier::PATH,
@@ -143,14 +143,9 @@ pub(crate) async fn set_rewrite_rate(
 )]
 pub(crate) async fn sweep_tier(
     State(state): State<AdminState>,
-    Sent(Sweep { tier, dry_run, claim }): Sent<Sweep>,
+    Sent(Sweep { tier, dry_run }): Sent<Sweep>,
 ) -> ApiResult<Swept> {
-    let mode = match (dry_run, claim) {
-        (true, true) => return Err(Refused::invalid("`claim` cannot be combined with `dry_run`")),
-        (true, false) => SweepMode::DryRun,
-        (false, true) => SweepMode::Claim,
-        (false, false) => SweepMode::Delete,
-    };
+    let mode = if dry_run { SweepMode::DryRun } else { SweepMode::Delete };
     let SweepReport { objects, bytes, kept, recent } = state.store.tiers().sweep(&tier_request(tier), mode).await?;
     if !dry_run {
         // A new audit clears the warning about unknown objects.

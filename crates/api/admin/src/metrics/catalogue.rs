@@ -242,6 +242,12 @@ const CAPACITY: &[Metric] = &[
         &["disk", "path"],
         "Space that compaction can free on each of this node's disks.",
     ),
+    (
+        Gauge,
+        "stonecrop_disk_spared_bytes",
+        &["disk", "path"],
+        "Size of the unreferenced shards that each of this node's disks keeps until their quarantine ends.",
+    ),
 ];
 
 const REQUESTS: &[Metric] = &[

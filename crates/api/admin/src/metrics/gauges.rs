@@ -83,6 +83,7 @@ pub(super) fn set_disks(disks: &[DiskSpace]) {
         metrics::gauge!("stonecrop_disk_shard_bytes", &labels).set(number(disk.shards));
         metrics::gauge!("stonecrop_disk_live_bytes", &labels).set(number(disk.usage.live));
         metrics::gauge!("stonecrop_disk_reclaimable_bytes", &labels).set(number(disk.usage.reclaimable));
+        metrics::gauge!("stonecrop_disk_spared_bytes", &labels).set(number(disk.usage.spared));
     }
 }
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use disk::{Allowance, Disk, Shard, ShardEntry};
+use disk::{Allowance, Disk, Permit, Shard, ShardEntry};
 use erasure::ShardIdentity;
 use serde::{Deserialize, Serialize};
 
@@ -135,9 +135,9 @@ impl DiskHandle {
     /// # Errors
     ///
     /// `Full` (when even the reserve is exhausted), `Unavailable`. Some shards may have been deleted.
-    pub async fn delete_writes(&self, writes: &[u128]) -> Result<u64, ShardError> {
+    pub async fn delete_writes(&self, permit: &Permit, writes: &[u128]) -> Result<u64, ShardError> {
         match self {
-            Self::Local(disk) => delete_writes(disk, writes).await,
+            Self::Local(disk) => delete_writes(disk, permit, writes).await,
             Self::Remote(disk) => disk.delete_writes(writes).await,
         }
     }
@@ -153,11 +153,11 @@ pub(crate) async fn append(disk: &Disk, shard: Shard, destination: Destination) 
 }
 
 /// See [`DiskHandle::delete_writes`].
-pub(crate) async fn delete_writes(disk: &Disk, writes: &[u128]) -> Result<u64, ShardError> {
+pub(crate) async fn delete_writes(disk: &Disk, permit: &Permit, writes: &[u128]) -> Result<u64, ShardError> {
     let shards: Vec<ShardIdentity> = disk.inventory_of(writes).await?.iter().map(|shard| shard.identity).collect();
     let count = shards.len() as u64;
     if 0 < count {
-        disk.delete(shards).await?;
+        disk.delete(permit, shards).await?;
     }
     Ok(count)
 }

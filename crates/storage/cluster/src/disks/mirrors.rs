@@ -196,9 +196,8 @@ impl Monitor {
                 .filter(|_| 0 < count)
                 .zip(engine)
                 .map_or(0, |(usage, engine)| engine.refusal_floor(usage.total));
-            let floor = if refuses_writes { u64::MAX } else { floor };
             let turn = file_system(id).map(|number| self.turns.entry(number).or_default().clone());
-            disk.share_file_system(floor, turn.unwrap_or_default());
+            disk.share_file_system(floor, refuses_writes, turn.unwrap_or_default());
             disk.compact_if_due(now, self.config.idle_time);
         }
         let Some(engine) = engine else { return };

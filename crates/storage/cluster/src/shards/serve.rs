@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use disk::{Disk, Shard};
+use disk::{Disk, Permit, Shard};
 use env::{Bug, DeletedWrites, Env};
 use erasure::{BlockHash, FramedShard, ShardIdentity};
 use futures_util::FutureExt;
@@ -132,7 +132,8 @@ impl ShardService {
         let work = async {
             let (disk, _turn) = self.enter(head.disk).await?;
             DeletedWrites::note(head.writes.iter().copied());
-            handle::delete_writes(&disk, &head.writes).await
+            // The caller has passed the gate.
+            handle::delete_writes(&disk, &Permit::issue(), &head.writes).await
         };
         Some(reply_with(work.await))
     }

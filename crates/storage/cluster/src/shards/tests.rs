@@ -111,8 +111,8 @@ async fn shards_are_stored_read_looked_up_and_deleted_as_on_a_local_disk() {
     }
     assert_eq!(pair.handle.read(&identity(99), 0..1).await, Err(ShardError::NotFound));
     assert_eq!(pair.handle.read(&identity(2), 0..2).await, Err(ShardError::Corrupt), "more than there is");
-    assert_eq!(pair.handle.delete_writes(&[2, 5, 99]).await, Ok(2));
-    assert_eq!(pair.handle.delete_writes(&[2, 5]).await, Ok(0));
+    assert_eq!(pair.handle.delete_writes(&disk::Permit::issue(), &[2, 5, 99]).await, Ok(2));
+    assert_eq!(pair.handle.delete_writes(&disk::Permit::issue(), &[2, 5]).await, Ok(0));
     let positions = pair.handle.positions(&[2, 3, 4].map(identity)).await.unwrap();
     assert!(matches!(positions[..], [None, Some(first), Some(second)] if first < second), "{positions:?}");
     assert_eq!(pair.handle.read(&identity(5), 0..1).await, Err(ShardError::NotFound));

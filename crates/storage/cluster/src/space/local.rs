@@ -16,7 +16,7 @@ use placement::{DiskId, NodeId};
 use super::{DiskUsage, SpaceCall, SpaceReport, Sweeps};
 use crate::cluster::Cluster;
 use crate::metadata_access::MetadataAccess;
-use crate::rpc::{Call, Handler, HandlerFuture, Response};
+use crate::rpc::{Call, Handler, HandlerFuture};
 use crate::topology::Publisher;
 
 /// The time for which a step waits for its work.
@@ -174,6 +174,6 @@ impl LocalSpace {
 
 impl Handler for LocalSpace {
     fn handle(&self, _: NodeId, call: Call) -> HandlerFuture<'_> {
-        Box::pin(async move { Some(Response::new(&self.respond(call.parse()?).await)) })
+        Box::pin(async move { Some(self.respond(call.parse()?).await.response()) })
     }
 }

@@ -18,7 +18,7 @@ use crate::cluster::Cluster;
 use crate::disks::meta_directory;
 use crate::metadata_access::MetadataAccess;
 use crate::node_queries::report_deadline;
-use crate::rpc::{Call, Method};
+use crate::rpc::{Call, Method, Response};
 pub(crate) use local::{Compactions, LocalSpace};
 pub use run::CompactionRun;
 
@@ -29,6 +29,9 @@ pub struct DiskUsage {
     pub live: u64,
     /// Deleted data, padding, and the closed segments of the metadata log.
     pub reclaimable: u64,
+    /// The part of `live` in orphaned shards that wait for the end of their quarantine. It follows the report of a call.
+    #[serde(skip)]
+    pub spared: u64,
 }
 
 /// The newest extent of each disk that a compaction has not finished.
@@ -55,6 +58,21 @@ struct SpaceReport {
     obstacles: Vec<String>,
 }
 
+impl SpaceReport {
+    /// Encodes the report, followed by the spared bytes of each of its disks.
+    fn response(&self) -> Response {
+        Response::new(&(self, Vec::from_iter(self.usages.values().map(|usage| usage.spared))))
+    }
+
+    /// Decodes the head of a response. Release 0.8 sends no spared bytes.
+    fn parse(head: &[u8]) -> Result<Self, String> {
+        let (mut report, rest): (Self, _) = postcard::take_from_bytes(head).map_err(|error| error.to_string())?;
+        let spared: Vec<u64> = postcard::from_bytes(rest).unwrap_or_default();
+        report.usages.values_mut().zip(spared).for_each(|(usage, spared)| usage.spared = spared);
+        Ok(report)
+    }
+}
+
 impl DiskUsage {
     /// Combines the `usage` of a local `disk` of `cluster` with that of the mirror on it. Performs no I/O.
     pub fn of(cluster: &Cluster, disk: &Disk, usage: &Usage) -> Self {
@@ -68,6 +86,7 @@ impl DiskUsage {
         Self {
             live: usage.live + mirror.live,
             reclaimable: usage.extents.saturating_sub(usage.live) + mirror.reclaimable,
+            spared: disk.spared().map_or(0, |spared| spared.bytes),
         }
     }
 
@@ -98,7 +117,7 @@ impl Cluster {
             return report.ok_or_else(|| "a disk is not responding".to_owned());
         }
         let response = self.links.peers.call(node, Call::new(Method::Space, &call, deadline)).await;
-        response.and_then(|response| response.parse(node)).map_err(|error| error.to_string())
+        SpaceReport::parse(&response.map_err(|error| error.to_string())?.head)
     }
 }
 
@@ -113,8 +132,13 @@ mod tests {
         samples.add_postcard(8, "usage", &SpaceCall::Usage);
         samples.add_postcard(8, "begin", &SpaceCall::Begin);
         samples.add_postcard(8, "step", &SpaceCall::Step(sweeps.clone()));
-        let usages = BTreeMap::from([(DiskId(9), DiskUsage { live: 301, reclaimable: 302 })]);
-        samples.add_postcard(8, "report", &SpaceReport { usages, next: Some(sweeps), obstacles: vec!["why".into()] });
+        let usages = BTreeMap::from([(DiskId(9), DiskUsage { live: 301, reclaimable: 302, spared: 0 })]);
+        let mut report = SpaceReport { usages, next: Some(sweeps), obstacles: vec!["why".into()] };
+        samples.add_postcard(8, "report", &report);
+        assert_eq!(SpaceReport::parse(&Response::new(&report).head).unwrap(), report);
+        report.usages.values_mut().for_each(|usage| usage.spared = 303);
+        assert_eq!(SpaceReport::parse(&report.response().head).unwrap(), report);
+        samples.add(9, "report with spared bytes", report.response().head.to_vec());
         samples.check();
     }
 }

@@ -308,7 +308,7 @@ async fn an_idle_disk_frees_the_deleted_shards_of_its_open_extent() {
     let identity = ShardIdentity { write_id: 7, stripe: 0, index: 0 };
     let framed = FramedShard::new(BlockHash::Xxh3, identity, vec![1; 3 << 20].into());
     disk.append(Shard { framed, group: 0, epoch: 1, intent_epoch: 0 }).await.unwrap();
-    disk.delete(vec![identity]).await.unwrap();
+    disk.delete(&disk::Permit::issue(), vec![identity]).await.unwrap();
     for _ in 0..100 {
         if disk.compact().await.unwrap() == 1 {
             return node.close().await.unwrap();

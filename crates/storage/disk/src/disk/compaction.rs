@@ -13,6 +13,7 @@ use crate::compact::SweepStep;
 use crate::demand::CompactionTurn;
 use crate::extent::Extent;
 use crate::maintenance::MaintenanceTask;
+use crate::report::Spared;
 
 /// The garbage in the open extent from which an idle disk seals it, in bytes.
 const SEALED_GARBAGE_MIN: u64 = 2 << 20;
@@ -55,11 +56,31 @@ impl Disk {
         self.outcome(receiver).await
     }
 
-    /// Describes the other users of the file system. The store refuses writes below `floor` free bytes, and the other
-    /// disks have the same `turn`.
-    pub fn share_file_system(&self, floor: u64, turn: CompactionTurn) {
+    /// Describes the other users of the file system. The store refuses writes below `floor` free bytes, or already does
+    /// so because of any disk (`is_store_full`). The other disks have the same `turn`.
+    pub fn share_file_system(&self, floor: u64, is_store_full: bool, turn: CompactionTurn) {
         self.device.demand.floor.store(floor, Ordering::Relaxed);
+        self.device.demand.is_store_full.store(is_store_full, Ordering::Relaxed);
         *self.device.demand.turn.lock() = turn;
+    }
+
+    /// Returns the bytes to delete so that compaction can leave twice the free space at which writes are refused.
+    ///
+    /// # Errors
+    ///
+    /// As [`Disk::usage`].
+    pub async fn deficit(&self) -> Result<u64> {
+        Ok(self.device.deficit(self.usage().await?.available))
+    }
+
+    /// Returns the last argument of [`Disk::set_spared`] since the disk was opened.
+    pub fn spared(&self) -> Option<Spared> {
+        *self.device.demand.spared.lock()
+    }
+
+    /// Notes the shards that the owner would delete to make room. The disk treats them like all others.
+    pub fn set_spared(&self, spared: Option<Spared>) {
+        *self.device.demand.spared.lock() = spared;
     }
 
     /// Starts compaction if the last [`Disk::usage`] has found space short, or if the disk has served no request for

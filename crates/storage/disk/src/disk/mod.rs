@@ -24,6 +24,7 @@ use crate::direct_io;
 use crate::health::{Counters, Health};
 use crate::index::{Entry, Limits, Position, RunDirectory};
 use crate::maintenance::{Maintainer, MaintenanceTask, Wakeup};
+use crate::permit::Permit;
 use crate::queue::{Queue, QueueLimit};
 use crate::read::readable;
 use crate::readers::Readers;
@@ -273,7 +274,7 @@ impl Disk {
     /// # Errors
     ///
     /// `Full` (only when the reserve is exhausted too), `Io`, `Failed`, `Closed`. Some shards may have been deleted.
-    pub async fn delete(&self, identities: Vec<ShardIdentity>) -> Result<()> {
+    pub async fn delete(&self, _: &Permit, identities: Vec<ShardIdentity>) -> Result<()> {
         self.submit_all(identities.chunks(DELETE_CHUNK).map(|chunk| Task::Delete(chunk.to_vec()))).await
     }
 

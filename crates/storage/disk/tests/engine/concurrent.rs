@@ -29,7 +29,7 @@ async fn live(disk: Arc<Disk>, writer: u64, rounds: u64) -> Vec<Option<(u64, usi
             }
         }
         if round % 3 == 2 {
-            disk.delete(vec![identity(number)]).await.unwrap();
+            disk.delete(&disk::Permit::issue(), vec![identity(number)]).await.unwrap();
             *held = None;
         } else {
             let size = usize::try_from(500 + round * 37 % 9000).unwrap();

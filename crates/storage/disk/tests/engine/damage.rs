@@ -69,7 +69,7 @@ fn prepared(config: &DiskConfig, crashes: bool) -> SimFiles {
         for number in 0..SHARDS {
             disk.append(shard(number, 1, SIZE)).await.unwrap();
         }
-        disk.delete(vec![identity(0), identity(5)]).await.unwrap();
+        disk.delete(&disk::Permit::issue(), vec![identity(0), identity(5)]).await.unwrap();
         if crashes {
             drop(disk);
             return files.power_cut(1);

@@ -148,7 +148,7 @@ fn a_damaged_tombstone_is_written_again() {
     run(async {
         disk.append(shard(1, 1, 50_000)).await.unwrap();
         disk.append(shard(2, 1, 50_000)).await.unwrap();
-        disk.delete(vec![identity(1)]).await.unwrap();
+        disk.delete(&disk::Permit::issue(), vec![identity(1)]).await.unwrap();
         disk.append(shard(3, 1, 50_000)).await.unwrap();
         // The tombstone is the last record that contains the identity of shard 1.
         let (extent, offset) = extents(&files)
@@ -181,7 +181,7 @@ fn records_behind_damage_in_their_batch_are_not_lost_with_it() {
     let (disk, _) = open(&files);
     run(async {
         disk.append_all((0..6).map(|number| shard(number, 1, 3000)).collect()).await.unwrap();
-        disk.delete(vec![identity(4), identity(5)]).await.unwrap();
+        disk.delete(&disk::Permit::issue(), vec![identity(4), identity(5)]).await.unwrap();
         // This later batch proves that the earlier batches were synced.
         disk.append(shard(6, 1, 3000)).await.unwrap();
     });
@@ -420,7 +420,7 @@ fn a_disk_that_keeps_failing_is_taken_out_of_service() {
         let calls = files.calls();
         assert!(matches!(disk.append(shard(1, 3, 10)).await, Err(Error::Failed { .. })));
         assert!(matches!(disk.read_all(&identity(1)).await, Err(Error::Failed { .. })));
-        assert!(matches!(disk.delete(vec![identity(1)]).await, Err(Error::Failed { .. })));
+        assert!(matches!(disk.delete(&disk::Permit::issue(), vec![identity(1)]).await, Err(Error::Failed { .. })));
         assert_eq!(files.calls(), calls, "a failed disk is left alone");
         disk.close().await.unwrap_err();
         files.heal_path(&path().join("extents"));
@@ -434,7 +434,7 @@ async fn assert_notices(files: &SimFiles, disk: &Disk, way: u32) {
     let result = match way {
         0 => disk.append(shard(50, 1, 100)).await,
         1 => disk.read_all(&identity(1)).await.map(drop),
-        2 => disk.delete(vec![identity(2)]).await,
+        2 => disk.delete(&disk::Permit::issue(), vec![identity(2)]).await,
         3 => disk.scrub_next(ScrubCursor::default(), 1 << 20).await.map(drop),
         _ => match disk.check().await {
             DiskState::Failed { reason } => Err(Error::Failed { path: path().to_path_buf(), reason }),
@@ -527,7 +527,7 @@ fn a_full_disk_takes_deletions_and_recovers_by_itself() {
         let hog = files.open(&path().join("hog"), OpenMode::CreateNew).unwrap();
         hog.allocate(files.space(path()).unwrap().available).unwrap();
         let deleted: Vec<u64> = (0..stored).step_by(2).collect();
-        disk.delete(deleted.iter().map(|number| identity(*number)).collect()).await.unwrap();
+        disk.delete(&disk::Permit::issue(), deleted.iter().map(|number| identity(*number)).collect()).await.unwrap();
         assert!(matches!(disk.append(shard(500, 1, 20_000)).await, Err(Error::Full { .. })));
         files.remove(&path().join("hog")).unwrap();
 
@@ -554,7 +554,7 @@ fn compaction_gives_space_back_and_tombstones_end() {
                 disk.append(shard(number, round, 9000)).await.unwrap();
             }
             let few: Vec<_> = (0..5).map(identity).collect();
-            disk.delete(few).await.unwrap();
+            disk.delete(&disk::Permit::issue(), few).await.unwrap();
         }
         let before = disk.usage().await.unwrap();
         let removed = disk.compact().await.unwrap();

@@ -47,7 +47,7 @@ fn write(hash: BlockHash) -> SimFiles {
             }
             disk.append(shard(10 + versions[0], 1, 0)).await.unwrap();
             disk.append(shard(20 + versions[0], 1, 65_540)).await.unwrap();
-            disk.delete(vec![identity(versions[0])]).await.unwrap();
+            disk.delete(&disk::Permit::issue(), vec![identity(versions[0])]).await.unwrap();
             disk.close().await.unwrap();
         });
     }

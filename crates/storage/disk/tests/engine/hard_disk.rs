@@ -131,7 +131,7 @@ async fn recovery_scrub_and_compaction_need_few_reads() {
     assert!(reads.swap(0, Ordering::Relaxed) <= 6);
     assert_eq!(disk.scrub_next(ScrubCursor::default(), 8 << 20).await.unwrap().findings, []);
     assert!(reads.swap(0, Ordering::Relaxed) <= 4);
-    disk.delete((0..30).map(identity).collect()).await.unwrap();
+    disk.delete(&disk::Permit::issue(), (0..30).map(identity).collect()).await.unwrap();
     assert_eq!(disk.compact().await.unwrap(), 1);
     assert!(reads.swap(0, Ordering::Relaxed) <= 8);
 }

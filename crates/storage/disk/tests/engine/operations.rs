@@ -40,7 +40,7 @@ fn the_latest_append_holds_and_a_delete_ends_it() {
         disk.append(shard(1, 1, 500)).await.unwrap();
         disk.append(shard(1, 2, 600)).await.unwrap();
         assert_eq!(disk.read_all(&identity(1)).await.unwrap(), payload(1, 2, 600));
-        disk.delete(vec![identity(1), identity(2)]).await.unwrap();
+        disk.delete(&disk::Permit::issue(), vec![identity(1), identity(2)]).await.unwrap();
         assert!(matches!(disk.read_all(&identity(1)).await, Err(Error::NotFound { .. })));
         assert_eq!(disk.lookup(&identity(1)).await.unwrap(), None);
         assert_eq!(disk.stats().deletes, 1, "nobody had the other one");
@@ -87,9 +87,11 @@ fn deferred_compaction_leaves_at_most_two_partly_deleted_extents() {
             disk.append(shard(number, 1, 8000)).await.unwrap();
         }
         disk.defer_compaction();
-        disk.delete((0..5).map(identity).collect()).await.unwrap();
+        disk.delete(&disk::Permit::issue(), (0..5).map(identity).collect()).await.unwrap();
         assert_eq!(disk.compact().await.unwrap(), 0);
-        disk.delete((5..70).filter(|number| number % 4 != 0).map(identity).collect()).await.unwrap();
+        disk.delete(&disk::Permit::issue(), (5..70).filter(|number| number % 4 != 0).map(identity).collect())
+            .await
+            .unwrap();
         assert!(5 < disk.compact().await.unwrap());
         disk.resume_compaction();
         assert_eq!(disk.compact().await.unwrap(), 2);
@@ -105,7 +107,7 @@ fn the_open_extent_can_be_compacted_once_most_of_it_is_garbage() {
             disk.append(shard(number, 1, 200_000)).await.unwrap();
         }
         for (deleted, compacted) in [(0..12, 0), (12..20, 1)] {
-            disk.delete(deleted.map(identity).collect()).await.unwrap();
+            disk.delete(&disk::Permit::issue(), deleted.map(identity).collect()).await.unwrap();
             disk.seal_if_sparse();
             // This append follows the sealing.
             disk.append(shard(100 + compacted, 1, 1)).await.unwrap();
@@ -127,7 +129,7 @@ fn shards_from_before_a_deferral_share_no_extent_with_later_ones() {
         for number in 3..20 {
             disk.append(shard(number, 1, 8000)).await.unwrap();
         }
-        disk.delete((0..3).map(identity).collect()).await.unwrap();
+        disk.delete(&disk::Permit::issue(), (0..3).map(identity).collect()).await.unwrap();
         assert_eq!(disk.compact().await.unwrap(), 1, "the first extent has only garbage");
         disk.resume_compaction();
         assert_eq!(disk.compact().await.unwrap(), 0);

@@ -32,7 +32,9 @@ async fn open(files: &SimFiles) -> Disk {
 async fn write_batch(disk: &Disk) -> bool {
     let mut first: Vec<_> = SIZES.into_iter().zip(0..).map(|(size, number)| shard(number, 1, size)).collect();
     let rest = first.split_off(2);
-    let results = tokio::join!(disk.append_all(first), disk.delete(vec![identity(DELETED)]), disk.append_all(rest));
+    let permit = disk::Permit::issue();
+    let results =
+        tokio::join!(disk.append_all(first), disk.delete(&permit, vec![identity(DELETED)]), disk.append_all(rest));
     results.0.and(results.1).and(results.2).is_ok()
 }
 

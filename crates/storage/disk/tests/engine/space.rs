@@ -31,7 +31,7 @@ async fn with_a_fifth_deleted(files: &SimFiles) -> Disk {
     for number in 0..100 {
         disk.append(shard(number, 1, 40_000)).await.unwrap();
     }
-    disk.delete((0..100).step_by(5).map(identity).collect()).await.unwrap();
+    disk.delete(&disk::Permit::issue(), (0..100).step_by(5).map(identity).collect()).await.unwrap();
     disk
 }
 
@@ -75,7 +75,7 @@ fn compaction_starts_at_the_floor_of_the_metadata_and_copies_nothing_without_roo
         let disk = with_a_fifth_deleted(&files).await;
         files.set_capacity(path(), files.used(path()) + (8 << 20));
         assert_eq!(disk.compact().await.unwrap(), 0);
-        disk.share_file_system(9 << 20, CompactionTurn::default());
+        disk.share_file_system(9 << 20, false, CompactionTurn::default());
         disk.defer_compaction();
         // This append follows the sealing, and its extent has less room than any other needs.
         disk.append(shard(200, 1, 800_000)).await.unwrap();
@@ -98,9 +98,9 @@ fn a_full_disk_compacts_nothing_after_a_start_until_a_shard_is_deleted() {
         }
         disk.close().await.unwrap();
         let (disk, _) = open_as(&files, &config);
-        disk.share_file_system(u64::MAX, CompactionTurn::default());
+        disk.share_file_system(0, true, CompactionTurn::default());
         assert_eq!(disk.compact().await.unwrap(), 0);
-        disk.delete(vec![identity(7)]).await.unwrap();
+        disk.delete(&disk::Permit::issue(), vec![identity(7)]).await.unwrap();
         assert_eq!(disk.compact().await.unwrap(), 1);
     });
 }
@@ -126,7 +126,7 @@ fn random_histories_on_a_full_disk_lose_nothing_and_keep_the_reserve() {
                         assert!(matches!(error, Error::Full { .. }), "seed {seed}: {error}");
                         assert!(2_500_000 < stored.values().sum::<usize>(), "seed {seed}: the disk stays full");
                         let victim = *stored.keys().nth(usize::try_from(below(stored.len() as u64)).unwrap()).unwrap();
-                        disk.delete(vec![identity(victim)]).await.unwrap();
+                        disk.delete(&disk::Permit::issue(), vec![identity(victim)]).await.unwrap();
                         stored.remove(&victim);
                         disk.compact().await.unwrap();
                     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use cluster::{Cluster, FileSystemSpace, Topology};
 use env::size_text;
@@ -87,6 +88,7 @@ impl<'a> Planner<'a> {
             plan.notes.clone_from(&tier.notes);
             plan.has_unverified_address = tier.former_urls.values().any(Option::is_some);
         }
+        plan.notes.extend(survey.quarantine_note(&home, self.store.config().quarantine));
         if matches!(self.wanted, Wanted::Disks(_)) && !plan.is_unchanged {
             plan.notes.extend(home.tolerance.and_then(|tolerance| write_warning(self.class, tolerance)));
         }
@@ -141,6 +143,17 @@ impl Survey<'_> {
     /// Returns the open pool of the class, unless the class is undefined.
     fn present(&self) -> Result<Option<Home>> {
         self.classes().classes.get(&self.class).map(|record| self.existing(record.pool)).transpose()
+    }
+
+    /// Says how long the tier that the class leaves for `home` is still needed.
+    fn quarantine_note(&self, home: &Home, quarantine: Duration) -> Option<String> {
+        let pool = self.classes().open_pool(self.class);
+        let url = &self.classes().tier(pool).filter(|_| home.pool != pool && !quarantine.is_zero())?.url;
+        Some(format!(
+            "The objects at {url} are deleted {} of running time after their data has moved. Keep the bucket and its \
+             credentials until `stonecrop admin class list` no longer shows the tier.",
+            rewrite::span_text(quarantine)
+        ))
     }
 
     fn removed(&self) -> Result<(Home, Option<ClassChange>)> {

@@ -17,7 +17,7 @@ use crate::maintenance::epoch_schedule::EpochSchedule;
 use crate::maintenance::queues::Queues;
 use crate::maintenance::scrub::{Pace, ScrubProgress};
 use crate::maintenance::snapshots::SnapshotScheduler;
-use crate::maintenance::{Maintenance, moved_shards, orphan_passes, scheduler};
+use crate::maintenance::{Maintenance, moved_shards, orphan_passes, scheduler, spared};
 
 /// Interval between checks of whether a scrub is due.
 const SCRUB_CHECK_PERIOD: Duration = Duration::from_secs(10);
@@ -226,7 +226,11 @@ fn start_shard_collection(group: &Group, maintenance: &Maintenance) -> watch::Se
     });
     orphan_passes::start(group, collector.orphans.clone());
     group.service("moved-shards", |job| moved_shards::run(collector.orphans.clone(), job));
-    group.service("newest-shards", |job| collector.hold.clone().run(job));
+    group.service("newest-shards", |job| {
+        let store = store.clone();
+        async move { store.gate().run(job).await }
+    });
+    spared::start(group, collector.orphans.clone());
     let schedule = Schedule::every(epoch_period / LOOKS_PER_EPOCH);
     group
         .periodic("follow-epoch", schedule, maintenance.intent_epochs().clone(), |epochs, _| Box::pin(epochs.follow()));

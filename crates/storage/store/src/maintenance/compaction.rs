@@ -6,7 +6,7 @@ use cluster::CompactionRun;
 use meta::{View, query};
 
 use crate::error::Result;
-use crate::maintenance::hold::{HELD, is_doubted};
+use crate::gate::HELD;
 use crate::maintenance::{Maintenance, Reclaimed};
 
 /// Interval between the checks for pending deletions.
@@ -58,7 +58,7 @@ impl Maintenance {
         let mut run = CompactionRun::prepare(store.cluster()).await;
         publish(CompactionPhase::Collecting, &run, &[]);
         let collected = collect.await;
-        if is_doubted(store).await.map_err(|error| error.to_string())? {
+        if store.gate().has_doubt().await.map_err(|error| error.to_string())? {
             return Err(HELD.to_owned());
         }
         publish(CompactionPhase::Deleting, &run, &[]);

@@ -1,8 +1,8 @@
 //! [`EpochSchedule`]: when the leader advances the intent epoch (decision 0009).
 //!
-//! A process advances the epoch once per period of its own running time. Its first advance comes earlier if a stored
-//! [`EpochStart`] shows that the epoch is a whole period old. The clock only schedules the advance. An advance that is
-//! too early can make a commit fail, but it never lets garbage collection delete a referenced shard.
+//! A process advances an epoch that it has seen for a whole period of its own running time, so changes of the leader
+//! shorten no quarantine. Its first advance comes earlier if a stored [`EpochStart`] shows that the epoch is a whole
+//! period old. An early advance can make a commit fail, but never lets garbage collection delete a referenced shard.
 
 use std::time::Duration;
 
@@ -30,7 +30,9 @@ const LOOK_PERIOD_MIN: Duration = Duration::from_millis(100);
 /// The schedule of one process.
 pub(super) struct EpochSchedule {
     maintenance: Maintenance,
-    /// The monotonic time of the next regular advance.
+    /// The newest epoch that this process has seen.
+    seen: IntentEpoch,
+    /// The monotonic time at which it has seen that epoch for a whole period.
     due: Duration,
     /// Whether the process is in its first period, and has not advanced the epoch yet.
     is_catching_up: bool,
@@ -59,7 +61,8 @@ impl EpochSchedule {
     pub(super) fn new(maintenance: Maintenance, caught_up: watch::Sender<()>) -> Self {
         let store = &maintenance.shared.store;
         let due = store.env().clock.monotonic() + store.config().epoch_period;
-        Self { maintenance, due, is_catching_up: true, was_complete: false, caught_up }
+        let seen = store.metadata().writes().epoch();
+        Self { maintenance, seen, due, is_catching_up: true, was_complete: false, caught_up }
     }
 
     pub(super) fn start(self, group: &Group) {
@@ -69,18 +72,24 @@ impl EpochSchedule {
 
     async fn run_pass(&mut self, pass: &mut Pass) -> Result<()> {
         let period = self.store().config().epoch_period;
-        let left = self.due.saturating_sub(self.store().env().clock.monotonic());
+        let is_leader = self.store().is_leader();
+        if is_leader {
+            self.maintenance.intent_epochs().follow().await?;
+        }
+        let left = self.time_left();
         self.is_catching_up &= !left.is_zero();
         if self.is_catching_up {
             pass.next_in(left.min((period / LOOKS_PER_EPOCH).max(LOOK_PERIOD_MIN)));
+        } else if !left.is_zero() {
+            pass.next_in(left);
         }
-        if !self.store().is_leader() {
+        if !is_leader {
             self.was_complete = false;
             pass.stand_by();
             return Ok(());
         }
         if !self.is_catching_up {
-            return self.advance().await;
+            return if left.is_zero() { self.advance().await } else { Ok(()) };
         }
         if !self.is_overdue().await? || !self.has_examined_all_disks().await? {
             return Ok(());
@@ -95,8 +104,18 @@ impl EpochSchedule {
         Ok(())
     }
 
-    async fn advance(&self) -> Result<()> {
+    /// Notes the epoch that this node follows, and returns the time until it is due.
+    fn time_left(&mut self) -> Duration {
+        let (epoch, now) = (self.store().metadata().writes().epoch(), self.store().env().clock.monotonic());
+        if std::mem::replace(&mut self.seen, epoch) != epoch {
+            self.due = now + self.store().config().epoch_period;
+        }
+        self.due.saturating_sub(now)
+    }
+
+    async fn advance(&mut self) -> Result<()> {
         self.maintenance.intent_epochs().advance().await?;
+        self.time_left();
         match self.read().await? {
             Some(stored) => self.record(stored).await,
             None => Ok(()),
@@ -120,7 +139,7 @@ impl EpochSchedule {
         let is_complete = cluster.health_status().missing.is_empty();
         let is_alone = cluster.topology().disks().values().all(|disk| disk.node == cluster.node());
         let was_complete = std::mem::replace(&mut self.was_complete, is_complete);
-        Ok(is_complete && (is_alone || was_complete) && !self.maintenance.garbage_collector().hold.is_held().await?)
+        Ok(is_complete && (is_alone || was_complete) && !self.store().gate().is_shut().await?)
     }
 
     /// Returns `None` below the feature level of the document.

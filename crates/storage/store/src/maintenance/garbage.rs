@@ -7,11 +7,12 @@
 //!   the leader).
 //! * Orphaned and stray shards on this node's disks ([`OrphanSearch`]).
 //!
-//! The last two kinds wait for the end of a [`CollectionHold`].
+//! The last two kinds wait while the [`Gate`] is shut.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::Topology;
+use disk::Permit;
 use env::CoveragePoint;
 use futures_util::future::join_all;
 use jobs::Pass;
@@ -22,7 +23,7 @@ use placement::DiskId;
 
 use crate::body_store::Discarded;
 use crate::error::Result;
-use crate::maintenance::hold::CollectionHold;
+use crate::gate::Gate;
 use crate::maintenance::intent_epochs::IntentEpochs;
 use crate::maintenance::orphans::{OrphanSearch, Searched};
 use crate::shards::Stripe;
@@ -49,7 +50,6 @@ pub struct GarbageCollector {
     pub(crate) store: Store,
     pub(crate) intent_epochs: IntentEpochs,
     pub(crate) orphans: OrphanSearch,
-    pub(crate) hold: CollectionHold,
 }
 
 impl GarbageCollector {
@@ -61,7 +61,8 @@ impl GarbageCollector {
     /// `Unavailable` when the metadata cannot be read or changed. Unreachable disks are skipped.
     pub async fn run(&self) -> Result<Collected> {
         let retired_segments = self.collect_records().await?;
-        Ok(Collected { retired_segments, orphaned_shards: self.orphans.search_all().await?.deleted })
+        let orphaned_shards = self.orphans.search_all().await?.deleted + self.orphans.make_room().await?;
+        Ok(Collected { retired_segments, orphaned_shards })
     }
 
     /// Works like [`GarbageCollector::run`], but searches the disks only for the shards of recent writes. Its time does
@@ -77,7 +78,7 @@ impl GarbageCollector {
     /// Works like [`GarbageCollector::run_recent`], and fails `pass` if a disk in service keeps orphans.
     pub(super) async fn run_recent_in(&self, pass: &mut Pass) -> Result<Collected> {
         let retired_segments = self.collect_records().await?;
-        let Searched { deleted, obstacle } = self.orphans.search_recent().await?;
+        let Searched { deleted, obstacle, .. } = self.orphans.search_recent().await?;
         if let Some(obstacle) = obstacle {
             pass.fail(obstacle);
         }
@@ -102,9 +103,10 @@ impl GarbageCollector {
         // authoritative.
         let referenced = self.store.metadata().query(move |view| query::is_referenced(view, write_id)).await?;
         if !referenced {
+            let permit = Gate::permit_for_uncommitted();
             match layout {
-                Some(layout) => self.delete_layouts(vec![layout]).await,
-                None => self.delete_everywhere(write_id).await,
+                Some(layout) => self.delete_layouts(permit, vec![layout]).await,
+                None => self.delete_everywhere(permit, write_id).await,
             }
             let pinned = self.store.metadata().query(move |view| query::pinned_write(view, write_id)).await?;
             if pinned.is_some() {
@@ -129,11 +131,12 @@ impl GarbageCollector {
             let up_to = newest.min(elsewhere);
             let retired =
                 self.store.metadata().query(move |view| query::retired_segments(view, up_to, PAGE_SIZE)).await?;
-            if retired.is_empty() || self.hold.is_held().await? {
+            if retired.is_empty() {
                 return Ok(freed);
             }
+            let Some(permit) = self.store.gate().permit().await? else { return Ok(freed) };
             let (ids, layouts): (Vec<RetiredId>, Vec<Segment>) = retired.into_iter().unzip();
-            self.delete_layouts(layouts).await;
+            self.delete_layouts(permit, layouts).await;
             CoveragePoint::RetiredFreed.note();
             freed += ids.len() as u64;
             metrics::counter!("stonecrop_retired_segments_freed_total").increment(ids.len() as u64);
@@ -151,7 +154,7 @@ impl GarbageCollector {
 
     /// Deletes the shards of `layouts` from the disks that their manifests lead to. A copy on another disk is a stray,
     /// which the orphan search finds.
-    pub(crate) async fn delete_layouts(&self, layouts: Vec<Segment>) {
+    pub(crate) async fn delete_layouts(&self, permit: Permit, layouts: Vec<Segment>) {
         let topology = self.store.cluster().topology();
         let find = move || {
             let mut writes: BTreeMap<DiskId, Vec<u128>> = BTreeMap::new();
@@ -162,21 +165,21 @@ impl GarbageCollector {
             }
             writes
         };
-        self.delete(self.store.env().blocking(find).await).await;
+        self.delete(permit, self.store.env().blocking(find).await).await;
     }
 
     /// Deletes the shards of a write that has no manifest from all disks.
-    async fn delete_everywhere(&self, write_id: WriteId) {
+    async fn delete_everywhere(&self, permit: Permit, write_id: WriteId) {
         let writes = self.store.cluster().topology().shard_disks().map(|(disk, _)| (*disk, vec![write_id.0])).collect();
-        self.delete(writes).await;
+        self.delete(permit, writes).await;
     }
 
     /// Deletes `writes` from their disks concurrently, with one sync per disk. Shards that a disk fails to delete are
     /// collected later as orphans.
-    async fn delete(&self, writes: BTreeMap<DiskId, Vec<u128>>) {
+    async fn delete(&self, permit: Permit, writes: BTreeMap<DiskId, Vec<u128>>) {
         let topology = self.store.cluster().topology();
         let reachable = writes.iter().filter_map(|(disk, writes)| Some((topology.disk(*disk)?, writes)));
-        let deletions = Vec::from_iter(reachable.map(|(disk, writes)| disk.delete_writes(writes)));
+        let deletions = Vec::from_iter(reachable.map(|(disk, writes)| disk.delete_writes(&permit, writes)));
         metrics::counter!("stonecrop_shard_deletion_calls_total").increment(deletions.len() as u64);
         for error in join_all(deletions).await.into_iter().filter_map(|deleted| deleted.err()) {
             tracing::debug!(%error, "cannot delete shards");

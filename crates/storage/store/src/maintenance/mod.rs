@@ -9,8 +9,8 @@
 //!   [`scrub`] finds corruption by rereading the disks.
 //! * [`garbage`] deletes the shards that can no longer be needed. [`orphans`] searches the disks for them, and
 //!   [`orphan_passes`] schedules the full searches. [`intent_epochs`] determines which writes can still be committed.
-//!   [`reclaim`] retires the writes that [`unreferenced`] finds. [`hold`] stops all deletions while the metadata may be
-//!   outdated, and [`warnings`] reports that.
+//!   [`spared`] ends the quarantine of orphans on a disk that fills up. [`reclaim`] retires the writes that
+//!   [`unreferenced`] finds. [`warnings`] reports why the [`crate::gate`] stops deletions.
 //! * [`compaction`] frees the space of deleted data on all nodes, at an operator's request.
 //! * [`moved_shards`] deletes the old copies of moved slots at once. [`upload_expiry`] aborts old uploads.
 //! * [`expiration`] enforces lifecycle rules. [`snapshots`] takes and deletes snapshots on schedule.
@@ -40,7 +40,6 @@ mod compaction;
 mod epoch_schedule;
 mod expiration;
 mod garbage;
-pub(crate) mod hold;
 mod intent_epochs;
 mod manifest_scan;
 mod moved_shards;
@@ -49,6 +48,7 @@ mod orphans;
 mod reclaim;
 mod reclaim_requests;
 mod snapshots;
+mod spared;
 pub(crate) mod unreferenced;
 mod upload_expiry;
 
@@ -82,7 +82,6 @@ use expiration::Expirer;
 use fsck::Fsck;
 use garbage::GarbageCollector;
 use handoffs::Handoffs;
-use hold::CollectionHold;
 use intent_epochs::IntentEpochs;
 use orphans::{OrphanSearch, StrayDeletion};
 use rebuild::Rebuilder;
@@ -153,15 +152,13 @@ impl Maintenance {
         let budget = MemoryBudget::new(repair_size, repair_size, store.config().timeout, clock);
         let (progress, stray_deletion) = (Arc::<WorkProgress>::default(), StrayDeletion::default());
         let intent_epochs = IntentEpochs::new(store.clone());
-        let hold = CollectionHold::new(store.clone());
         let garbage_collector = GarbageCollector {
             store: store.clone(),
             intent_epochs: intent_epochs.clone(),
-            orphans: OrphanSearch { store: store.clone(), stray_deletion: stray_deletion.clone(), hold: hold.clone() },
-            hold: hold.clone(),
+            orphans: OrphanSearch { store: store.clone(), stray_deletion: stray_deletion.clone() },
         };
         let rewriter = Rewriter::new(store.clone(), progress.clone(), budget.clone(), garbage_collector.clone());
-        let packer = Packer::new(store.clone(), rewriter.clone(), hold.clone());
+        let packer = Packer::new(store.clone(), rewriter.clone());
         let repairer = Repairer {
             store: store.clone(),
             progress: progress.clone(),
@@ -187,7 +184,7 @@ impl Maintenance {
             },
             slow_disks: Arc::default(),
             expirer: Expirer { store: store.clone(), uploads: Default::default() },
-            reclaimer: Reclaimer::new(store.clone(), hold),
+            reclaimer: Reclaimer::new(store.clone()),
             reclaim_requests: ReclaimRequests::default(),
             heal_requests: watch::Sender::default(),
             store,

@@ -72,10 +72,10 @@ impl MovedShards {
         has_changed
     }
 
-    /// Examines the shards of the pending slots. They stay pending after an error, and during a hold, which returns
+    /// Examines the shards of the pending slots. They stay pending after an error, and during a doubt, which returns
     /// `false`.
     async fn sweep(&mut self) -> Result<bool> {
-        if self.search.hold.is_held().await? {
+        if self.search.store.gate().is_shut().await? {
             return Ok(false);
         }
         for (id, slots) in &self.pending {

@@ -1,24 +1,25 @@
 //! [`OrphanSearch`]: compares the inventories of this node's disks with the metadata, and deletes orphans and strays.
 //!
 //! Orphan detection needs no clock. A shard is an orphan exactly when one view of the metadata shows that its intent
-//! epoch is over, its write is not pinned, and nothing references it (I8). The clock only selects the shards that a
-//! search of recent writes examines, so a wrong clock leaves orphans to the next full pass.
+//! epoch is over, its write is not pinned, and nothing references it (I8). The view may be outdated, so the orphan is
+//! *spared* until its epoch has been over for the quarantine (I32). The clock only selects the shards that a search of
+//! recent writes examines, so a wrong clock leaves orphans to the next full pass.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
 use cluster::Topology;
-use disk::{Disk, DiskState, InventoryEntry};
+use disk::{Disk, DiskState, InventoryEntry, Permit, Spared};
 use env::{Bug, CoveragePoint, DeletedWrites, UnixMillis};
 use erasure::ShardIdentity;
 use meta::query::LayoutState;
-use meta::record::{IntentEpoch, Segment, WriteId};
+use meta::record::{Segment, WriteId};
 use placement::DiskId;
 use tokio::sync::{Mutex, MutexGuard};
 
 use crate::error::Result;
-use crate::maintenance::hold::{CollectionHold, last_shard_before};
+use crate::gate::last_shard_before;
 use crate::maintenance::inventories::Inventories;
 use crate::shards::Stripe;
 use crate::store::Store;
@@ -50,13 +51,15 @@ impl StrayDeletion {
 pub(crate) struct OrphanSearch {
     pub(crate) store: Store,
     pub(crate) stray_deletion: StrayDeletion,
-    pub(crate) hold: CollectionHold,
 }
 
 /// The shards in one page of an inventory that their disk may not need.
 #[derive(Default)]
-struct Findings {
-    orphans: Vec<ShardIdentity>,
+pub(super) struct Findings {
+    /// The orphans whose quarantine has ended.
+    pub(super) orphans: Vec<InventoryEntry>,
+    /// The other orphans.
+    pub(super) spared: Vec<InventoryEntry>,
     /// Shards that their manifests place on other disks, each as its stripe and index.
     misplaced: Vec<(Stripe, u8)>,
     /// The last error for a manifest that cannot be decoded. The shards of such a write are kept.
@@ -70,6 +73,8 @@ pub(crate) struct Searched {
     pub(crate) deleted: u64,
     /// The first failure on a disk in service. The search continues after it.
     pub(crate) obstacle: Option<String>,
+    /// The spared orphans, by the id of their disk.
+    spared: BTreeMap<u128, Spared>,
 }
 
 impl Searched {
@@ -82,13 +87,20 @@ impl Searched {
         }
     }
 
+    fn spare(&mut self, disk: &Disk, shards: &[InventoryEntry]) {
+        for shard in shards {
+            let first = Spared { first_write: shard.identity.write_id, bytes: 0 };
+            self.spared.entry(disk.identity().disk_id).or_insert(first).bytes += u64::from(shard.entry.size);
+        }
+    }
+
     /// Deletes `shards`. After a failure, a later search finds them again.
-    async fn delete(&mut self, disk: &Disk, shards: Vec<ShardIdentity>) {
+    pub(super) async fn delete(&mut self, disk: &Disk, permit: &Permit, shards: Vec<ShardIdentity>) {
         let count = shards.len() as u64;
         if count == 0 {
             return;
         }
-        match disk.delete(shards).await {
+        match disk.delete(permit, shards).await {
             Ok(()) => {
                 metrics::counter!("stonecrop_orphaned_shards_deleted_total").increment(count);
                 self.deleted += count;
@@ -112,18 +124,24 @@ impl OrphanSearch {
 
     /// Examines the shards above `start` on all local disks together, so that it looks up each write once.
     async fn search(&self, start: Option<ShardIdentity>) -> Result<Searched> {
-        let (mut searched, mut inventories) =
-            (Searched::default(), Inventories::after(self.store.local_disks(), start));
+        let disks = self.store.local_disks();
+        let (mut searched, mut inventories) = (Searched::default(), Inventories::after(disks.clone(), start));
         loop {
             let failed = |disk: &Disk, error: disk::Error| {
                 searched.note_obstacle(disk, "cannot read the shard inventory of a disk", &error);
             };
             let pages = inventories.next_pages(failed).await;
             if pages.is_empty() {
-                return Ok(searched);
+                break;
             }
             self.search_pages(pages, &mut searched).await?;
         }
+        // A search that began after the first spared shard has not counted all of them.
+        let is_covered = |spared: Spared| start.is_none_or(|start| start.write_id < spared.first_write);
+        for disk in disks.iter().filter(|disk| disk.spared().is_none_or(is_covered)) {
+            disk.set_spared(searched.spared.remove(&disk.identity().disk_id));
+        }
+        Ok(searched)
     }
 
     /// Examines `pages`, each of which lists shards of its disk, and adds the result to `searched`.
@@ -132,38 +150,51 @@ impl OrphanSearch {
         pages: Vec<(Arc<Disk>, Vec<InventoryEntry>)>,
         searched: &mut Searched,
     ) -> Result<()> {
-        // The search continues during a hold, so that one confirmation covers all shards from future intent epochs.
-        for (disk, page) in &pages {
-            self.hold.examine(disk, page).await?;
-        }
         let topology = self.store.cluster().topology();
-        let ids = BTreeSet::from_iter(pages.iter().flat_map(|(_, page)| page).map(|it| WriteId(it.identity.write_id)));
-        let (layouts, tables) = (self.store.metadata().layouts(&Vec::from_iter(ids)).await?, topology.clone());
-        let findings = move |(disk, page): (Arc<Disk>, Vec<InventoryEntry>)| {
-            (examine(&layouts, &tables, DiskId(disk.identity().disk_id), &page), disk)
-        };
-        for (findings, disk) in self.store.env().blocking(move || Vec::from_iter(pages.into_iter().map(findings))).await
-        {
+        for (findings, disk) in self.examine_pages(&topology, pages).await? {
             if let Some(error) = findings.undecodable {
                 searched.note_obstacle(&disk, "cannot search a disk for stray shards", &error);
             }
-            if (findings.orphans.is_empty() && findings.misplaced.is_empty()) || self.hold.is_held().await? {
+            searched.spare(&disk, &findings.spared);
+            if findings.orphans.is_empty() && findings.misplaced.is_empty() {
                 continue;
             }
-            if !findings.orphans.is_empty() {
+            // The search continues during a doubt, so that one confirmation covers all shards from future epochs.
+            let Some(permit) = self.store.gate().permit().await? else { continue };
+            let orphans = Vec::from_iter(findings.orphans.iter().map(|shard| shard.identity));
+            if !orphans.is_empty() {
                 CoveragePoint::OrphanDeleted.note();
-                DeletedWrites::note(findings.orphans.iter().map(|shard| shard.write_id));
+                DeletedWrites::note(orphans.iter().map(|shard| shard.write_id));
             }
-            self.delete_strays(&disk, &topology, &findings.misplaced, searched).await;
-            searched.delete(&disk, findings.orphans).await;
+            self.delete_strays(&disk, &permit, &topology, &findings.misplaced, searched).await;
+            searched.delete(&disk, &permit, orphans).await;
         }
         Ok(())
+    }
+
+    /// Compares `pages` with the metadata. Raises a doubt if they have shards from future intent epochs.
+    pub(super) async fn examine_pages(
+        &self,
+        topology: &Arc<Topology>,
+        pages: Vec<(Arc<Disk>, Vec<InventoryEntry>)>,
+    ) -> Result<Vec<(Findings, Arc<Disk>)>> {
+        for (disk, page) in &pages {
+            self.store.gate().examine(disk, page).await?;
+        }
+        let ids = BTreeSet::from_iter(pages.iter().flat_map(|(_, page)| page).map(|it| WriteId(it.identity.write_id)));
+        let layouts = self.store.metadata().layouts(&Vec::from_iter(ids)).await?;
+        let (topology, quarantine) = (topology.clone(), self.store.config().quarantine_epochs());
+        let findings = move |(disk, page): (Arc<Disk>, Vec<InventoryEntry>)| {
+            (examine(&layouts, &topology, quarantine, DiskId(disk.identity().disk_id), &page), disk)
+        };
+        Ok(self.store.env().blocking(move || Vec::from_iter(pages.into_iter().map(findings))).await)
     }
 
     /// Deletes the strays on `disk`: the `misplaced` shards that are present on their own disks.
     async fn delete_strays(
         &self,
         disk: &Disk,
+        permit: &Permit,
         topology: &Topology,
         misplaced: &[(Stripe, u8)],
         searched: &mut Searched,
@@ -183,7 +214,7 @@ impl OrphanSearch {
         if !strays.is_empty() {
             CoveragePoint::StrayDeleted.note();
         }
-        searched.delete(disk, strays).await;
+        searched.delete(disk, permit, strays).await;
     }
 }
 
@@ -191,29 +222,28 @@ impl OrphanSearch {
 fn examine(
     layouts: &BTreeMap<WriteId, LayoutState>,
     topology: &Topology,
+    quarantine: u64,
     disk: DiskId,
     page: &[InventoryEntry],
 ) -> Findings {
     let mut findings = Findings::default();
     for shards in page.chunk_by(|left, right| left.identity.write_id == right.identity.write_id) {
         let last = &shards[shards.len() - 1];
-        let is_orphaned = match layouts.get(&WriteId(last.identity.write_id)) {
+        match layouts.get(&WriteId(last.identity.write_id)) {
             Some(LayoutState::Live(segment) | LayoutState::Retired(segment)) => {
                 findings.misplaced.extend(misplaced(topology, disk, segment, shards));
-                false
             }
             Some(LayoutState::Absent { epoch_min }) => {
-                IntentEpoch(last.entry.intent_epoch) < *epoch_min || Bug::ActiveWritesCollected.is_injected()
+                let epoch = last.entry.intent_epoch;
+                if epoch.saturating_add(quarantine) < epoch_min.0 || Bug::ActiveWritesCollected.is_injected() {
+                    findings.orphans.extend(shards);
+                } else if epoch < epoch_min.0 {
+                    findings.spared.extend(shards);
+                }
             }
             // A manifest that cannot be decoded must not keep the orphans of other writes.
-            Some(LayoutState::Undecodable(error)) => {
-                findings.undecodable = Some(error.clone());
-                false
-            }
-            Some(LayoutState::Pinned) | None => false,
-        };
-        if is_orphaned {
-            findings.orphans.extend(shards.iter().map(|shard| shard.identity));
+            Some(LayoutState::Undecodable(error)) => findings.undecodable = Some(error.clone()),
+            Some(LayoutState::Pinned) | None => {}
         }
     }
     findings

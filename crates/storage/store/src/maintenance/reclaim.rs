@@ -26,7 +26,6 @@ use meta::{Command, Refusal, Reply, level};
 use parking_lot::Mutex;
 
 use crate::error::{Error, ProposeError, Result};
-use crate::maintenance::hold::CollectionHold;
 use crate::maintenance::unreferenced::{Batch, ScanError, UnreferencedScan, WarmestClasses};
 use crate::store::Store;
 
@@ -59,7 +58,6 @@ pub struct Retired {
 #[derive(Clone)]
 pub struct Reclaimer {
     pub(crate) store: Store,
-    hold: CollectionHold,
     /// The lock that is held during a scan, so that a requested and a scheduled one do not run at the same time.
     scanning: Arc<tokio::sync::Mutex<()>>,
     /// The monotonic time at which the next garbage collection scan is due, unless space is short.
@@ -71,11 +69,10 @@ pub struct Reclaimer {
 }
 
 impl Reclaimer {
-    pub(crate) fn new(store: Store, hold: CollectionHold) -> Self {
+    pub(crate) fn new(store: Store) -> Self {
         Self {
             due: Arc::new(Mutex::new(store.env().clock.monotonic() + interval_min(&store))),
             store,
-            hold,
             scanning: Arc::default(),
             is_faulty: Arc::default(),
             damaging: Arc::default(),
@@ -134,8 +131,7 @@ impl Reclaimer {
         available <= used.saturating_add(available) / SHORT_SHARE
     }
 
-    /// Retires all unreferenced writes and members. Skips the scan if there cannot be any, or if the metadata is in
-    /// doubt.
+    /// Retires all unreferenced writes and members. Skips the scan if there cannot be any.
     ///
     /// # Errors
     ///
@@ -143,7 +139,7 @@ impl Reclaimer {
     pub async fn run(&self) -> Result<Retired> {
         let _turn = self.scanning.lock().await;
         self.gather_manifests().await?;
-        if !self.may_find().await? || self.hold.is_held().await? {
+        if !self.may_find().await? {
             return Ok(Retired::default());
         }
         let started = self.store.env().clock.monotonic();

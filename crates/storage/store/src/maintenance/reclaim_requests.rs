@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::error::{Error, Result};
-use crate::maintenance::hold::HELD;
+use crate::gate::HELD;
 use crate::maintenance::{BundleSelection, CompactionReport, Maintenance, Retired, Rewritten};
 
 /// Timeout for a caller that waits for its request.
@@ -119,7 +119,7 @@ impl Maintenance {
     }
 
     async fn scan_and_rewrite(&self, selection: BundleSelection) -> Result<Reclaimed, String> {
-        if self.garbage_collector().hold.is_held().await.map_err(|error| error.to_string())? {
+        if self.shared.store.gate().is_shut().await.map_err(|error| error.to_string())? {
             return Err(HELD.to_owned());
         }
         let retired = self.reclaimer().run().await.map_err(|error| format!("the scan has failed ({error})"))?;

@@ -1,4 +1,6 @@
-//! The warnings about findings that stop deletions until an operator acts.
+//! The warnings about findings that stop deletions.
+
+use std::collections::BTreeSet;
 
 use cluster::{CopyCheck, Doubt, DoubtId, Doubts};
 
@@ -11,7 +13,8 @@ use crate::tier::COPIED;
 const SITES: &str = "sites/site/";
 
 impl Maintenance {
-    /// Returns a warning for each open doubt about the metadata, and one for a copied store with a tier or a site.
+    /// Returns a warning for each open doubt about the metadata, for each tier that another store uses, and for a
+    /// copied store with a tier or a site.
     ///
     /// # Errors
     ///
@@ -22,8 +25,12 @@ impl Maintenance {
         let doubts = Doubts::read(view.as_ref()).map_err(Error::of_document)?;
         let mut warnings: Vec<String> = doubts.open.iter().map(|(id, doubt)| warning(*id, doubt)).collect();
         let is_copy = CopyCheck::is_marked(view.as_ref()).map_err(Error::of_document)?;
-        if is_copy && (has_tier(store.cluster().topology().classes()) || store.documents().knows_any(SITES).await?) {
+        let classes = store.cluster().topology().classes().clone();
+        if is_copy && (has_tier(&classes) || store.documents().knows_any(SITES).await?) {
             warnings.push(COPIED.to_owned());
+        }
+        for url in BTreeSet::from_iter(classes.pools.keys().filter_map(|pool| Some(&classes.tier(*pool)?.url))) {
+            warnings.extend(store.tiers().sharing(url).await?);
         }
         Ok(warnings)
     }

@@ -1,15 +1,18 @@
 //! [`Connection`]: the requests to one tier, with deadlines, metrics and a circuit breaker for reads.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use bytes::Bytes;
+use disk::Permit;
 use env::Clock;
+use md5::{Digest, Md5};
 use meta::record::WriteId;
 use parking_lot::Mutex;
 
-use super::bucket::{TierBucket, TierDeletion, TierError, TierFuture, TierRules};
+use super::bucket::{TierBucket, TierDeletion, TierError, TierFuture, TierObject, TierRules};
 use super::findings::Findings;
 use super::objects::{ObjectName, folder};
 use super::request::TierAddress;
@@ -21,6 +24,9 @@ const RATE_MIN: u64 = 64 << 10;
 
 /// How long a read waits for its turn while the tier is down.
 const TRIAL_WAIT: Duration = Duration::from_secs(2);
+
+/// The folder of the markers. It sorts before the folders of all layouts, so their listings never show it.
+const MARKERS: &str = "-owner/";
 
 /// The client for the objects of this cluster at one tier.
 pub(super) struct Connection {
@@ -135,8 +141,51 @@ impl Connection {
     }
 
     /// Deletes an object, and returns when the tier has confirmed that it is gone.
-    pub(super) async fn delete(&self, name: ObjectName) -> Result<TierDeletion> {
-        let key = self.key(name);
+    pub(super) async fn delete(&self, permit: &Permit, name: ObjectName) -> Result<TierDeletion> {
+        self.delete_key(permit, self.key(name)).await
+    }
+
+    /// Stores the empty marker `name`.
+    pub(super) async fn put_marker(&self, name: u128) -> Result<()> {
+        let key = self.marker_key(name);
+        self.send("put", &key, 0, self.bucket.put(&key, Bytes::new(), Md5::digest(b"").into())).await
+    }
+
+    /// Returns the names of all markers.
+    pub(super) async fn markers(&self) -> Result<BTreeSet<u128>> {
+        let (prefix, mut names) = (format!("{}{MARKERS}", self.root), BTreeSet::new());
+        let mut after = prefix.clone();
+        loop {
+            let page = self.list(&prefix, &mut after).await?;
+            if page.is_empty() {
+                return Ok(names);
+            }
+            names.extend(page.iter().filter_map(|object| u128::from_str_radix(&object.key, 16).ok()));
+        }
+    }
+
+    /// Deletes the marker `name`.
+    pub(super) async fn delete_marker(&self, permit: &Permit, name: u128) -> Result<TierDeletion> {
+        self.delete_key(permit, self.marker_key(name)).await
+    }
+
+    fn marker_key(&self, name: u128) -> String {
+        format!("{}{MARKERS}{name:032x}", self.root)
+    }
+
+    /// Returns the page of objects that follows `after`, with `prefix` removed from their keys, and advances `after`.
+    async fn list(&self, prefix: &str, after: &mut String) -> Result<Vec<TierObject>> {
+        let mut page = self.send("list", prefix, 0, self.bucket.list(prefix, after)).await?;
+        for object in &mut page {
+            let Some(name) = object.key.strip_prefix(prefix).filter(|_| *after < object.key).map(str::to_owned) else {
+                return Err(unavailable(&self.address, "LIST returned keys out of order or outside the prefix"));
+            };
+            *after = std::mem::replace(&mut object.key, name);
+        }
+        Ok(page)
+    }
+
+    async fn delete_key(&self, _: &Permit, key: String) -> Result<TierDeletion> {
         let deletion = self.send("delete", &key, 0, self.bucket.delete(&key)).await?;
         if let TierDeletion::Retained { reason } = &deletion {
             let tier = &self.address;
@@ -211,17 +260,10 @@ impl Connection {
 impl Listing<'_> {
     /// Returns the next page, or `None` at the end of the listing. Fails with `LostAtTier` if there is no bucket.
     pub(super) async fn next(&mut self) -> Result<Option<Vec<Listed>>> {
-        let Connection { bucket, root, address, .. } = self.connection;
-        let page = self.connection.send("list", root, 0, bucket.list(root, &self.after)).await?;
-        let mut listed = Vec::with_capacity(page.len());
-        for object in page {
-            let Some(name) = object.key.strip_prefix(root.as_str()).filter(|_| self.after < object.key) else {
-                return Err(unavailable(address, "LIST returned keys out of order or outside the prefix"));
-            };
-            listed.push(Listed { name: ObjectName::parse(name), size: object.size, is_archived: object.is_archived });
-            self.after = object.key;
-        }
-        Ok((!listed.is_empty()).then_some(listed))
+        let page = self.connection.list(&self.connection.root, &mut self.after).await?;
+        let listed =
+            |TierObject { key, size, is_archived }| Listed { name: ObjectName::parse(&key), size, is_archived };
+        Ok((!page.is_empty()).then(|| page.into_iter().map(listed).collect()))
     }
 }
 
@@ -229,7 +271,6 @@ impl Listing<'_> {
 mod tests {
     use env::{ManualClock, RealClock, UnixMillis};
     use futures_util::FutureExt;
-    use md5::{Digest, Md5};
     use meta::record::IntentEpoch;
 
     use super::*;
@@ -250,7 +291,7 @@ mod tests {
     async fn a_request_to_a_tier_that_hangs_ends_at_its_deadline() {
         let (tier, connection) = connect(Arc::new(ManualClock::new(UnixMillis(0)))).await;
         tier.set_fault(Some(TierFault::Hanging));
-        let error = connection.delete(NAME).await.unwrap_err();
+        let error = connection.delete(&Permit::issue(), NAME).await.unwrap_err();
         assert!(matches!(&error, Error::TierUnavailable { reason } if reason.ends_with("no response within 3600 s")));
     }
 

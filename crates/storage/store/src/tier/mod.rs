@@ -11,7 +11,8 @@
 //!
 //! * A tier receives no names and no plaintext, and every byte that is read from it is authenticated.
 //! * Data counts as lost only if its tier responds. A tier that fails makes it unavailable.
-//! * A copy of a store deletes only the objects of its own failed uploads and tests.
+//! * A marked copy of a store deletes only its markers, and the objects of its own failed uploads and tests.
+//! * Any other object is deleted only after a quarantine in which the `markers` have shown no other store.
 //! * A request to a tier has a deadline, and holds no memory that requests for local data need.
 
 mod address;
@@ -24,6 +25,7 @@ mod findings;
 mod golden_tests;
 mod inspect;
 mod key_usage;
+mod markers;
 mod memory;
 mod objects;
 mod prepare;
@@ -58,6 +60,8 @@ pub(crate) use corruptions::{corrupt_writes, record_corruptions};
 use findings::Findings;
 pub(crate) use inspect::{TierRange, inspect};
 pub(crate) use key_usage::{KEY_USAGE_CURSOR, key_usage};
+pub(crate) use markers::Backlog;
+use markers::Marking;
 pub use memory::{MemoryTier, TierFault};
 pub(crate) use prepare::{Prepared, prepare};
 pub(crate) use probe::Probe;
@@ -93,6 +97,7 @@ pub(crate) struct Tiers {
     pub(crate) probe_requests: Notify,
     /// The check whether another store may need the objects at the tiers.
     pub(crate) copy_check: CopyCheck,
+    marking: Mutex<Marking>,
 }
 
 /// Connects a store to tiers, and deletes the objects that crashes have left there.
@@ -162,6 +167,7 @@ impl Tiers {
             inspection_start: Mutex::default(),
             changes: Notify::new(),
             probe_requests: Notify::new(),
+            marking: Mutex::default(),
         }
     }
 

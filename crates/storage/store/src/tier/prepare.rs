@@ -11,6 +11,7 @@ use super::connection::Connection;
 use super::objects::ObjectName;
 use super::request::TierRequest;
 use crate::error::{Error, Result};
+use crate::gate::Gate;
 use crate::store::Store;
 
 /// The body of the test object.
@@ -41,7 +42,7 @@ pub(crate) async fn prepare(store: &Store, class: StorageClass, request: &TierRe
     let name = ObjectName { layout: write.write_id(), intent_epoch: write.intent_epoch(), number: 0 };
     connection.put(name, Bytes::from_static(BODY), Md5::digest(BODY).into()).await.map_err(refusal)?;
     let examined = examine(store, class, &connection, name).await;
-    let deleted = connection.delete(name).await;
+    let deleted = connection.delete(&Gate::permit_for_uncommitted(), name).await;
     let (rules, KnownTiers { former: former_urls, others }) = examined.map_err(refusal)?;
     let deletion = deleted.map_err(refusal)?;
     if !former_urls.is_empty() {

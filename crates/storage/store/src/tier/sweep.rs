@@ -1,19 +1,19 @@
 //! Finds and deletes the objects at a tier that no layout needs. Crashes and lost responses leave them.
 //!
 //! The rule is that of orphaned shards (I8): in one view of the metadata, the intent epoch in the object's name is
-//! over, its layout is not pinned, and the index does not have the layout.
+//! over for the quarantine, its layout is not pinned, and the index does not have the layout.
 
+use disk::Permit;
 use env::Bug;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use meta::record::WriteId;
 use meta::{View, level, query};
 
+use super::RemoteTiers;
 use super::connection::{Connection, Listed};
 use super::objects::ObjectName;
 use super::request::TierRequest;
-use super::{COPIED, RemoteTiers};
 use crate::error::{Error, Result};
-use crate::maintenance::hold::{HELD, is_doubted};
 use crate::store::Store;
 
 /// Number of deletions that a sweep sends concurrently.
@@ -26,8 +26,6 @@ pub enum SweepMode {
     DryRun,
     /// The sweep deletes them.
     Delete,
-    /// The sweep declares that no other copy of the store exists, and deletes them.
-    Claim,
 }
 
 /// The result of a sweep of a tier.
@@ -39,7 +37,7 @@ pub struct SweepReport {
     pub bytes: u64,
     /// Objects that were kept because a layout needs them, or because Stonecrop has not named them.
     pub kept: u64,
-    /// Objects that no layout needs, but whose upload can still commit. A sweep two intent epochs later decides.
+    /// Objects that no layout needs, but whose upload can still commit or whose quarantine has not ended.
     pub recent: u64,
 }
 
@@ -48,28 +46,23 @@ impl RemoteTiers<'_> {
     ///
     /// # Errors
     ///
-    /// `ClassRefused` if the request is invalid, the metadata is in doubt or the store is a copy; `TierUnavailable`;
-    /// `UpgradeUnfinished`.
+    /// `ClassRefused` if the request is invalid, the metadata is in doubt, or another store may need the objects;
+    /// `TierUnavailable`; `UpgradeUnfinished`.
     pub async fn sweep(self, request: &TierRequest, mode: SweepMode) -> Result<SweepReport> {
         self.store.require_level(level::CLASSES)?;
         let connection = self.store.bodies().tiers.connect(request).await?;
-        if mode != SweepMode::DryRun {
-            refuse_doubt(self.store).await?;
+        if mode == SweepMode::Delete {
+            if !self.store.config().quarantine.is_zero() {
+                self.review_markers(&connection.address.to_string(), &connection).await?;
+            }
+            permit(self.store, &connection).await?;
         }
-        if mode == SweepMode::Delete && self.is_copy().await? {
-            return Err(Error::ClassRefused { reason: COPIED.to_owned() });
-        }
-        let report = sweep(self.store, &connection, mode).await?;
-        // A command that fails leaves the mark.
-        if mode == SweepMode::Claim {
-            self.claim().await?;
-        }
-        Ok(report)
+        sweep(self.store, &connection, mode).await
     }
 }
 
-async fn refuse_doubt(store: &Store) -> Result<()> {
-    if is_doubted(store).await? { Err(Error::ClassRefused { reason: HELD.to_owned() }) } else { Ok(()) }
+async fn permit(store: &Store, connection: &Connection) -> Result<Permit> {
+    store.gate().permit_at_tier(&connection.address.to_string()).await?.map_err(|reason| Error::ClassRefused { reason })
 }
 
 pub(super) async fn sweep(store: &Store, connection: &Connection, mode: SweepMode) -> Result<SweepReport> {
@@ -78,12 +71,14 @@ pub(super) async fn sweep(store: &Store, connection: &Connection, mode: SweepMod
         // The view precedes the listing. Otherwise a layout that is freed between the two would be reported as unknown.
         let reading = store.metadata().read().await?;
         let Some(page) = listing.next().await? else { return Ok(report) };
+        let quarantine = store.config().quarantine_epochs();
         let orphans;
-        (orphans, report) = store.metadata().query_on(reading, move |view| find_orphans(view, &page, report)).await?;
-        if mode != SweepMode::DryRun && !orphans.is_empty() {
+        let find = move |view: &dyn View| find_orphans(view, &page, quarantine, report);
+        (orphans, report) = store.metadata().query_on(reading, find).await?;
+        if mode == SweepMode::Delete && !orphans.is_empty() {
             // A disk that returns during a long sweep can raise a doubt.
-            refuse_doubt(store).await?;
-            let deletions = stream::iter(orphans).map(|name| connection.delete(name));
+            let permit = permit(store, connection).await?;
+            let deletions = stream::iter(orphans).map(|name| connection.delete(&permit, name));
             deletions.buffered(DELETIONS_MAX).try_collect::<Vec<_>>().await?;
         }
     }
@@ -93,6 +88,7 @@ pub(super) async fn sweep(store: &Store, connection: &Connection, mode: SweepMod
 fn find_orphans(
     view: &dyn View,
     page: &[Listed],
+    quarantine: u64,
     mut report: SweepReport,
 ) -> meta::Result<(Vec<ObjectName>, SweepReport)> {
     let (_, epoch_min) = query::intent_epochs(view)?;
@@ -105,7 +101,8 @@ fn find_orphans(
                 continue;
             }
         };
-        let is_over = name.intent_epoch < epoch_min || Bug::SweepIgnoresEpoch.is_injected();
+        let is_over =
+            name.intent_epoch.0.saturating_add(quarantine) < epoch_min.0 || Bug::SweepIgnoresEpoch.is_injected();
         if is_over && query::pinned_write(view, name.layout)?.is_none() {
             report.objects += 1;
             report.bytes = report.bytes.saturating_add(*size);

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use disk::Permit;
 use encryption::{CHUNK_SIZE, Ending, SegmentCipher};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -25,6 +26,7 @@ use super::{connection_of, is_live, unavailable};
 use crate::active::ActiveWrite;
 use crate::body_store::BodyStore;
 use crate::error::{Error, Result};
+use crate::gate::Gate;
 use crate::read::stored::{CacheUse, read_range};
 
 /// The memory for uploading one full object, in bytes: its ciphertext, and the buffers of one step.
@@ -95,7 +97,8 @@ pub(crate) async fn upload(
         }
     }
     if let Err(error) = sent {
-        if let Err(error) = delete_first(&present, objects, sent_count.load(Ordering::Relaxed)).await {
+        let permit = Gate::permit_for_uncommitted();
+        if let Err(error) = delete_first(&present, &permit, objects, sent_count.load(Ordering::Relaxed)).await {
             tracing::debug!(%error, "cannot delete the objects of a failed upload");
         }
         return Err(error);
@@ -161,15 +164,15 @@ async fn list_objects(connection: &Connection, objects: Objects) -> Result<BTree
 /// # Errors
 ///
 /// `TierUnavailable` unless the tier has confirmed every deletion.
-pub(crate) async fn delete(store: &BodyStore, layout: &Segment) -> Result<()> {
+pub(crate) async fn delete(store: &BodyStore, permit: &Permit, layout: &Segment) -> Result<()> {
     let (objects, tier) = Objects::of(layout)?;
     let connection = connection_of(store, tier.pool).await?;
-    delete_first(&connection, objects, objects.count()).await
+    delete_first(&connection, permit, objects, objects.count()).await
 }
 
-async fn delete_first(connection: &Connection, objects: Objects, count: u64) -> Result<()> {
+async fn delete_first(connection: &Connection, permit: &Permit, objects: Objects, count: u64) -> Result<()> {
     for number in 0..count {
-        connection.delete(objects.name(number)).await?;
+        connection.delete(permit, objects.name(number)).await?;
     }
     Ok(())
 }

@@ -195,7 +195,7 @@ async fn a_heal_request_and_a_disk_that_returns_each_cause_an_audit() {
     let lose_shard = async || {
         let disk = holder(&node.cluster);
         let shard = held_by(&disk)[0].identity;
-        disk.delete(vec![shard]).await.unwrap();
+        disk.delete(&disk::Permit::issue(), vec![shard]).await.unwrap();
         shard
     };
     let shard = lose_shard().await;
@@ -233,7 +233,7 @@ async fn repair_does_not_wait_for_an_audit() {
     }
     let background = start_background(&node.maintenance).await;
     for _ in 0..2 {
-        home.delete(vec![kept]).await.unwrap();
+        home.delete(&disk::Permit::issue(), vec![kept]).await.unwrap();
         let report = ReportMissing { write_id: WriteId(kept.write_id), stripes: [(0, [kept.index].into())].into() };
         node.cluster.consensus().propose(Command::ReportMissing(report)).await.unwrap().unwrap();
         node.maintenance.begin_heal_everywhere().await.unwrap();

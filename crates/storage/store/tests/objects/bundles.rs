@@ -215,7 +215,9 @@ impl Node {
     async fn destroy_shards(&self, indices: &[u8]) {
         for disk in self.cluster.topology().local_disks() {
             let shards = crate::node::held_by(disk).into_iter().map(|shard| shard.identity);
-            disk.delete(shards.filter(|shard| indices.contains(&shard.index)).collect()).await.unwrap();
+            disk.delete(&disk::Permit::issue(), shards.filter(|shard| indices.contains(&shard.index)).collect())
+                .await
+                .unwrap();
         }
         self.maintenance.shard_auditor().run().await.unwrap();
     }

@@ -96,7 +96,12 @@ async fn a_range_needs_only_the_shards_of_the_table_and_of_its_frames() {
     node.put("key", body.clone()).await.unwrap();
     for disk in node.cluster.topology().local_disks() {
         let identities = held_by(disk).into_iter().map(|shard| shard.identity);
-        disk.delete(identities.filter(|identity| [1, 4, 5].contains(&identity.index)).collect()).await.unwrap();
+        disk.delete(
+            &disk::Permit::issue(),
+            identities.filter(|identity| [1, 4, 5].contains(&identity.index)).collect(),
+        )
+        .await
+        .unwrap();
     }
     assert!(get_range(&node, STRIPE - 4096, STRIPE - 1).await.unwrap() == body[STRIPE - 4096..]);
     assert!(matches!(node.get("key").await, Err(Error::Unavailable { .. })));

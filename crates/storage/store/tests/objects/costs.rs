@@ -93,7 +93,7 @@ async fn a_short_page_does_not_end_an_audit() {
     let mut lost = 0;
     for disk in node.cluster.topology().local_disks().take(1) {
         lost += held_by(disk).len() as u64;
-        disk.delete(held_by(disk).iter().map(|shard| shard.identity).collect()).await.unwrap();
+        disk.delete(&disk::Permit::issue(), held_by(disk).iter().map(|shard| shard.identity).collect()).await.unwrap();
     }
     assert!(0 < lost);
     assert_eq!(node.maintenance.shard_auditor().run().await.unwrap().lost, lost);

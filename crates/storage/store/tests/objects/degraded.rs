@@ -214,7 +214,7 @@ async fn shards_on_disks_that_nobody_expects_them_on_are_found_when_too_few_are_
         let framed = FramedShard::new(BlockHash::Xxh3, entry.identity, payload);
         let (group, intent_epoch) = (entry.entry.group, entry.entry.intent_epoch);
         other.append(disk::Shard { framed, group, epoch: 0, intent_epoch }).await.unwrap();
-        disk.delete(vec![entry.identity]).await.unwrap();
+        disk.delete(&disk::Permit::issue(), vec![entry.identity]).await.unwrap();
     }
     let read = node.get("key").await;
     assert!(matches!(read, Err(Error::Unavailable { .. })), "three of six shards are where they belong");

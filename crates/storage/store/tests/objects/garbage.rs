@@ -38,7 +38,7 @@ async fn shards_freed_just_before_a_crash_are_not_taken_for_lost() {
     node.put("deleted", bytes(2, 300_000)).await.unwrap();
     let topology = node.cluster.topology();
     for disk in topology.local_disks() {
-        disk.delete(held_by(disk).iter().map(|shard| shard.identity).collect()).await.unwrap();
+        disk.delete(&disk::Permit::issue(), held_by(disk).iter().map(|shard| shard.identity).collect()).await.unwrap();
     }
     node.put("overwritten", bytes(3, 300_000)).await.unwrap();
     node.store.delete_object(&node.bucket().await, Deletion::of("deleted")).await.unwrap();
@@ -231,7 +231,7 @@ async fn a_shard_of_an_attempt_in_another_group_is_deleted_unless_it_is_the_only
     let copy = Shard { framed, group: group.0, epoch: row.epoch.0, intent_epoch: held.entry.intent_epoch };
     other.append(copy.clone()).await.unwrap();
 
-    home.delete(vec![held.identity]).await.unwrap();
+    home.delete(&disk::Permit::issue(), vec![held.identity]).await.unwrap();
     assert_eq!(node.maintenance.garbage_collector().run().await.unwrap().orphaned_shards, 0);
     assert_eq!(held_by(other).len(), 1);
 

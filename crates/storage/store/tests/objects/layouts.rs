@@ -78,7 +78,7 @@ pub async fn repair_first(node: &Node, body: &[u8]) -> store::Result<()> {
 async fn destroy_shards(node: &Node, count: u8) {
     for disk in node.cluster.topology().local_disks() {
         let shards = held_by(disk).into_iter().map(|shard| shard.identity).filter(|shard| shard.index < count);
-        disk.delete(shards.collect()).await.unwrap();
+        disk.delete(&disk::Permit::issue(), shards.collect()).await.unwrap();
     }
 }
 

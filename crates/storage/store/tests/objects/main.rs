@@ -33,6 +33,7 @@ mod memory;
 mod multipart;
 mod node;
 mod nodes;
+mod quarantine;
 mod rebuild_steps;
 mod removal;
 mod repair;

@@ -44,7 +44,9 @@ impl Node {
         let shard_timeout = Duration::from_secs(20);
         // Disable the shard cache, so that reads reflect the disks.
         let cache_size_max = 0;
-        StoreConfig { shard_unit: 64 << 10, cache_size_max, shard_timeout, etag_threads: 1, ..StoreConfig::default() }
+        // Only the tests of the quarantine wait for it.
+        let quarantine = Duration::ZERO;
+        StoreConfig { shard_unit: 64 << 10, cache_size_max, shard_timeout, quarantine, ..StoreConfig::default() }
     }
 
     /// Opens or creates the cluster like [`Node::open`], with the given store configuration.

@@ -56,7 +56,7 @@ async fn a_stripe_that_no_disk_can_be_filled_from_is_named_until_its_shards_retu
     for disk in &holders[..2] {
         let entry = held_by(disk)[0];
         taken.push((entry, disk.read_all(&entry.identity).await.unwrap()));
-        disk.delete(vec![entry.identity]).await.unwrap();
+        disk.delete(&disk::Permit::issue(), vec![entry.identity]).await.unwrap();
     }
     let replaced = (0..8).find(|disk| holders[2].path() == disk_path(*disk)).unwrap();
     node.replace(&[replaced]).await;

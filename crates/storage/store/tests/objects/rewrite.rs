@@ -144,7 +144,7 @@ async fn an_unreadable_object_is_named_and_keeps_its_shards_and_its_pool() {
     let node = Node::start(6, "1+0").await;
     node.put("damaged", bytes(1, 300_000)).await.unwrap();
     let disk = node.cluster.topology().local_disks().find(|disk| !held_by(disk).is_empty()).unwrap().clone();
-    disk.delete(vec![held_by(&disk)[0].identity]).await.unwrap();
+    disk.delete(&disk::Permit::issue(), vec![held_by(&disk)[0].identity]).await.unwrap();
     let (kept, objects) = (identities(&node), Objects::from([("intact".to_owned(), bytes(2, 100_000))]));
     node.put("intact", objects["intact"].clone()).await.unwrap();
     node.set_profile("4+2").await;
@@ -195,7 +195,7 @@ async fn each_unreadable_object_is_named_once_whatever_the_number_of_its_parts()
     }
     node.put("single", bytes(60, 20_000)).await.unwrap();
     for disk in node.cluster.topology().local_disks() {
-        disk.delete(held_by(disk).iter().map(|shard| shard.identity).collect()).await.unwrap();
+        disk.delete(&disk::Permit::issue(), held_by(disk).iter().map(|shard| shard.identity).collect()).await.unwrap();
     }
     node.set_profile("1+1").await;
     let stuck = run_passes(&node.maintenance).await;

@@ -39,7 +39,12 @@ fn shards(node: &Node) -> Vec<ShardIdentity> {
 async fn lose(node: &Node, write_id: u128, count: u8) {
     for disk in node.cluster.topology().local_disks() {
         let held = held_by(disk).into_iter().map(|shard| shard.identity);
-        disk.delete(held.filter(|shard| shard.write_id == write_id && shard.index < count).collect()).await.unwrap();
+        disk.delete(
+            &disk::Permit::issue(),
+            held.filter(|shard| shard.write_id == write_id && shard.index < count).collect(),
+        )
+        .await
+        .unwrap();
     }
     let report = ReportMissing { write_id: WriteId(write_id), stripes: [(0, (0..count).collect())].into() };
     node.cluster.consensus().propose(Command::ReportMissing(report)).await.unwrap().unwrap();

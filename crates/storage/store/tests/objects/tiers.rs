@@ -271,10 +271,8 @@ async fn nothing_is_deleted_at_a_tier_while_the_metadata_is_in_doubt() {
     crate::doubts::raise(&tiered.node, 1, true).await;
     tiered.node.put("key", Vec::new()).await.unwrap();
     tiered.settle().await;
-    for mode in [SweepMode::Delete, SweepMode::Claim] {
-        let refused = tiered.node.store.tiers().sweep(&request(), mode).await.unwrap_err();
-        assert!(refused.to_string().contains("metadata confirm"), "{refused}");
-    }
+    let refused = tiered.node.store.tiers().sweep(&request(), SweepMode::Delete).await.unwrap_err();
+    assert!(refused.to_string().contains("metadata confirm"), "{refused}");
     assert_eq!(tiered.sweep(SweepMode::DryRun).await.kept, 1);
     crate::doubts::confirm_all(&tiered.node).await;
     tiered.settle().await;
@@ -295,7 +293,8 @@ async fn a_copy_deletes_nothing_at_a_tier_until_it_claims_it() {
     assert!(refused.to_string().contains("metadata claim"), "{refused}");
     assert_eq!(tiered.tier.objects().len(), 1);
 
-    assert_eq!(tiered.sweep(SweepMode::Claim).await.objects, 1);
+    tiered.node.store.tiers().claim().await.unwrap();
+    tiered.settle().await;
     assert!(tiered.tier.objects().is_empty());
     assert_eq!(tiered.sweep(SweepMode::Delete).await.objects, 0);
 }

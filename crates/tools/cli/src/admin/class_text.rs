@@ -109,7 +109,8 @@ fn swept(Swept { dry_run, objects, bytes: size, kept, recent }: &Swept) -> Strin
         format!("{verb} {} ({}); kept {}\n", count(*objects, "unknown object"), bytes(*size), count(*kept, "object"));
     if 0 < *recent {
         let skipped = count(*recent, "unknown object");
-        text += &format!("skipped {skipped} whose upload may still complete: sweep again in 20 minutes\n");
+        text +=
+            &format!("skipped {skipped} from recent uploads: sweep again after the quarantine (7 days by default)\n");
     }
     text
 }

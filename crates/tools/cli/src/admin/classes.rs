@@ -46,17 +46,14 @@ pub(super) async fn run(
             let name = change.class.to_ascii_uppercase();
             apply(session, arguments, change, &|options| request::remove_class(&name, options)).await?;
         }
-        ClassAction::Sweep { tier, credentials_file, dry_run, claim } => {
-            if *claim {
-                super::metadata::confirm_claim(arguments)?;
-            }
+        ClassAction::Sweep { tier, credentials_file, dry_run } => {
             if !dry_run && Consent::on_terminal(arguments.yes) == Consent::Ask {
-                let trial = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: true, claim: false };
+                let trial = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: true };
                 let found: Swept = read(&session.request_scan(request::sweep_tier(&trial)).await?)?;
                 let objects = s3_client::count(found.objects, "unknown object");
                 Consent::Ask.confirm(&format!("Permanently delete {objects} ({}) at {tier}?", bytes(found.bytes)))?;
             }
-            let sweep = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: *dry_run, claim: *claim };
+            let sweep = Sweep { tier: tier_at(tier, credentials_file)?, dry_run: *dry_run };
             report(arguments, &session.request_scan(request::sweep_tier(&sweep)).await?)?;
         }
     }

@@ -211,7 +211,14 @@ pub(super) fn disks(seen: &Overview, node: u64) -> String {
             (disk.path.clone(), Tone::Plain),
         ]);
     }
-    table.text() + &events(&disks, Env::real().clock.now().0)
+    let notes = String::from_iter(disks.iter().filter_map(|disk| spared(disk)));
+    table.text() + &notes + &events(&disks, Env::real().clock.now().0)
+}
+
+/// Describes the shards of `disk` that are in quarantine, if there are any.
+fn spared(disk: &Disk) -> Option<String> {
+    let size = bytes(disk.usage.filter(|usage| 0 < usage.spared)?.spared);
+    Some(format!("{:.8} keeps {size} of unreferenced shards until their quarantine ends or it fills up\n", disk.id))
 }
 
 /// Returns the table cells with a disk's live, reclaimable and free space, and its errors.

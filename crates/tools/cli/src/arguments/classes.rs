@@ -31,7 +31,8 @@ pub(crate) enum ClassAction {
     Remove(ClassChange),
     /// Delete this cluster's objects at a remote tier that no data refers to. Crashes can leave such objects.
     ///
-    /// A copy of a store refuses the command without --claim, because it would delete the data of the original.
+    /// Objects that were uploaded within the server's --quarantine are skipped. The command is refused while the
+    /// original or a clone of this store may need the objects.
     #[command(override_usage = "stonecrop admin class sweep --tier <URL> --credentials-file <FILE>")]
     Sweep {
         /// Sweep the tier at this URL, as it was given to `class set`.
@@ -43,11 +44,6 @@ pub(crate) enum ClassAction {
         /// Count the unknown objects, and delete nothing.
         #[arg(long)]
         dry_run: bool,
-        /// Also declare that this store is the only remaining copy, as `stonecrop admin metadata claim` does.
-        ///
-        /// The original, and every other copy, then loses the objects that this store does not need.
-        #[arg(long, conflicts_with = "dry_run")]
-        claim: bool,
     },
 }
 

@@ -14,10 +14,9 @@ fn bar(DiskSpace { used, free }: DiskSpace) -> Html {
 
 /// Describes the live and the reclaimable bytes of a disk, which include its metadata.
 fn division(disk: &Disk) -> String {
-    disk.usage.map_or_else(
-        || "live and reclaimable space unknown".to_owned(),
-        |usage| format!("{} live, {} reclaimable", size(usage.live), size(usage.reclaimable)),
-    )
+    let Some(usage) = disk.usage else { return "live and reclaimable space unknown".to_owned() };
+    let spared = if usage.spared == 0 { String::new() } else { format!(" ({} in quarantine)", size(usage.spared)) };
+    format!("{} live{spared}, {} reclaimable", size(usage.live), size(usage.reclaimable))
 }
 
 /// Renders the lines of a disk's tile in the grid.

@@ -53,7 +53,8 @@ impl Oracle {
     }
 
     pub(crate) async fn delete(&mut self, disk: &Disk, numbers: &[u64]) -> disk::Result<()> {
-        let result = disk.delete(numbers.iter().map(|number| identity(*number)).collect()).await;
+        let result =
+            disk.delete(&disk::Permit::issue(), numbers.iter().map(|number| identity(*number)).collect()).await;
         for number in numbers {
             self.settle(*number, None, result.is_ok());
         }

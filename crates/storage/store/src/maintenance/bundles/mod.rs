@@ -31,7 +31,6 @@ use tokio::sync::Notify;
 
 use crate::error::Result;
 use crate::maintenance::Rewriter;
-use crate::maintenance::hold::CollectionHold;
 use crate::store::Store;
 
 pub use sparse::{BundleSelection, Rewritten};
@@ -77,7 +76,6 @@ pub struct Packer {
 struct Shared {
     store: Store,
     rewriter: Rewriter,
-    hold: CollectionHold,
     state: Mutex<State>,
     /// The locks that keep two callers on this node from doing the same work.
     packing: tokio::sync::Mutex<()>,
@@ -95,11 +93,10 @@ struct State {
 }
 
 impl Packer {
-    pub(crate) fn new(store: Store, rewriter: Rewriter, hold: CollectionHold) -> Self {
+    pub(crate) fn new(store: Store, rewriter: Rewriter) -> Self {
         let shared = Shared {
             store,
             rewriter,
-            hold,
             state: Mutex::default(),
             packing: tokio::sync::Mutex::default(),
             rewriting: tokio::sync::Mutex::default(),

@@ -66,8 +66,7 @@ impl Packer {
         let bodies: Vec<Option<(MemberId, Bytes)>> = stream::iter(reads).buffered(MEMBERS_AT_ONCE).collect().await;
         let bodies: Vec<(MemberId, Bytes)> = bodies.into_iter().flatten().collect();
         let has_all = bodies.len() == live_count;
-        // The return of the last live member deletes the old write.
-        if bodies.is_empty() || (has_all && self.shared.hold.is_held().await?) {
+        if bodies.is_empty() {
             return Ok(());
         }
         self.require_space()?;

@@ -142,7 +142,7 @@ impl Packer {
             let page;
             (page, first) = self.select(start, selection).await?;
             for (bundle, size) in page {
-                if (caller == Caller::Background && !self.may_run()) || self.shared.hold.is_held().await? {
+                if (caller == Caller::Background && !self.may_run()) || self.store().gate().is_shut().await? {
                     return Ok(rewritten);
                 }
                 let started = self.monotonic();

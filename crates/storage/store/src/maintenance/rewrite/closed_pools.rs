@@ -12,6 +12,7 @@ use placement::PoolId;
 use super::Rewriter;
 use super::node_report::{NodeReports, Question};
 use crate::error::{ProposeError, Result};
+use crate::tier::Backlog;
 
 impl NodeReports {
     /// Returns whether a request may still commit to `pool`.
@@ -26,8 +27,9 @@ impl Rewriter {
     pub(super) async fn tend_pools(&self) -> Result<bool> {
         let classes = self.classes();
         let listed = self.pools_with_deletions(classes.disk_pools().map(|(pool, ..)| pool).collect()).await?;
-        let closed = self.closed_for(&classes);
-        if (listed.is_empty() && closed.is_empty()) || self.shared.garbage_collector.hold.is_held().await? {
+        let (mut closed, backlogs) = (self.closed_for(&classes), self.store().tiers().backlogs().await?);
+        closed.retain(|(pool, state, _)| *state != PoolState::Sealed || backlogs.get(pool) != Some(&Backlog::Waiting));
+        if (listed.is_empty() && closed.is_empty()) || self.store().gate().is_shut().await? {
             return Ok(false);
         }
         let nodes = self.query_nodes(Question::Report).await?;
@@ -60,7 +62,8 @@ impl Rewriter {
         // The metadata checks the deletion list too. This check only keeps refused commands out of the log.
         let may_drop =
             self.pools_with_deletions(vec![pool]).await?.is_empty() || Bug::DropBeforeDeletions.is_injected();
-        if may_drop && self.propose_for_pool(Command::DropPool(DropPool { pool })).await? {
+        let removal = self.propose_for_pool(Command::DropPool(DropPool { pool }));
+        if may_drop && self.store().tiers().unmark_after(pool, removal).await? {
             tracing::info!(%pool, "dropped an empty pool");
         }
         Ok(())

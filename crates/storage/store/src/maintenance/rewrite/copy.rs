@@ -21,6 +21,7 @@ use super::survey::Entry;
 use crate::active::ActiveWrite;
 use crate::body_store::Discarded;
 use crate::error::{Error, ProposeError, Result};
+use crate::gate::Gate;
 use crate::maintenance::shard_work::Tally;
 use crate::read::compressed::slice;
 use crate::read::stored::{CacheUse, memory_size, read_range};
@@ -173,7 +174,7 @@ impl Rewriter {
         let switched = self.store().metadata().propose(Command::SwitchLayout(Box::new(switch))).await;
         match &switched {
             Err(ProposeError::Unknown(_)) if Bug::UnknownOutcomeDiscards.is_injected() => {
-                self.shared.garbage_collector.delete_layouts(vec![new]).await;
+                self.shared.garbage_collector.delete_layouts(Gate::permit_for_uncommitted(), vec![new]).await;
             }
             Ok(_) | Err(ProposeError::Unknown(_)) => {}
             Err(_) if new.is_at_tier() => self.discard_upload(&new).await,
@@ -199,7 +200,11 @@ impl Rewriter {
         let discarding = async {
             // The refusal may be that of a repeated proposal whose first instance was adopted.
             let is_adopted = self.store().metadata().query(move |view| query::is_referenced(view, layout)).await?;
-            if is_adopted { Ok(()) } else { tier::delete(self.store().bodies(), new).await }
+            if is_adopted {
+                Ok(())
+            } else {
+                tier::delete(self.store().bodies(), &Gate::permit_for_uncommitted(), new).await
+            }
         };
         if let Err(error) = discarding.await {
             tracing::warn!(%error, "cannot delete an unused copy from a tier");

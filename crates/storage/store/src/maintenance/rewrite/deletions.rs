@@ -3,7 +3,7 @@
 //! A replaced layout is deleted only when every node has its switch on all working metadata mirrors. No node's metadata
 //! can then name a deleted layout, even after a take-over. There is no timeout. On disks, readers are not waited
 //! for, because they continue from the new layout. The list of a tier also has retired layouts, which have no
-//! successor, so its deletions wait for earlier reads.
+//! successor, so its deletions wait for earlier reads. They also wait for their quarantine (I33).
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use placement::PoolId;
 use super::Rewriter;
 use super::node_report::{NodeReports, Question};
 use crate::error::{Error, Result};
-use crate::tier;
+use crate::tier::{self, Backlog};
 
 /// Layouts on disks that are deleted in one step and freed in one command.
 const PAGE_SIZE: usize = 512;
@@ -56,18 +56,19 @@ impl Rewriter {
             if ids.is_empty() {
                 return Ok(());
             }
-            self.shared.garbage_collector.delete_layouts(layouts).await;
+            let Some(permit) = self.store().gate().permit().await? else { return Ok(()) };
+            self.shared.garbage_collector.delete_layouts(permit, layouts).await;
             self.free(ids).await?;
         }
     }
 
-    /// Deletes the listed layouts of all tiers. A tier that fails does not hold up the others. Returns the first such
-    /// failure, as a phrase.
+    /// Renews the markers, and deletes the layouts that are due at all tiers. A tier that fails does not hold up the
+    /// others. Returns the first failed deletion, as a phrase.
     pub(super) async fn free_at_tiers(&self) -> Result<Option<String>> {
-        let classes = self.classes();
-        let tiers = classes.pools.keys().copied().filter(|pool| classes.tier(*pool).is_some()).collect();
-        let tiers = self.pools_with_deletions(tiers).await?;
-        let is_idle = tiers.is_empty() || self.shared.garbage_collector.hold.is_held().await?;
+        self.store().tiers().renew_markers().await?;
+        let due = |(pool, backlog)| if let Backlog::Due(index) = backlog { Some((pool, index)) } else { None };
+        let tiers = Vec::from_iter(self.store().tiers().backlogs().await?.into_iter().filter_map(due));
+        let is_idle = tiers.is_empty() || self.store().gate().is_shut().await?;
         let switched = if is_idle { None } else { self.query_nodes(Question::Report).await?.switched_everywhere() };
         let (mut failure, mut wait, mut failing) = (None, None, BTreeSet::new());
         if let Some(switched) = switched
@@ -75,8 +76,8 @@ impl Rewriter {
         {
             let up_to = switched.min(elsewhere).min(self.store().metadata().read_watermark());
             wait = (up_to < switched).then(|| "earlier downloads are still running".to_owned());
-            let deletions: Vec<_> = tiers.iter().map(|pool| self.free_at_tier(*pool, up_to)).collect();
-            for (freed, pool) in join_all(deletions).await.into_iter().zip(tiers) {
+            let deletions: Vec<_> = tiers.iter().map(|(pool, due)| self.free_at_tier(*pool, up_to.min(*due))).collect();
+            for (freed, (pool, _)) in join_all(deletions).await.into_iter().zip(tiers) {
                 let Some(error) = freed? else { continue };
                 failure.get_or_insert_with(|| format!("old copies cannot be deleted ({error})"));
                 failing.insert(pool);
@@ -102,28 +103,34 @@ impl Rewriter {
     /// Deletes the listed layouts of one tier, and frees those that the tier confirms. Returns the last error of the
     /// tier. It stops after a step in which every deletion has failed.
     async fn free_at_tier(&self, pool: PoolId, up_to: u64) -> Result<Option<Error>> {
+        let Some(url) = self.classes().tier(pool).map(|tier| tier.url.clone()) else { return Ok(None) };
         let (mut after, mut failure, mut is_abandoned) = (None, None, false);
         loop {
             let read = move |view: &dyn View| query::deletions(view, pool, up_to, after, TIER_PAGE_SIZE);
             let page: Vec<(DeletionId, Segment)> = self.store().metadata().query(read).await?;
-            after = page.last().map(|(id, _)| *id);
-            // The original of a copy may still need the objects. In both cases, a later sweep deletes them.
-            if !page.is_empty() && (is_abandoned || self.store().tiers().is_copy().await?) {
-                self.free(page.into_iter().map(|(id, _)| id).collect()).await?;
-                continue;
-            }
-            let deletions: Vec<_> =
-                page.iter().map(|(_, layout)| tier::delete(self.store().bodies(), layout)).collect();
-            let mut confirmed = Vec::new();
-            for (deleted, (id, _)) in join_all(deletions).await.into_iter().zip(&page) {
-                match deleted {
-                    Err(error) if !Bug::TierDeleteForgotten.is_injected() => failure = Some(error),
-                    _ => confirmed.push(*id),
+            let Some((last, _)) = page.last() else { return Ok(failure) };
+            let is_first = after.replace(*last).is_none();
+            let exchanged =
+                if is_first && !is_abandoned { self.store().tiers().exchange_markers(pool).await } else { Ok(()) };
+            let Ok(permit) = self.store().gate().permit_at_tier(&url).await? else { return Ok(failure) };
+            let mut freed = Vec::new();
+            if is_abandoned {
+                freed.extend(page.iter().map(|(id, _)| *id));
+            } else if let Err(error) = exchanged {
+                failure = Some(error);
+            } else {
+                let deletions: Vec<_> =
+                    page.iter().map(|(_, layout)| tier::delete(self.store().bodies(), &permit, layout)).collect();
+                for (deleted, (id, _)) in join_all(deletions).await.into_iter().zip(&page) {
+                    match deleted {
+                        Err(error) if !Bug::TierDeleteForgotten.is_injected() => failure = Some(error),
+                        _ => freed.push(*id),
+                    }
                 }
             }
-            if !confirmed.is_empty() {
-                self.free(confirmed).await?;
-            } else if !page.is_empty() && self.is_given_up(pool) {
+            if !freed.is_empty() {
+                self.free(freed).await?;
+            } else if self.is_given_up(pool) {
                 let error = failure.take().map(|error| error.to_string());
                 tracing::warn!(error, "leaving unused objects at a removed tier, for `stonecrop admin class sweep`");
                 (after, is_abandoned) = (None, true);

@@ -99,7 +99,7 @@ pub(super) fn name_list(writes: &[UnreadableWrite]) -> String {
 }
 
 /// Formats an estimated time, such as `70 min`.
-fn span_text(span: Duration) -> String {
+pub(crate) fn span_text(span: Duration) -> String {
     match span.as_secs() {
         seconds @ 0..120 => format!("{seconds} s"),
         seconds @ 120..7200 => format!("{} min", seconds / 60),

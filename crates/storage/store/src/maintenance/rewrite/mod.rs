@@ -62,6 +62,7 @@ use space::CrowdedDisks;
 use survey::{Share, Survey};
 use tier_audit::TierFindings;
 
+pub(crate) use health::span_text;
 pub(crate) use hints::RewriteHints;
 pub use report::{ClassReport, Freshness, PoolReport, RewriteReport, UnreadableWrite};
 pub(crate) use schedule::has_tier;

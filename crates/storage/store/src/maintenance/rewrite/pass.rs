@@ -211,7 +211,7 @@ impl<'a> Batch<'a> {
     }
 
     async fn rewrite_all(&self, entries: Vec<Entry>) -> Result<()> {
-        if entries.is_empty() || self.rewriter.shared.garbage_collector.hold.is_held().await? {
+        if entries.is_empty() || self.rewriter.store().gate().is_shut().await? {
             return Ok(());
         }
         let rewrites = stream::iter(entries).map(|entry| self.rewrite(entry).boxed());

@@ -13,10 +13,11 @@ use placement::{PoolId, Profile};
 use super::node_report::{NodeReport, NodeReports, Question};
 use super::pass::UNREADABLE_MAX;
 use super::survey::{Amount, Homes, Position, Survey};
-use super::{Rewriter, current_classes, has_several_pools};
+use super::{Rewriter, current_classes, has_several_pools, span_text};
 use crate::error::Result;
-use crate::maintenance::hold::{HELD, is_doubted};
+use crate::gate::HELD;
 use crate::maintenance::lost_versions::describe_write;
+use crate::tier::Backlog;
 
 /// The time for which a report waits for a survey. The survey then runs in the background.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,7 +67,8 @@ pub struct RewriteReport {
     pub tier_notes: Vec<String>,
     /// Whether every node has as many complete metadata mirrors as it should have.
     pub has_mirrors: bool,
-    /// Whether no closed pool is left, every write is in its home pool, and every node has its mirrors.
+    /// Whether every write is in its home pool, every node has its mirrors, and no closed pool is left except at tiers
+    /// whose deletions wait.
     pub is_finished: bool,
     /// Whether only unreadable writes are left.
     pub is_stuck: bool,
@@ -141,13 +143,17 @@ impl Rewriter {
         }
         let (classes, _) = current_classes(self.store()).await?;
         let nodes = self.query_nodes(Question::Report).await?;
-        let mut report = progress(&classes, &nodes);
+        let mut emptied = self.store().tiers().backlogs().await?;
+        emptied.retain(|pool, it| *it == Backlog::Waiting && nodes.surveys().any(|survey| survey.proves_empty(*pool)));
+        let emptied = Vec::from_iter(emptied.into_keys());
+        let mut report = progress(&classes, &nodes, &emptied);
+        report.tier_notes.extend(self.emptied_notes(&classes, &emptied));
         let amounts = self.amounts(&classes, &nodes);
         self.add_sizes(&mut report, &classes, &amounts);
         let rate = report.bytes_per_second;
         report.time_left = (0 < report.bytes_left && 0 < rate).then(|| Duration::from_secs(report.bytes_left / rate));
         if !report.is_finished {
-            let is_held = is_doubted(self.store()).await?;
+            let is_held = self.store().gate().has_doubt().await?;
             report.obstacle = if is_held { Some(HELD.to_owned()) } else { self.obstacle(&report, &classes, &nodes) };
         }
         self.add_unreadable(&mut report, &classes, &nodes).await?;
@@ -155,6 +161,20 @@ impl Rewriter {
         self.add_tier_findings(&mut report, &classes, &nodes).await?;
         report.tier_notes.extend(self.store().classes().weakening_note().await?);
         Ok(report)
+    }
+
+    /// Describes the removed tiers among `emptied`, whose objects wait for their deletion.
+    fn emptied_notes(&self, classes: &Classes, emptied: &[PoolId]) -> BTreeSet<String> {
+        let url_of = |pool: &PoolId| classes.tier(*pool).map(|tier| &tier.url);
+        let is_used = |url: &String| classes.classes.values().any(|class| url_of(&class.pool) == Some(url));
+        let span = span_text(self.store().config().quarantine);
+        let note = |url| {
+            format!(
+                "the removed tier {url} keeps its objects for a quarantine of {span} (keep the bucket and its \
+                 credentials until this note has gone)"
+            )
+        };
+        emptied.iter().filter_map(url_of).filter(|url| !is_used(url)).map(note).collect()
     }
 
     /// Returns the writes at each position: those of the newest survey, after the rewriting that has happened since.
@@ -290,12 +310,12 @@ impl Rewriter {
     }
 }
 
-/// Returns the parts of a report that say whether the work has ended.
-fn progress(classes: &Classes, nodes: &NodeReports) -> RewriteReport {
+/// Returns the parts of a report that say whether the work has ended. It does not wait for the `emptied` tiers.
+fn progress(classes: &Classes, nodes: &NodeReports, emptied: &[PoolId]) -> RewriteReport {
     let homes = Homes::of(classes);
     let misplaced = newest_survey(nodes).filter(|survey| survey.homes == homes).map(Survey::misplaced_writes);
     let is_at_home = !has_several_pools(classes) || misplaced == Some(0);
-    let has_closed = classes.pools.values().any(|pool| pool.state != PoolState::Open);
+    let has_closed = classes.pools.iter().any(|(id, pool)| pool.state != PoolState::Open && !emptied.contains(id));
     let has_mirrors = nodes.silent().next().is_none() && nodes.of_staying().all(|node| node.has_mirrors);
     let unreadable_count = nodes.under(&homes).map(|node| node.failures.unreadable_count).sum::<u64>();
     let unreadable_count = if is_at_home { 0 } else { unreadable_count };
@@ -380,7 +400,7 @@ mod tests {
 
     #[test]
     fn finishing_needs_a_current_survey_no_closed_pool_and_all_mirrors() {
-        let is_finished = |classes: Classes, reports| progress(&classes, &responses(reports)).is_finished;
+        let is_finished = |classes: Classes, reports| progress(&classes, &responses(reports), &[]).is_finished;
         assert!(is_finished(classes(None), vec![node(5, 3), node(6, 0)]));
         assert!(!is_finished(classes(None), vec![node(7, 3), node(6, 0)]), "the newest survey counts");
         assert!(!is_finished(classes(Some(PoolState::Sealed)), vec![node(5, 0), node(6, 0)]));
@@ -395,7 +415,7 @@ mod tests {
         let is_stuck = |misplaced| {
             let mut reports = vec![node(5, misplaced), node(6, misplaced)];
             reports.iter_mut().for_each(|report| report.failures.unreadable_count = 1);
-            progress(&classes(Some(PoolState::Sealed)), &responses(reports)).is_stuck
+            progress(&classes(Some(PoolState::Sealed)), &responses(reports), &[]).is_stuck
         };
         assert_eq!([3, 2, 0].map(is_stuck), [false, true, false]);
     }
@@ -405,7 +425,7 @@ mod tests {
         let rate = |misplaced| {
             let mut report = NodeReport { bytes_per_second: 100, ..node(5, misplaced) };
             report.failures.unreadable_count = 1;
-            progress(&classes(Some(PoolState::Sealed)), &responses(vec![report])).bytes_per_second
+            progress(&classes(Some(PoolState::Sealed)), &responses(vec![report]), &[]).bytes_per_second
         };
         assert_eq!([2, 1].map(rate), [100, 0]);
     }

@@ -96,7 +96,7 @@ impl Rewriter {
                 () = clock.sleep(pause.longest) => {}
                 _ = self.wait_for_classes(|now| *now != *classes) => {}
                 Ok(()) = paused.changed() => {}
-                () = self.shared.garbage_collector.hold.released() => {}
+                () = self.store().gate().reopened() => {}
                 Ok(()) = topology_changed => {}
             }
         }
@@ -153,7 +153,7 @@ impl Rewriter {
         }
     }
 
-    /// On the leader, deletes the listed layouts at tiers. It is a job of its own, because a tier can hang.
+    /// On the leader, writes markers and deletes layouts at tiers. It is a job of its own, because a tier can hang.
     async fn run_tier_deletions(self, job: JobHandle) {
         loop {
             self.stand_by_until(&job, has_tier).await;
@@ -163,6 +163,7 @@ impl Rewriter {
             } else {
                 self.shared.state.lock().deletion_obstacle = None;
                 self.shared.state.lock().undeletable_since.clear();
+                self.store().tiers().resign_marker();
                 job.stand_by();
                 false
             };

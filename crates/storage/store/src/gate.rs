@@ -1,14 +1,13 @@
-//! [`CollectionHold`]: stops the deletion of data while the metadata may be outdated (decision 0072).
+//! [`Gate`]: the source of the [`Permit`] that every deletion of a shard or of an object at a tier needs (I31).
 //!
-//! Each job that deletes data because of the metadata's content asks the hold first. A [`cluster::Doubt`] sets it. This
-//! module raises a doubt for a shard whose intent epoch the metadata has not reached. That evidence expires as the
-//! epoch advances, so the newest shards of each disk are examined when the disk opens.
+//! A [`cluster::Doubt`] shuts the gate (decision 0072). This module raises one for a shard whose intent epoch the
+//! metadata has not reached. That evidence expires as the epoch advances, so the newest shards of each disk are
+//! examined when the disk opens.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::{Doubts, FutureShards, SeenDisks};
-use disk::{Disk, InventoryEntry};
+use disk::{Disk, InventoryEntry, Permit};
 use env::UnixMillis;
 use erasure::ShardIdentity;
 use jobs::JobHandle;
@@ -18,42 +17,66 @@ use tokio::sync::Mutex;
 use crate::error::{Error, Result};
 use crate::metadata::first_write_id_at;
 use crate::store::Store;
+use crate::tier::COPIED;
 
-/// The reason why work does not proceed during the hold, as a phrase.
+/// The reason why work does not proceed while the gate is shut, as a phrase.
 pub(crate) const HELD: &str = "the metadata may be outdated, so nothing is deleted or rewritten until \
     `stonecrop admin metadata confirm`";
 
 /// Inventory entries read in one step.
 const PAGE_SIZE: usize = 1024;
 
-/// Interval between attempts to examine a disk, and between checks whether the hold has ended.
+/// Interval between attempts to examine a disk, and between checks whether the gate has opened.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Determines whether deletions must wait for an operator. Clones share their state.
-#[derive(Clone)]
-pub(crate) struct CollectionHold {
-    store: Store,
-    /// The disks whose newest shards have been examined. The lock is held during an examination.
-    examined: Arc<Mutex<SeenDisks>>,
+/// The disks whose newest shards have been examined. The lock is held during an examination.
+pub(crate) type Examined = Mutex<SeenDisks>;
+
+/// Permits deletions.
+#[derive(Clone, Copy)]
+pub(crate) struct Gate<'a> {
+    pub(crate) store: &'a Store,
+    pub(crate) examined: &'a Examined,
 }
 
-impl CollectionHold {
-    pub(crate) fn new(store: Store) -> Self {
-        Self { store, examined: Arc::default() }
+impl Gate<'_> {
+    /// Returns the permit for data that no metadata has ever referenced: a failed write, a test object or a marker.
+    pub(crate) fn permit_for_uncommitted() -> Permit {
+        Permit::issue()
     }
 
-    /// Returns whether deletions must wait. Examines the disks that have opened since the last call first.
-    pub(crate) async fn is_held(&self) -> Result<bool> {
+    /// Returns the permit for one batch of shards, or `None` during a doubt. Examines the disks that have opened since
+    /// the last call first.
+    pub(crate) async fn permit(self) -> Result<Option<Permit>> {
         self.examine_opened_disks().await?;
-        is_doubted(&self.store).await
+        Ok((!self.has_doubt().await?).then(Permit::issue))
     }
 
-    /// Returns when a present hold has ended. Never returns if there is none.
-    pub(crate) async fn released(&self) {
-        if !matches!(is_doubted(&self.store).await, Ok(true)) {
+    /// Returns the permit for one batch of objects at the tier `url`, or else the reason, as a phrase.
+    pub(crate) async fn permit_at_tier(self, url: &str) -> Result<Result<Permit, String>> {
+        let Some(permit) = self.permit().await? else { return Ok(Err(HELD.to_owned())) };
+        if self.store.tiers().is_copy().await? {
+            return Ok(Err(COPIED.to_owned()));
+        }
+        Ok(self.store.tiers().sharing(url).await?.map_or(Ok(permit), Err))
+    }
+
+    /// Returns whether [`Gate::permit`] has no permit. Work that would only add garbage then pauses.
+    pub(crate) async fn is_shut(self) -> Result<bool> {
+        Ok(self.permit().await?.is_none())
+    }
+
+    /// Returns whether an open doubt shuts the gate. It waits for no disk.
+    pub(crate) async fn has_doubt(self) -> Result<bool> {
+        Ok(Doubts::current(self.store.cluster()).await.map_err(Error::of_document)?.holds_collection())
+    }
+
+    /// Returns when a present doubt has been confirmed. Never returns if there is none.
+    pub(crate) async fn reopened(self) {
+        if !matches!(self.has_doubt().await, Ok(true)) {
             return std::future::pending().await;
         }
-        while !matches!(is_doubted(&self.store).await, Ok(false)) {
+        while !matches!(self.has_doubt().await, Ok(false)) {
             self.store.env().clock.sleep(RETRY_INTERVAL).await;
         }
     }
@@ -71,7 +94,7 @@ impl CollectionHold {
     }
 
     /// Raises a doubt if `shards`, which were listed on `disk` before this call, include one from a future epoch.
-    pub(crate) async fn examine(&self, disk: &Disk, shards: &[InventoryEntry]) -> Result<()> {
+    pub(crate) async fn examine(self, disk: &Disk, shards: &[InventoryEntry]) -> Result<()> {
         let above = |epoch: u64| {
             let later = shards.iter().filter(|shard| epoch < shard.entry.intent_epoch);
             let bounds =
@@ -89,7 +112,7 @@ impl CollectionHold {
         future.report(self.store.cluster(), reason).await.map_err(Error::of_document)
     }
 
-    async fn examine_opened_disks(&self) -> Result<()> {
+    async fn examine_opened_disks(self) -> Result<()> {
         let mut examined = self.examined.lock().await;
         let opened = examined.others(&self.store.cluster().topology());
         for disk in opened {
@@ -108,7 +131,7 @@ impl CollectionHold {
 
     /// Returns a time that is up to one intent epoch before the start of the newest write on `disk`, by binary search.
     /// Writes with a time in the future are ignored, so that a clock that was once wrong hides no later write.
-    async fn start_of_newest(&self, disk: &Disk) -> UnixMillis {
+    async fn start_of_newest(self, disk: &Disk) -> UnixMillis {
         let precision = u64::try_from(self.store.config().epoch_period.as_millis()).unwrap_or(u64::MAX).max(1);
         let (mut low, mut high) = (0, self.store.env().clock.now().0);
         let end = first_write_id_at(UnixMillis(high));
@@ -121,13 +144,12 @@ impl CollectionHold {
     }
 }
 
-/// Returns whether an open doubt holds garbage collection.
-pub(crate) async fn is_doubted(store: &Store) -> Result<bool> {
-    Ok(Doubts::current(store.cluster()).await.map_err(Error::of_document)?.holds_collection())
+/// Returns the position in an inventory after which the shards of the writes from `time` on follow.
+pub(crate) fn last_shard_before(time: UnixMillis) -> Option<ShardIdentity> {
+    last_shard_below(first_write_id_at(time).0)
 }
 
-/// Returns the position in an inventory after which the shards of the writes from `time` on follow.
-pub(super) fn last_shard_before(time: UnixMillis) -> Option<ShardIdentity> {
-    let write_id = first_write_id_at(time).0.checked_sub(1)?;
-    Some(ShardIdentity { write_id, stripe: u32::MAX, index: u8::MAX })
+/// Returns the position in an inventory after which the shards of the writes from `write_id` on follow.
+pub(crate) fn last_shard_below(write_id: u128) -> Option<ShardIdentity> {
+    Some(ShardIdentity { write_id: write_id.checked_sub(1)?, stripe: u32::MAX, index: u8::MAX })
 }
