@@ -23,7 +23,7 @@ const PENDING: &[u8] = b"pending";
 const DONE: &[u8] = b"done";
 
 /// The node that creates a cluster. Its settings define the classes.
-pub(crate) const FIRST_NODE: u64 = 1;
+const FIRST_NODE: u64 = 1;
 
 /// Interval between attempts while the cluster lacks disks.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -81,7 +81,9 @@ impl FirstClasses {
     async fn define(&self) -> anyhow::Result<()> {
         let classes = self.store.classes();
         let request = DiskRequest { is_compressed: Some(self.is_compressed), ..DiskRequest::default() };
-        if self.is_compressed && self.cluster.topology().classes().standard_pool() == PoolId::FIRST {
+        let is_untouched =
+            classes.follows_hardware() || self.cluster.topology().classes().standard_pool() == PoolId::FIRST;
+        if self.is_compressed && is_untouched {
             classes.set(StorageClass::Standard, &ClassRequest::Disks(request.clone()), Consent::Absent).await?;
         }
         if self.reduced.is_some() && !classes.is_defined(StorageClass::ReducedRedundancy) {

@@ -20,7 +20,6 @@ mod cors;
 mod descriptors;
 mod ephemeral;
 mod first_classes;
-mod first_code;
 mod forming;
 mod fsck;
 mod fsck_keys;

@@ -384,7 +384,7 @@ async fn run_node(
             certificate_file: certificates::store_generated(certificates.as_ref(), &env, &keyring).await,
             region: &config.s3.region,
             redundancy: redundancy(&stack.cluster.health(), &status.with_notes(&adoption.notes(&stack.cluster))),
-            suggestion: stack.store.classes().suggested_command(),
+            suggestion: stack.store.classes().suggested_command().filter(|_| !stack.store.classes().follows_hardware()),
             is_new_and_empty,
             credentials: &pair,
             origin,
@@ -511,7 +511,6 @@ async fn open<'a>(
         _ => None,
     };
     let first_classes = FirstClasses::pending(config, stack).await?;
-    crate::first_code::start(&env, tasks, config, stack).await?;
     let cors_origins = cors::origins(config, &stack.cluster).await?;
     if matches!(stage, Stage::Ready) {
         carry_out(&config.plan, &env, stack, &directory).await;

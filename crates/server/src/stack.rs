@@ -48,8 +48,6 @@ pub(crate) struct Stack {
     pub(crate) store: Store,
     pub(crate) maintenance: Maintenance,
     pub(crate) named_directories: NamedDirectories,
-    /// Whether no other node had disks when this one started.
-    pub(crate) is_alone_at_start: bool,
     background: Option<Background>,
 }
 
@@ -60,7 +58,6 @@ impl Stack {
         let cluster = Cluster::open(&env, config.cluster).await.context("cannot open the storage directories")?;
         let cluster = Arc::new(cluster);
         let env = Env { files: LocalMetadata::of(&cluster).files(), ..env };
-        let is_alone_at_start = cluster.topology().disks().values().all(|disk| disk.node == cluster.node());
         let named = named.into_iter().map(|path| env.files.canonical(&path).unwrap_or(path));
         let is_recorded = record.is_some_and(|record| record.is_written());
         let named_directories = NamedDirectories { paths: named.collect(), is_recorded };
@@ -87,7 +84,7 @@ impl Stack {
             record_slow_clock(&cluster).await;
         }
         let background = has_background.then(|| Background::start_without_rules(&maintenance, queues));
-        Ok(Self { cluster, store, maintenance, named_directories, is_alone_at_start, background })
+        Ok(Self { cluster, store, maintenance, named_directories, background })
     }
 
     /// Returns the services behind one S3 frontend, with a table catalog of its own.

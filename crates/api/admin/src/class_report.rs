@@ -24,6 +24,7 @@ pub(crate) fn suggestion(store: &Store) -> Option<Suggestion> {
         erasure: classes.suggestion()?.to_string(),
         command: classes.suggested_command()?,
         adds_node_tolerance: classes.node_loss_remedy().is_some(),
+        automatic: classes.follows_hardware(),
     })
 }
 

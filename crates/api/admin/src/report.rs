@@ -35,6 +35,7 @@ pub(crate) fn overview(
         }),
         cluster: seen.cluster,
         profile: seen.profile,
+        profile_follows: false,
         survives: seen.survives.to_owned(),
         answered_by: seen.answered_by,
         leader: seen.leader,

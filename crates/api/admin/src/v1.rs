@@ -93,7 +93,7 @@ async fn create_account_with_email(
 async fn disk(state: State<AdminState>, Path((disk, command)): Path<(String, String)>) -> ApiResult<ChangedDisk> {
     let disk = Path(disk);
     match command.as_str() {
-        "drain" => disks::drain_disk(state, disk).await,
+        "drain" => disks::drain_disk(state, disk, Query::default()).await,
         "undrain" => disks::undrain_disk(state, disk).await,
         "offline" => disks::take_disk_offline(state, disk).await,
         "online" => disks::take_disk_online(state, disk).await,
@@ -105,9 +105,9 @@ async fn disk(state: State<AdminState>, Path((disk, command)): Path<(String, Str
 async fn node(state: State<AdminState>, Path((node, command)): Path<(u64, String)>) -> ApiResult<ChangedNode> {
     let node = Path(node);
     match command.as_str() {
-        "drain" => nodes::drain_node(state, node).await,
+        "drain" => nodes::drain_node(state, node, Query::default()).await,
         "undrain" => nodes::undrain_node(state, node).await,
-        "remove" => nodes::remove_node(state, node, Query::default()).await,
+        "remove" => nodes::remove_node(state, node, Query::default(), Query::default()).await,
         _ => Err(no_such_command()),
     }
 }

@@ -9,12 +9,15 @@ use crate::cluster::Losses;
 /// The value of [`NewClass::disk_kind`] that selects all disks.
 pub const ANY_DISK: &str = "any";
 
+/// The value of [`NewClass::erasure`] that lets the erasure code of `STANDARD` follow the hardware.
+pub const AUTO_ERASURE: &str = "auto";
+
 /// A request to define or change a storage class. An omitted field keeps its value. A new class starts with the erasure
 /// code of `STANDARD`, on all disks and without compression.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewClass {
-    /// The erasure code, as data and parity shards, such as `4+2`.
+    /// The erasure code, as data and parity shards, such as `4+2`. It pins the code of `STANDARD`, and `auto` unpins it.
     pub erasure: Option<String>,
     /// The kind of disks to use, such as `hdd`, or `any` for all disks.
     pub disk_kind: Option<String>,

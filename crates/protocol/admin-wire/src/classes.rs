@@ -184,6 +184,9 @@ pub struct Suggestion {
     /// Whether reads and writes would continue without any one node, which they do not with the present erasure code.
     #[serde(default)]
     pub adds_node_tolerance: bool,
+    /// Whether the store makes the change by itself, if the data fits and loses no parity. The command pins the code.
+    #[serde(default)]
+    pub automatic: bool,
 }
 
 /// A request to set the rate limit of the rewriter.

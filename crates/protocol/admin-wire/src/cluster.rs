@@ -18,6 +18,9 @@ pub struct Overview {
     pub cluster: String,
     /// The erasure code of the storage class `STANDARD`, as data and parity shards, such as `4+2`.
     pub profile: String,
+    /// Whether that erasure code follows the hardware. Otherwise it is pinned.
+    #[serde(default)]
+    pub profile_follows: bool,
     /// The health status and the remaining fault tolerance. Not reported by release 0.1.
     pub verdict: Option<Verdict>,
     /// The used and available space for objects, excluding parity. Not reported by release 0.1.
@@ -68,6 +71,11 @@ pub struct Overview {
 }
 
 impl Overview {
+    /// Returns whether `STANDARD` has no parity, and gets none from further disks.
+    pub fn stays_without_parity(&self) -> bool {
+        !self.profile_follows && self.profile.ends_with("+0")
+    }
+
     /// Returns the reason why the remaining work of repair or rebalancing is null, as a phrase.
     pub fn why_uncounted(&self) -> &'static str {
         crate::work::why_uncounted(self.silent_nodes.len())

@@ -151,12 +151,15 @@ pub struct ChangedDisk {
     /// Why the removed disk has not been erased, as a human-readable phrase.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub erasure_obstacle: Option<String>,
+    /// After a drain, the narrower erasure code that `STANDARD` has got with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_code: Option<String>,
 }
 
 impl ChangedDisk {
     /// Creates the response that only names `disk`.
     pub fn new(disk: String) -> Self {
-        Self { disk, start_command: None, erased: None, erasure_obstacle: None }
+        Self { disk, start_command: None, erased: None, erasure_obstacle: None, new_code: None }
     }
 
     /// Describes the result of a removal, as the rest of a sentence about the disk.
@@ -188,6 +191,9 @@ pub struct StartCommand {
 pub struct ChangedNode {
     /// The node number.
     pub node: u64,
+    /// After a drain, the narrower erasure code that `STANDARD` has got with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_code: Option<String>,
 }
 
 #[cfg(test)]

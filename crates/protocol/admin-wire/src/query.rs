@@ -39,6 +39,14 @@ pub struct LossConsent {
     pub accept_loss: Option<bool>,
 }
 
+/// The query of a request that drains a disk or a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct DrainConsent {
+    /// Whether to narrow an erasure code that follows the hardware, if too few disks remain. The default is false.
+    pub narrow_code: Option<bool>,
+}
+
 /// The parts of the replication report to compute.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]

@@ -42,7 +42,8 @@ impl<T> Request<T> {
     }
 
     /// Appends the fields of `query` that are not `None`.
-    pub(crate) fn with_query(mut self, query: &impl Serialize) -> Self {
+    #[must_use]
+    pub fn with_query(mut self, query: &impl Serialize) -> Self {
         let fields = serde_json::to_value(query).expect("requests are plain values, which always encode");
         for (name, value) in fields.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null()) {
             let separator = if self.path.contains('?') { '&' } else { '?' };

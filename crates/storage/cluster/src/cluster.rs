@@ -77,6 +77,8 @@ pub struct Cluster {
     pub(crate) env: Env,
     pub(crate) mirror_count: usize,
     pub(crate) has_redundant_volumes: bool,
+    /// The number of machines that this node was told to form a cluster with, including itself.
+    pub(crate) listed_count: usize,
     pub(crate) log_segment_bytes: u64,
     pub(crate) has_new_disks: bool,
     pub(crate) is_new: bool,

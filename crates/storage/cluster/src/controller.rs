@@ -64,11 +64,15 @@ impl Controller {
             documents.borrow_and_update();
             if self.consensus.is_leader() {
                 // A change of the membership has no timeout, and does not end without a quorum.
-                tokio::select! {
+                let worked = tokio::select! {
                     biased;
                     _ = stopping.wait_for(|stopping| *stopping) => return,
-                    worked = self.work() => job.report(worked),
+                    worked = self.work() => worked,
                 };
+                match worked {
+                    Ok(Some(obstacle)) => job.fail(&obstacle),
+                    worked => drop(job.report(worked)),
+                }
             } else {
                 job.stand_by();
                 self.silent_disks.clear();
@@ -92,16 +96,16 @@ impl Controller {
                 tracing::warn!(reason, "cluster membership could not be changed yet");
                 Ok(())
             }
-            worked => worked,
+            worked => worked.map(drop),
         }
     }
 
-    /// Runs one round of the control loop.
+    /// Runs one round of the control loop. Returns the reason if a rebuild has to wait for space.
     ///
     /// # Errors
     ///
     /// The metadata's errors.
-    async fn work(&mut self) -> Result<()> {
+    async fn work(&mut self) -> Result<Option<String>> {
         let (view, pools) = self.tables.read().await?;
         let fleet = Fleet::read(view.as_ref())?;
         let down = self.down.borrow().clone();
@@ -112,18 +116,18 @@ impl Controller {
             if self.consensus.admission().own_report().is_full() {
                 tracing::info!("giving up leadership, because a metadata disk is full");
                 self.consensus.step_aside().await;
-                return Ok(());
+                return Ok(None);
             }
             self.consensus.hand_over().await;
             if !self.consensus.is_leader() {
-                return Ok(());
+                return Ok(None);
             }
         }
-        self.declare_lost(&fleet, &pools).await?;
+        let obstacle = self.declare_lost(&fleet, &pools, &down).await?;
         for (table, settings, _) in pools.on_disks() {
             self.plan(table.pool(), settings, &down).await?;
         }
-        self.dismiss(&fleet, &down).await
+        self.dismiss(&fleet, &down).await.map(|()| obstacle)
     }
 
     /// Returns whether this leader is no longer a voter. openraft keeps such a leader.
@@ -234,24 +238,41 @@ impl Controller {
     }
 
     /// Declares disks lost after the absence timeout, provided that enough working disks remain for a stripe of each
-    /// pool that uses them.
-    async fn declare_lost(&mut self, fleet: &Fleet, pools: &Pools) -> Result<()> {
+    /// pool that uses them, and that the shards fit. Otherwise returns the lacking space, as a phrase.
+    async fn declare_lost(&mut self, fleet: &Fleet, pools: &Pools, down: &BTreeSet<NodeId>) -> Result<Option<String>> {
         let now = self.env.clock.monotonic();
         let irreplaceable = irreplaceable(fleet, pools, |disk| !self.silent_disks.contains_key(&disk));
+        // The disks of a node that is down are given up together.
+        let mut units: BTreeMap<(NodeId, Option<DiskId>, bool), BTreeSet<DiskId>> = BTreeMap::new();
         // A disk without shards leaves nothing to rebuild. It stays in the health status until an operator acts.
-        for (node, id, _) in fleet.shard_disks() {
+        for (node, id, entry) in fleet.shard_disks() {
             let expired =
                 self.silent_disks.get(&id).is_some_and(|since| self.absence_max <= now.saturating_sub(*since));
             if expired && !irreplaceable.contains(&id) {
+                let is_drain = fleet.state(node, entry, down).is_draining();
+                units.entry((node, Some(id).filter(|_| !down.contains(&node)), is_drain)).or_default().insert(id);
+            }
+        }
+        let (mut obstacle, mut lost) = (None, BTreeSet::new());
+        for ((node, disk, is_drain), disks) in units {
+            let lacking = self.room.lacking(&(&lost | &disks), is_drain).await;
+            if 0 < lacking {
+                let unit = disk.map_or_else(|| format!("node {}", node.0), |disk| format!("disk {disk}"));
+                let lacking = env::size_text(lacking);
+                obstacle = Some(format!("the rebuild of {unit} waits, because the other disks lack {lacking}"));
+                continue;
+            }
+            for id in disks {
                 tracing::error!(
                     disk = %id, node = node.0,
                     "disk is declared lost: its data will be rebuilt on other disks"
                 );
                 self.change_entry(node, id, |entry| entry.state = entry.state.seen(ObservedState::Lost)).await?;
                 self.silent_disks.remove(&id);
+                lost.insert(id);
             }
         }
-        Ok(())
+        Ok(obstacle)
     }
 
     async fn change_entry(&self, node: NodeId, disk: DiskId, change: impl Fn(&mut Entry) + Send + Sync) -> Result<()> {

@@ -131,6 +131,16 @@ pub enum Error {
         /// The number of storage directories that were given.
         disks: usize,
     },
+    /// More directories would share a drive than a default erasure code can lose.
+    #[error(
+        "the directories {} are on one drive, whose failure would lose objects: give each drive at most two \
+         directories, or start the server with --redundant-volumes or --erasure",
+        Vec::from_iter(paths.iter().map(|path| path.display().to_string())).join(", ")
+    )]
+    CrowdedDrive {
+        /// The directories on that drive.
+        paths: Vec<PathBuf>,
+    },
     /// The operator declined to add disks to a store without parity.
     #[error(
         "no disk was added: specify only the existing directories, or confirm the new ones with --erasure {profile}"

@@ -30,6 +30,7 @@
 
 mod admin;
 mod cluster;
+mod code_choice;
 mod config;
 mod controller;
 mod copy;
@@ -70,10 +71,11 @@ mod upgrade;
 mod witness;
 
 pub use admin::{
-    CaRotation, Discarded, DiskCommand, DiskOverview, FileSystemSpace, GroupOverview, NodeCommand, NodeOverview,
+    CaRotation, Discarded, DiskCommand, DiskOverview, Drain, FileSystemSpace, GroupOverview, NodeCommand, NodeOverview,
     Overview, PlannedPool, Safety, SecretPolicy, TableOverview,
 };
 pub use cluster::{Cluster, SlotSeen};
+pub use code_choice::CodeChoice;
 pub use config::{ClusterConfig, Discovery, Entry, NodeConfig, Purpose, profile_with_parity};
 pub use copy::{CopyCheck, Provenance};
 pub use disk::Permit;

@@ -8,6 +8,7 @@ use meta::{View, query};
 use placement::{PoolId, Profile, Table};
 
 use crate::error::{Error, Result};
+use crate::topology::stand_ins::uses_stand_ins;
 
 /// A placement table, and the version of the metadata document that holds it.
 #[derive(Clone)]
@@ -91,6 +92,11 @@ impl Pools {
     /// Returns the tables in the order of their pools.
     pub(crate) fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
         self.tables.values().map(|stored| &stored.table)
+    }
+
+    /// Returns whether the disks of metadata nodes can have shards of some pool.
+    pub(crate) fn has_stand_ins(&self) -> bool {
+        self.tables().any(|table| uses_stand_ins(table.profile()))
     }
 
     /// Returns each table with the settings and the state of its pool.

@@ -6,7 +6,8 @@
 //! gets the shortest delay, because its operator does not expect it to return.
 //!
 //! No group is rebuilt early if that would take more than half of the free space. The reboot of one of few nodes would
-//! otherwise fill the others, and stop all writes.
+//! otherwise fill the others, and stop all writes. For the same reason, the disks of a node are declared lost only if
+//! all their shards fit (I36). Half a rebuild would protect few large objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,7 +23,10 @@ use crate::topology::Publisher;
 /// group's number of spare shards.
 const SHARES: [u32; 2] = [30, 3];
 
-/// Measures the space that early rebuilds may take.
+/// The share of a file system that an automatic rebuild leaves free, in percent.
+const FREE_PERCENT_MIN: u64 = 5;
+
+/// Measures the space that rebuilds may take.
 pub(crate) struct RebuildRoom {
     /// This node.
     pub(crate) node: NodeId,
@@ -57,6 +61,41 @@ impl RebuildRoom {
         let room = (u128::from(free / 2) * slot_count as u128).checked_div(u128::from(live));
         room.and_then(|room| usize::try_from(room).ok()).unwrap_or(usize::MAX)
     }
+
+    /// Returns the bytes that are lacking to rebuild the shards of the disks `lost`, after all rebuilds that are in
+    /// progress. A drain, which an operator has requested (`is_drain`), may use all free space.
+    pub(crate) async fn lacking(&self, lost: &BTreeSet<DiskId>, is_drain: bool) -> u64 {
+        let capacities = DiskCapacities::query(self.node, &self.publisher, &self.peers).await;
+        let topology = self.publisher.current();
+        let lacking = |table: &Arc<Table>| {
+            let working = topology.disks().iter().filter(|(id, disk)| disk.is_responsive() && !lost.contains(id));
+            let holders = working.clone().map(|(id, _)| *id).filter(|id| topology.has_slot_in(table.pool(), *id));
+            let takers =
+                working.filter(|(id, disk)| topology.accepts(table.pool(), **id) && !disk.state().is_draining());
+            let kept_percent = if is_drain { 0 } else { FREE_PERCENT_MIN };
+            let room = capacities.free_beyond(&takers.map(|(id, _)| *id).collect(), kept_percent);
+            let holders = holders.collect();
+            rebuild_size(table, lost, &holders, capacities.live_and_free(&holders).0).saturating_sub(room)
+        };
+        // Each estimate includes the shards of the other pools on the same disks.
+        topology.tables().map(lacking).max().unwrap_or(0)
+    }
+}
+
+/// Estimates the bytes that the slots of `lost` and all unfilled slots of `table` take, if `lost` has any. The other
+/// `holders` have `live` bytes.
+fn rebuild_size(table: &Table, lost: &BTreeSet<DiskId>, holders: &BTreeSet<DiskId>, live: u64) -> u64 {
+    let (mut moved, mut pending, mut filled) = (0_u128, 0, 0);
+    for slot in table.slots() {
+        match slot {
+            _ if slot.write_target().is_some_and(|disk| lost.contains(&disk)) => moved += 1,
+            Slot::Rebuilding(_) => pending += 1,
+            Slot::Stable(disk) | Slot::Moving { from: disk, .. } => filled += u128::from(holders.contains(&disk)),
+            Slot::Vacant => {}
+        }
+    }
+    let size = (u128::from(live) * (moved + pending)).checked_div(filled).filter(|_| 0 < moved);
+    size.map_or(0, |size| u64::try_from(size).unwrap_or(u64::MAX))
 }
 
 /// Returns the slots, as group and write target, that should be reassigned before their disks are declared lost.

@@ -5,13 +5,12 @@ use std::sync::Arc;
 
 use env::Env;
 use meta::command::{SetPoolTable, SetTable};
-use meta::record::{DiskPool, GroupFence};
+use meta::record::GroupFence;
 use meta::{Command, Consensus, Refusal, Reply, View, query};
-use placement::{DiskId, DiskState, Epoch, GroupId, NodeId, Plan, PoolId, Profile, Table};
+use placement::{DiskId, DiskSpec, DiskState, Epoch, GroupId, Plan, PoolId, Profile, Table};
 use tokio::sync::Mutex;
 
 use crate::error::{Error, Result};
-use crate::membership::fleet::Fleet;
 use crate::pools::{Pools, StoredTable};
 use crate::topology::Publisher;
 
@@ -184,19 +183,17 @@ impl TableKeeper {
 ///
 /// # Errors
 ///
-/// [`Error::Meta`], [`Error::Placement`], and as [`Fleet::read`].
+/// [`Error::Meta`], [`Error::Placement`].
 pub(crate) fn first_table(
     view: &dyn View,
-    down: &BTreeSet<NodeId>,
+    specs: &[DiskSpec],
     pool: PoolId,
     profile: Profile,
-    settings: &DiskPool,
 ) -> Result<(Table, SetTable)> {
-    let specs = Fleet::read(view)?.specs_for(settings, down);
     let disks = specs.iter().filter(|spec| spec.state != DiskState::Draining).count();
     let vacant = Table::vacant_in(pool, profile, disks);
     let mut table = vacant.clone();
-    table.apply(&placement::plan(&vacant, &specs))?;
+    table.apply(&placement::plan(&vacant, specs))?;
     let standard = query::pool_table(view, query::classes(view)?.standard_pool())?;
     let based_on = standard.map_or(0, |document| document.version);
     let command = SetTable { based_on, table: table.encode(), fences: fences(view, &vacant, &table)? };

@@ -165,6 +165,12 @@ pub const REUSE_MARKS: FeatureLevel = 9;
 /// The feature level from which the copy of another account's object follows the ACL of its original in a pair too.
 pub const COPIED_ACLS: FeatureLevel = 9;
 
+/// The feature level from which an operator can let the erasure code follow the hardware.
+pub const FOLLOWED_CODES: FeatureLevel = 9;
+
+/// The feature level from which a metadata node takes handoff shards of the code 1+1.
+pub const STAND_INS: FeatureLevel = 9;
+
 /// The tree and key of the record that holds the feature level.
 pub const PLACE: (TreeId, &[u8]) = (TreeId::Internal, &keys::STATE_KEY);
 

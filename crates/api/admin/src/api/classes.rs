@@ -1,6 +1,6 @@
 //! Routes for storage classes, the rewriter and tiers.
 
-use admin_wire::class_change::{ANY_DISK, ClassPlan, NewClass, Sweep, Swept, Tier};
+use admin_wire::class_change::{ANY_DISK, AUTO_ERASURE, ClassPlan, NewClass, Sweep, Swept, Tier};
 use admin_wire::classes::{CLASS_NAMES, Classes, RewriteRate};
 use admin_wire::query::ChangeOptions;
 use admin_wire::request;
@@ -102,9 +102,11 @@ fn class_request(new: NewClass) -> Result<ClassRequest, Refused> {
         }
         return Ok(ClassRequest::Tier(tier_request(tier)));
     }
-    let profile = erasure.map(|text| text.parse::<Profile>()).transpose();
+    let unpins = erasure.as_ref().is_some_and(|text| text.eq_ignore_ascii_case(AUTO_ERASURE));
+    let profile = erasure.filter(|_| !unpins).map(|text| text.parse::<Profile>()).transpose();
     Ok(ClassRequest::Disks(DiskRequest {
         profile: profile.map_err(|error| Refused::invalid(error.to_string()))?,
+        unpins,
         disk_kind: disk_kind.map(|kind| Some(kind).filter(|kind| kind != ANY_DISK)),
         is_compressed: compress,
         survives_rack: survive_rack,

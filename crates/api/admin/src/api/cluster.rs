@@ -51,7 +51,8 @@ pub(crate) async fn overview(State(state): State<AdminState>) -> ApiResult<Overv
     let leader = overview.leader.filter(|_| state.cluster.health().can_commit);
     let heal_obstacle = disk_report::heal_obstacle(&state.cluster);
     let start_command = start_command::of_own_node(&state);
-    Ok(Json(Overview { leader, heal_obstacle, suggestion, small_objects, start_command, ..overview }))
+    let profile_follows = state.store.classes().follows_hardware();
+    Ok(Json(Overview { profile_follows, leader, heal_obstacle, suggestion, small_objects, start_command, ..overview }))
 }
 
 /// Creates a token with which nodes can join the cluster for 24 hours.

@@ -5,13 +5,15 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
 use admin_wire::disks::{ChangedDisk, DiskLabel, NewDisk};
-use admin_wire::query::LossConsent;
+use admin_wire::query::{DrainConsent, LossConsent};
 use admin_wire::request;
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use cluster::{Discarded, DiskCommand};
+use cluster::{Discarded, DiskCommand, Drain};
+use store::class::Consent;
 
 use super::{AdminState, ApiResult, Sent};
+use crate::refused::Refused;
 use crate::start_command;
 
 /// Adds a directory as a disk of a running node.
@@ -56,7 +58,12 @@ pub(crate) async fn remove_disk(
     let disk = state.cluster.remove_disk(&disk).await?;
     let erasure_obstacle = state.cluster.await_erasure(&disk).await.err();
     let start_command = start_command::after_removal(&state, &disk);
-    Ok(Json(ChangedDisk { disk, start_command, erased: Some(erasure_obstacle.is_none()), erasure_obstacle }))
+    Ok(Json(ChangedDisk {
+        start_command,
+        erased: Some(erasure_obstacle.is_none()),
+        erasure_obstacle,
+        ..ChangedDisk::new(disk)
+    }))
 }
 
 /// Refuses to give up disks that unreadable objects may need, unless the caller accepts the loss.
@@ -69,11 +76,27 @@ pub(super) async fn refuse_loss(state: &AdminState, disks: Discarded<'_>, consen
     post,
     path = request::drain_disk::PATH,
     tag = "disks",
-    params(("disk" = String, Path, description = "A unique prefix of the disk id")),
+    params(("disk" = String, Path, description = "A unique prefix of the disk id"), DrainConsent),
     responses((status = 200, body = ChangedDisk))
 )]
-pub(crate) async fn drain_disk(State(state): State<AdminState>, Path(disk): Path<String>) -> ApiResult<ChangedDisk> {
-    command(&state, &disk, DiskCommand::Drain).await
+pub(crate) async fn drain_disk(
+    State(state): State<AdminState>,
+    Path(disk): Path<String>,
+    Query(consent): Query<DrainConsent>,
+) -> ApiResult<ChangedDisk> {
+    let disk = state.cluster.disk_id(&disk).await?;
+    let new_code = drain(&state, Drain::Disk(&disk), consent).await?;
+    Ok(Json(ChangedDisk { new_code, ..ChangedDisk::new(disk) }))
+}
+
+/// Carries out `drain`, and returns the narrower erasure code if it needs one.
+pub(super) async fn drain(
+    state: &AdminState,
+    drain: Drain<'_>,
+    consent: DrainConsent,
+) -> Result<Option<String>, Refused> {
+    let consent = if consent.narrow_code == Some(true) { Consent::LowerTolerance } else { Consent::Absent };
+    Ok(state.store.classes().drain(drain, consent).await??.map(|profile| profile.to_string()))
 }
 
 /// Returns a draining or drained disk to normal use, so that it receives its share of the data again.

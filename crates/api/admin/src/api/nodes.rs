@@ -2,13 +2,13 @@
 
 use admin_wire::cluster::Safety;
 use admin_wire::disks::ChangedNode;
-use admin_wire::query::LossConsent;
+use admin_wire::query::{DrainConsent, LossConsent};
 use admin_wire::request;
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use cluster::{Discarded, NodeCommand};
+use cluster::{Discarded, Drain, NodeCommand};
 
-use super::disks::refuse_loss;
+use super::disks::{drain, refuse_loss};
 use super::{AdminState, ApiResult};
 
 /// Drains the disks of a node, then removes the node permanently.
@@ -16,20 +16,21 @@ use super::{AdminState, ApiResult};
     delete,
     path = request::remove_node::PATH,
     tag = "nodes",
-    params(("node" = u64, Path, description = "The node number"), LossConsent),
+    params(("node" = u64, Path, description = "The node number"), LossConsent, DrainConsent),
     responses((status = 200, body = ChangedNode))
 )]
 pub(crate) async fn remove_node(
     State(state): State<AdminState>,
     Path(node): Path<u64>,
     Query(consent): Query<LossConsent>,
+    Query(narrowing): Query<DrainConsent>,
 ) -> ApiResult<ChangedNode> {
     refuse_loss(&state, Discarded::Node(node), consent).await?;
-    let changed = command(&state, node, NodeCommand::Remove).await?;
+    let new_code = drain(&state, Drain::Removal(node), narrowing).await?;
     if consent.accept_loss == Some(true) {
         state.cluster.accept_loss_of_node(node).await?;
     }
-    Ok(changed)
+    Ok(Json(ChangedNode { node, new_code }))
 }
 
 /// Moves the data of a node to other disks. The node continues to serve requests.
@@ -37,11 +38,15 @@ pub(crate) async fn remove_node(
     post,
     path = request::drain_node::PATH,
     tag = "nodes",
-    params(("node" = u64, Path, description = "The node number")),
+    params(("node" = u64, Path, description = "The node number"), DrainConsent),
     responses((status = 200, body = ChangedNode))
 )]
-pub(crate) async fn drain_node(State(state): State<AdminState>, Path(node): Path<u64>) -> ApiResult<ChangedNode> {
-    command(&state, node, NodeCommand::Drain).await
+pub(crate) async fn drain_node(
+    State(state): State<AdminState>,
+    Path(node): Path<u64>,
+    Query(consent): Query<DrainConsent>,
+) -> ApiResult<ChangedNode> {
+    Ok(Json(ChangedNode { node, new_code: drain(&state, Drain::Node(node), consent).await? }))
 }
 
 /// Returns the disks of a node to normal use, and cancels a pending removal of the node.
@@ -53,7 +58,8 @@ pub(crate) async fn drain_node(State(state): State<AdminState>, Path(node): Path
     responses((status = 200, body = ChangedNode))
 )]
 pub(crate) async fn undrain_node(State(state): State<AdminState>, Path(node): Path<u64>) -> ApiResult<ChangedNode> {
-    command(&state, node, NodeCommand::Undrain).await
+    state.cluster.command_node(node, NodeCommand::Undrain).await?;
+    Ok(Json(ChangedNode { node, new_code: None }))
 }
 
 /// Checks whether a node can be stopped now without affecting clients.
@@ -68,9 +74,4 @@ pub(crate) async fn safe_to_stop(State(state): State<AdminState>, Path(node): Pa
     let cluster::Safety { node, safe, mut reasons, .. } = state.maintenance.judge_stop(node).await?;
     reasons.extend(state.store.classes().node_loss_advice().filter(|_| !safe));
     Ok(Json(Safety { node, safe, reasons }))
-}
-
-async fn command(state: &AdminState, node: u64, command: NodeCommand) -> ApiResult<ChangedNode> {
-    state.cluster.command_node(node, command).await?;
-    Ok(Json(ChangedNode { node }))
 }

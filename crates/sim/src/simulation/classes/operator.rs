@@ -78,6 +78,7 @@ impl ClassWorkload {
         let disk_kind = (self.rng.below(3) == 0).then(|| self.rng.pick(&KINDS).to_owned());
         let survives_rack = self.machines[0].rack.get().is_some() && self.rng.below(2) == 0;
         ClassRequest::Disks(DiskRequest {
+            unpins: false,
             profile: Some(self.any_profile()),
             disk_kind: Some(disk_kind),
             is_compressed: Some(self.rng.below(2) == 0),

@@ -277,8 +277,13 @@ async fn put(store: &Store, number: usize, size: usize, protection: Option<Prote
 async fn reopen(node: &Node, class: StorageClass, profile: Profile) -> Result<PoolId, Error> {
     let classes = || node.cluster.topology().classes().clone();
     let is_compressed = classes().disk_pool(classes().open_pool(class)).map(|pool| !pool.is_compressed);
-    let request =
-        DiskRequest { profile: Some(profile), disk_kind: Some(None), is_compressed, survives_rack: Some(false) };
+    let request = DiskRequest {
+        profile: Some(profile),
+        disk_kind: Some(None),
+        is_compressed,
+        survives_rack: Some(false),
+        unpins: false,
+    };
     // A mishap can truncate the scratch file of the preview.
     let (request, mut retries) = (ClassRequest::Disks(request), if cfg!(feature = "probes") { 0..3 } else { 0..0 });
     while let Err(error) = node.store.classes().set(class, &request, Consent::LowerTolerance).await {

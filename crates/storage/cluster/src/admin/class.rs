@@ -38,25 +38,34 @@ pub struct FileSystemSpace {
 
 impl Cluster {
     /// Returns the disks that are in service and could hold the shards of `pool`, each with its node and rack.
+    /// The `leaving` disks are left out.
     ///
     /// # Errors
     ///
     /// [`Error::Meta`](crate::Error::Meta).
-    pub fn disks_for(&self, pool: &DiskPool) -> Result<BTreeMap<DiskId, (NodeId, RackId)>> {
+    pub fn disks_for(&self, pool: &DiskPool, leaving: &BTreeSet<DiskId>) -> Result<BTreeMap<DiskId, (NodeId, RackId)>> {
         let specs = Fleet::read(self.consensus.newest().view.as_ref())?
+            .draining(leaving)
             .specs_for(pool, &self.availability_tracker.down_nodes());
         let in_service = specs.into_iter().filter(|disk| disk.state == DiskState::In);
         Ok(in_service.map(|DiskSpec { id, node, rack, .. }| (id, (node, rack))).collect())
     }
 
-    /// Plans the first placement table of the new pool `id`. Changes nothing.
+    /// Plans the first placement table of the new pool `id`, without the `leaving` disks. Changes nothing.
     ///
     /// # Errors
     ///
     /// [`Error::Meta`](crate::Error::Meta), [`Error::Placement`](crate::Error::Placement).
-    pub async fn plan_pool(&self, id: PoolId, profile: Profile, pool: DiskPool) -> Result<PlannedPool> {
+    pub async fn plan_pool(
+        &self,
+        id: PoolId,
+        profile: Profile,
+        pool: &DiskPool,
+        leaving: &BTreeSet<DiskId>,
+    ) -> Result<PlannedPool> {
         let (view, down) = (self.consensus.read().await?.view, self.availability_tracker.down_nodes());
-        let planned = self.env.blocking(move || tables::first_table(view.as_ref(), &down, id, profile, &pool));
+        let specs = Fleet::read(view.as_ref())?.draining(leaving).specs_for(pool, &down);
+        let planned = self.env.blocking(move || tables::first_table(view.as_ref(), &specs, id, profile));
         let (table, command) = planned.await?;
         let tolerance = self.evidence().with_mirror_count(self.mirrors().target_with(profile)).tolerance_of(&table);
         Ok(PlannedPool { table: Arc::new(table), command, tolerance })

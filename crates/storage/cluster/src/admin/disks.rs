@@ -50,14 +50,14 @@ impl DiskCommand {
 
 /// A change to the entry of one disk in its node's roster.
 #[derive(Clone, Copy)]
-enum Change<'a> {
+pub(super) enum Change<'a> {
     Command(DiskCommand),
     Label(&'a str),
 }
 
 impl Change<'_> {
     /// Checks and commits the change for the disk whose ID starts with `disk`, and returns the full ID.
-    async fn apply(self, cluster: &Cluster, disk: &str) -> Result<String> {
+    pub(super) async fn apply(self, cluster: &Cluster, disk: &str, is_recoded: bool) -> Result<String> {
         let (node, id) = find_disk(cluster, disk).await?;
         let (consensus, name): (Arc<dyn Consensus>, _) = (cluster.consensus.clone(), roster_name(node));
         for attempt in 0..ATTEMPTS_MAX {
@@ -74,7 +74,7 @@ impl Change<'_> {
             // The roster may already have the change: an earlier attempt may have been committed although its proposal
             // appeared to fail.
             let is_done = roster == before;
-            let checks = SafetyChecks { cluster, fleet: &fleet };
+            let checks = SafetyChecks { cluster, fleet: &fleet, is_recoded };
             match self {
                 Self::Command(command) if attempt == 0 || !is_done => {
                     checks.refuse_command(node, id, command).await?;
@@ -103,7 +103,7 @@ impl Cluster {
     /// [`Error::NotDrained`], [`Error::SubstitutesLeft`], [`Error::MirrorLeft`] or [`Error::LastDisk`] if the command
     /// would lose data; [`Error::RackNeeded`]; [`Error::DiskChanged`]; [`Error::Meta`].
     pub async fn command_disk(&self, disk: &str, command: DiskCommand) -> Result<String> {
-        Change::Command(command).apply(self, disk).await
+        Change::Command(command).apply(self, disk, false).await
     }
 
     /// Removes a disk as [`DiskCommand::Remove`] does, and waits until it can be detached: until its node has
@@ -159,7 +159,7 @@ impl Cluster {
     pub async fn label_disk(&self, disk: &str, kind: &str) -> Result<String> {
         level::require(self.consensus.read().await?.view.as_ref(), level::CLASSES)?;
         check_disk_kind(kind)?;
-        let id = Change::Label(kind).apply(self, disk).await?;
+        let id = Change::Label(kind).apply(self, disk, false).await?;
         self.publish_changes().await?;
         Ok(id)
     }

@@ -3,6 +3,7 @@
 mod authority;
 mod class;
 pub(crate) mod disks;
+mod drain;
 mod loss;
 mod nodes;
 mod overview;
@@ -13,6 +14,7 @@ mod table;
 pub use authority::{CaRotation, SecretPolicy};
 pub use class::{FileSystemSpace, PlannedPool};
 pub use disks::DiskCommand;
+pub use drain::Drain;
 pub use loss::Discarded;
 pub use nodes::NodeCommand;
 pub(crate) use overview::disk_state;

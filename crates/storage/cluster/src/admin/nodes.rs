@@ -36,12 +36,16 @@ impl Cluster {
     /// [`Error::NoSuchNode`]; [`Error::TooFewLeft`] or [`Error::NoRoom`] if the command would lose data;
     /// [`Error::RackNeeded`]; [`Error::TooFewMetadataNodes`]; [`Error::Meta`].
     pub async fn command_node(&self, node: u64, command: NodeCommand) -> Result<()> {
+        self.change_node(node, command, false).await
+    }
+
+    pub(super) async fn change_node(&self, node: u64, command: NodeCommand, is_recoded: bool) -> Result<()> {
         let fleet = Fleet::read(self.consensus.read().await?.view.as_ref())?;
         if !fleet.nodes.members.contains_key(&node) {
             return Err(Error::NoSuchNode { node });
         }
         if command != NodeCommand::Undrain {
-            SafetyChecks { cluster: self, fleet: &fleet }.refuse_drain(Taken::Node(NodeId(node))).await?;
+            SafetyChecks { cluster: self, fleet: &fleet, is_recoded }.refuse_drain(Taken::Node(NodeId(node))).await?;
         }
         let documents = NodeDocuments { consensus: self.consensus.clone(), node };
         match command {
@@ -51,7 +55,7 @@ impl Cluster {
                 documents.command_disks(DiskCommand::Undrain).await
             }
             NodeCommand::Remove => {
-                // A metadata node is gone at once, because no shard may depend on it.
+                // A metadata node is gone at once, unless it still has handoff shards.
                 let mut current = self.mirrors().reports();
                 current.retain(|other, report| !report.is_stalled && !self.availability_tracker.is_down(*other));
                 let is_down = self.availability_tracker.is_down(NodeId(node));

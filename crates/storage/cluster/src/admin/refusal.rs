@@ -25,7 +25,7 @@ pub(super) enum Taken {
 }
 
 impl Taken {
-    fn includes(self, node: NodeId, disk: DiskId) -> bool {
+    pub(super) fn includes(self, node: NodeId, disk: DiskId) -> bool {
         match self {
             Self::Disk(taken) => taken == disk,
             Self::Node(taken) => taken == node,
@@ -84,6 +84,8 @@ pub(super) struct SafetyChecks<'a> {
     pub(super) cluster: &'a Cluster,
     /// The nodes and disks before the command.
     pub(super) fleet: &'a Fleet,
+    /// Whether `STANDARD` gets a code whose plan has checked the remaining disks, and the space for all classes.
+    pub(super) is_recoded: bool,
 }
 
 impl SafetyChecks<'_> {
@@ -99,6 +101,7 @@ impl SafetyChecks<'_> {
             let profile = topology.table_of(pool)?.profile();
             Some(Demand { class: record.class, profile, settings: settings.clone() })
         });
+        let demands = demands.filter(|demand| !self.is_recoded || demand.class != StorageClass::Standard);
         Ok(demands.filter(|demand| demand.is_affected(self.fleet, taken)).collect())
     }
 
@@ -121,7 +124,9 @@ impl SafetyChecks<'_> {
             return Ok(());
         }
         let capacities = self.cluster.capacities().await;
-        refuse_overfill(&capacities, self.fleet, &DiskPool::default(), taken)?;
+        if !self.is_recoded {
+            refuse_overfill(&capacities, self.fleet, &DiskPool::default(), taken)?;
+        }
         let demands = self.demands(taken)?;
         demands.iter().try_for_each(|demand| refuse_overfill(&capacities, self.fleet, &demand.settings, taken))
     }

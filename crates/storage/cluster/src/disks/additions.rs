@@ -110,6 +110,11 @@ impl Monitor {
         let fleet = Fleet::read(view.as_ref())?;
         let formatted = self.refuse(&fleet, &site)?;
         self.refuse_alias(&path, &site).await?;
+        if formatted.is_none() && self.disks.roster().at(&site.path).is_none() {
+            let working = self.disks.roster().disks.values().filter(|entry| entry.state.is_responsive());
+            let kept = working.filter(|entry| !entry.state.is_draining()).map(|entry| entry.path.clone()).collect();
+            super::refuse_crowded_drive(&self.env, &self.config, kept, vec![site.path.clone()]).await?;
+        }
         let was_removed = fleet.all_disks().any(|(_, id, entry)| Some(id) == formatted && entry.state.is_removed());
         if was_removed && self.consensus.local().is_none() {
             let (env, path) = (self.env.clone(), site.path.clone());

@@ -48,6 +48,15 @@ pub(crate) struct Device {
     pub(super) hdd_tuning: Tuning,
 }
 
+impl Device {
+    /// Describes the device that holds `path`. Blocks.
+    pub(super) fn inspect(env: &Env, path: &Path) -> Option<Self> {
+        let (number, drives) = (env.files.directory_id(path).ok()?.device, env.files.drives(path));
+        let hdd_tuning = hdd_tuning(&*env.files, &drives);
+        Some(Self { number, drives, kind: detect_kind(env, path), hdd_tuning })
+    }
+}
+
 /// Returns the kind of the device that holds `path`, if the kernel reports it. Blocks.
 pub(super) fn detect_kind(env: &Env, path: &Path) -> Option<&'static str> {
     let is_rotational = env.files.is_rotational(path)?;
@@ -95,12 +104,7 @@ pub(crate) async fn inspect_devices(
             continue;
         }
         let (env, path) = (env.clone(), disk.path.clone());
-        let inspect = move || {
-            let number = env.files.directory_id(&path).ok()?.device;
-            let drives = env.files.drives(&path);
-            let hdd_tuning = hdd_tuning(&*env.files, &drives);
-            Some(Device { number, drives, kind: detect_kind(&env, &path), hdd_tuning })
-        };
+        let inspect = move || Device::inspect(&env, &path);
         // A device that cannot be inspected is tried again in the next call.
         if let Some(Some(device)) = probes.run(&disk.path, inspect).await {
             devices.insert(*id, device);

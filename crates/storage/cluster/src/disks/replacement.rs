@@ -79,7 +79,7 @@ impl ReplacementCheck<'_> {
         self.lacks_shards(node, self.metadata.newest().view, is_working).await
     }
 
-    /// Returns whether `node` stores shards, and a stripe may have too few of them on the working disks.
+    /// Returns whether `node` can have shards, and a stripe may have too few of them on the working disks.
     async fn lacks_shards(
         &self,
         node: NodeId,
@@ -87,11 +87,12 @@ impl ReplacementCheck<'_> {
         is_working: impl Fn(NodeId, DiskId, &Entry) -> bool,
     ) -> Result<bool> {
         let fleet = Fleet::read(view.as_ref())?;
-        let Some(pools) = Pools::read(view.as_ref())?.filter(|_| fleet.nodes.stores_shards(node)) else {
-            return Ok(false);
-        };
+        let pools = Pools::read(view.as_ref())?;
+        let has_stand_ins = pools.as_ref().is_some_and(Pools::has_stand_ins);
+        let may_hold = |node| has_stand_ins || fleet.nodes.stores_shards(node);
+        let Some(pools) = pools.filter(|_| may_hold(node)) else { return Ok(false) };
         let mut census = Census { pools, working: BTreeSet::new(), absent: BTreeSet::new() };
-        for (node, id, entry) in fleet.all_disks().filter(|(node, ..)| fleet.nodes.stores_shards(*node)) {
+        for (node, id, entry) in fleet.all_disks().filter(|(node, ..)| may_hold(*node)) {
             if is_working(node, id, entry) {
                 census.working.insert(id);
             } else if !entry.state.is_removed() {

@@ -85,6 +85,16 @@ impl DiskCapacities {
         (reported().map(|(_, capacity)| capacity.live).sum(), free.into_values().fold(0, u64::saturating_add))
     }
 
+    /// Returns the free bytes of the file systems of `disks` beyond `percent` of the space that each has for shards.
+    pub(crate) fn free_beyond(&self, disks: &BTreeSet<DiskId>, percent: u64) -> u64 {
+        let mut spaces: BTreeMap<(NodeId, u64), (u64, u64)> = BTreeMap::new();
+        for (node, capacity) in disks.iter().filter_map(|disk| self.0.get(disk)) {
+            spaces.entry((*node, capacity.file_system)).or_insert((0, capacity.free)).0 += capacity.live;
+        }
+        let beyond = |(live, free): (u64, u64)| free.saturating_sub(live.saturating_add(free) / 100 * percent);
+        spaces.into_values().map(beyond).fold(0, u64::saturating_add)
+    }
+
     /// Returns the used and free space of each disk.
     pub(crate) fn spaces(&self, cluster: &Cluster) -> BTreeMap<DiskId, DiskSpace> {
         let (topology, mut spares) = (cluster.topology(), BTreeMap::new());

@@ -6,7 +6,7 @@ use placement::{NodeId, Profile};
 
 use crate::config::{ClusterConfig, NodeConfig, Purpose};
 use crate::disks::opening::survey_all;
-use crate::disks::{Found, Site, format};
+use crate::disks::{Found, Site, format, refuse_crowded_drive};
 use crate::error::{Error, Result};
 use crate::links::Links;
 use crate::membership::founding::identify;
@@ -87,6 +87,7 @@ pub(super) async fn join(
     sites: &mut Vec<Site>,
     (node, seeds, token): (&NodeConfig, &[String], &JoinToken),
 ) -> Result<Identity> {
+    refuse_crowded_drive(env, config, Vec::new(), sites.iter().map(|site| site.path.clone()).collect()).await?;
     let key = NodeKey::generate(env);
     links.bind(&node.address).await?;
     let file = JoinClient { token, seeds, node, key }.join(env, &links.levels).await?;
@@ -107,6 +108,7 @@ pub(super) async fn create(
 ) -> Result<Identity> {
     let (look_env, blank) = (env.clone(), sites.clone());
     env.blocking(move || refuse_lost_directory(&look_env, &blank)).await?;
+    refuse_crowded_drive(env, config, Vec::new(), sites.iter().map(|site| site.path.clone()).collect()).await?;
     let profile = initial_profile(config, sites.len())?;
     if let Some(node) = &config.node {
         links.bind(&node.address).await?;

@@ -18,6 +18,7 @@ use placement::{DiskId, NodeId, Table};
 use tokio::sync::watch;
 
 use crate::cluster::Cluster;
+use crate::code_choice::CodeChoice;
 use crate::config::{ClusterConfig, Purpose};
 use crate::copy;
 use crate::disks::additions::Additions;
@@ -291,8 +292,9 @@ impl Parts {
             ReplacementCheck { env: &self.env, metadata: &self.consensus, probes: &probes, silent: BTreeSet::new() };
         let steps = Box::pin(check.hold_back(&mut disks, &sites, steps)).await;
         let existing = Pools::read(consensus.read().await?.view.as_ref())?;
+        self.note_code_choice(&consensus, existing.as_ref()).await?;
         if let Some(pools) = existing.filter(|_| self.config.role().stores_shards()) {
-            confirm_new_disks(&self.env, &self.config, pools.standard().table.profile(), &steps).await?;
+            confirm_new_disks(&self.env, &self.config, consensus.as_ref(), &pools, &steps).await?;
         }
         let mut admitted = Vec::new();
         for step in steps {
@@ -337,6 +339,7 @@ impl Parts {
             env: self.env.clone(),
             mirror_count: self.config.meta.mirror_count,
             has_redundant_volumes: self.config.has_redundant_volumes,
+            listed_count: self.config.node.iter().flat_map(|node| &node.discovery).map(|all| all.listed.len()).sum(),
             log_segment_bytes: self.config.meta.log_segment_bytes,
             has_new_disks: !admitted.is_empty(),
             is_new,
@@ -537,6 +540,22 @@ impl Parts {
             sites.iter().filter(|site| !is_left_alone(roster, site)).map(|site| site.path.clone()).collect();
         let before = self.identity.file.as_ref().map(|file| &file.credentials);
         Renewal::start(issuer, before, directories).await.map(Some)
+    }
+
+    /// Records whether the erasure code follows the hardware. An existing store starts even if it cannot be changed.
+    async fn note_code_choice(&self, consensus: &Arc<dyn Consensus>, pools: Option<&Pools>) -> Result<()> {
+        let is_responsible =
+            if pools.is_some() { self.consensus.local().is_some() } else { self.node() == BOOTSTRAP_NODE };
+        if !is_responsible || self.inspects() {
+            return Ok(());
+        }
+        match CodeChoice::note_start(consensus, &self.config, pools).await {
+            Err(error @ (Error::Meta(_) | Error::Refused { .. })) if pools.is_some() => {
+                tracing::warn!(%error, "cannot record whether the erasure code is pinned");
+                Ok(())
+            }
+            noted => noted,
+        }
     }
 
     /// Loads the pools, or returns a vacant first table for a new cluster.

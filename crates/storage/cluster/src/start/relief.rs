@@ -52,7 +52,7 @@ impl Parts {
                 continue;
             }
             if let (Step::Admit { formatted: None, .. }, Some(pools)) = (step, Pools::read(view.as_ref())?) {
-                confirm_new_disks(&self.env, &self.config, pools.standard().table.profile(), &steps).await?;
+                confirm_new_disks(&self.env, &self.config, self.consensus.as_ref(), &pools, &steps).await?;
             }
             let Some(site) = sites.iter_mut().find(|site| site.path == *path) else { continue };
             match self.mirror_on(&relief, site, open).await {

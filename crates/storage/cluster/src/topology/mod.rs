@@ -2,6 +2,7 @@
 
 mod publisher;
 mod seen;
+pub(crate) mod stand_ins;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,6 +39,8 @@ pub(crate) struct Labels {
     pub(crate) racks: BTreeMap<NodeId, RackId>,
     /// The nodes whose role stores no shards.
     pub(crate) without_shards: BTreeSet<NodeId>,
+    /// Whether the feature level allows handoff shards on those nodes.
+    pub(crate) allows_stand_ins: bool,
     /// The storage nodes.
     pub(crate) without_metadata: BTreeSet<NodeId>,
 }
@@ -174,7 +177,7 @@ impl Topology {
         let quorum = table.profile().write_quorum();
         let groups = self.groups_with(table, quorum, takes);
         let takers = self.cluster_disks.iter().filter(|(id, disk)| takes(disk) && self.accepts(table.pool(), **id));
-        if groups.is_empty() && quorum <= takers.count() {
+        if groups.is_empty() && quorum <= takers.count() + self.stand_ins(table).len().min(1) {
             return self.groups_with(table, usize::from(table.profile().data()), takes);
         }
         groups
@@ -192,7 +195,7 @@ impl Topology {
         self.cluster_disks.get(&disk).is_none_or(|disk| !self.labels.without_shards.contains(&disk.node))
     }
 
-    /// Returns the disks that may hold shards, including absent ones.
+    /// Returns the disks that may have slots, including absent ones.
     pub fn shard_disks(&self) -> impl Iterator<Item = (&DiskId, &ClusterDisk)> {
         self.cluster_disks.iter().filter(|(_, disk)| !self.labels.without_shards.contains(&disk.node))
     }

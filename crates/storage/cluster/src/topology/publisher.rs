@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use meta::Consensus;
+use meta::{Consensus, level};
 use parking_lot::Mutex;
 use placement::{DiskId, NodeId};
 use tokio::sync::watch;
@@ -45,7 +45,8 @@ impl Publisher {
         let _refreshing = self.refreshing.lock();
         let view = consensus.newest().view;
         let pools = self.current().pools.read_again(view.as_ref())?;
-        self.set_pools(pools, Fleet::read(view.as_ref())?.labels());
+        let allows_stand_ins = level::STAND_INS <= view.level();
+        self.set_pools(pools, Labels { allows_stand_ins, ..Fleet::read(view.as_ref())?.labels() });
         Ok(())
     }
 

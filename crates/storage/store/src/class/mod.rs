@@ -2,9 +2,11 @@
 //!
 //! A change is first planned (`planner`): it must fit the disks (`spread`) and their space (`space`), and it needs the
 //! operator's consent if it lowers the fault tolerance. One metadata command then opens the new pool and closes the old
-//! one. The rewriter (`maintenance::rewrite`) moves the existing data.
+//! one. The rewriter (`maintenance::rewrite`) moves the existing data. The code of `STANDARD` follows the `hardware`,
+//! unless it is pinned.
 
 mod following;
+mod hardware;
 mod locked;
 mod node_loss;
 mod planner;
@@ -12,12 +14,15 @@ mod request;
 mod space;
 mod spread;
 
+pub(crate) use hardware::Follower;
 pub use meta::record::StorageClass;
 pub use placement::{PoolId, Profile};
 pub use request::{ClassPlan, ClassRequest, Consent, DiskRequest};
 pub use space::FILL_PERCENT_MAX;
 
 pub use crate::tier::TierRequest;
+
+use std::collections::BTreeSet;
 
 use meta::command::ClassChange;
 use meta::{Command, Refusal, level, query};
@@ -46,7 +51,8 @@ impl StorageClasses<'_> {
     /// `ClassRefused` if the request does not fit the disks, the space or the tier; `UpgradeUnfinished`; `Unavailable`.
     pub async fn plan(&self, class: StorageClass, request: &ClassRequest) -> Result<ClassPlan> {
         self.require_classes().await?;
-        Ok(Planner::new(self.store, class, request).await?.plan().await?.plan)
+        let choice = self.new_choice(class, request)?;
+        Ok(with_choice(Planner::new(self.store, class, request).await?.plan().await?.plan, choice))
     }
 
     /// Changes `class` as requested, and returns the effects. Durable on return. New objects use the new pool at once,
@@ -59,9 +65,11 @@ impl StorageClasses<'_> {
     pub async fn set(&self, class: StorageClass, request: &ClassRequest, consent: Consent) -> Result<ClassPlan> {
         self.require_classes().await?;
         let mut planner = Planner::new(self.store, class, request).await?;
+        let choice = self.new_choice(class, request)?;
+        let mut unrecorded = choice;
         for _ in 0..ATTEMPTS_MAX {
             let Planned { plan, command } = planner.plan().await?;
-            let Some(command) = command else { return Ok(plan) };
+            let plan = with_choice(plan, choice);
             if plan.lowers_tolerance && consent == Consent::Absent {
                 return Err(Error::ConsentNeeded { reason: plan.lower_tolerance() });
             }
@@ -69,6 +77,12 @@ impl StorageClasses<'_> {
                 let reason = "the former address of the tier fails, so the new one may lack objects".to_owned();
                 return Err(Error::ConsentNeeded { reason });
             }
+            // The store may change the code until it is pinned, so another plan follows.
+            if let Some(follows) = unrecorded.take() {
+                self.store.cluster().set_code_follows(follows).await.map_err(of_cluster)?;
+                continue;
+            }
+            let Some(command) = command else { return Ok(plan) };
             let is_readdressing = matches!(command.change, ClassChange::Readdress { .. });
             match self.store.metadata().propose(Command::SetClass(Box::new(command))).await {
                 Ok(_) if is_readdressing => {
@@ -86,6 +100,22 @@ impl StorageClasses<'_> {
             }
         }
         Err(Error::ConcurrentChange)
+    }
+
+    /// Returns whether the code follows the hardware after `request`, if that is a change.
+    fn new_choice(&self, class: StorageClass, request: &ClassRequest) -> Result<Option<bool>> {
+        let (ClassRequest::Disks(request), StorageClass::Standard) = (request, class) else { return Ok(None) };
+        if request.unpins {
+            // An older node would not pin the code that an operator sets.
+            self.store.require_level(level::FOLLOWED_CODES)?;
+        }
+        let is_named = request.unpins || request.profile.is_some();
+        Ok((is_named && request.unpins != self.follows_hardware()).then_some(request.unpins))
+    }
+
+    /// Returns whether the code of `STANDARD` follows the hardware, as far as this node knows.
+    pub fn follows_hardware(&self) -> bool {
+        self.store.cluster().code_choice().follows()
     }
 
     /// Checks that a new object in `bucket` may have the class `name`. `None` is `STANDARD`.
@@ -123,7 +153,11 @@ impl StorageClasses<'_> {
     pub fn suggestion(&self) -> Option<Profile> {
         let (present, disks) = self.changeable_standard()?;
         let metadata_count = self.store.cluster().topology().metadata_node_count();
-        self.node_loss_remedy().or_else(|| spread::better_profile(present, &disks, metadata_count))
+        let counts = spread::disks_per_node(&disks, metadata_count);
+        // The node that creates a cluster can only guess the disks of the others.
+        let is_too_wide = self.follows_hardware() && (1..present.shards()).contains(&disks.len());
+        let remedy = self.node_loss_remedy().or_else(|| is_too_wide.then(|| Profile::default_for_nodes(&counts)));
+        remedy.or_else(|| spread::better_profile(present, &disks, metadata_count))
     }
 
     /// Returns the profile of `STANDARD` and its disks in service, unless its profile cannot be changed now.
@@ -134,7 +168,7 @@ impl StorageClasses<'_> {
             return None;
         }
         let settings = topology.classes().disk_pool(topology.classes().standard_pool())?;
-        let disks = self.store.cluster().disks_for(settings).ok()?;
+        let disks = self.store.cluster().disks_for(settings, &BTreeSet::new()).ok()?;
         Some((topology.standard_table().profile(), disks.into_values().collect()))
     }
 
@@ -149,6 +183,16 @@ impl StorageClasses<'_> {
         level::require(view.as_ref(), level::CLASSES)?;
         if query::are_manifests_gathered(view.as_ref())? { Ok(()) } else { Err(Error::UpgradeUnfinished) }
     }
+}
+
+/// Adds to `plan` that the code will follow the hardware, or cease to.
+fn with_choice(mut plan: ClassPlan, follows: Option<bool>) -> ClassPlan {
+    plan.is_unchanged &= follows.is_none();
+    plan.notes.extend(follows.map(|follows| match follows {
+        true => "From now on, the erasure code follows the hardware.".to_owned(),
+        false => "The erasure code no longer follows the hardware, until you set it to `auto`.".to_owned(),
+    }));
+    plan
 }
 
 /// Returns the command that changes `STANDARD` to `profile`.

@@ -19,8 +19,9 @@ impl StorageClasses<'_> {
     pub fn node_loss_advice(&self) -> Option<String> {
         let profile = self.node_loss_remedy()?;
         let command = command_for(profile);
+        let change = if self.follows_hardware() { "wait until the store has changed to it, or run" } else { "run" };
         Some(format!(
-            "with the erasure code {profile}, reads and writes continue without any one node: run `{command}`"
+            "with the erasure code {profile}, reads and writes continue without any one node: {change} `{command}`"
         ))
     }
 }

@@ -9,7 +9,7 @@ use env::size_text;
 use meta::command::{ClassChange, SetClass};
 use meta::query::Classes;
 use meta::record::{DiskPool, Medium, POOLS_MAX, StorageClass};
-use placement::{FaultTolerance, PoolId, Profile, Table};
+use placement::{DiskId, FaultTolerance, PoolId, Profile, Table};
 
 use super::request::{ClassPlan, ClassRequest, DiskRequest, is_lower};
 use super::space::{FILL_PERCENT_MAX, Forecast, blocker, capacity_of, scale};
@@ -50,12 +50,17 @@ pub(super) struct Planner<'a> {
     counted: Option<(Arc<Classes>, Arc<[Holding]>)>,
     /// The bytes in `counted` whose objects have the class, although their writes do not have it yet.
     following_bytes: u64,
+    /// The disks that are about to be drained.
+    pub(super) leaving: BTreeSet<DiskId>,
 }
 
 impl<'a> Planner<'a> {
     /// Checks the parts of `request` that do not depend on the state of the cluster. Tests the access to a tier.
     pub(super) async fn new(store: &'a Store, class: StorageClass, request: &'a ClassRequest) -> Result<Self> {
         let wanted = match (request, class) {
+            (ClassRequest::Disks(DiskRequest { unpins: true, .. }), class) if class != StorageClass::Standard => {
+                return Err(refusal("only the erasure code of STANDARD can follow the hardware"));
+            }
             (ClassRequest::Disks(request), _) => {
                 let checked = request.disk_kind.iter().flatten().try_for_each(|kind| cluster::check_disk_kind(kind));
                 checked.map_err(|error| refusal(error.to_string()))?;
@@ -68,7 +73,7 @@ impl<'a> Planner<'a> {
             }
             (ClassRequest::Tier(request), _) => Wanted::Tier(tier::prepare(store, class, request).await?),
         };
-        Ok(Self { store, class, wanted, counted: None, following_bytes: 0 })
+        Ok(Self { store, class, wanted, counted: None, following_bytes: 0, leaving: BTreeSet::new() })
     }
 
     /// Plans the request against the newest state.
@@ -77,7 +82,8 @@ impl<'a> Planner<'a> {
         cluster.publish_changes().await.map_err(of_cluster)?;
         // This call also tells the cluster which disks share a file system, which the fault tolerance depends on.
         let file_systems = cluster.file_system_space().await;
-        let survey = Survey { cluster, class: self.class, topology: cluster.topology(), file_systems };
+        let leaving = self.leaving.clone();
+        let survey = Survey { cluster, class: self.class, topology: cluster.topology(), file_systems, leaving };
         let (home, change) = match &self.wanted {
             Wanted::Disks(request) => survey.on_disks(request).await?,
             Wanted::Tier(tier) => survey.at_tier(tier)?,
@@ -127,6 +133,7 @@ struct Survey<'a> {
     class: StorageClass,
     topology: Arc<Topology>,
     file_systems: Vec<FileSystemSpace>,
+    leaving: BTreeSet<DiskId>,
 }
 
 impl Survey<'_> {
@@ -205,7 +212,7 @@ impl Survey<'_> {
     async fn open_on_disks(&self, profile: Profile, settings: DiskPool) -> Result<(Home, Option<ClassChange>)> {
         self.check_spread(profile, &settings)?;
         let (pool, medium) = (self.next_pool()?, Medium::Disks(settings.clone()));
-        let planned = self.cluster.plan_pool(pool, profile, settings).await.map_err(of_cluster)?;
+        let planned = self.cluster.plan_pool(pool, profile, &settings, &self.leaving).await.map_err(of_cluster)?;
         if planned.table.slots().any(|slot| !slot.is_stable()) {
             // A disk has left service since the check above.
             return Err(Error::ConcurrentChange);
@@ -216,7 +223,7 @@ impl Survey<'_> {
     }
 
     fn check_spread(&self, profile: Profile, settings: &DiskPool) -> Result<()> {
-        let disks = self.cluster.disks_for(settings).map_err(of_cluster)?;
+        let disks = self.cluster.disks_for(settings, &self.leaving).map_err(of_cluster)?;
         spread::check(self.class, profile, settings, &disks.into_values().collect::<Vec<_>>())
     }
 
@@ -252,7 +259,7 @@ impl Survey<'_> {
             Medium::Tier(tier) => return Ok(ClassPlan { tier: Some(tier.url.clone()), ..plan }),
             Medium::Disks(settings) => settings,
         };
-        let disks = self.cluster.disks_for(settings).map_err(of_cluster)?;
+        let disks = self.cluster.disks_for(settings, &self.leaving).map_err(of_cluster)?;
         let capacity_bytes = home.table.as_ref().map_or(0, |table| capacity_of(table, &self.file_systems));
         let DiskPool { disk_kind, is_compressed, survives_rack } = settings.clone();
         Ok(ClassPlan { disks: disks.len(), capacity_bytes, disk_kind, is_compressed, survives_rack, ..plan })

@@ -22,8 +22,10 @@ pub enum ClassRequest {
 /// request without any field leaves a tier as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskRequest {
-    /// The erasure coding profile.
+    /// The erasure coding profile. It pins the code of `STANDARD`.
     pub profile: Option<Profile>,
+    /// Whether the code of `STANDARD` is to follow the hardware from now on. It excludes a `profile`.
+    pub unpins: bool,
     /// The kind of disks to use. `Some(None)` selects all disks.
     pub disk_kind: Option<Option<String>>,
     /// Whether stripes are compressed.

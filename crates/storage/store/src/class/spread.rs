@@ -11,7 +11,7 @@ use crate::error::{Error, Result};
 pub(super) type Place = (NodeId, RackId);
 
 /// The parity from which a profile that uses more space is no longer suggested.
-const AMPLE_PARITY: u8 = 2;
+pub(super) const AMPLE_PARITY: u8 = 2;
 
 /// Returns the number of disks in each failure domain. `domains` has the domain of each disk.
 pub(super) fn disk_counts<Domain: Ord>(domains: impl Iterator<Item = Domain>) -> Vec<usize> {

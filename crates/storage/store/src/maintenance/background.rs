@@ -13,6 +13,7 @@ use jobs::{Group, JobHandle, Schedule};
 use tokio::sync::{mpsc, watch};
 
 use crate::body_store::Discarded;
+use crate::class::Follower;
 use crate::maintenance::epoch_schedule::EpochSchedule;
 use crate::maintenance::queues::Queues;
 use crate::maintenance::scrub::{Pace, ScrubProgress};
@@ -67,6 +68,7 @@ impl Background {
         start_record_collection(&group, maintenance, caught_up);
         maintenance.rewriter().start(&group);
         maintenance.packer().start(&group);
+        Follower::start(maintenance.shared.store.clone(), &group);
         Self { group }
     }
 

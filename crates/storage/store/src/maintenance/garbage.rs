@@ -170,7 +170,8 @@ impl GarbageCollector {
 
     /// Deletes the shards of a write that has no manifest from all disks.
     async fn delete_everywhere(&self, permit: Permit, write_id: WriteId) {
-        let writes = self.store.cluster().topology().shard_disks().map(|(disk, _)| (*disk, vec![write_id.0])).collect();
+        let writes =
+            self.store.cluster().topology().possible_holders().map(|(disk, _)| (*disk, vec![write_id.0])).collect();
         self.delete(permit, writes).await;
     }
 
@@ -192,7 +193,7 @@ fn holders(topology: &Topology, layout: &Segment) -> BTreeSet<DiskId> {
     let mut disks = BTreeSet::new();
     for stripe in (0..layout.stripe_count()).map(|number| Stripe::of(layout, number)) {
         if topology.group(stripe.group(topology)).is_none() {
-            return topology.shard_disks().map(|(disk, _)| *disk).collect();
+            return topology.possible_holders().map(|(disk, _)| *disk).collect();
         }
         disks.extend(stripe.indices().flat_map(|index| stripe.locations(topology, index)));
     }

@@ -97,7 +97,7 @@ pub(super) async fn search(topology: &Topology, stripes: &[Stripe]) -> (BTreeSet
     let shards: Arc<[ShardIdentity]> =
         stripes.iter().flat_map(|stripe| stripe.indices().map(move |index| stripe.identity(index))).collect();
     let mut lookups = Vec::new();
-    for (_, cluster_disk) in topology.shard_disks() {
+    for (_, cluster_disk) in topology.possible_holders() {
         let Some(disk) = cluster_disk.disk().cloned() else { continue };
         let (name, shards) =
             (format!("disk {} of node {}", cluster_disk.path.display(), cluster_disk.node.0), shards.clone());

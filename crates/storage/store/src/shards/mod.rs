@@ -378,7 +378,7 @@ impl Shards {
     /// and meant for stripes that would otherwise be lost.
     pub(crate) async fn read_anywhere(&self, stripe: &Stripe, index: u8, size: usize) -> Option<Bytes> {
         let topology = self.cluster.topology();
-        for disk in topology.shard_disks().filter_map(|(_, cluster_disk)| cluster_disk.disk()) {
+        for disk in topology.possible_holders().filter_map(|(_, cluster_disk)| cluster_disk.disk()) {
             if let Ok(payload) = disk.read(&stripe.identity(index), 0..size as u64).await {
                 CoveragePoint::FoundElsewhere.note();
                 return Some(payload);

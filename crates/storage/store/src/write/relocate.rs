@@ -15,7 +15,7 @@ impl Shards {
     pub(crate) async fn relocate(&self, segment: &mut Segment, topology: &Topology, intent_epoch: IntentEpoch) {
         let mut stranded: Vec<(u32, u8)> = Vec::new();
         for (&number, exception) in &segment.exceptions {
-            let overrides = exception.overrides.iter().filter(|(_, disk)| !topology.has_slot(**disk));
+            let overrides = exception.overrides.iter().filter(|(_, disk)| !topology.keeps_handoffs(**disk));
             stranded.extend(overrides.map(|(index, _)| (number, *index)));
         }
         for (number, index) in stranded {

@@ -117,7 +117,11 @@ impl Substitutes {
                 topology.disks().get(disk).is_some_and(|cluster_disk| cluster_disk.state().is_draining())
             });
         }
-        let given_max = topology.table_of(group.pool()).map_or(0, |table| usize::from(table.profile().parity()));
+        let table = topology.table_of(group.pool());
+        // With a single stand-in, the other shard is always on a disk for shards.
+        let stand_in = table.and_then(|table| topology.stand_ins(table).pop());
+        candidates.extend(stand_in.and_then(|disk| Some((disk, locate(topology, disk)?))));
+        let given_max = table.map_or(0, |table| usize::from(table.profile().parity()));
         Self::new(candidates, targets.iter().flatten().filter_map(|disk| locate(topology, *disk)), given_max)
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::{Cluster, ClusterConfig, Entry, NodeConfig, Topology};
+use cluster::{Cluster, ClusterConfig, Entry, NodeConfig, Role, Topology};
 use disk::Disk;
 use env::{Env, Files, SimFiles};
 use erasure::ShardIdentity;
@@ -68,7 +68,7 @@ pub struct World {
 }
 
 impl Member {
-    async fn start(number: usize, disk_count: usize, settings: &Settings, entry: Entry) -> Self {
+    async fn open(number: usize, disk_count: usize, settings: &Settings, (role, entry): (Role, Entry)) -> Self {
         let files = SimFiles::new(number as u64);
         let env = Env { files: Arc::new(files.clone()), ..Env::real() };
         let disks: Vec<PathBuf> = (0..disk_count).map(|disk| disk_path(number, disk)).collect();
@@ -76,7 +76,7 @@ impl Member {
         let address = free_address(&env).await;
         let rack = settings.nodes_per_rack.map_or_else(String::new, |nodes| format!("rack {}", number.div_ceil(nodes)));
         let mut config = ClusterConfig {
-            node: Some(NodeConfig { address: address.clone(), rack, role: cluster::Role::All, entry, discovery: None }),
+            node: Some(NodeConfig { address: address.clone(), rack, role, entry, discovery: None }),
             profile: Some(settings.profile.parse().unwrap()),
             extent_size_max: 4 << 20,
             probe_interval: Duration::from_millis(50),
@@ -118,7 +118,7 @@ impl Member {
 impl World {
     /// Starts a cluster of `nodes` nodes with one bucket, and waits until all placement slots are filled.
     pub async fn start(settings: Settings, nodes: usize, disks_per_node: usize) -> Self {
-        let first = Member::start(1, disks_per_node, &settings, Entry::Init).await;
+        let first = Member::open(1, disks_per_node, &settings, (Role::All, Entry::Init)).await;
         let mut world = Self { members: vec![first], settings, joined: 1 };
         for _ in 1..nodes {
             world.join(disks_per_node).await;
@@ -130,11 +130,16 @@ impl World {
 
     /// Adds a node with `disks` disks.
     pub async fn join(&mut self, disks: usize) {
+        self.join_as(Role::All, disks).await;
+    }
+
+    /// Adds a node with `role` and `disks` disks.
+    pub async fn join_as(&mut self, role: Role, disks: usize) {
         let first = &self.members[0];
         let token = first.cluster.create_join_token(Duration::from_secs(3600)).await.unwrap();
         let entry = Entry::Join { seeds: vec![first.address.clone()], token };
         self.joined += 1;
-        self.members.push(Member::start(self.joined, disks, &self.settings, entry).await);
+        self.members.push(Member::open(self.joined, disks, &self.settings, (role, entry)).await);
     }
 
     /// Detaches exactly the disks `lost`, given as node and disk positions, and reattaches all others. Waits until

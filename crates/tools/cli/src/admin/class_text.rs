@@ -79,9 +79,13 @@ pub(super) fn unreadable(Rewrite { unreadable_count, unreadable_objects, .. }: &
     )
 }
 
-pub(super) fn suggestion(Suggestion { erasure, command, adds_node_tolerance }: &Suggestion) -> String {
+pub(super) fn suggestion(Suggestion { erasure, command, adds_node_tolerance, automatic }: &Suggestion) -> String {
     let gain = if *adds_node_tolerance { ", under which reads and writes continue without any one node" } else { "" };
-    format!("the disks allow the erasure code {erasure}{gain}: change to it with `{command}`\n")
+    let change = match automatic {
+        true => "the store changes to it by itself, if the data fits and loses no parity".to_owned(),
+        false => format!("change to it with `{command}`"),
+    };
+    format!("the disks allow the erasure code {erasure}{gain}: {change}\n")
 }
 
 fn rate_limit(rate: u64) -> String {

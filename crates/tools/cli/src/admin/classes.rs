@@ -164,7 +164,7 @@ async fn submit(session: &Session, change: &ClassChange, request: Change<'_>) ->
     send(change.yes || plan.needs_confirmation()).await
 }
 
-fn needs_confirmation(error: &anyhow::Error) -> bool {
+pub(super) fn needs_confirmation(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(Rejected { code: Some(Code::ConfirmationNeeded), .. }))
 }
 

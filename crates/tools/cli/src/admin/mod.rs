@@ -14,6 +14,7 @@ mod classes;
 mod clock;
 mod confirmation;
 mod connection;
+mod drain;
 mod exposure;
 mod iam;
 mod identities;
@@ -151,7 +152,11 @@ async fn once(session: &Session, arguments: &AdminArguments) -> anyhow::Result<E
     if let AdminCommand::Token = command {
         parity::confirm_another_disk(session, arguments.yes, "Create a join token for more nodes?").await?;
     }
-    let mut response = session.send_command(command).await?;
+    let mut response = if drain::is_drain(command) {
+        drain::send(session, arguments).await?
+    } else {
+        session.send_command(command).await?
+    };
     if let AdminCommand::SafeToStop { node: None } = command {
         let OwnNode { node, .. } = text::read(&response)?;
         response = session.send_command(&AdminCommand::SafeToStop { node: Some(node) }).await?;

@@ -35,7 +35,8 @@ pub(super) fn of(seen: &Overview) -> Result<String, std::fmt::Error> {
         writeln!(out, "{}: {warning}", Tone::Fair.paint("warning"))?;
     }
     let leader = seen.leader.map_or("no leader".to_owned(), |node| format!("leader: node {node}"));
-    writeln!(out, "cluster {}, erasure code {}; {leader}", seen.cluster, seen.profile)?;
+    let choice = if seen.profile_follows { " (follows the hardware)" } else { "" };
+    writeln!(out, "cluster {}, erasure code {}{choice}; {leader}", seen.cluster, seen.profile)?;
     if let Some(Capacity { used, available, incomplete_uploads }) = seen.capacity {
         writeln!(out, "objects have {} of data; {} of capacity is available", bytes(used), bytes(available))?;
         out.extend(super::buckets::uploads(incomplete_uploads));

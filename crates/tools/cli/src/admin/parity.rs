@@ -1,4 +1,4 @@
-//! Asks for confirmation before a store without parity takes another disk.
+//! Asks for confirmation before a store whose pinned code has no parity takes another disk.
 
 use super::session::Session;
 use crate::arguments::{AdminCommand, Watch};
@@ -12,7 +12,9 @@ pub(super) async fn confirm_another_disk(session: &Session, yes: bool, question:
     }
     // Skip the prompt if the status request fails. Such a server also rejects the new disk, with a more useful message.
     let Ok(overview) = session.send_command(&AdminCommand::Info(Watch { watch: None })).await else { return Ok(()) };
-    if !overview["profile"].as_str().is_some_and(|profile| profile.ends_with("+0")) {
+    if overview["profile_follows"] == true
+        || !overview["profile"].as_str().is_some_and(|profile| profile.ends_with("+0"))
+    {
         return Ok(());
     }
     let warning = session.hooks.no_parity_warning;

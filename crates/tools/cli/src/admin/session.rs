@@ -92,11 +92,12 @@ impl Session {
                 _ => result,
             }
         };
-        let may_scan = matches!(
-            command,
-            AdminCommand::Disk(DiskAction::Remove { .. } | DiskAction::Offline { .. })
-                | AdminCommand::SafeToStop { .. }
-        );
+        let may_scan = super::drain::is_drain(command)
+            || matches!(
+                command,
+                AdminCommand::Disk(DiskAction::Remove { .. } | DiskAction::Offline { .. })
+                    | AdminCommand::SafeToStop { .. }
+            );
         self.read(if may_scan { SCAN_TIME_LIMIT } else { TIME_LIMIT }, pending).await
     }
 

@@ -50,8 +50,9 @@ pub(super) fn of(command: &AdminCommand, response: &Value) -> anyhow::Result<Str
             let changed: ChangedDisk = read(response)?;
             let advice = changed.start_command.as_ref().map(start_command::advice).unwrap_or_default();
             format!("disk {} {}\n{advice}", changed.disk, disk_outcome(action, &changed))
+                + &super::drain::new_code(response)
         }
-        AdminCommand::Node(action) => node_outcome(action),
+        AdminCommand::Node(action) => node_outcome(action) + &super::drain::new_code(response),
         AdminCommand::Heal(action) => work::heal(action, response)?,
         AdminCommand::Rebalance(action) => work::rebalance(action, response)?,
         AdminCommand::Scrub(action) => work::scrub(action, response)?,

@@ -75,6 +75,8 @@ pub(crate) struct ClassChange {
 #[derive(Debug, Args)]
 pub(crate) struct ClassSettings {
     /// Set the erasure code, as data and parity shards, such as 4+2. Data survives the loss of M disks.
+    ///
+    /// This pins the code of STANDARD. With `auto`, that code follows the hardware again.
     #[arg(long, value_name = "K+M")]
     pub(crate) erasure: Option<String>,
     /// Use only disks of this kind, such as ssd or hdd. The value `any` selects all disks.

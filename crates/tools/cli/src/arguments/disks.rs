@@ -38,7 +38,7 @@ pub(crate) enum DiskAction {
         /// Set the kind of the disk, such as ssd or hdd [default: the kind that the kernel reports].
         #[arg(long, value_name = "KIND")]
         kind: Option<String>,
-        /// Add the disk without a prompt. The prompt appears only on a terminal, if the store has no parity.
+        /// Add the disk without a prompt. The prompt appears only on a terminal, if the pinned erasure code has no parity.
         #[arg(long, short)]
         yes: bool,
 
@@ -60,7 +60,8 @@ pub(crate) enum DiskAction {
     },
     /// Move all data off a disk in the background, so that the disk can be removed.
     ///
-    /// The command fails if the other disks are too few for the erasure code, or lack the space.
+    /// The command fails if the other disks lack the space, or are too few for a pinned erasure code. A code that
+    /// follows the hardware becomes narrower after a confirmation.
     Drain {
         /// First digits of the disk id, as `stonecrop admin disk list` shows them.
         #[arg(value_parser = read_disk_id)]
@@ -115,7 +116,8 @@ pub(crate) enum NodeAction {
     List,
     /// Move all data off the disks of a node in the background. The node continues to serve requests.
     ///
-    /// The command fails if the other disks are too few for the erasure code, or lack the space.
+    /// The command fails if the other disks lack the space, or are too few for a pinned erasure code. A code that
+    /// follows the hardware becomes narrower after a confirmation.
     Drain {
         /// Node number, as `stonecrop admin node list` shows it.
         node: u64,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use admin_wire::class_change::{ANY_DISK, NewClass, Tier};
+use admin_wire::class_change::{ANY_DISK, AUTO_ERASURE, NewClass, Tier};
 use admin_wire::classes::{CLASS_NAMES, Classes, Medium};
 use admin_wire::cluster::{DiskState, Overview};
 use admin_wire::query::ChangeOptions;
@@ -58,7 +58,7 @@ pub(crate) async fn show(request: &PageRequest) -> Result<Response> {
         }
         @if request.may_submit("disks") {
             .columns {
-                (card("Store on disks", disk_form(request, &cluster, &medium)))
+                (card("Store on disks", disk_form(request, &cluster, &medium, is_standard)))
                 (choices(name, &cluster, &medium))
             }
         }
@@ -95,15 +95,17 @@ fn choices(class: &str, cluster: &Overview, medium: &Medium) -> Html {
     card(&format!("Choices for {}", count(disks, "disk")), content)
 }
 
-fn disk_form(request: &PageRequest, cluster: &Overview, medium: &Medium) -> Html {
+fn disk_form(request: &PageRequest, cluster: &Overview, medium: &Medium, is_standard: bool) -> Html {
     let proposed = Some(request.parameter("erasure")).filter(|erasure| !erasure.is_empty());
-    let erasure = proposed.or(medium.erasure.as_deref()).unwrap_or(&cluster.profile);
+    let auto = (is_standard && cluster.profile_follows).then_some(AUTO_ERASURE);
+    let erasure = proposed.or(auto).or(medium.erasure.as_deref()).unwrap_or(&cluster.profile);
     let kinds: BTreeSet<&str> = cluster.disks.iter().filter_map(|disk| disk.kind.as_deref()).collect();
     let kinds: Vec<_> =
         [(ANY_DISK, "All disks")].into_iter().chain(kinds.into_iter().map(|kind| (kind, kind))).collect();
     let fields = html! {
         (form::required("Erasure code", "erasure", erasure))
         (hint("Data and parity shards. For example, 4+2 needs 6 disks and tolerates the loss of 2."))
+        @if is_standard { (hint("With auto, the erasure code follows the hardware.")) }
         (form::select("Kind of disks", "disks", medium.disk_kind.as_deref().unwrap_or(ANY_DISK), &kinds))
         (form::checkbox("Compress with LZ4", "compress", medium.compress))
         (form::checkbox("Require that the loss of a rack is tolerated", "survive-rack", medium.survive_rack))

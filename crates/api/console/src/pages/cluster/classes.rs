@@ -98,12 +98,14 @@ fn cells(pool: &Pool, bytes: u64) -> Html {
 
 /// Renders the suggested erasure code, with its command and a link to the form that applies it.
 pub(super) fn suggestion(request: &PageRequest, suggestion: &Suggestion) -> Html {
-    let Suggestion { erasure, command, adds_node_tolerance } = suggestion;
+    let Suggestion { erasure, command, adds_node_tolerance, automatic } = suggestion;
     html! {
         p.notice.plain {
             "The disks allow a better erasure code. "
             @if *adds_node_tolerance { "With it, reads and writes continue without any one node. " }
-            @if request.may_open("class") {
+            @if *automatic {
+                "The store changes to " (erasure) " by itself, if the data fits and loses no parity."
+            } @else if request.may_open("class") {
                 a href=(class::link("STANDARD", erasure)) { "Change to " (erasure) } ", or run " code { (command) } "."
             }
         }

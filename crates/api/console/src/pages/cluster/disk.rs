@@ -2,7 +2,7 @@
 
 use admin_wire::cluster::{Disk, DiskState, NodeState, Overview, VerdictState};
 use admin_wire::disks::{ChangedDisk, Directory, DiskLabel, NewDisk};
-use admin_wire::query::LossConsent;
+use admin_wire::query::{DrainConsent, LossConsent};
 use admin_wire::request;
 use axum::response::Response;
 use maud::{Html, html};
@@ -144,15 +144,37 @@ fn steps(request: &PageRequest, cluster: &Overview, disk: &Disk) -> Html {
     }
 }
 
-/// Asks for confirmation before a store without parity takes more disks.
+/// Asks for confirmation before a store whose pinned code has no parity takes more disks.
 pub(super) fn confirm_more_disks(request: &PageRequest, cluster: &Overview, question: &str) -> Result<()> {
-    if !cluster.profile.ends_with("+0") {
+    if !cluster.stays_without_parity() {
         return Ok(());
     }
     request.confirm(format!(
         "This store has no parity, and adding a disk does not add parity. Objects are spread over all disks, so the \
          loss of any one disk loses objects, until you change the erasure code under Storage classes. {question}"
     ))
+}
+
+/// Asks `question` before a drain of the disks that are `drained`, and adds the risk if the code must become narrower.
+pub(super) async fn confirm_drain(
+    request: &PageRequest,
+    question: &str,
+    drained: impl Fn(&Disk) -> bool,
+) -> Result<DrainConsent> {
+    let too_wide = request.api().admin(request::overview()).await.ok().filter(|cluster| {
+        let stores_shards = |id| cluster.nodes.iter().any(|node| node.id == id && node.stores_shards());
+        let stays = |disk: &&Disk| disk.state == DiskState::In && stores_shards(disk.node) && !drained(disk);
+        let shards: usize = cluster.profile.split('+').filter_map(|count| count.parse::<usize>().ok()).sum();
+        cluster.profile_follows && (1..shards).contains(&cluster.disks.iter().filter(stays).count())
+    });
+    let Some(Overview { profile, .. }) = too_wide else {
+        return request.confirm(question).map(|()| DrainConsent::default());
+    };
+    request.confirm(format!(
+        "Too few disks remain for the erasure code {profile}. All data will be rewritten with a narrower code, which \
+         can tolerate fewer failures, or none. {question}"
+    ))?;
+    Ok(DrainConsent { narrow_code: Some(true) })
 }
 
 async fn add_to(request: &PageRequest, cluster: &Overview, node: &str) -> Result<ChangedDisk> {
@@ -193,8 +215,9 @@ pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
     let disk = request.required("disk")?;
     let (change, notice) = match request.field("do") {
         "drain" => {
-            request.confirm("Move all data on this disk to other disks?")?;
-            (request::drain_disk(disk), "The drain was started.")
+            let question = "Move all data on this disk to other disks?";
+            let consent = confirm_drain(request, question, |other| other.id.starts_with(disk)).await?;
+            (request::drain_disk(disk).with_query(&consent), "The drain was started.")
         }
         "offline" => {
             request.confirm("Take this disk offline? Objects on it will have one less redundant shard.")?;

@@ -98,9 +98,9 @@ fn next_step(request: &PageRequest, cluster: &Overview, state: &VerdictState) ->
         change(Action::AdminDecommission, "Remove the unused disk", &disk::link(&unused.id))
     } else if cluster.rewrite.as_ref().is_some_and(Rewrite::has_work) {
         link("View rewrite progress", classes::LINK)
-    } else if let Some(suggestion) = cluster.suggestion.as_ref().filter(|_| cluster.profile.ends_with("+0")) {
+    } else if let Some(suggestion) = cluster.suggestion.as_ref().filter(|_| cluster.stays_without_parity()) {
         change(Action::AdminConfigUpdate, "Add parity", &class::link("STANDARD", &suggestion.erasure))
-    } else if cluster.profile.ends_with("+0") && *state != VerdictState::Healthy {
+    } else if cluster.stays_without_parity() && *state != VerdictState::Healthy {
         // Do not recommend a new disk for a store without parity: a further disk alone adds no parity.
         link("View disks", "/console/nodes")
     } else if (*state != VerdictState::Healthy && !has_only_warnings) || cluster.disks.iter().any(|disk| disk.full) {

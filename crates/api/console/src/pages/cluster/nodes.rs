@@ -178,21 +178,22 @@ fn row(own: &Disk) -> Html {
 
 pub(crate) async fn command(request: &PageRequest) -> Result<Response> {
     let (node, command) = (request.required("node")?, request.field("do"));
-    if command == "drain" {
-        request
-            .confirm(format!("Move all data on node {node} to other nodes? The node continues to serve requests."))?;
-    }
-    request
-        .api()
-        .admin(if command == "drain" { request::drain_node(node) } else { request::undrain_node(node) })
-        .await?;
+    let change = if command == "drain" {
+        let question = format!("Move all data on node {node} to other nodes? The node continues to serve requests.");
+        let consent = super::disk::confirm_drain(request, &question, |disk| disk.node.to_string() == node).await?;
+        request::drain_node(node).with_query(&consent)
+    } else {
+        request::undrain_node(node)
+    };
+    request.api().admin(change).await?;
     request.done(if command == "drain" { "The node is being drained." } else { "The node is in service again." })
 }
 
 pub(crate) async fn remove(request: &PageRequest) -> Result<Response> {
     let node = request.required("node")?;
-    request.confirm(format!("Move all data on node {node} to other nodes, then permanently remove the node?"))?;
-    request.api().admin(request::remove_node(node, &LossConsent::default())).await?;
+    let question = format!("Move all data on node {node} to other nodes, then permanently remove the node?");
+    let consent = super::disk::confirm_drain(request, &question, |disk| disk.node.to_string() == node).await?;
+    request.api().admin(request::remove_node(node, &LossConsent::default()).with_query(&consent)).await?;
     request.done_at("/console/nodes", format!("Node {node} will be removed when its disks are empty."))
 }
 

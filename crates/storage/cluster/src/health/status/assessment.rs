@@ -1,9 +1,11 @@
 //! Computes the fault tolerance from the evidence. [`Evidence::assess`] is the source of every figure that is shown or
 //! checked.
 
+use std::collections::BTreeMap;
+
 use env::Bug;
 use meta::record::{PoolState, StorageClass};
-use placement::{FaultTolerance, Losses, Table};
+use placement::{DiskId, FaultTolerance, LiveDisk, Losses, Table};
 
 use super::evidence::Evidence;
 use super::tolerances::{PoolTolerance, Tolerances};
@@ -25,7 +27,8 @@ impl Evidence {
     /// Computes how many further failures the pool with `table` tolerates, from the actual places of its shards and of
     /// the metadata.
     pub(super) fn assess(&self, table: &Table) -> Assessment {
-        let (disks, summary) = (self.live_disks_of(table.pool()), &self.availability.stripes);
+        let (disks, summary) =
+            (self.with_stand_ins(table, self.live_disks_of(table.pool())), &self.availability.stripes);
         let mut of_slots = FaultTolerance::of(table, &disks, &self.live_voters());
         if self.metadata.stops_writes || self.read_only().is_some() {
             of_slots.writes = None;
@@ -77,7 +80,15 @@ impl Evidence {
     pub(crate) fn tolerance_of(&self, planned: &Table) -> FaultTolerance {
         let holders = planned.disks();
         let disks = self.live_disks_writing_to(|disk| holders.binary_search(&disk).is_ok());
-        FaultTolerance::of(planned, &disks, &self.live_voters())
+        FaultTolerance::of(planned, &self.with_stand_ins(planned, disks), &self.live_voters())
+    }
+
+    /// Counts the stand-ins of `table` among the `disks` that accept shards.
+    fn with_stand_ins(&self, table: &Table, mut disks: BTreeMap<DiskId, LiveDisk>) -> BTreeMap<DiskId, LiveDisk> {
+        for id in self.topology.stand_ins(table) {
+            disks.entry(id).and_modify(|disk| disk.takes_shards = true);
+        }
+        disks
     }
 
     /// Computes the failures that `table` would tolerate with all disks and nodes available, after any rebuilding.

@@ -28,6 +28,8 @@ pub(crate) struct Evidence {
     pub(super) metadata: MetadataEvidence,
     /// Whether there is a leader with a quorum.
     pub(super) can_commit: bool,
+    /// Whether the erasure code of `STANDARD` has no parity, and follows the hardware.
+    pub(super) awaits_parity: bool,
     /// The number of metadata mirrors that is assumed for a node that has not reported its own.
     pub(super) mirror_count: usize,
     pub(super) assumptions: Assumptions,
@@ -303,6 +305,7 @@ impl Cluster {
         let (mirrors, mut availability) = (self.mirrors(), self.availability_tracker.current());
         availability.reports.insert(self.node(), NodeReport::Disks(Arc::new(DiskReports::of(self).own())));
         Evidence {
+            awaits_parity: topology.standard_table().profile().parity() == 0 && self.code_choice().follows(),
             topology,
             availability,
             now,

@@ -9,7 +9,7 @@ use placement::{DiskId, NodeId, Slot};
 use super::evidence::Evidence;
 use super::metadata::NO_SPACE;
 use super::tolerances::{PoolTolerance, Tolerances};
-use super::words::{BEING_REBUILT, NAMED_MAX, NO_PARITY, NO_REPAIR, count, since};
+use super::words::{BEING_REBUILT, NAMED_MAX, NO_PARITY, NO_PARITY_YET, NO_REPAIR, count, since};
 use crate::disks::cluster_disk::ClusterDisk;
 
 /// The requests that fail on a read-only node. Health checks are anonymous, so the phrase omits the remedy.
@@ -138,7 +138,8 @@ impl Evidence {
     /// Returns remarks on the configuration that are not faults.
     pub(super) fn notes(&self) -> Vec<String> {
         if self.topology.standard_table().profile().parity() == 0 {
-            return vec![if self.has_redundant_volumes() { NO_REPAIR } else { NO_PARITY }.to_owned()];
+            let remedy = if self.awaits_parity { NO_PARITY_YET } else { NO_PARITY };
+            return vec![if self.has_redundant_volumes() { NO_REPAIR } else { remedy }.to_owned()];
         }
         let uncounted = "shards on handoff disks are not counted until the upgrade is finished";
         let uncounted = self.availability.stripes.lacks_handoff_index.then(|| uncounted.to_owned());

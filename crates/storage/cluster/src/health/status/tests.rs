@@ -90,6 +90,7 @@ impl Scene {
             voters: nodes.iter().copied().take(if nodes.len() < 3 { 1 } else { 3 }).collect(),
             metadata: MetadataEvidence { node: NodeId(1), reports: BTreeMap::new(), stops_writes: false },
             can_commit: true,
+            awaits_parity: false,
             mirror_count: 3,
             assumptions: Assumptions::default(),
         }

@@ -67,9 +67,10 @@ impl Cluster {
 impl Fleet {
     /// See [`Cluster::absent_disks`].
     pub(crate) fn absent_disks(&self, topology: &Topology) -> BTreeMap<DiskId, String> {
+        let has_stand_ins = topology.pools().has_stand_ins();
         let is_absent = |(node, id, entry): &(NodeId, DiskId, &Entry)| {
             let is_responsive = topology.disks().get(id).is_some_and(|cluster_disk| cluster_disk.is_responsive());
-            !is_responsive && !entry.state.is_removed() && self.nodes.stores_shards(*node)
+            !is_responsive && !entry.state.is_removed() && (has_stand_ins || self.nodes.stores_shards(*node))
         };
         let describe = |(node, id, entry): (NodeId, DiskId, &Entry)| {
             (id, format!("disk {} of node {}", entry.path.display(), node.0))

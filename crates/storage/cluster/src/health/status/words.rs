@@ -23,6 +23,9 @@ pub(super) const RECONNECT: &str = "Reconnect any missing disks and nodes, and d
 pub(super) const NO_PARITY: &str =
     "objects have no parity (with K+M disks, `stonecrop admin class set STANDARD --erasure K+M` adds parity)";
 
+/// The remark that replaces [`NO_PARITY`] while the erasure code follows the hardware.
+pub(super) const NO_PARITY_YET: &str = "objects have no parity (the store adds it once it has further disks with room)";
+
 /// The remark that replaces [`NO_PARITY`] on volumes that are declared redundant.
 pub(super) const NO_REPAIR: &str = "objects have no parity, so corruption is detected but not repaired";
 

@@ -1,0 +1,41 @@
+//! Stand-ins: the disks of metadata nodes, which take one shard of a 1+1 stripe while a server is down (I36).
+//!
+//! Two servers with one disk each have no other disk for the write quorum. Every other default code has, so only this
+//! one uses stand-ins. The shard returns like any handoff shard.
+
+use placement::{DiskId, Profile, Table};
+
+use super::Topology;
+use crate::disks::cluster_disk::ClusterDisk;
+
+/// Returns whether stripes with `profile` can have a shard on a metadata node.
+pub(crate) fn uses_stand_ins(profile: Profile) -> bool {
+    (profile.data(), profile.parity()) == (1, 1)
+}
+
+impl Topology {
+    /// Returns the stand-ins that accept shards of `table` now. They do not replace the space of a full disk.
+    pub fn stand_ins(&self, table: &Table) -> Vec<DiskId> {
+        let is_allowed = self.labels.allows_stand_ins && uses_stand_ins(table.profile());
+        if !is_allowed || self.shard_disks().any(|(_, disk)| disk.state().is_full()) {
+            return Vec::new();
+        }
+        let disks = self.cluster_disks.keys().copied();
+        disks
+            .filter(|disk| !self.stores_shards(*disk) && self.keeps_handoffs(*disk) && self.is_writable(*disk))
+            .collect()
+    }
+
+    /// Returns whether a commit may name `disk` for a handoff shard. Any other disk can be removed at any time
+    /// (decision 0039).
+    pub fn keeps_handoffs(&self, disk: DiskId) -> bool {
+        let stays = || self.cluster_disks.get(&disk).is_some_and(|disk| !disk.state().is_draining());
+        self.has_slot(disk) || (!self.stores_shards(disk) && stays())
+    }
+
+    /// Returns the disks on which a shard can be, including absent ones and stand-ins.
+    pub fn possible_holders(&self) -> impl Iterator<Item = (&DiskId, &ClusterDisk)> {
+        let has_stand_ins = self.pools.has_stand_ins();
+        self.cluster_disks.iter().filter(move |(disk, _)| has_stand_ins || self.stores_shards(**disk))
+    }
+}

@@ -1,0 +1,227 @@
+//! Makes the erasure code of `STANDARD` follow the hardware, unless it is pinned (I35, decision 0073).
+//!
+//! The [`Follower`] only gains: its changes lower neither the parity nor the tolerance of any stored shard. The code
+//! becomes narrower at a loss only together with a drain that leaves too few disks.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cluster::Drain;
+use jobs::{Group, Pass, Schedule};
+use meta::record::StorageClass;
+use meta::{Command, Refusal, query};
+use placement::{DiskId, PoolId, Profile};
+
+use super::planner::{Planned, Planner};
+use super::request::{ClassPlan, ClassRequest, Consent, DiskRequest};
+use super::spread::{AMPLE_PARITY, Place, disks_per_node};
+use super::{ATTEMPTS_MAX, StorageClasses, of_cluster};
+use crate::error::{Error, ProposeError, Result};
+use crate::store::Store;
+
+/// The time for which the hardware must be unchanged and complete, as a divisor of an intent epoch: 10 seconds. A node
+/// admits its disks one by one.
+const QUIET_EPOCH_SHARE: u32 = 60;
+/// The same time, in intent epochs, if the data already has ample parity and gains no tolerance of a node. The addition
+/// of a disk is often followed by the drain of another.
+const PATIENT_EPOCHS: u32 = 144;
+/// The time, in intent epochs, for which a drain needs no consent to return to a former code.
+const RETURN_EPOCHS: u64 = 1008;
+
+/// Interval between the leader's checks of the hardware.
+const PERIOD: Duration = Duration::from_secs(1);
+/// Ratio of the pause after a refused plan to its duration. Each plan reads the whole write index.
+const PAUSE_FACTOR: u32 = 100;
+
+/// The share of its disks that data with parity may fill after a change to a code that needs more space, in percent.
+const COSTLIER_FILL_PERCENT_MAX: u64 = 75;
+
+/// What a code is chosen for.
+#[derive(PartialEq)]
+struct Hardware {
+    /// The open pool of `STANDARD`. The quiet time also follows each change of the class.
+    pool: PoolId,
+    disks: BTreeMap<DiskId, Place>,
+    metadata_count: usize,
+}
+
+/// The leader's job that sets a better code when the hardware allows one.
+pub(crate) struct Follower {
+    store: Store,
+    /// The hardware, with the monotonic time since which it is unchanged and complete.
+    seen: Option<(Hardware, Duration)>,
+    /// The monotonic time of the next plan.
+    due: Duration,
+}
+
+impl Follower {
+    pub(crate) fn start(store: Store, group: &Group) {
+        let follower = Self { store, seen: None, due: Duration::ZERO };
+        let schedule = Schedule::every(PERIOD).on_leader();
+        group.periodic("erasure-code", schedule, follower, |follower, pass| Box::pin(follower.run_pass(pass)));
+    }
+
+    async fn run_pass(&mut self, pass: &mut Pass) -> Result<()> {
+        let (classes, epoch) = (self.store.classes(), self.store.config().epoch_period);
+        let now = self.store.env().clock.monotonic();
+        let Some((hardware, target)) =
+            classes.hardware(&BTreeSet::new())?.and_then(|it| Some((it, classes.suggestion()?)))
+        else {
+            self.seen = None;
+            return Ok(());
+        };
+        if self.seen.as_ref().is_none_or(|(seen, _)| *seen != hardware) {
+            self.due = now + epoch / QUIET_EPOCH_SHARE;
+            self.seen = None;
+        }
+        let (hardware, since) = self.seen.get_or_insert((hardware, now));
+        if now < self.due || self.store.gate().is_shut().await? {
+            return Ok(());
+        }
+        let present = self.store.cluster().topology().standard_table().profile();
+        let is_urgent = present.parity() < AMPLE_PARITY || classes.node_loss_remedy().is_some();
+        let may_rewrite = is_urgent || *since + epoch * PATIENT_EPOCHS <= now;
+        // A mirror fits where three copies do not.
+        let fallback = Profile::new(1, 1).filter(|mirror| present.parity() == 0 && *mirror != target);
+        for profile in [target].into_iter().chain(fallback) {
+            let check = |plan: &ClassPlan| check_gain(present, profile, plan, may_rewrite);
+            match classes.recode(hardware.pool, profile, BTreeSet::new(), check).await {
+                Err(Error::ClassRefused { reason }) => tracing::info!(%profile, reason, "keeping the erasure code"),
+                Err(Error::ConcurrentChange | Error::UpgradeUnfinished) => return Ok(()),
+                recoded => return recoded,
+            }
+        }
+        self.due = now + epoch.max(pass.elapsed() * PAUSE_FACTOR);
+        Ok(())
+    }
+}
+
+/// Refuses the change from `present` to `target` that `plan` describes, unless the store may make it by itself.
+fn check_gain(present: Profile, target: Profile, plan: &ClassPlan, may_rewrite: bool) -> Result<()> {
+    let is_costlier = present.shards() * usize::from(target.data()) < target.shards() * usize::from(present.data());
+    let is_tight = plan.capacity_bytes / 100 * COSTLIER_FILL_PERCENT_MAX < plan.needed_bytes;
+    let reason = match plan.rewrite_bytes {
+        0 => return Ok(()),
+        _ if plan.lowers_tolerance => plan.lower_tolerance(),
+        _ if is_costlier && is_tight && 0 < present.parity() => {
+            format!("the data would fill more than {COSTLIER_FILL_PERCENT_MAX}% of the disks")
+        }
+        _ if !may_rewrite => "the disks have changed within the last day".to_owned(),
+        _ => return Ok(()),
+    };
+    Err(Error::ClassRefused { reason })
+}
+
+impl StorageClasses<'_> {
+    /// Gives `STANDARD` the default code of the disks that remain without the `leaving` ones, if its code follows the
+    /// hardware and needs more. Returns the new code. Durable on return.
+    ///
+    /// # Errors
+    ///
+    /// `ConsentNeeded`, unless the store has had that code within the last week; as [`StorageClasses::set`].
+    async fn narrow_for(self, leaving: BTreeSet<DiskId>, consent: Consent) -> Result<Option<Profile>> {
+        self.store.cluster().publish_changes().await.map_err(of_cluster)?;
+        let present = self.store.cluster().topology().standard_table().profile();
+        let hardware = self.hardware(&leaving)?.filter(|it| (1..present.shards()).contains(&it.disks.len()));
+        let Some(Hardware { pool, disks, metadata_count }) = hardware else { return Ok(None) };
+        let target = Profile::default_for_nodes(&disks_per_node(&Vec::from_iter(disks.into_values()), metadata_count));
+        let (epoch, _) = self.store.metadata().query(|view| query::intent_epochs(view)).await?;
+        let left_in = self.store.cluster().code_choice().left_in(target);
+        let is_return = left_in.is_some_and(|left_in| epoch.0 <= left_in.saturating_add(RETURN_EPOCHS));
+        let check = |plan: &ClassPlan| {
+            if is_return || consent == Consent::LowerTolerance {
+                return Ok(());
+            }
+            let loss = if plan.lowers_tolerance { format!(", and {}", plan.lower_tolerance()) } else { String::new() };
+            let size = env::size_text(plan.rewrite_bytes);
+            let reason = format!(
+                "too few disks remain for the erasure code {present}: {size} would be rewritten as {target}{loss}"
+            );
+            Err(Error::ConsentNeeded { reason })
+        };
+        self.recode(pool, target, leaving, check).await.map(|()| Some(target))
+    }
+
+    /// Carries out `drain`, after a change to a narrower code if the code follows the hardware and needs the disks.
+    /// Returns that code. If only the drain fails, the [`Follower`] later returns to a wider one.
+    ///
+    /// # Errors
+    ///
+    /// The outer error is that of the change, as for [`StorageClasses::set`]. The inner one is that of the drain.
+    pub async fn drain(self, drain: Drain<'_>, consent: Consent) -> Result<cluster::Result<Option<Profile>>> {
+        let (cluster, mut narrowed) = (self.store.cluster(), None);
+        if self.follows_hardware() {
+            match cluster.disks_to_drain(drain).await {
+                Ok(leaving) => narrowed = self.narrow_for(leaving, consent).await?,
+                Err(error) => return Ok(Err(error)),
+            }
+        }
+        Ok(cluster.drain(drain, narrowed.is_some()).await.map(|()| narrowed))
+    }
+
+    /// Returns the hardware without the `leaving` disks, or `None` if the code is pinned or any other disk is missing.
+    fn hardware(self, leaving: &BTreeSet<DiskId>) -> Result<Option<Hardware>> {
+        let (cluster, topology) = (self.store.cluster(), self.store.cluster().topology());
+        let pool = topology.classes().standard_pool();
+        let Some(settings) = topology.classes().disk_pool(pool) else { return Ok(None) };
+        if !self.follows_hardware() || !cluster.has_all_hardware(leaving).map_err(of_cluster)? {
+            return Ok(None);
+        }
+        let disks = cluster.disks_for(settings, leaving).map_err(of_cluster)?;
+        Ok(Some(Hardware { pool, disks, metadata_count: topology.metadata_node_count() }))
+    }
+
+    /// Replaces the open `pool` of `STANDARD` with one of `profile`, if its plan passes `check`. Fails with
+    /// `ConcurrentChange` if an operator has changed or pinned the class.
+    async fn recode(
+        self,
+        pool: PoolId,
+        profile: Profile,
+        leaving: BTreeSet<DiskId>,
+        check: impl Fn(&ClassPlan) -> Result<()> + Send + Sync,
+    ) -> Result<()> {
+        self.require_classes().await?;
+        let (cluster, request) = (self.store.cluster(), DiskRequest { profile: Some(profile), ..Default::default() });
+        let (present, request) = (cluster.topology().standard_table().profile(), ClassRequest::Disks(request));
+        let mut planner = Planner::new(self.store, StorageClass::Standard, &request).await?;
+        planner.leaving = leaving;
+        for _ in 0..ATTEMPTS_MAX {
+            let Planned { plan, command } = planner.plan().await?;
+            let Some(command) = command else { return Ok(()) };
+            check(&plan)?;
+            if command.expected != Some(pool) || !cluster.may_leave_code(present).await.map_err(of_cluster)? {
+                break;
+            }
+            match self.store.metadata().propose(Command::SetClass(Box::new(command))).await {
+                Ok(_) => {
+                    tracing::info!(from = %present, to = %profile, plan.rewrite_bytes, "the erasure code follows the hardware");
+                    return cluster.publish_changes().await.map_err(of_cluster);
+                }
+                Err(ProposeError::Refused(Refusal::ClassChanged | Refusal::VersionChanged { .. })) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(Error::ConcurrentChange)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_data_is_rewritten_only_for_a_gain_that_leaves_room() {
+        let is_taken = |present: &str, target: &str, (rewrite_bytes, needed_bytes), lowers_tolerance, may_rewrite| {
+            let plan =
+                ClassPlan { rewrite_bytes, needed_bytes, capacity_bytes: 100, lowers_tolerance, ..Default::default() };
+            check_gain(present.parse().unwrap(), target.parse().unwrap(), &plan, may_rewrite).is_ok()
+        };
+        assert!(is_taken("6+3", "1+2", (0, 0), true, false), "a store without shards");
+        assert!(!is_taken("6+3", "1+2", (1, 3), true, true));
+        assert!(!is_taken("2+2", "4+2", (2, 3), false, false));
+        assert!(is_taken("2+2", "4+2", (56, 84), false, true));
+        assert!(is_taken("4+2", "2+2", (37, 74), false, true));
+        assert!(!is_taken("4+2", "2+2", (38, 76), false, true));
+        assert!(is_taken("1+0", "1+1", (44, 88), false, true), "the first parity");
+    }
+}

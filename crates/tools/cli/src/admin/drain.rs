@@ -1,0 +1,35 @@
+//! Sends a command that drains disks, and asks before it narrows the erasure code.
+
+use admin_wire::query::DrainConsent;
+use serde_json::Value;
+
+use super::classes::needs_confirmation;
+use super::routing::request_of;
+use super::session::Session;
+use crate::arguments::{AdminArguments, AdminCommand, DiskAction, NodeAction};
+use crate::dispatch::shell::consent;
+
+/// Returns whether `command` drains disks.
+pub(super) fn is_drain(command: &AdminCommand) -> bool {
+    matches!(
+        command,
+        AdminCommand::Disk(DiskAction::Drain { .. })
+            | AdminCommand::Node(NodeAction::Drain { .. } | NodeAction::Remove { .. })
+    )
+}
+
+/// Sends the command, and repeats it after a confirmation if the server needs one.
+pub(super) async fn send(session: &Session, arguments: &AdminArguments) -> anyhow::Result<Value> {
+    match session.send_command(&arguments.command).await {
+        Err(error) if needs_confirmation(&error) => eprintln!("{error}"),
+        response => return response,
+    }
+    consent(arguments.yes).confirm("Change the erasure code, and drain?")?;
+    session.request_scan(request_of(&arguments.command).with_query(&DrainConsent { narrow_code: Some(true) })).await
+}
+
+/// Describes the new erasure code in the response to a drain, if it has one.
+pub(super) fn new_code(response: &Value) -> String {
+    let code = response["new_code"].as_str();
+    code.map(|code| format!("the erasure code is now {code}, and the data is being rewritten\n")).unwrap_or_default()
+}
